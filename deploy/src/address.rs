@@ -16,7 +16,7 @@ pub struct Address {
 
 impl Address {
     /// The host as certificates name it: an IPv6 address without the interface that it is reached by (`fe80::1%eth0`).
-    pub fn name(&self) -> &str {
+    pub fn tls_server_name(&self) -> &str {
         match self.host.split_once('%') {
             Some((address, _)) if address.contains(':') => address,
             _ => &self.host,
@@ -88,7 +88,7 @@ mod tests {
             ("[::1]:1", "::1"),
             ("broker.example.:1", "broker.example."),
         ] {
-            assert_eq!(text.parse::<Address>().unwrap().name(), name);
+            assert_eq!(text.parse::<Address>().unwrap().tls_server_name(), name);
         }
     }
 

@@ -39,13 +39,14 @@ pub struct Cli {
 
 impl Cli {
     /// What this process was begun with. Ends it where that is not understood.
-    pub fn of_this_process() -> Self {
-        Self::from_arg_matches(&lenient(Self::command()).get_matches()).unwrap_or_else(|error| error.exit())
+    pub fn parse_from_env() -> Self {
+        Self::from_arg_matches(&with_lenient_options(Self::command()).get_matches())
+            .unwrap_or_else(|error| error.exit())
     }
 }
 
 /// In all options an empty variable is no value, and a negative number is one.
-fn lenient(command: clap::Command) -> clap::Command {
+fn with_lenient_options(command: clap::Command) -> clap::Command {
     let option = |option: Arg| {
         let takes_values = option.get_action().takes_values();
         let option = option.allow_negative_numbers(takes_values);
@@ -55,7 +56,7 @@ fn lenient(command: clap::Command) -> clap::Command {
             false => option,
         }
     };
-    command.mut_args(option).mut_subcommands(lenient)
+    command.mut_args(option).mut_subcommands(with_lenient_options)
 }
 
 /// What to do.
@@ -171,13 +172,13 @@ pub enum Command {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::offsets::Place;
-    use crate::commands::config::target::Target;
+    use crate::cluster::offsets::OffsetSpec;
+    use crate::commands::config::target::ConfigTarget;
     use std::path::PathBuf;
 
     #[test]
     fn the_command_line_is_well_formed() {
-        lenient(Cli::command()).debug_assert();
+        with_lenient_options(Cli::command()).debug_assert();
     }
 
     #[test]
@@ -217,7 +218,7 @@ mod tests {
             panic!("list is list")
         };
         assert_eq!(
-            crate::typed::all(&at.bootstrap)
+            crate::typed::flatten_lists(&at.bootstrap)
                 .iter()
                 .map(ToString::to_string)
                 .collect::<Vec<_>>(),
@@ -229,7 +230,7 @@ mod tests {
     #[test]
     fn whose_configuration_is_said_in_one_word() {
         for text in ["topic:orders", "topic:a:b", "broker:3", "brokers"] {
-            assert_eq!(text.parse::<Target>().unwrap().to_string(), text);
+            assert_eq!(text.parse::<ConfigTarget>().unwrap().to_string(), text);
         }
     }
 
@@ -247,7 +248,7 @@ mod tests {
         let Command::Consume(args) = Cli::parse_from(line).command else {
             panic!("consume is consume")
         };
-        assert_eq!(args.start(), Place::BeforeEnd(5));
+        assert_eq!(args.start(), OffsetSpec::BeforeLatest(5));
     }
 
     #[test]

@@ -5,5 +5,5 @@ use std::process::ExitCode;
 use millrace::args::Cli;
 
 fn main() -> ExitCode {
-    millrace::run::run(&Cli::of_this_process())
+    millrace::run::run(&Cli::parse_from_env())
 }

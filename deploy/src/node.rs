@@ -14,20 +14,20 @@ pub struct NodeArgs {
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// One more setting; stronger than MILLRACE_CONF_* variables, which are stronger than the file.
-    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = pair)]
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_key_value)]
     sets: Vec<(String, String)>,
 }
 
-fn pair(text: &str) -> Result<(String, String), String> {
+fn parse_key_value(text: &str) -> Result<(String, String), String> {
     let (key, value) = text.split_once('=').ok_or("KEY=VALUE is expected")?;
     Ok((key.trim().to_owned(), value.to_owned()))
 }
 
 impl NodeArgs {
     /// Runs a node with its configuration, and tells why it ended where that is not in order.
-    pub fn carry_out(&self, program: &str, run: impl FnOnce(NodeConfig) -> ExitReason) -> ExitCode {
-        let ending = self.configuration().map_or_else(ExitReason::StartupFailed, run);
-        let (code, lines) = ending.into_exit_status(program);
+    pub fn run(&self, program: &str, run: impl FnOnce(NodeConfig) -> ExitReason) -> ExitCode {
+        let exit = self.load_config().map_or_else(ExitReason::StartupFailed, run);
+        let (code, lines) = exit.into_exit_status(program);
         let log = observe::stderr();
         lines
             .iter()
@@ -40,7 +40,7 @@ impl NodeArgs {
     ///
     /// # Errors
     /// One line for each thing that is wrong.
-    fn configuration(&self) -> Result<NodeConfig, Vec<String>> {
+    fn load_config(&self) -> Result<NodeConfig, Vec<String>> {
         let text = match &self.config {
             Some(path) => {
                 let read = host::read_config_file(path);

@@ -13,15 +13,15 @@ pub enum ClientError {
     Unreachable(Vec<String>),
     /// A broker refuses the login.
     #[error("{address} does not let this command in: {reason}")]
-    NotLetIn {
+    AuthFailed {
         /// Which one.
         address: Address,
         /// Why, with the next step.
         reason: String,
     },
     /// The connection broke or stayed silent.
-    #[error("{address} did not answer {api}: {reason}{}{}", if_a_change(*.api), who_else(*.api))]
-    NoAnswer {
+    #[error("{address} did not answer {api}: {reason}{}{}", write_hint(*.api), wait_hint(*.api))]
+    NoResponse {
         /// Who was asked.
         address: Address,
         /// What.
@@ -31,10 +31,10 @@ pub enum ClientError {
     },
     /// The protocol has no room for it, as for a name that is too long.
     #[error("this cannot be sent: {0}")]
-    Unsendable(String),
+    Encode(String),
     /// The broker has no version of this API that we speak.
     #[error("{address} does not serve {api} in a version that this command speaks")]
-    NotServed {
+    UnsupportedApi {
         /// Who was asked.
         address: Address,
         /// What.
@@ -43,9 +43,10 @@ pub enum ClientError {
 }
 
 /// What must be said of a change that got no answer in time.
-pub const STILL_OPEN: &str = "; the change may be made all the same, also later: look before you repeat it";
+pub const MAY_STILL_APPLY: &str =
+    "; the change may be made all the same, also later: look before you repeat it";
 
-const fn if_a_change(api: ApiKey) -> &'static str {
+const fn write_hint(api: ApiKey) -> &'static str {
     match api {
         ApiKey::CreateTopics
         | ApiKey::CreatePartitions
@@ -61,13 +62,13 @@ const fn if_a_change(api: ApiKey) -> &'static str {
         | ApiKey::DeleteGroups
         | ApiKey::OffsetCommit
         | ApiKey::OffsetDelete
-        | ApiKey::WriteTxnMarkers => STILL_OPEN,
+        | ApiKey::WriteTxnMarkers => MAY_STILL_APPLY,
         _ => "",
     }
 }
 
 /// Who else has to do with an answer that does not come, and who knows more.
-pub const fn who_else(api: ApiKey) -> &'static str {
+pub const fn wait_hint(api: ApiKey) -> &'static str {
     match api {
         ApiKey::CreateTopics
         | ApiKey::CreatePartitions
@@ -91,10 +92,10 @@ pub const fn who_else(api: ApiKey) -> &'static str {
 
 /// Why a command did not do what it was asked to.
 #[derive(Debug, thiserror::Error)]
-pub enum Failure {
+pub enum CliError {
     /// The cluster refused, or something broke on the way. Exit code 1.
     #[error("{0}")]
-    Refused(String),
+    Failed(String),
     /// The command, or a configuration, is wrong; nothing was begun. One line for each thing. Exit code 2.
     #[error("{}", .0.join("\n"))]
     Usage(Vec<String>),
@@ -103,34 +104,34 @@ pub enum Failure {
     Client(#[from] ClientError),
     /// What was asked is not so. Exit code 3; the answer has said it.
     #[error("no")]
-    No,
+    Negative,
     /// Whoever read the answer has gone away. Exit code 141, as a shell gives it for other commands that end so: 128 and
     /// the number of SIGPIPE. Nothing is said about it.
     #[error("nobody reads the answer")]
-    ReaderGone,
+    StdoutClosed,
 }
 
-impl Failure {
+impl CliError {
     /// The exit code of this ending.
-    pub const fn code(&self) -> u8 {
+    pub const fn exit_code(&self) -> u8 {
         match self {
-            Self::Refused(_) | Self::Client(_) => 1,
+            Self::Failed(_) | Self::Client(_) => 1,
             Self::Usage(_) => 2,
-            Self::No => 3,
-            Self::ReaderGone => 141,
+            Self::Negative => 3,
+            Self::StdoutClosed => 141,
         }
     }
 
     /// Whether a broker is away or silent, which may pass.
-    pub const fn is_passing(&self) -> bool {
+    pub const fn is_transient(&self) -> bool {
         matches!(
             self,
-            Self::Client(ClientError::Unreachable(_) | ClientError::NoAnswer { .. })
+            Self::Client(ClientError::Unreachable(_) | ClientError::NoResponse { .. })
         )
     }
 
     /// A failure of the machine that a person can do something about.
-    pub fn machine(what: &str, error: &std::io::Error) -> Self {
-        Self::Refused(format!("{what}: {error}"))
+    pub fn io(what: &str, error: &std::io::Error) -> Self {
+        Self::Failed(format!("{what}: {error}"))
     }
 }

@@ -10,8 +10,8 @@ use crate::commands::{
     acl, bench, broker, certificates, config, consume, controller, drill, explain, features, group, keys,
     kubernetes, metadata, partition, produce, ready, segment, status, topic, transaction, up,
 };
-use crate::outcome::Failure;
-use crate::terminal::{self, Answers, Style, tell};
+use crate::outcome::CliError;
+use crate::terminal::{self, Style, TrackedStdout, eprint};
 
 /// Carries a command line out, and tells what went wrong.
 pub fn run(cli: &Cli) -> ExitCode {
@@ -20,44 +20,43 @@ pub fn run(cli: &Cli) -> ExitCode {
         .worker_threads(2)
         .enable_all()
         .build();
-    let ended = match runtime {
+    let result = match runtime {
         Ok(runtime) => {
-            let ended = runtime.block_on(to_its_end(&cli.command, style));
+            let result = runtime.block_on(run_to_completion(&cli.command, style));
             // A name that is still being resolved must not hold the end up.
             runtime.shutdown_timeout(std::time::Duration::from_secs(1));
-            ended
+            result
         }
-        Err(error) => Err(Failure::machine("no threads to run on", &error)),
+        Err(error) => Err(CliError::io("no threads to run on", &error)),
     };
-    let code = match ended {
+    let code = match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure @ (Failure::ReaderGone | Failure::No)) => ExitCode::from(failure.code()),
-        Err(failure) => {
+        Err(err @ (CliError::StdoutClosed | CliError::Negative)) => ExitCode::from(err.exit_code()),
+        Err(err) => {
             if style == Style::Json {
-                tell(&serde_json::json!({ "error": failure.to_string() }).to_string());
+                eprint(&serde_json::json!({ "error": err.to_string() }).to_string());
             } else {
-                failure
-                    .to_string()
+                err.to_string()
                     .lines()
-                    .for_each(|line| tell(&format!("millrace: {line}")));
+                    .for_each(|line| eprint(&format!("millrace: {line}")));
             }
-            ExitCode::from(failure.code())
+            ExitCode::from(err.exit_code())
         }
     };
-    terminal::settle();
+    terminal::flush();
     code
 }
 
-async fn to_its_end(command: &Command, style: Style) -> Result<(), Failure> {
-    carry_out(command, style).await?;
+async fn run_to_completion(command: &Command, style: Style) -> Result<(), CliError> {
+    dispatch(command, style).await?;
     match command {
         // The cluster is not there for whoever read where it is, and a reader of records may have had enough.
         Command::Up(_) | Command::Consume(_) => Ok(()),
-        _ => terminal::delivered(),
+        _ => terminal::check_stdout(),
     }
 }
 
-async fn carry_out(command: &Command, style: Style) -> Result<(), Failure> {
+async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
     match command {
         Command::Up(args) => up::run(args, style).await,
         Command::Topic { command } => topic::run(command, style).await,
@@ -86,7 +85,7 @@ async fn carry_out(command: &Command, style: Style) -> Result<(), Failure> {
             let mut script = Vec::new();
             clap_complete::generate(*shell, &mut Cli::command(), "millrace", &mut script);
             // Why it was not taken is remembered.
-            let _ = Answers.write_all(&script);
+            let _ = TrackedStdout.write_all(&script);
             Ok(())
         }
         Command::Keys => {

@@ -7,28 +7,28 @@ use std::time::Duration;
 use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime};
 
 /// What stands for "without end": a hundred years, which every clock can still add.
-const ENDLESS: Duration = Duration::from_hours(100 * 365 * 24);
+const FOREVER: Duration = Duration::from_hours(100 * 365 * 24);
 
 /// One or more, with any number of commas and blanks between and around them.
 #[derive(Debug, Clone)]
-pub struct List<T>(pub Vec<T>);
+pub struct CommaList<T>(pub Vec<T>);
 
-impl<T: FromStr<Err: Display>> FromStr for List<T> {
+impl<T: FromStr<Err: Display>> FromStr for CommaList<T> {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         // Docker hands on the quotes of a file of variables.
-        let words = text.split(|letter: char| matches!(letter, ',' | '"' | '\'') || letter.is_whitespace());
+        let words = text.split(|ch: char| matches!(ch, ',' | '"' | '\'') || ch.is_whitespace());
         let read: Result<Vec<T>, _> = words.filter(|word| !word.is_empty()).map(str::parse).collect();
         match read.map_err(|error| error.to_string())? {
-            none if none.is_empty() => Err("the list is empty".to_owned()),
-            some => Ok(Self(some)),
+            empty if empty.is_empty() => Err("the list is empty".to_owned()),
+            items => Ok(Self(items)),
         }
     }
 }
 
 /// What an option names that may be repeated.
-pub fn all<T: Clone>(lists: &[List<T>]) -> Vec<T> {
+pub fn flatten_lists<T: Clone>(lists: &[CommaList<T>]) -> Vec<T> {
     lists.iter().flat_map(|list| list.0.clone()).collect()
 }
 
@@ -51,14 +51,14 @@ fn split_unit(text: &str) -> (&str, Option<Duration>) {
 ///
 /// # Errors
 /// A sentence with examples.
-pub fn seconds(text: &str) -> Result<Duration, String> {
+pub fn parse_duration(text: &str) -> Result<Duration, String> {
     let (count, unit) = split_unit(text);
     let factor = unit.map_or(1.0, |unit| unit.as_secs_f64());
     match count.parse::<f64>() {
         Ok(count) if 0.0 <= count => {
-            Ok(Duration::try_from_secs_f64(count * factor).map_or(ENDLESS, |span| span.min(ENDLESS)))
+            Ok(Duration::try_from_secs_f64(count * factor).map_or(FOREVER, |span| span.min(FOREVER)))
         }
-        _ if text.trim() == "-1" => Ok(ENDLESS),
+        _ if text.trim() == "-1" => Ok(FOREVER),
         _ => {
             Err("seconds such as 30 or 0.5, or with a unit: 500ms, 2m, 12h, 7d; -1 is without end".to_owned())
         }
@@ -69,12 +69,12 @@ pub fn seconds(text: &str) -> Result<Duration, String> {
 ///
 /// # Errors
 /// A sentence with examples.
-pub fn validity(text: &str) -> Result<Duration, String> {
+pub fn parse_validity(text: &str) -> Result<Duration, String> {
     let (count, unit) = split_unit(text);
     let unit = unit.filter(|unit| Duration::from_secs(1) <= *unit);
     let period = unit.and_then(|unit| unit.checked_mul(count.parse().ok()?));
     period
-        .filter(|period| *period <= ENDLESS)
+        .filter(|period| *period <= FOREVER)
         .ok_or_else(|| format!("{text:?} is no time such as 365d, 12h, 10m or 45s, up to 100 years"))
 }
 
@@ -82,7 +82,7 @@ pub fn validity(text: &str) -> Result<Duration, String> {
 ///
 /// # Errors
 /// A sentence with examples.
-pub fn moment(text: &str) -> Result<i64, String> {
+pub fn parse_timestamp(text: &str) -> Result<i64, String> {
     let text = text.trim().replacen(' ', "T", 1);
     let timed = ["%FT%T%.f", "%FT%R"].iter().find_map(|form| {
         let zoned = DateTime::parse_from_str(&text, &format!("{form}%#z")).map(|at| at.naive_utc());
@@ -113,22 +113,22 @@ mod tests {
             ("1e3", 1_000_000),
             ("-0", 0),
         ] {
-            assert_eq!(seconds(text), Ok(Duration::from_millis(millis)), "{text}");
+            assert_eq!(parse_duration(text), Ok(Duration::from_millis(millis)), "{text}");
         }
         for text in ["-1", "inf", "1e300", "18446744073709551615"] {
-            assert_eq!(seconds(text), Ok(ENDLESS), "{text}");
+            assert_eq!(parse_duration(text), Ok(FOREVER), "{text}");
         }
         for text in ["", "nan", "-2", "-inf", "1,5", "soon"] {
-            assert!(seconds(text).is_err(), "{text}");
+            assert!(parse_duration(text).is_err(), "{text}");
         }
     }
 
     #[test]
     fn a_time_is_a_number_with_its_unit() {
-        assert_eq!(validity("30d"), Ok(Duration::from_hours(30 * 24)));
-        assert_eq!(validity("45s"), Ok(Duration::from_secs(45)));
+        assert_eq!(parse_validity("30d"), Ok(Duration::from_hours(30 * 24)));
+        assert_eq!(parse_validity("45s"), Ok(Duration::from_secs(45)));
         for text in ["", "d", "30", "-1d", "1.5h", "1y", "40000d", "4000000000d", "3ä"] {
-            assert!(validity(text).is_err(), "{text:?}");
+            assert!(parse_validity(text).is_err(), "{text:?}");
         }
     }
 
@@ -141,24 +141,24 @@ mod tests {
             "1970-01-02T00:00:00Z",
             "1970-01-02T01:00+01:00",
         ] {
-            assert_eq!(moment(text), Ok(86_400_000), "{text}");
+            assert_eq!(parse_timestamp(text), Ok(86_400_000), "{text}");
         }
         for text in ["01/02/2024", "24-01-02", "1969-12-31", "2026-02-30", ""] {
-            assert!(moment(text).is_err(), "{text}");
+            assert!(parse_timestamp(text).is_err(), "{text}");
         }
     }
 
     proptest! {
         #[test]
         fn every_number_is_a_span_or_is_refused(count in proptest::num::f64::ANY, unit in "(ms|s|m|h|d)") {
-            prop_assert_eq!(seconds(&format!("{count}{unit}")).is_ok_and(|span| span <= ENDLESS), 0.0 <= count);
+            prop_assert_eq!(parse_duration(&format!("{count}{unit}")).is_ok_and(|span| span <= FOREVER), 0.0 <= count);
         }
 
         #[test]
         fn a_list_is_its_entries(entries in proptest::collection::vec((any::<i32>(), "[, \r\n]{1,3}"), 0..5), before in "[, ]?") {
             let text = entries.iter().fold(before, |text, (entry, after)| format!("{text}{entry}{after}"));
-            let meant: Vec<i32> = entries.iter().map(|entry| entry.0).collect();
-            prop_assert_eq!(text.parse::<List<i32>>().ok().map(|list| list.0), Some(meant).filter(|meant| !meant.is_empty()));
+            let selected: Vec<i32> = entries.iter().map(|entry| entry.0).collect();
+            prop_assert_eq!(text.parse::<CommaList<i32>>().ok().map(|list| list.0), Some(selected).filter(|selected| !selected.is_empty()));
         }
     }
 }

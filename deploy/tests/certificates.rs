@@ -9,17 +9,17 @@ use std::process::{Command, Output};
 use tempfile::TempDir;
 
 /// A place for certificates.
-struct Place(TempDir);
+struct PkiDir(TempDir);
 
-impl Place {
+impl PkiDir {
     fn new() -> Self {
         Self(tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap())
     }
 
     /// With two nodes and a client.
-    fn of_a_cluster() -> Self {
-        let place = Self::new();
-        place.done(
+    fn with_cluster() -> Self {
+        let pki = Self::new();
+        pki.run_ok(
             "create",
             &[
                 "broker-1=broker-1.example,10.0.0.5",
@@ -28,7 +28,7 @@ impl Place {
                 "orders",
             ],
         );
-        place
+        pki
     }
 
     fn file(&self, name: &str) -> PathBuf {
@@ -40,56 +40,56 @@ impl Place {
     }
 
     /// `millrace certificates COMMAND DIR …`.
-    fn run(&self, command: &str, words: &[&str]) -> Output {
+    fn run(&self, command: &str, args: &[&str]) -> Output {
         let mut millrace = Command::new(env!("CARGO_BIN_EXE_millrace"));
         millrace
             .args(["certificates", command])
             .arg(self.file(""))
-            .args(words);
+            .args(args);
         millrace.output().unwrap()
     }
 
-    fn done(&self, command: &str, words: &[&str]) -> serde_json::Value {
-        let output = self.run(command, &[words, &["--json"]].concat());
-        assert!(output.status.success(), "{command} {words:?}: {}", err(&output));
+    fn run_ok(&self, command: &str, args: &[&str]) -> serde_json::Value {
+        let output = self.run(command, &[args, &["--json"]].concat());
+        assert!(output.status.success(), "{command} {args:?}: {}", err(&output));
         serde_json::from_slice(&output.stdout).unwrap()
     }
 
-    fn refused(&self, command: &str, words: &[&str], code: i32, said: &str) {
-        let before = self.all();
-        let output = self.run(command, words);
+    fn assert_fails(&self, command: &str, args: &[&str], code: i32, expected: &str) {
+        let before = self.snapshot();
+        let output = self.run(command, args);
         assert_eq!(
             output.status.code(),
             Some(code),
-            "{command} {words:?}: {}",
+            "{command} {args:?}: {}",
             err(&output)
         );
         assert!(
-            err(&output).contains(said),
-            "{command} {words:?}: {}",
+            err(&output).contains(expected),
+            "{command} {args:?}: {}",
             err(&output)
         );
-        assert_eq!(before, self.all(), "{command} {words:?} changed something");
+        assert_eq!(before, self.snapshot(), "{command} {args:?} changed something");
     }
 
     /// What is listed of somebody.
     fn listed(&self, name: &str) -> serde_json::Value {
-        let list = self.done("list", &[]);
+        let list = self.run_ok("list", &[]);
         let mut rows = list.as_array().unwrap().iter();
         rows.find(|row| row["name"] == name).unwrap().clone()
     }
 
     /// Whether the certificate of somebody holds for whoever trusts what somebody else trusts.
-    fn trusts(&self, who: &str, whom: &str) -> bool {
+    fn trusts(&self, truster: &str, subject: &str) -> bool {
         let mut openssl = Command::new("openssl");
         openssl.args(["verify", "-x509_strict", "-purpose", "sslclient", "-CAfile"]);
-        openssl.arg(self.file(&format!("{who}/truststore.pem")));
-        openssl.arg(self.file(&format!("{whom}/keystore.pem")));
+        openssl.arg(self.file(&format!("{truster}/truststore.pem")));
+        openssl.arg(self.file(&format!("{subject}/keystore.pem")));
         openssl.output().unwrap().status.success()
     }
 
     /// Every file with its contents.
-    fn all(&self) -> BTreeMap<PathBuf, Vec<u8>> {
+    fn snapshot(&self) -> BTreeMap<PathBuf, Vec<u8>> {
         let mut files = BTreeMap::new();
         let mut folders = vec![self.0.path().to_owned()];
         while let Some(folder) = folders.pop() {
@@ -110,19 +110,19 @@ fn err(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-fn printed(program: &str, words: &[&str], file: &Path) -> String {
-    let output = Command::new(program).args(words).arg(file).output().unwrap();
+fn stdout_of(program: &str, args: &[&str], file: &Path) -> String {
+    let output = Command::new(program).args(args).arg(file).output().unwrap();
     assert!(output.status.success(), "{program}: {}", err(&output));
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 #[test]
 fn a_node_gets_a_certificate_for_its_names_and_for_no_other_node() {
-    let place = Place::of_a_cluster();
-    let text = printed(
+    let pki = PkiDir::with_cluster();
+    let text = stdout_of(
         "openssl",
         &["x509", "-noout", "-text", "-in"],
-        &place.file("broker-1/keystore.pem"),
+        &pki.file("broker-1/keystore.pem"),
     );
     for part in [
         "Subject: CN = broker-1\n",
@@ -133,115 +133,115 @@ fn a_node_gets_a_certificate_for_its_names_and_for_no_other_node() {
     ] {
         assert!(text.contains(part), "{part:?} is not in {text}");
     }
-    let text = printed(
+    let text = stdout_of(
         "openssl",
         &["x509", "-noout", "-text", "-in"],
-        &place.file("controller-101/keystore.pem"),
+        &pki.file("controller-101/keystore.pem"),
     );
     let names =
         "DNS:localhost, IP Address:127.0.0.1, IP Address:0:0:0:0:0:0:0:1, URI:millrace:controller:101\n";
     assert!(text.contains(names), "{text}");
-    let text = printed(
+    let text = stdout_of(
         "openssl",
         &["x509", "-noout", "-text", "-in"],
-        &place.file("orders/keystore.pem"),
+        &pki.file("orders/keystore.pem"),
     );
     assert!(
         !text.contains("Server Authentication") && !text.contains("URI:"),
         "{text}"
     );
-    assert!(place.trusts("broker-1", "orders") && place.trusts("orders", "broker-1"));
+    assert!(pki.trusts("broker-1", "orders") && pki.trusts("orders", "broker-1"));
 }
 
 #[test]
 fn java_reads_what_is_made() {
-    let place = Place::of_a_cluster();
-    let text = printed(
+    let pki = PkiDir::with_cluster();
+    let text = stdout_of(
         "keytool",
         &["-printcert", "-file"],
-        &place.file("broker-1/truststore.pem"),
+        &pki.file("broker-1/truststore.pem"),
     );
     assert!(text.contains("CN=millrace-authority-"), "{text}");
 }
 
 #[test]
 fn keys_are_their_owners_alone() {
-    let place = Place::of_a_cluster();
+    let pki = PkiDir::with_cluster();
     for name in [
         "authority/authority.pem",
         "broker-1/keystore.pem",
         "orders/keystore.pem",
     ] {
-        let mode = fs::metadata(place.file(name)).unwrap().permissions().mode();
+        let mode = fs::metadata(pki.file(name)).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o600, "{name}");
     }
 }
 
 #[test]
 fn a_command_given_again_changes_nothing_and_one_with_more_adds_to_it() {
-    let place = Place::of_a_cluster();
-    let before = place.all();
-    let same = place.done(
+    let pki = PkiDir::with_cluster();
+    let before = pki.snapshot();
+    let same = pki.run_ok(
         "create",
         &["broker-1=10.0.0.5,broker-1.example", "--client", "orders"],
     );
     assert_eq!(same["kept"], serde_json::json!(["broker-1", "orders"]));
-    assert_eq!(before, place.all());
+    assert_eq!(before, pki.snapshot());
 
-    let more = place.done("create", &["broker-{2..3}=broker-{2..3}.example"]);
+    let more = pki.run_ok("create", &["broker-{2..3}=broker-{2..3}.example"]);
 
     assert_eq!(more["made"][1]["name"], "broker-3");
     let users = "super.users=User:CN=broker-1;User:CN=broker-2;User:CN=broker-3;User:CN=controller-101\n";
-    assert!(place.text("controller-101/tls.properties").contains(users));
+    assert!(pki.text("controller-101/tls.properties").contains(users));
     let next = more["next"][0].as_str().unwrap();
     assert!(next.contains("super.users of broker-1, controller-101"), "{next}");
     assert_eq!(
-        before[&place.file("broker-1/keystore.pem")],
-        place.all()[&place.file("broker-1/keystore.pem")]
+        before[&pki.file("broker-1/keystore.pem")],
+        pki.snapshot()[&pki.file("broker-1/keystore.pem")]
     );
 }
 
 #[test]
 fn no_key_is_overwritten_unless_that_is_asked_for() {
-    let place = Place::of_a_cluster();
-    let words = ["broker-1=other.example", "--client", "billing"];
-    place.refused(
+    let pki = PkiDir::with_cluster();
+    let args = ["broker-1=other.example", "--client", "billing"];
+    pki.assert_fails(
         "create",
-        &words,
+        &args,
         1,
         "broker-1 has a certificate for broker-1.example,10.0.0.5; --replace makes",
     );
-    let before = place.text("broker-1/keystore.pem");
-    place.done("create", &["broker-1=other.example", "--replace"]);
-    assert_ne!(before, place.text("broker-1/keystore.pem"));
+    let before = pki.text("broker-1/keystore.pem");
+    pki.run_ok("create", &["broker-1=other.example", "--replace"]);
+    assert_ne!(before, pki.text("broker-1/keystore.pem"));
     assert_eq!(
-        place.listed("broker-1")["names"],
+        pki.listed("broker-1")["names"],
         serde_json::json!(["other.example"])
     );
 }
 
 #[test]
 fn what_is_not_understood_makes_nothing() {
-    let place = Place::new();
-    for (words, said) in [
+    let pki = PkiDir::new();
+    for (args, expected) in [
         (&["broker-1"][..], "names and addresses must follow"),
         (&["broker-1=a", "broker-1=b"], "a pattern in quotes"),
         (&["--client", "broker-1"], "broker-1 is a node"),
         (&["broker-1=a", "--valid", "1y"], "is no time such as 365d"),
         (&[], "NODE=NAME"),
     ] {
-        place.refused("create", words, 2, said);
+        pki.assert_fails("create", args, 2, expected);
     }
     for command in ["list", "renew", "exchange"] {
-        place.refused(command, &[], 2, "`millrace certificates create` begins");
+        pki.assert_fails(command, &[], 2, "`millrace certificates create` begins");
     }
 }
 
 #[test]
 fn what_ends_first_stands_first_and_a_check_fails_when_that_is_soon() {
-    let place = Place::of_a_cluster();
-    place.done("create", &["--client", "guest", "--valid", "20d"]);
-    let list = place.done("list", &[]);
+    let pki = PkiDir::with_cluster();
+    pki.run_ok("create", &["--client", "guest", "--valid", "20d"]);
+    let list = pki.run_ok("list", &[]);
     let names: Vec<&str> = list
         .as_array()
         .unwrap()
@@ -251,13 +251,8 @@ fn what_ends_first_stands_first_and_a_check_fails_when_that_is_soon() {
     assert_eq!((names[0], names[4], names.len()), ("guest", "authority", 5));
     assert_eq!(list[0]["days_left"], 19);
 
-    assert!(
-        place
-            .run("list", &["--check", "--within", "10d"])
-            .status
-            .success()
-    );
-    place.refused(
+    assert!(pki.run("list", &["--check", "--within", "10d"]).status.success());
+    pki.assert_fails(
         "list",
         &["--check"],
         1,
@@ -267,111 +262,111 @@ fn what_ends_first_stands_first_and_a_check_fails_when_that_is_soon() {
 
 #[test]
 fn those_that_end_soon_are_renewed_with_their_names_and_the_others_are_not() {
-    let place = Place::of_a_cluster();
-    place.done("create", &["broker-2=broker-2.example", "--valid", "20d"]);
+    let pki = PkiDir::with_cluster();
+    pki.run_ok("create", &["broker-2=broker-2.example", "--valid", "20d"]);
     let (old, other) = (
-        place.text("broker-2/keystore.pem"),
-        place.text("broker-1/keystore.pem"),
+        pki.text("broker-2/keystore.pem"),
+        pki.text("broker-1/keystore.pem"),
     );
 
-    let renewed = place.done("renew", &[]);
+    let renewed = pki.run_ok("renew", &[]);
 
     assert_eq!(renewed["made"].as_array().unwrap().len(), 1);
-    assert_ne!(old, place.text("broker-2/keystore.pem"));
-    assert_eq!(other, place.text("broker-1/keystore.pem"));
-    let row = place.listed("broker-2");
+    assert_ne!(old, pki.text("broker-2/keystore.pem"));
+    assert_eq!(other, pki.text("broker-1/keystore.pem"));
+    let row = pki.listed("broker-2");
     assert_eq!(
         (&row["subject"], &row["names"][0]),
         (&"CN=broker-2".into(), &"broker-2.example".into())
     );
-    assert_eq!(place.done("renew", &[])["made"], serde_json::json!([]));
+    assert_eq!(pki.run_ok("renew", &[])["made"], serde_json::json!([]));
     assert_eq!(
-        place.done("renew", &["--all"])["made"].as_array().unwrap().len(),
+        pki.run_ok("renew", &["--all"])["made"].as_array().unwrap().len(),
         4
     );
-    place.refused("renew", &["broker-9"], 1, "broker-9 has no certificate");
+    pki.assert_fails("renew", &["broker-9"], 1, "broker-9 has no certificate");
 }
 
 /// At every moment the folders that others have may still be those of the step before.
 #[test]
 fn an_exchanged_authority_interrupts_nobody() {
-    let place = Place::of_a_cluster();
-    let former = place.0.path().join("former");
+    let pki = PkiDir::with_cluster();
+    let former = pki.0.path().join("former");
     fs::create_dir(&former).unwrap();
-    let now = place.file("broker-1");
-    let is_trusted = |by: &Path, whom: &Path| {
+    let now = pki.file("broker-1");
+    let is_trusted = |by: &Path, subject: &Path| {
         let mut openssl = Command::new("openssl");
         openssl
             .args(["verify", "-CAfile"])
             .arg(by.join("truststore.pem"))
-            .arg(whom.join("keystore.pem"));
+            .arg(subject.join("keystore.pem"));
         openssl.output().unwrap().status.success()
     };
-    place.refused("exchange", &["use-new"], 1, "begin with trust-both");
+    pki.assert_fails("exchange", &["use-new"], 1, "begin with trust-both");
     for step in ["trust-both", "use-new", "forget-old"] {
         for name in ["truststore.pem", "keystore.pem"] {
             fs::copy(now.join(name), former.join(name)).unwrap();
         }
-        let done = place.done("exchange", &[step]);
+        let done = pki.run_ok("exchange", &[step]);
         assert!(is_trusted(&former, &now), "{step}: the new one is not trusted");
         assert!(is_trusted(&now, &former), "{step}: the former one is not trusted");
 
-        let before = place.all();
-        assert_eq!(place.done("exchange", &[step])["next"], done["next"]);
-        assert_eq!(before, place.all(), "{step}, done again, changed something");
+        let before = pki.snapshot();
+        assert_eq!(pki.run_ok("exchange", &[step])["next"], done["next"]);
+        assert_eq!(before, pki.snapshot(), "{step}, done again, changed something");
         if step == "trust-both" {
-            place.refused("exchange", &["forget-old"], 1, "use-new comes first");
+            pki.assert_fails("exchange", &["forget-old"], 1, "use-new comes first");
         }
     }
-    assert!(!place.file("authority/next.pem").exists());
-    assert_eq!(place.text("orders/truststore.pem").matches("BEGIN").count(), 1);
+    assert!(!pki.file("authority/next.pem").exists());
+    assert_eq!(pki.text("orders/truststore.pem").matches("BEGIN").count(), 1);
 }
 
 /// As if the power had gone after the first of several keys.
 #[test]
 fn a_step_that_was_interrupted_goes_on_where_it_stopped() {
-    let place = Place::of_a_cluster();
-    place.done("exchange", &["trust-both"]);
-    let old = place.text("broker-1/keystore.pem");
-    place.done("exchange", &["use-new"]);
-    let new = place.text("controller-101/keystore.pem");
-    fs::write(place.file("broker-1/keystore.pem"), old).unwrap();
-    fs::remove_file(place.file("controller-101/tls.properties")).unwrap();
+    let pki = PkiDir::with_cluster();
+    pki.run_ok("exchange", &["trust-both"]);
+    let old = pki.text("broker-1/keystore.pem");
+    pki.run_ok("exchange", &["use-new"]);
+    let new = pki.text("controller-101/keystore.pem");
+    fs::write(pki.file("broker-1/keystore.pem"), old).unwrap();
+    fs::remove_file(pki.file("controller-101/tls.properties")).unwrap();
 
-    place.refused("exchange", &["forget-old"], 1, "use-new comes first");
-    let done = place.done("exchange", &["use-new"]);
+    pki.assert_fails("exchange", &["forget-old"], 1, "use-new comes first");
+    let done = pki.run_ok("exchange", &["use-new"]);
 
     assert_eq!(done["made"].as_array().unwrap().len(), 1);
-    assert_eq!(new, place.text("controller-101/keystore.pem"));
-    assert!(place.file("controller-101/tls.properties").exists());
+    assert_eq!(new, pki.text("controller-101/keystore.pem"));
+    assert!(pki.file("controller-101/tls.properties").exists());
     // Whoever comes now is signed by the new one as well.
-    place.done("create", &["--client", "late"]);
-    place.done("exchange", &["forget-old"]);
-    assert!(place.trusts("broker-1", "late"));
+    pki.run_ok("create", &["--client", "late"]);
+    pki.run_ok("exchange", &["forget-old"]);
+    assert!(pki.trusts("broker-1", "late"));
 }
 
 #[test]
 fn files_say_where_they_will_lie_and_go_on_to_say_so() {
-    let place = Place::new();
-    place.done("create", &["broker-1=a.example", "--at", "/etc/millrace/tls"]);
-    place.done("create", &["broker-2=b.example"]);
-    let lines = place.text("broker-1/tls.properties");
+    let pki = PkiDir::new();
+    pki.run_ok("create", &["broker-1=a.example", "--at", "/etc/millrace/tls"]);
+    pki.run_ok("create", &["broker-2=b.example"]);
+    let lines = pki.text("broker-1/tls.properties");
     assert!(
         lines.contains("\nssl.keystore.location=/etc/millrace/tls/keystore.pem\n"),
         "{lines}"
     );
     let here = format!(
         "\nssl.keystore.location={}\n",
-        place.file("broker-2/keystore.pem").display()
+        pki.file("broker-2/keystore.pem").display()
     );
-    assert!(place.text("broker-2/tls.properties").contains(&here));
+    assert!(pki.text("broker-2/tls.properties").contains(&here));
 }
 
 #[test]
 fn a_broken_file_is_named() {
-    let place = Place::of_a_cluster();
-    fs::write(place.file("orders/keystore.pem"), "nothing").unwrap();
-    place.refused(
+    let pki = PkiDir::with_cluster();
+    fs::write(pki.file("orders/keystore.pem"), "nothing").unwrap();
+    pki.assert_fails(
         "renew",
         &["--all"],
         1,

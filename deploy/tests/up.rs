@@ -16,23 +16,23 @@ use tokio::net::TcpStream;
 use tokio::process::{Child, ChildStderr, ChildStdout, Command};
 
 /// A directory with the command and its stand-ins, and a place for a cluster.
-struct Place {
+struct Fixture {
     dir: TempDir,
     port: u16,
 }
 
-impl Place {
+impl Fixture {
     fn new() -> Self {
-        Self::of(3)
+        Self::for_nodes(3)
     }
 
     /// With ports for so many nodes.
-    fn of(nodes: u16) -> Self {
+    fn for_nodes(nodes: u16) -> Self {
         // Linked, not copied: a copy could still be open for writing in a process that another test just forked.
         let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-        let stand_ins = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stand_ins");
+        let stubs = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stand_ins");
         for name in ["millrace-broker", "millrace-controller"] {
-            std::os::unix::fs::symlink(stand_ins.join(name), dir.path().join(name)).unwrap();
+            std::os::unix::fs::symlink(stubs.join(name), dir.path().join(name)).unwrap();
         }
         std::fs::hard_link(env!("CARGO_BIN_EXE_millrace"), dir.path().join("millrace")).unwrap();
         Self {
@@ -112,7 +112,7 @@ struct Up {
 
 impl Up {
     /// The line that is printed when the cluster serves.
-    async fn serving(&mut self) -> serde_json::Value {
+    async fn ready_line(&mut self) -> serde_json::Value {
         let line = self
             .out
             .next_line()
@@ -123,7 +123,7 @@ impl Up {
     }
 
     /// Progress up to and with the first line that holds `part`.
-    async fn told(&mut self, part: &str) -> Vec<String> {
+    async fn stderr_until(&mut self, part: &str) -> Vec<String> {
         let mut lines = Vec::new();
         while let Some(line) = self.err.next_line().await.unwrap() {
             let found = line.contains(part);
@@ -140,7 +140,7 @@ impl Up {
     }
 
     /// The exit code, and everything that was told until the end.
-    async fn end(mut self) -> (Option<i32>, Vec<String>) {
+    async fn wait_for_exit(mut self) -> (Option<i32>, Vec<String>) {
         let mut lines = Vec::new();
         while let Some(line) = self.err.next_line().await.unwrap() {
             lines.push(line);
@@ -159,16 +159,16 @@ fn pid(serving: &serde_json::Value, name: &str) -> u32 {
 }
 
 /// A node that somebody begins with this line and that serves.
-async fn by_hand(line: &str) -> Child {
-    let words: Vec<&str> = line.split(' ').collect();
-    let mut child = Command::new(words[0])
-        .args(&words[1..])
+async fn start_manually(line: &str) -> Child {
+    let args: Vec<&str> = line.split(' ').collect();
+    let mut child = Command::new(args[0])
+        .args(&args[1..])
         .stderr(Stdio::piped())
         .kill_on_drop(true)
         .spawn()
         .unwrap();
-    let mut said = BufReader::new(child.stderr.take().unwrap()).lines();
-    assert_eq!(said.next_line().await.unwrap().as_deref(), Some("ready"));
+    let mut output_text = BufReader::new(child.stderr.take().unwrap()).lines();
+    assert_eq!(output_text.next_line().await.unwrap().as_deref(), Some("ready"));
     child
 }
 
@@ -181,18 +181,18 @@ fn position(lines: &[String], part: &str) -> usize {
 
 #[tokio::test]
 async fn a_cluster_serves_and_stops_brokers_first_and_starts_again_as_the_same() {
-    let place = Place::new();
-    let mut up = place.up(&[]);
+    let fixture = Fixture::new();
+    let mut up = fixture.up(&[]);
 
-    let serving = up.serving().await;
+    let serving = up.ready_line().await;
     up.terminate();
-    let (code, lines) = up.end().await;
+    let (code, lines) = up.wait_for_exit().await;
 
     assert_eq!(
         serving["bootstrap"],
-        format!("127.0.0.1:{},127.0.0.1:{}", place.port, place.port + 1)
+        format!("127.0.0.1:{},127.0.0.1:{}", fixture.port, fixture.port + 1)
     );
-    assert_eq!(serving["controllers"], format!("127.0.0.1:{}", place.port + 2));
+    assert_eq!(serving["controllers"], format!("127.0.0.1:{}", fixture.port + 2));
     assert_eq!(serving["pids"].as_object().unwrap().len(), 3);
     assert_eq!(code, Some(0), "{lines:#?}");
     let last_broker = position(&lines, "broker-1 stopped").max(position(&lines, "broker-2 stopped"));
@@ -202,35 +202,35 @@ async fn a_cluster_serves_and_stops_brokers_first_and_starts_again_as_the_same()
     );
     position(&lines, "controller-101 stopped");
 
-    let mut again = place.up(&[]);
-    assert_eq!(again.serving().await["cluster_id"], serving["cluster_id"]);
-    again.terminate();
-    assert_eq!(again.end().await.0, Some(0));
+    let mut retried = fixture.up(&[]);
+    assert_eq!(retried.ready_line().await["cluster_id"], serving["cluster_id"]);
+    retried.terminate();
+    assert_eq!(retried.wait_for_exit().await.0, Some(0));
 }
 
 /// It asks its brokers as every client does, by the file that it prints.
 #[tokio::test]
 async fn a_protected_cluster_serves_whoever_has_the_certificate_that_is_told() {
-    let place = Place::of(4);
-    let mut up = place.up(&["--secure"]);
+    let fixture = Fixture::for_nodes(4);
+    let mut up = fixture.up(&["--secure"]);
 
-    let serving = up.serving().await;
+    let serving = up.ready_line().await;
     let config = serving["command_config"].as_str().unwrap();
-    let mut status = Command::new(place.dir.path().join("millrace"));
-    status.args(["status", "--bootstrap", &format!("127.0.0.1:{}", place.port)]);
-    let stranger = status.output().await.unwrap();
+    let mut status = Command::new(fixture.dir.path().join("millrace"));
+    status.args(["status", "--bootstrap", &format!("127.0.0.1:{}", fixture.port)]);
+    let outsider = status.output().await.unwrap();
     let known = status.args(["--command-config", config]).output().await.unwrap();
     up.terminate();
 
-    assert_eq!(up.end().await.0, Some(0));
-    let shown = |output: std::process::Output| String::from_utf8(output.stdout).unwrap();
-    assert!(!shown(stranger).contains("brokers: "));
-    let known = shown(known);
+    assert_eq!(up.wait_for_exit().await.0, Some(0));
+    let displayed = |output: std::process::Output| String::from_utf8(output.stdout).unwrap();
+    assert!(!displayed(outsider).contains("brokers: "));
+    let known = displayed(known);
     assert!(known.contains("brokers: 1"), "{known}");
 
     // Passwords are their owner's alone, and stand in no other configuration than those of the controllers.
-    let told = serving["user_config"].as_str().unwrap();
-    let text = std::fs::read_to_string(told).unwrap();
+    let stderr_text = serving["user_config"].as_str().unwrap();
+    let text = std::fs::read_to_string(stderr_text).unwrap();
     let password = text
         .split("password=\"")
         .nth(1)
@@ -238,11 +238,11 @@ async fn a_protected_cluster_serves_whoever_has_the_certificate_that_is_told() {
         .split('"')
         .next()
         .unwrap();
-    let of = |node: &str| place.cluster().join(node).join("server.properties");
+    let of = |node: &str| fixture.cluster().join(node).join("server.properties");
     let holds = |path: &Path| std::fs::read_to_string(path).unwrap().contains(password);
     assert!(holds(&of("controller-101")) && !holds(&of("broker-1")));
     let controller = of("controller-101");
-    for path in [Path::new(told), controller.as_path()] {
+    for path in [Path::new(stderr_text), controller.as_path()] {
         assert_eq!(std::fs::metadata(path).unwrap().permissions().mode() & 0o077, 0);
     }
 }
@@ -250,13 +250,13 @@ async fn a_protected_cluster_serves_whoever_has_the_certificate_that_is_told() {
 /// The command was killed, and its nodes with it.
 #[tokio::test]
 async fn a_terminal_that_is_closed_stops_a_cluster_in_order_and_habits_do_not() {
-    let place = Place::new();
-    let mut up = place.up(&[]);
-    up.serving().await;
+    let fixture = Fixture::new();
+    let mut up = fixture.up(&[]);
+    up.ready_line().await;
     for sent in [Signal::QUIT, Signal::USR1, Signal::USR2, Signal::HUP] {
         signal(up.child.id().unwrap(), sent);
     }
-    let (code, lines) = up.end().await;
+    let (code, lines) = up.wait_for_exit().await;
     assert_eq!(code, Some(0), "{lines:#?}");
     position(&lines, "broker-1 stopped (exit code 0)");
     position(&lines, "controller-101 stopped");
@@ -265,11 +265,11 @@ async fn a_terminal_that_is_closed_stops_a_cluster_in_order_and_habits_do_not() 
 /// `millrace up 2>&1 | less` could not be stopped.
 #[tokio::test]
 async fn a_cluster_is_stopped_though_nobody_reads_what_is_told() {
-    let place = Place::new();
+    let fixture = Fixture::new();
     let (_reader, mut writer) = std::io::pipe().unwrap();
     let size = rustix::pipe::fcntl_getpipe_size(&writer).unwrap();
     writer.write_all(&vec![b'\n'; size]).unwrap();
-    let mut child = place.command("1", &[]).stderr(writer).spawn().unwrap();
+    let mut child = fixture.command("1", &[]).stderr(writer).spawn().unwrap();
     let mut out = BufReader::new(child.stdout.take().unwrap()).lines();
     assert!(out.next_line().await.unwrap().is_some(), "it serves");
     signal(child.id().unwrap(), Signal::TERM);
@@ -278,8 +278,8 @@ async fn a_cluster_is_stopped_though_nobody_reads_what_is_told() {
 
 #[tokio::test]
 async fn a_node_that_cannot_start_is_shown_with_its_last_words_and_ends_the_start() {
-    let place = Place::new();
-    let (code, lines) = place.up(&["--set", "broker.rack=broken"]).end().await;
+    let fixture = Fixture::new();
+    let (code, lines) = fixture.up(&["--set", "broker.rack=broken"]).wait_for_exit().await;
     assert_eq!(code, Some(1), "{lines:#?}");
     position(&lines, "ended by itself: exit code 1");
     position(&lines, "  | the disk is on fire");
@@ -288,30 +288,30 @@ async fn a_node_that_cannot_start_is_shown_with_its_last_words_and_ends_the_star
 
 #[tokio::test]
 async fn a_node_that_is_killed_is_reported_and_the_others_go_on() {
-    let place = Place::new();
-    let mut up = place.up(&[]);
-    let serving = up.serving().await;
+    let fixture = Fixture::new();
+    let mut up = fixture.up(&[]);
+    let serving = up.ready_line().await;
 
     signal(
         u32::try_from(serving["pids"]["broker-2"].as_u64().unwrap()).unwrap(),
         Signal::KILL,
     );
 
-    let told = up.told("the others go on").await;
-    position(&told, "broker-2 ended by itself: killed by signal 9");
-    position(&told, "broker-2/server.properties");
+    let stderr_text = up.stderr_until("the others go on").await;
+    position(&stderr_text, "broker-2 ended by itself: killed by signal 9");
+    position(&stderr_text, "broker-2/server.properties");
     up.terminate();
-    let (code, lines) = up.end().await;
+    let (code, lines) = up.wait_for_exit().await;
     assert_eq!(code, Some(0), "{lines:#?}");
     position(&lines, "stopping brokers: broker-1");
 }
 
 #[tokio::test]
 async fn nodes_end_with_a_command_that_is_killed() {
-    let place = Place::new();
-    let mut up = place.up(&[]);
-    up.serving().await;
-    let mut connection = TcpStream::connect(("127.0.0.1", place.port)).await.unwrap();
+    let fixture = Fixture::new();
+    let mut up = fixture.up(&[]);
+    up.ready_line().await;
+    let mut connection = TcpStream::connect(("127.0.0.1", fixture.port)).await.unwrap();
 
     signal(up.child.id().unwrap(), Signal::KILL);
 
@@ -324,47 +324,47 @@ async fn nodes_end_with_a_command_that_is_killed() {
 
 #[tokio::test]
 async fn two_cannot_run_in_one_directory() {
-    let place = Place::new();
-    let mut up = place.up(&[]);
-    up.serving().await;
+    let fixture = Fixture::new();
+    let mut up = fixture.up(&[]);
+    up.ready_line().await;
 
-    let (code, lines) = place.up(&[]).end().await;
+    let (code, lines) = fixture.up(&[]).wait_for_exit().await;
 
     assert_eq!(code, Some(2), "{lines:#?}");
     position(&lines, "another `millrace up` runs there");
     up.terminate();
-    assert_eq!(up.end().await.0, Some(0));
+    assert_eq!(up.wait_for_exit().await.0, Some(0));
 }
 
 #[tokio::test]
 async fn a_taken_port_begins_nothing() {
-    let place = Place::new();
-    let held = TcpListener::bind(("127.0.0.1", place.port + 1)).unwrap();
-    let (code, lines) = place.up(&[]).end().await;
+    let fixture = Fixture::new();
+    let held = TcpListener::bind(("127.0.0.1", fixture.port + 1)).unwrap();
+    let (code, lines) = fixture.up(&[]).wait_for_exit().await;
     drop(held);
     assert_eq!(code, Some(2), "{lines:#?}");
     position(
         &lines,
         &format!(
             "127.0.0.1:{} for broker-2: another process listens there",
-            place.port + 1
+            fixture.port + 1
         ),
     );
     position(&lines, &format!("(process {})", std::process::id()));
-    assert!(!place.cluster().exists(), "nothing was made");
+    assert!(!fixture.cluster().exists(), "nothing was made");
 }
 
 #[tokio::test]
 async fn a_start_that_is_refused_leaves_no_lock_in_a_directory_that_was_there() {
-    let place = Place::new();
-    std::fs::create_dir(place.cluster()).unwrap();
-    let held = TcpListener::bind(("127.0.0.1", place.port + 1)).unwrap();
-    let (code, lines) = place.up(&[]).end().await;
+    let fixture = Fixture::new();
+    std::fs::create_dir(fixture.cluster()).unwrap();
+    let held = TcpListener::bind(("127.0.0.1", fixture.port + 1)).unwrap();
+    let (code, lines) = fixture.up(&[]).wait_for_exit().await;
     drop(held);
     assert_eq!(code, Some(2), "{lines:#?}");
     position(&lines, "another process listens there");
     assert_eq!(
-        std::fs::read_dir(place.cluster()).unwrap().count(),
+        std::fs::read_dir(fixture.cluster()).unwrap().count(),
         0,
         "nothing was made"
     );
@@ -372,27 +372,27 @@ async fn a_start_that_is_refused_leaves_no_lock_in_a_directory_that_was_there() 
 
 #[tokio::test]
 async fn a_wrong_setting_begins_nothing() {
-    let place = Place::new();
-    let (code, lines) = place.up(&["--set", "num.partitions=0"]).end().await;
+    let fixture = Fixture::new();
+    let (code, lines) = fixture.up(&["--set", "num.partitions=0"]).wait_for_exit().await;
     assert_eq!(code, Some(2), "{lines:#?}");
     position(
         &lines,
         "num.partitions=0: not allowed; a whole number of 1 or more",
     );
-    assert!(!place.cluster().exists(), "nothing was made");
+    assert!(!fixture.cluster().exists(), "nothing was made");
 }
 
 /// With fewer brokers than the cluster was begun with it started silently, and its partitions lacked their replicas.
 #[tokio::test]
 async fn no_broker_that_holds_data_is_left_out() {
-    let place = Place::new();
-    let mut up = place.up(&[]);
-    up.serving().await;
+    let fixture = Fixture::new();
+    let mut up = fixture.up(&[]);
+    up.ready_line().await;
     up.terminate();
-    assert_eq!(up.end().await.0, Some(0));
-    std::fs::create_dir_all(place.cluster().join("broker-3/data")).unwrap();
+    assert_eq!(up.wait_for_exit().await.0, Some(0));
+    std::fs::create_dir_all(fixture.cluster().join("broker-3/data")).unwrap();
 
-    let (code, lines) = place.up(&[]).end().await;
+    let (code, lines) = fixture.up(&[]).wait_for_exit().await;
 
     assert_eq!(code, Some(2), "{lines:#?}");
     position(
@@ -404,21 +404,21 @@ async fn no_broker_that_holds_data_is_left_out() {
 #[tokio::test]
 async fn a_setting_that_comes_too_late_is_said_to() {
     const LATE: &[&str] = &["--set", "min.insync.replicas=2"];
-    let place = Place::new();
-    let mut first = place.up(LATE);
-    first.serving().await;
+    let fixture = Fixture::new();
+    let mut first = fixture.up(LATE);
+    first.ready_line().await;
     first.terminate();
-    let (_, lines) = first.end().await;
+    let (_, lines) = first.wait_for_exit().await;
     assert!(
         !lines.iter().any(|line| line.contains("has no effect")),
         "{lines:#?}"
     );
 
-    let mut again = place.up(LATE);
-    again.serving().await;
-    again.terminate();
+    let mut retried = fixture.up(LATE);
+    retried.ready_line().await;
+    retried.terminate();
 
-    let (_, lines) = again.end().await;
+    let (_, lines) = retried.wait_for_exit().await;
     position(&lines, "warning: --set min.insync.replicas=2 has no effect");
     position(&lines, "millrace config set brokers min.insync.replicas=2");
 }
@@ -426,29 +426,29 @@ async fn a_setting_that_comes_too_late_is_said_to() {
 /// Brokers wait for controllers to take their leaderships over; where none runs that was a long and silent wait.
 #[tokio::test]
 async fn without_controllers_brokers_that_wait_for_them_are_stopped_soon() {
-    let place = Place::new();
-    let mut up = place.up(&["--set", "broker.rack=stubborn"]);
-    let serving = up.serving().await;
+    let fixture = Fixture::new();
+    let mut up = fixture.up(&["--set", "broker.rack=stubborn"]);
+    let serving = up.ready_line().await;
     signal(
         u32::try_from(serving["pids"]["controller-101"].as_u64().unwrap()).unwrap(),
         Signal::KILL,
     );
-    up.told("the others go on").await;
+    up.stderr_until("the others go on").await;
 
     up.terminate();
-    let (code, lines) = up.end().await;
+    let (code, lines) = up.wait_for_exit().await;
 
     assert_eq!(code, Some(1), "{lines:#?}");
-    let said = position(
+    let output_text = position(
         &lines,
         "no controller runs: nobody can take over from them; after 5 s they stop without that",
     );
     assert!(
-        said < position(&lines, "asking again: broker-1, broker-2"),
+        output_text < position(&lines, "asking again: broker-1, broker-2"),
         "{lines:#?}"
     );
     assert!(
-        said < position(&lines, "killing broker-1, broker-2"),
+        output_text < position(&lines, "killing broker-1, broker-2"),
         "{lines:#?}"
     );
 }
@@ -456,24 +456,24 @@ async fn without_controllers_brokers_that_wait_for_them_are_stopped_soon() {
 /// They were killed, and the next start had to check their logs.
 #[tokio::test]
 async fn without_controllers_brokers_are_asked_again_and_end_in_order() {
-    let place = Place::new();
-    let mut up = place.up(&["--set", "broker.rack=patient"]);
-    let serving = up.serving().await;
+    let fixture = Fixture::new();
+    let mut up = fixture.up(&["--set", "broker.rack=patient"]);
+    let serving = up.ready_line().await;
     signal(pid(&serving, "controller-101"), Signal::KILL);
-    up.told("the others go on").await;
+    up.stderr_until("the others go on").await;
 
     up.terminate();
-    up.told("after 5 s they stop without that").await;
+    up.stderr_until("after 5 s they stop without that").await;
     // Held up until both took the first signal: a second one would be one with it before.
     let command = up.child.id().unwrap();
     signal(command, Signal::STOP);
-    for port in [place.port, place.port + 1] {
+    for port in [fixture.port, fixture.port + 1] {
         let mut connection = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
         connection.write_all(&[0; 4]).await.unwrap();
         assert_eq!(connection.read(&mut [0; 1]).await.unwrap(), 1);
     }
     signal(command, Signal::CONT);
-    let (code, lines) = up.end().await;
+    let (code, lines) = up.wait_for_exit().await;
 
     assert_eq!(code, Some(0), "{lines:#?}");
     position(&lines, "asking again: broker-1, broker-2");
@@ -484,20 +484,20 @@ async fn without_controllers_brokers_are_asked_again_and_end_in_order() {
 /// The command that begins a node again made a process that Ctrl-C did not stop, and the next start found its port taken.
 #[tokio::test]
 async fn what_is_begun_again_by_hand_is_stopped_with_the_rest() {
-    let place = Place::new();
-    let mut up = place.up(&[]);
-    let serving = up.serving().await;
+    let fixture = Fixture::new();
+    let mut up = fixture.up(&[]);
+    let serving = up.ready_line().await;
     signal(pid(&serving, "broker-2"), Signal::KILL);
-    let told = up.told("Ctrl-C here stops it with them: ").await;
-    let mut again = by_hand(told.last().unwrap().split("with them: ").nth(1).unwrap()).await;
+    let stderr_text = up.stderr_until("Ctrl-C here stops it with them: ").await;
+    let mut retried = start_manually(stderr_text.last().unwrap().split("with them: ").nth(1).unwrap()).await;
 
     up.terminate();
-    let (code, lines) = up.end().await;
+    let (code, lines) = up.wait_for_exit().await;
 
     assert_eq!(code, Some(0), "{lines:#?}");
     let line = format!(
         "broker-2 was begun by hand (process {}), and is stopped as well",
-        again.id().unwrap()
+        retried.id().unwrap()
     );
     assert!(position(&lines, &line) < position(&lines, "stopping brokers: broker-1, broker-2"));
     assert!(
@@ -505,48 +505,51 @@ async fn what_is_begun_again_by_hand_is_stopped_with_the_rest() {
             < position(&lines, "stopping controllers: controller-101"),
         "{lines:#?}"
     );
-    assert_eq!(again.wait().await.unwrap().code(), Some(0));
+    assert_eq!(retried.wait().await.unwrap().code(), Some(0));
 }
 
 /// With the last node that it had begun it lost sight of those begun by hand: they ended, and it stayed with none.
 #[tokio::test]
 async fn the_end_of_the_last_node_is_noticed_where_that_was_begun_by_hand() {
-    let place = Place::new();
-    let mut up = place.up(&[]);
-    let serving = up.serving().await;
+    let fixture = Fixture::new();
+    let mut up = fixture.up(&[]);
+    let serving = up.ready_line().await;
     signal(pid(&serving, "broker-2"), Signal::KILL);
-    let told = up.told("Ctrl-C here stops it with them: ").await;
-    let mut again = by_hand(told.last().unwrap().split("with them: ").nth(1).unwrap()).await;
+    let stderr_text = up.stderr_until("Ctrl-C here stops it with them: ").await;
+    let mut retried = start_manually(stderr_text.last().unwrap().split("with them: ").nth(1).unwrap()).await;
     for name in ["controller-101", "broker-1"] {
         signal(pid(&serving, name), Signal::KILL);
-        up.told("the others go on").await;
+        up.stderr_until("the others go on").await;
     }
 
-    signal(again.id().unwrap(), Signal::TERM);
+    signal(retried.id().unwrap(), Signal::TERM);
 
-    let (code, lines) = up.end().await;
+    let (code, lines) = up.wait_for_exit().await;
     assert_eq!(code, Some(1), "{lines:#?}");
     position(&lines, "broker-2 ended by itself: begun by hand");
     position(&lines, "no node is left");
-    assert_eq!(again.wait().await.unwrap().code(), Some(0));
+    assert_eq!(retried.wait().await.unwrap().code(), Some(0));
 }
 
 /// "Another process listens there; choose other ports", it said, and with other ports the directory was taken.
 #[tokio::test]
 async fn nodes_of_the_same_cluster_that_still_run_are_named() {
-    let place = Place::new();
-    let mut up = place.up(&[]);
-    up.serving().await;
+    let fixture = Fixture::new();
+    let mut up = fixture.up(&[]);
+    up.ready_line().await;
     up.terminate();
-    assert_eq!(up.end().await.0, Some(0));
+    assert_eq!(up.wait_for_exit().await.0, Some(0));
     // Neither the program nor the directory goes by its usual name.
-    let (program, link) = (place.dir.path().join("new-build"), place.dir.path().join("link"));
-    std::os::unix::fs::symlink(place.dir.path().join("millrace-broker"), &program).unwrap();
-    std::os::unix::fs::symlink(place.cluster(), &link).unwrap();
+    let (program, link) = (
+        fixture.dir.path().join("new-build"),
+        fixture.dir.path().join("link"),
+    );
+    std::os::unix::fs::symlink(fixture.dir.path().join("millrace-broker"), &program).unwrap();
+    std::os::unix::fs::symlink(fixture.cluster(), &link).unwrap();
     let config = link.join("broker-1/server.properties");
-    let mut left = by_hand(&format!("{} --config {}", program.display(), config.display())).await;
+    let mut left = start_manually(&format!("{} --config {}", program.display(), config.display())).await;
 
-    let (code, lines) = place.up(&[]).end().await;
+    let (code, lines) = fixture.up(&[]).wait_for_exit().await;
 
     assert_eq!(code, Some(2), "{lines:#?}");
     let process = left.id().unwrap();
@@ -561,10 +564,10 @@ async fn nodes_of_the_same_cluster_that_still_run_are_named() {
     );
     signal(process, Signal::TERM);
     assert_eq!(left.wait().await.unwrap().code(), Some(0));
-    let mut again = place.up(&[]);
-    again.serving().await;
-    again.terminate();
-    assert_eq!(again.end().await.0, Some(0));
+    let mut retried = fixture.up(&[]);
+    retried.ready_line().await;
+    retried.terminate();
+    assert_eq!(retried.wait_for_exit().await.0, Some(0));
 }
 
 /// Every write with acks=all waited once a broker was away, and nothing had told so.
@@ -572,46 +575,46 @@ async fn nodes_of_the_same_cluster_that_still_run_are_named() {
 async fn a_minimum_that_so_few_brokers_cannot_reach_is_warned_of_when_it_is_taken() {
     const HIGH: &[&str] = &["--set", "min.insync.replicas=5"];
     let warning = "warning: min.insync.replicas=5: with 2 brokers";
-    let place = Place::new();
-    let mut first = place.up(HIGH);
-    first.serving().await;
+    let fixture = Fixture::new();
+    let mut first = fixture.up(HIGH);
+    first.ready_line().await;
     first.terminate();
-    let (_, lines) = first.end().await;
+    let (_, lines) = first.wait_for_exit().await;
     position(&lines, warning);
     position(
         &lines,
         "use --brokers 5, or `millrace config set brokers min.insync.replicas=1 ",
     );
 
-    let mut again = place.up(HIGH);
-    again.serving().await;
-    again.terminate();
+    let mut retried = fixture.up(HIGH);
+    retried.ready_line().await;
+    retried.terminate();
 
-    let (_, lines) = again.end().await;
+    let (_, lines) = retried.wait_for_exit().await;
     assert!(!lines.iter().any(|line| line.contains(warning)), "{lines:#?}");
 }
 
 /// One controller of three can take nothing over either, and was waited for a minute.
 #[tokio::test]
 async fn brokers_that_wait_for_too_few_controllers_are_stopped_soon() {
-    let place = Place::of(5);
-    let mut up = place.up_with("3", &["--set", "broker.rack=stubborn"]);
-    let serving = up.serving().await;
+    let fixture = Fixture::for_nodes(5);
+    let mut up = fixture.up_with("3", &["--set", "broker.rack=stubborn"]);
+    let serving = up.ready_line().await;
     for name in ["controller-101", "controller-103"] {
         let pid = serving["pids"][name].as_u64().unwrap();
         signal(u32::try_from(pid).unwrap(), Signal::KILL);
-        up.told("the others go on").await;
+        up.stderr_until("the others go on").await;
     }
 
     up.terminate();
-    let (code, lines) = up.end().await;
+    let (code, lines) = up.wait_for_exit().await;
 
     assert_eq!(code, Some(1), "{lines:#?}");
-    let why =
+    let reason =
         "only 1 of 3 controllers runs: nobody can take over from them; after 5 s they stop without that";
-    let said = position(&lines, why);
+    let output_text = position(&lines, reason);
     assert!(
-        said < position(&lines, "killing broker-1, broker-2"),
+        output_text < position(&lines, "killing broker-1, broker-2"),
         "{lines:#?}"
     );
     position(&lines, "stopping controllers: controller-102");
@@ -621,32 +624,32 @@ async fn brokers_that_wait_for_too_few_controllers_are_stopped_soon() {
 /// the end of a command it was stopped.
 #[tokio::test]
 async fn a_process_that_only_names_a_node_is_let_alone() {
-    let place = Place::new();
-    let mut up = place.up(&[]);
-    let serving = up.serving().await;
+    let fixture = Fixture::new();
+    let mut up = fixture.up(&[]);
+    let serving = up.ready_line().await;
     let mut other = Command::new("sh")
         .args(["-c", "echo ready >&2; read word"])
-        .arg(place.dir.path().join("millrace-broker"))
+        .arg(fixture.dir.path().join("millrace-broker"))
         .arg("--config")
-        .arg(place.cluster().join("broker-2/server.properties"))
+        .arg(fixture.cluster().join("broker-2/server.properties"))
         .stdin(Stdio::piped())
         .stderr(Stdio::piped())
         .kill_on_drop(true)
         .spawn()
         .unwrap();
-    let mut said = BufReader::new(other.stderr.take().unwrap()).lines();
-    assert_eq!(said.next_line().await.unwrap().as_deref(), Some("ready"));
+    let mut output_text = BufReader::new(other.stderr.take().unwrap()).lines();
+    assert_eq!(output_text.next_line().await.unwrap().as_deref(), Some("ready"));
     signal(pid(&serving, "broker-2"), Signal::KILL);
-    up.told("the others go on").await;
+    up.stderr_until("the others go on").await;
     up.terminate();
-    let (code, lines) = up.end().await;
+    let (code, lines) = up.wait_for_exit().await;
     assert_eq!(code, Some(0), "{lines:#?}");
 
-    let mut again = place.up(&[]);
-    again.serving().await;
-    again.terminate();
+    let mut retried = fixture.up(&[]);
+    retried.ready_line().await;
+    retried.terminate();
 
-    assert_eq!(again.end().await.0, Some(0));
+    assert_eq!(retried.wait_for_exit().await.0, Some(0));
     // It still reads, and ends only when nothing is left to read.
     assert_eq!(other.try_wait().unwrap(), None);
     drop(other.stdin.take());

@@ -33,5 +33,5 @@ fn main() -> ExitCode {
     if let Err(error) = small_pages {
         tracing::debug!(%error, "memory may be backed by huge pages, and more of it than is in use");
     }
-    arguments.node.carry_out("millrace-broker", run)
+    arguments.node.run("millrace-broker", run)
 }

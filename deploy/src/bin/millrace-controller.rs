@@ -34,5 +34,5 @@ fn main() -> ExitCode {
         .with(observe::log_filter(LOG_LEVELS))
         .with(lines)
         .init();
-    arguments.node.carry_out("millrace-controller", run)
+    arguments.node.run("millrace-controller", run)
 }

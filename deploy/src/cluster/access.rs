@@ -15,31 +15,31 @@ use crate::address::Address;
 
 /// Where brokers are, how connections to them are protected, and who logs in.
 #[derive(Debug, Clone)]
-pub struct Access {
+pub struct ConnectionConfig {
     /// Whom to ask; the first that answers is taken.
     pub brokers: Vec<Address>,
     /// What protects connections; `None` is plain text.
     pub tls: Option<Arc<Tls>>,
     /// What logs in; `None` where listeners do not want it.
-    pub login: Option<Arc<SaslClient>>,
+    pub sasl: Option<Arc<SaslClient>>,
 }
 
-impl Access {
+impl ConnectionConfig {
     /// In plain text.
-    pub const fn plain(brokers: Vec<Address>) -> Self {
+    pub const fn plaintext(brokers: Vec<Address>) -> Self {
         Self {
             brokers,
             tls: None,
-            login: None,
+            sasl: None,
         }
     }
 
     /// To others of the same cluster.
-    pub fn to(&self, brokers: Vec<Address>) -> Self {
+    pub fn with_brokers(&self, brokers: Vec<Address>) -> Self {
         Self {
             brokers,
             tls: self.tls.clone(),
-            login: self.login.clone(),
+            sasl: self.sasl.clone(),
         }
     }
 
@@ -47,24 +47,29 @@ impl Access {
     ///
     /// # Errors
     /// Why there is none, with the next step.
-    pub async fn dial(&self, address: &Address, patience: Duration) -> Result<Stream, String> {
-        let stream = net::dial(&address.host, address.port, patience).await;
+    pub async fn dial(&self, address: &Address, max_wait: Duration) -> Result<Stream, String> {
+        let stream = net::dial(&address.host, address.port, max_wait).await;
         let stream = stream.map_err(|error| error.to_string())?;
         let Some(tls) = &self.tls else {
             return Ok(Stream::Plain(stream));
         };
-        match timeout(patience, Stream::connect_tls(stream, address.name(), tls)).await {
+        match timeout(
+            max_wait,
+            Stream::connect_tls(stream, address.tls_server_name(), tls),
+        )
+        .await
+        {
             Ok(Ok((stream, _))) => Ok(stream),
-            Ok(Err(error)) => Err(unprotected(&error)),
+            Ok(Err(error)) => Err(describe_tls_error(&error)),
             Err(_) => Err(format!(
-                "no TLS within {} s; {PERHAPS_PLAIN}",
-                patience.as_secs_f32()
+                "no TLS within {} s; {PLAINTEXT_HINT}",
+                max_wait.as_secs_f32()
             )),
         }
     }
 
     /// Why a connection that was open is lost, in words.
-    pub fn lost(&self, error: &Error) -> String {
+    pub fn describe_io_error(&self, error: &Error) -> String {
         match (&self.tls, error.kind()) {
             // The library speaks to programmers of a missing farewell.
             (Some(_), ErrorKind::UnexpectedEof) => "the connection was closed".to_owned(),
@@ -75,11 +80,11 @@ impl Access {
     }
 }
 
-const PERHAPS_PLAIN: &str =
+const PLAINTEXT_HINT: &str =
     "for a listener in plain text use security.protocol=PLAINTEXT, or name one that speaks TLS";
 
 /// Why there is no TLS, and what to change where the reason does not name it.
-fn unprotected(error: &Error) -> String {
+fn describe_tls_error(error: &Error) -> String {
     use rustls::{CertificateError as Wrong, Error as Tls};
 
     let is_closed = matches!(
@@ -90,13 +95,13 @@ fn unprotected(error: &Error) -> String {
             | ErrorKind::BrokenPipe
     );
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<Tls>());
-    let step = match inner {
+    let hint = match inner {
         Some(Tls::InvalidCertificate(Wrong::NotValidForName | Wrong::NotValidForNameContext { .. })) => {
             "; name the broker as its certificate does; an empty ssl.endpoint.identification.algorithm takes any name".to_owned()
         }
-        Some(Tls::InvalidMessage(_)) => format!("; {PERHAPS_PLAIN}"),
-        _ if is_closed => format!("; {PERHAPS_PLAIN}"),
+        Some(Tls::InvalidMessage(_)) => format!("; {PLAINTEXT_HINT}"),
+        _ if is_closed => format!("; {PLAINTEXT_HINT}"),
         _ => String::new(),
     };
-    format!("no TLS: {}{step}", tls::describe_error(error))
+    format!("no TLS: {}{hint}", tls::describe_error(error))
 }

@@ -9,8 +9,8 @@ use wire::messages::delete_acls::DeleteAclsFilter;
 use wire::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
 
 use super::client::Client;
-use super::refusal::{refuse, refuse_change};
-use crate::outcome::Failure;
+use super::refusal::{check_error, check_write_error};
+use crate::outcome::CliError;
 
 /// "Any" as a type, an operation or a permission, and as a way to compare names.
 const ANY: i8 = 1;
@@ -19,28 +19,30 @@ const ANY: i8 = 1;
 const MATCH: i8 = 2;
 
 /// What cannot be read or changed, for whoever is refused.
-const WHAT: &str = "the rules";
+const ERROR_CONTEXT: &str = "the rules";
 
 /// The rules that a filter lets through.
 #[derive(Debug, Default)]
-pub struct Found {
+pub struct MatchedAcls {
     /// Those that can be read.
     pub acls: Vec<Acl>,
     /// How many have a word that a later Kafka must have brought.
-    pub strange: usize,
+    pub unrecognized: usize,
 }
 
 /// What came of one part of a change, in the order asked.
-pub type Results<T> = Vec<Result<T, Failure>>;
+pub type AclResults<T> = Vec<Result<T, CliError>>;
 
 /// Asks for rules.
 ///
 /// # Errors
 /// When the broker does not answer or refuses, also since rules do not count.
-pub async fn matching(client: &mut Client, filter: &AclFilter) -> Result<Found, Failure> {
-    match where_they_count(client, filter).await? {
+pub async fn describe(client: &mut Client, filter: &AclFilter) -> Result<MatchedAcls, CliError> {
+    match describe_if_enabled(client, filter).await? {
         Some(found) => Ok(found),
-        None => refuse(ErrorCode::SECURITY_DISABLED, None, WHAT).map(|()| Found::default()),
+        None => {
+            check_error(ErrorCode::SECURITY_DISABLED, None, ERROR_CONTEXT).map(|()| MatchedAcls::default())
+        }
     }
 }
 
@@ -48,35 +50,42 @@ pub async fn matching(client: &mut Client, filter: &AclFilter) -> Result<Found, 
 ///
 /// # Errors
 /// When the broker does not answer or refuses.
-pub async fn where_they_count(client: &mut Client, filter: &AclFilter) -> Result<Option<Found>, Failure> {
-    let wanted = on_the_wire(filter);
-    let question = DescribeAclsRequest {
-        resource_type_filter: wanted.resource_type_filter,
-        resource_name_filter: wanted.resource_name_filter,
-        pattern_type_filter: wanted.pattern_type_filter,
-        principal_filter: wanted.principal_filter,
-        host_filter: wanted.host_filter,
-        operation: wanted.operation,
-        permission_type: wanted.permission_type,
+pub async fn describe_if_enabled(
+    client: &mut Client,
+    filter: &AclFilter,
+) -> Result<Option<MatchedAcls>, CliError> {
+    let wire_filter = to_wire_filter(filter);
+    let request = DescribeAclsRequest {
+        resource_type_filter: wire_filter.resource_type_filter,
+        resource_name_filter: wire_filter.resource_name_filter,
+        pattern_type_filter: wire_filter.pattern_type_filter,
+        principal_filter: wire_filter.principal_filter,
+        host_filter: wire_filter.host_filter,
+        operation: wire_filter.operation,
+        permission_type: wire_filter.permission_type,
     };
-    let (_, answer) = client.ask(3, &question).await?;
-    if answer.error_code == ErrorCode::SECURITY_DISABLED {
+    let (_, response) = client.call(3, &request).await?;
+    if response.error_code == ErrorCode::SECURITY_DISABLED {
         return Ok(None);
     }
-    refuse(answer.error_code, answer.error_message.as_deref(), WHAT)?;
-    let mut found = Found::default();
-    for resource in answer.resources {
+    check_error(
+        response.error_code,
+        response.error_message.as_deref(),
+        ERROR_CONTEXT,
+    )?;
+    let mut found = MatchedAcls::default();
+    for resource in response.resources {
         let pattern = (resource.resource_type, resource.pattern_type);
         for acl in resource.acls {
-            let words = (acl.operation, acl.permission_type);
-            match read(
+            let codes = (acl.operation, acl.permission_type);
+            match decode_acl(
                 pattern,
                 resource.resource_name.clone(),
                 (acl.principal, acl.host),
-                words,
+                codes,
             ) {
                 Some(acl) => found.acls.push(acl),
-                None => found.strange += 1,
+                None => found.unrecognized += 1,
             }
         }
     }
@@ -87,7 +96,7 @@ pub async fn where_they_count(client: &mut Client, filter: &AclFilter) -> Result
 ///
 /// # Errors
 /// When the broker does not answer.
-pub async fn create(client: &mut Client, acls: &[Acl]) -> Result<Results<()>, Failure> {
+pub async fn create(client: &mut Client, acls: &[Acl]) -> Result<AclResults<()>, CliError> {
     let creation = |acl: &Acl| AclCreation {
         resource_type: acl.resource_type.number(),
         resource_name: acl.name.clone(),
@@ -97,13 +106,13 @@ pub async fn create(client: &mut Client, acls: &[Acl]) -> Result<Results<()>, Fa
         operation: acl.operation.number(),
         permission_type: acl.permission.number(),
     };
-    let question = CreateAclsRequest {
+    let request = CreateAclsRequest {
         creations: acls.iter().map(creation).collect(),
     };
-    let (_, answer) = client.ask(3, &question).await?;
-    let result = answer.results.iter();
+    let (_, response) = client.call(3, &request).await?;
+    let result = response.results.iter();
     Ok(result
-        .map(|one| refuse_change(one.error_code, one.error_message.as_deref(), WHAT))
+        .map(|item| check_write_error(item.error_code, item.error_message.as_deref(), ERROR_CONTEXT))
         .collect())
 }
 
@@ -111,28 +120,34 @@ pub async fn create(client: &mut Client, acls: &[Acl]) -> Result<Results<()>, Fa
 ///
 /// # Errors
 /// When the broker does not answer.
-pub async fn delete(client: &mut Client, filters: &[AclFilter]) -> Result<Results<Vec<Acl>>, Failure> {
-    let question = DeleteAclsRequest {
-        filters: filters.iter().map(on_the_wire).collect(),
+pub async fn delete(client: &mut Client, filters: &[AclFilter]) -> Result<AclResults<Vec<Acl>>, CliError> {
+    let request = DeleteAclsRequest {
+        filters: filters.iter().map(to_wire_filter).collect(),
     };
-    let (_, answer) = client.ask(3, &question).await?;
+    let (_, response) = client.call(3, &request).await?;
     let mut results = Vec::new();
-    for result in answer.filter_results {
+    for result in response.filter_results {
         let mut removed = Vec::new();
-        let mut refused = refuse_change(result.error_code, result.error_message.as_deref(), WHAT);
+        let mut rejected =
+            check_write_error(result.error_code, result.error_message.as_deref(), ERROR_CONTEXT);
         for acl in result.matching_acls {
-            let one = refuse_change(acl.error_code, acl.error_message.as_deref(), WHAT);
-            refused = refused.and(one);
+            let item = check_write_error(acl.error_code, acl.error_message.as_deref(), ERROR_CONTEXT);
+            rejected = rejected.and(item);
             let pattern = (acl.resource_type, acl.pattern_type);
-            let words = (acl.operation, acl.permission_type);
-            removed.extend(read(pattern, acl.resource_name, (acl.principal, acl.host), words));
+            let codes = (acl.operation, acl.permission_type);
+            removed.extend(decode_acl(
+                pattern,
+                acl.resource_name,
+                (acl.principal, acl.host),
+                codes,
+            ));
         }
-        results.push(refused.map(|()| removed));
+        results.push(rejected.map(|()| removed));
     }
     Ok(results)
 }
 
-fn on_the_wire(filter: &AclFilter) -> DeleteAclsFilter {
+fn to_wire_filter(filter: &AclFilter) -> DeleteAclsFilter {
     DeleteAclsFilter {
         resource_type_filter: filter.resource_type.map_or(ANY, ResourceType::number),
         resource_name_filter: filter.name.clone(),
@@ -149,7 +164,7 @@ fn on_the_wire(filter: &AclFilter) -> DeleteAclsFilter {
 }
 
 /// A rule, where all of its words are known.
-fn read(
+fn decode_acl(
     (resource_type, pattern_type): (i8, i8),
     name: String,
     (principal, host): (String, String),

@@ -16,9 +16,9 @@ use wire::messages::{
 };
 
 use super::client::Client;
-use super::refusal::refuse;
+use super::refusal::check_error;
 use crate::address::Address;
-use crate::outcome::{ClientError, Failure};
+use crate::outcome::{CliError, ClientError};
 
 /// How long the cluster may take for a change.
 pub const CHANGE_TIMEOUT_MS: i32 = 30_000;
@@ -87,36 +87,36 @@ pub struct PartitionView {
 ///
 /// # Errors
 /// When the broker does not answer or refuses.
-pub async fn cluster(client: &mut Client) -> Result<ClusterView, Failure> {
-    let question = DescribeClusterRequest {
+pub async fn describe_cluster(client: &mut Client) -> Result<ClusterView, CliError> {
+    let request = DescribeClusterRequest {
         endpoint_type: 1,
         include_fenced_brokers: true,
         ..Default::default()
     };
-    let (version, answer) = client.ask(2, &question).await?;
-    refuse(
-        answer.error_code,
-        answer.error_message.as_deref(),
+    let (version, response) = client.call(2, &request).await?;
+    check_error(
+        response.error_code,
+        response.error_message.as_deref(),
         "the cluster cannot be described",
     )?;
     let broker = |broker: &DescribeClusterBroker| BrokerView {
         id: broker.broker_id,
-        endpoint: endpoint(&broker.host, broker.port),
+        endpoint: format_endpoint(&broker.host, broker.port),
         rack: broker.rack.clone(),
         fenced: broker.is_fenced,
         answers: None,
     };
-    let mut brokers: Vec<BrokerView> = answer.brokers.iter().map(broker).collect();
+    let mut brokers: Vec<BrokerView> = response.brokers.iter().map(broker).collect();
     brokers.sort_by_key(|broker| broker.id);
     Ok(ClusterView {
-        cluster_id: answer.cluster_id,
+        cluster_id: response.cluster_id,
         fenced_listed: version.0 >= 2,
         brokers,
     })
 }
 
 /// A port that is none is shown as it is told.
-fn endpoint(host: &str, port: i32) -> String {
+fn format_endpoint(host: &str, port: i32) -> String {
     match u16::try_from(port) {
         Ok(port) => format_host_port(host, port),
         Err(_) => format!("{host}:{port}"),
@@ -127,19 +127,19 @@ fn endpoint(host: &str, port: i32) -> String {
 ///
 /// # Errors
 /// When the broker does not answer or refuses.
-pub async fn all_topics(client: &mut Client) -> Result<Vec<TopicView>, Failure> {
-    let question = MetadataRequest {
+pub async fn describe_all_topics(client: &mut Client) -> Result<Vec<TopicView>, CliError> {
+    let request = MetadataRequest {
         topics: None,
         allow_auto_topic_creation: false,
         ..Default::default()
     };
-    let (_, answer) = client.ask(12, &question).await?;
+    let (_, response) = client.call(12, &request).await?;
     let mut topics = Vec::new();
-    for topic in &answer.topics {
-        refuse_topic(topic.error_code, topic.name.as_deref())?;
+    for topic in &response.topics {
+        check_topic_error(topic.error_code, topic.name.as_deref())?;
         topics.push(from_metadata(topic));
     }
-    topics.sort_by(|one: &TopicView, other| one.name.cmp(&other.name));
+    topics.sort_by(|item: &TopicView, other| item.name.cmp(&other.name));
     Ok(topics)
 }
 
@@ -147,10 +147,10 @@ pub async fn all_topics(client: &mut Client) -> Result<Vec<TopicView>, Failure> 
 ///
 /// # Errors
 /// When the broker does not answer, or a topic does not exist.
-pub async fn topics(client: &mut Client, names: &[String]) -> Result<Vec<TopicView>, Failure> {
-    let wanted: BTreeSet<&String> = names.iter().collect();
-    let mut question = DescribeTopicPartitionsRequest {
-        topics: wanted
+pub async fn describe_topics(client: &mut Client, names: &[String]) -> Result<Vec<TopicView>, CliError> {
+    let requested: BTreeSet<&String> = names.iter().collect();
+    let mut request = DescribeTopicPartitionsRequest {
+        topics: requested
             .into_iter()
             .map(|name| TopicRequest { name: name.clone() })
             .collect(),
@@ -158,49 +158,54 @@ pub async fn topics(client: &mut Client, names: &[String]) -> Result<Vec<TopicVi
     };
     let mut found: BTreeMap<String, TopicView> = BTreeMap::new();
     loop {
-        let answer = match client.ask(0, &question).await {
-            Ok((_, answer)) => answer,
-            Err(ClientError::NotServed { .. }) => return topics_by_metadata(client, names).await,
+        let response = match client.call(0, &request).await {
+            Ok((_, response)) => response,
+            Err(ClientError::UnsupportedApi { .. }) => {
+                return describe_topics_by_metadata(client, names).await;
+            }
             Err(error) => return Err(error.into()),
         };
-        for topic in &answer.topics {
-            refuse_topic(topic.error_code, topic.name.as_deref())?;
+        for topic in &response.topics {
+            check_topic_error(topic.error_code, topic.name.as_deref())?;
             // A topic that a page cuts in two comes again on the next.
             let view = from_partitions(topic);
             match found.get_mut(&view.name) {
-                Some(known) => known.partitions.extend(view.partitions),
+                Some(existing) => existing.partitions.extend(view.partitions),
                 None => drop(found.insert(view.name.clone(), view)),
             }
         }
-        match answer.next_cursor {
+        match response.next_cursor {
             Some(next) => {
-                if question.cursor.as_ref() == Some(&next) {
-                    return Err(Failure::Refused(
+                if request.cursor.as_ref() == Some(&next) {
+                    return Err(CliError::Failed(
                         "the broker gives the same page again and again".to_owned(),
                     ));
                 }
-                question.cursor = Some(next);
+                request.cursor = Some(next);
             }
             None => return Ok(found.into_values().collect()),
         }
     }
 }
 
-async fn topics_by_metadata(client: &mut Client, names: &[String]) -> Result<Vec<TopicView>, Failure> {
+async fn describe_topics_by_metadata(
+    client: &mut Client,
+    names: &[String],
+) -> Result<Vec<TopicView>, CliError> {
     let topic = |name: &String| MetadataRequestTopic {
         name: Some(name.clone()),
         ..Default::default()
     };
     let topics = Some(names.iter().map(topic).collect());
-    let question = MetadataRequest {
+    let request = MetadataRequest {
         topics,
         allow_auto_topic_creation: false,
         ..Default::default()
     };
-    let (_, answer) = client.ask(12, &question).await?;
+    let (_, response) = client.call(12, &request).await?;
     let mut found = Vec::new();
-    for topic in &answer.topics {
-        refuse_topic(topic.error_code, topic.name.as_deref())?;
+    for topic in &response.topics {
+        check_topic_error(topic.error_code, topic.name.as_deref())?;
         found.push(from_metadata(topic));
     }
     Ok(found)
@@ -223,32 +228,32 @@ pub async fn topic_configs(
     client: &mut Client,
     names: &[String],
     keys: Option<&[&str]>,
-) -> Result<BTreeMap<String, BTreeMap<String, ConfigView>>, Failure> {
+) -> Result<BTreeMap<String, BTreeMap<String, ConfigView>>, CliError> {
     const TOPIC: i8 = 2;
-    const FROM_TOPIC: i8 = 1;
+    const DYNAMIC_TOPIC_CONFIG: i8 = 1;
     let keys = keys.map(|keys| keys.iter().map(|key| (*key).to_owned()).collect::<Vec<String>>());
     let resource = |name: &String| DescribeConfigsResource {
         resource_type: TOPIC,
         resource_name: name.clone(),
         configuration_keys: keys.clone(),
     };
-    let question = DescribeConfigsRequest {
+    let request = DescribeConfigsRequest {
         resources: names.iter().map(resource).collect(),
         ..Default::default()
     };
-    let (_, answer) = client.ask(4, &question).await?;
+    let (_, response) = client.call(4, &request).await?;
     let mut found = BTreeMap::new();
-    for result in &answer.results {
+    for result in &response.results {
         let what = format!("configuration of {}", result.resource_name);
-        refuse(result.error_code, result.error_message.as_deref(), &what)?;
+        check_error(result.error_code, result.error_message.as_deref(), &what)?;
         let view = |value: &Option<String>, source| ConfigView {
             value: value.clone(),
-            overridden: source == FROM_TOPIC,
+            overridden: source == DYNAMIC_TOPIC_CONFIG,
         };
         let configs = result
             .configs
             .iter()
-            .map(|one| (one.name.clone(), view(&one.value, one.config_source)));
+            .map(|item| (item.name.clone(), view(&item.value, item.config_source)));
         found.insert(result.resource_name.clone(), configs.collect());
     }
     Ok(found)
@@ -258,10 +263,10 @@ pub async fn topic_configs(
 ///
 /// # Errors
 /// When the broker does not answer.
-pub async fn controllers(
+pub async fn controller_addresses(
     client: &mut Client,
     brokers: &[BrokerView],
-) -> Result<Option<Vec<Address>>, Failure> {
+) -> Result<Option<Vec<Address>>, CliError> {
     const BROKER: i8 = 4;
     const KEYS: [&str; 2] = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
     // A broker describes itself only, and its address need not be the one that it was reached by.
@@ -271,16 +276,16 @@ pub async fn controllers(
             resource_name: broker.id.to_string(),
             configuration_keys: Some(KEYS.map(str::to_owned).into()),
         };
-        let question = DescribeConfigsRequest {
+        let request = DescribeConfigsRequest {
             resources: vec![resource],
             ..Default::default()
         };
-        let answer = match client.ask(4, &question).await {
-            Ok((_, answer)) => answer,
-            Err(ClientError::NotServed { .. }) => return Ok(None),
+        let response = match client.call(4, &request).await {
+            Ok((_, response)) => response,
+            Err(ClientError::UnsupportedApi { .. }) => return Ok(None),
             Err(error) => return Err(error.into()),
         };
-        let voters = answer
+        let voters = response
             .results
             .iter()
             .flat_map(|result| &result.configs)
@@ -297,26 +302,26 @@ pub async fn controllers(
     Ok(None)
 }
 
-fn refuse_topic(code: ErrorCode, name: Option<&str>) -> Result<(), Failure> {
+fn check_topic_error(code: ErrorCode, name: Option<&str>) -> Result<(), CliError> {
     // A topic without leaders is still described.
     if code == ErrorCode::LEADER_NOT_AVAILABLE {
         return Ok(());
     }
-    refuse(code, None, name.unwrap_or("a topic"))
+    check_error(code, None, name.unwrap_or("a topic"))
 }
 
 fn from_metadata(topic: &MetadataResponseTopic) -> TopicView {
-    let partition = |one: &MetadataResponsePartition| PartitionView {
-        partition: one.partition_index,
-        leader: known(one.leader_id),
-        leader_epoch: known(one.leader_epoch),
-        replicas: one.replica_nodes.clone(),
-        in_sync: one.isr_nodes.clone(),
-        offline: one.offline_replicas.clone(),
+    let partition = |item: &MetadataResponsePartition| PartitionView {
+        partition: item.partition_index,
+        leader: non_negative(item.leader_id),
+        leader_epoch: non_negative(item.leader_epoch),
+        replicas: item.replica_nodes.clone(),
+        in_sync: item.isr_nodes.clone(),
+        offline: item.offline_replicas.clone(),
         eligible_leaders: None,
         last_known_leaders: None,
     };
-    view(
+    topic_view(
         topic.name.as_deref(),
         topic.topic_id,
         topic.is_internal,
@@ -325,17 +330,17 @@ fn from_metadata(topic: &MetadataResponseTopic) -> TopicView {
 }
 
 fn from_partitions(topic: &DescribeTopicPartitionsResponseTopic) -> TopicView {
-    let partition = |one: &DescribeTopicPartitionsResponsePartition| PartitionView {
-        partition: one.partition_index,
-        leader: known(one.leader_id),
-        leader_epoch: known(one.leader_epoch),
-        replicas: one.replica_nodes.clone(),
-        in_sync: one.isr_nodes.clone(),
-        offline: one.offline_replicas.clone(),
-        eligible_leaders: Some(one.eligible_leader_replicas.clone().unwrap_or_default()),
-        last_known_leaders: Some(one.last_known_elr.clone().unwrap_or_default()),
+    let partition = |item: &DescribeTopicPartitionsResponsePartition| PartitionView {
+        partition: item.partition_index,
+        leader: non_negative(item.leader_id),
+        leader_epoch: non_negative(item.leader_epoch),
+        replicas: item.replica_nodes.clone(),
+        in_sync: item.isr_nodes.clone(),
+        offline: item.offline_replicas.clone(),
+        eligible_leaders: Some(item.eligible_leader_replicas.clone().unwrap_or_default()),
+        last_known_leaders: Some(item.last_known_elr.clone().unwrap_or_default()),
     };
-    view(
+    topic_view(
         topic.name.as_deref(),
         topic.topic_id,
         topic.is_internal,
@@ -343,7 +348,12 @@ fn from_partitions(topic: &DescribeTopicPartitionsResponseTopic) -> TopicView {
     )
 }
 
-fn view(name: Option<&str>, id: ids::Uuid, internal: bool, mut partitions: Vec<PartitionView>) -> TopicView {
+fn topic_view(
+    name: Option<&str>,
+    id: ids::Uuid,
+    internal: bool,
+    mut partitions: Vec<PartitionView>,
+) -> TopicView {
     partitions.sort_by_key(|partition| partition.partition);
     TopicView {
         name: name.unwrap_or_default().to_owned(),
@@ -354,6 +364,6 @@ fn view(name: Option<&str>, id: ids::Uuid, internal: bool, mut partitions: Vec<P
 }
 
 /// A number that the wire writes as -1 where there is none.
-fn known(number: i32) -> Option<i32> {
+fn non_negative(number: i32) -> Option<i32> {
     (0 <= number).then_some(number)
 }

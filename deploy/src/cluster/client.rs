@@ -14,47 +14,47 @@ use tokio::time::timeout;
 use wire::messages::ApiVersionsRequest;
 use wire::{ApiKey, ApiVersion, CorrelationId, Part, Request, frame};
 
-use super::access::Access;
-use super::login::{self, Step};
+use super::access::ConnectionConfig;
+use super::login::{self, AuthStep};
 use crate::address::Address;
-use crate::outcome::{ClientError, who_else};
-use crate::terminal::waiting::Waiting;
+use crate::outcome::{ClientError, wait_hint};
+use crate::terminal::waiting::WaitReporter;
 
 /// How long a broker may take to accept a connection and to say what it serves.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long the first broker of a list is waited for alone. A stopped process still accepts connections, so that
 /// only an answer tells that it lives; the next one is asked beside it.
-const HEAD_START: Duration = Duration::from_millis(250);
+const HEDGE_DELAY: Duration = Duration::from_millis(250);
 
 /// How long a broker may take to answer. Longer than any wait that a request of ours asks for.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(40);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// The largest answer that is read: the metadata of some hundred thousand partitions.
-const ANSWER_BYTES_MAX: usize = 256 << 20;
+const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
 /// After which share of the time that a login lasts the next one comes, as Kafka's clients do it.
-const LOGIN_SHARE: f64 = 0.85;
+const REAUTH_FRACTION: f64 = 0.85;
 
 /// Every broker since Kafka 2.4 answers this version.
 const API_VERSIONS: ApiVersion = ApiVersion(3);
 
 /// Why a connection is of no use.
-enum NotIn {
+enum ConnectError {
     /// Nobody answers, or not as a broker does.
-    Silent(String),
+    Unreachable(String),
     /// Whoever this command logs in as is not let in.
-    Refused(String),
+    AuthFailed(String),
 }
 
-impl From<String> for NotIn {
+impl From<String> for ConnectError {
     fn from(reason: String) -> Self {
-        Self::Silent(reason)
+        Self::Unreachable(reason)
     }
 }
 
-impl From<NotIn> for String {
-    fn from((NotIn::Silent(reason) | NotIn::Refused(reason)): NotIn) -> Self {
+impl From<ConnectError> for String {
+    fn from((ConnectError::Unreachable(reason) | ConnectError::AuthFailed(reason)): ConnectError) -> Self {
         reason
     }
 }
@@ -65,130 +65,136 @@ pub struct Client {
     stream: Stream,
     address: Address,
     /// How it was reached, so that it can be again.
-    access: Access,
-    served: BTreeMap<i16, (i16, i16)>,
-    asked: i32,
-    patience: Duration,
+    conn_config: ConnectionConfig,
+    api_versions: BTreeMap<i16, (i16, i16)>,
+    correlation_id: i32,
+    request_timeout: Duration,
     /// A question went out whose answer was not read, since it came too late or nobody waited for it any more. What
     /// comes next on this connection answers something else.
-    in_doubt: bool,
+    response_pending: bool,
     /// When to log in again, where a login does not last for ever.
-    login_due: Option<(OsClock, Moment)>,
+    reauth_at: Option<(OsClock, Moment)>,
 }
 
 impl Client {
     /// Connects to the first of these that answers. Each gets a head start before the next is asked beside it.
     ///
     /// # Errors
-    /// [`ClientError::Unreachable`] with a reason for each; [`ClientError::NotLetIn`] by the first that refuses the login.
-    pub async fn connect(access: &Access) -> Result<Self, ClientError> {
-        let mut left = access.brokers.iter();
-        let mut asked = JoinSet::new();
+    /// [`ClientError::Unreachable`] with a reason for each; [`ClientError::AuthFailed`] by the first that refuses the login.
+    pub async fn connect(conn_config: &ConnectionConfig) -> Result<Self, ClientError> {
+        let mut remaining = conn_config.brokers.iter();
+        let mut sent_id = JoinSet::new();
         let mut reasons = Vec::new();
-        let begin = |asked: &mut JoinSet<_>, left: &mut std::slice::Iter<'_, Address>| {
-            if let Some(address) = left.next().cloned() {
-                let access = access.clone();
-                asked.spawn(async move {
-                    let connected = Self::connect_to(&address, &access).await;
-                    connected.map_err(|why| (address, why))
+        let spawn_next = |sent_id: &mut JoinSet<_>, remaining: &mut std::slice::Iter<'_, Address>| {
+            if let Some(address) = remaining.next().cloned() {
+                let conn_config = conn_config.clone();
+                sent_id.spawn(async move {
+                    let connected = Self::connect_to(&address, &conn_config).await;
+                    connected.map_err(|cause| (address, cause))
                 });
             }
         };
-        begin(&mut asked, &mut left);
+        spawn_next(&mut sent_id, &mut remaining);
         loop {
-            match timeout(HEAD_START, asked.join_next()).await {
+            match timeout(HEDGE_DELAY, sent_id.join_next()).await {
                 Ok(Some(Ok(Ok(client)))) => return Ok(client),
-                Ok(Some(Ok(Err((address, NotIn::Silent(reason)))))) => {
+                Ok(Some(Ok(Err((address, ConnectError::Unreachable(reason)))))) => {
                     reasons.push(format!("{address}: {reason}"));
                 }
                 // The others would refuse it as well.
-                Ok(Some(Ok(Err((address, NotIn::Refused(reason)))))) => {
-                    return Err(ClientError::NotLetIn { address, reason });
+                Ok(Some(Ok(Err((address, ConnectError::AuthFailed(reason)))))) => {
+                    return Err(ClientError::AuthFailed { address, reason });
                 }
-                Ok(Some(Err(ended))) => reasons.push(ended.to_string()),
+                Ok(Some(Err(join_error))) => reasons.push(join_error.to_string()),
                 Ok(None) => return Err(ClientError::Unreachable(reasons)),
                 Err(_) => {}
             }
-            begin(&mut asked, &mut left);
+            spawn_next(&mut sent_id, &mut remaining);
         }
     }
 
-    async fn connect_to(address: &Address, access: &Access) -> Result<Self, NotIn> {
-        match timeout(CONNECT_TIMEOUT, Self::introduce(address, access)).await {
+    async fn connect_to(address: &Address, conn_config: &ConnectionConfig) -> Result<Self, ConnectError> {
+        match timeout(CONNECT_TIMEOUT, Self::handshake(address, conn_config)).await {
             Ok(connected) => connected,
             Err(_) => Err(format!("no answer within {} s", CONNECT_TIMEOUT.as_secs()).into()),
         }
     }
 
-    async fn introduce(address: &Address, access: &Access) -> Result<Self, NotIn> {
+    async fn handshake(address: &Address, conn_config: &ConnectionConfig) -> Result<Self, ConnectError> {
         let mut client = Self {
-            stream: access.dial(address, CONNECT_TIMEOUT).await?,
+            stream: conn_config.dial(address, CONNECT_TIMEOUT).await?,
             address: address.clone(),
-            access: access.clone(),
-            served: BTreeMap::new(),
-            asked: 0,
-            patience: ANSWER_TIMEOUT,
-            in_doubt: false,
-            login_due: None,
+            conn_config: conn_config.clone(),
+            api_versions: BTreeMap::new(),
+            correlation_id: 0,
+            request_timeout: REQUEST_TIMEOUT,
+            response_pending: false,
+            reauth_at: None,
         };
-        let hello = ApiVersionsRequest {
+        let request = ApiVersionsRequest {
             client_software_name: "millrace".to_owned(),
             client_software_version: env!("CARGO_PKG_VERSION").to_owned(),
             ..Default::default()
         };
-        let answer = client.exchange(API_VERSIONS, &hello).await?;
-        if answer.error_code.is_error() {
-            return Err(format!("it refused ApiVersions: {}", answer.error_code).into());
+        let response = client.round_trip(API_VERSIONS, &request).await?;
+        if response.error_code.is_error() {
+            return Err(format!("it refused ApiVersions: {}", response.error_code).into());
         }
         let range = |api: &wire::messages::api_versions::ApiVersionRange| {
             (api.api_key, (api.min_version, api.max_version))
         };
-        client.served = answer.api_keys.iter().map(range).collect();
-        client.log_in().await?;
+        client.api_versions = response.api_keys.iter().map(range).collect();
+        client.authenticate().await?;
         Ok(client)
     }
 
     /// Logs in, where that is wanted; also once more on an open connection.
-    async fn log_in(&mut self) -> Result<(), NotIn> {
-        let Some(own) = self.access.login.clone() else {
+    async fn authenticate(&mut self) -> Result<(), ConnectError> {
+        let Some(sasl) = self.conn_config.sasl.clone() else {
             return Ok(());
         };
-        let answer = self.exchange(login::HANDSHAKE, &login::handshake(&own)).await?;
-        let mut going_on = login::begin(&own, &answer).await.map_err(NotIn::Refused)?;
-        let lasts = loop {
-            let answer = self.exchange(login::AUTHENTICATE, &going_on.next).await?;
-            match going_on.answered(&answer).map_err(NotIn::Refused)? {
-                Step::GoOn(next) => going_on = next,
-                Step::Done(lasts) => break lasts,
+        let response = self
+            .round_trip(login::HANDSHAKE_VERSION, &login::handshake_request(&sasl))
+            .await?;
+        let mut auth = login::start(&sasl, &response)
+            .await
+            .map_err(ConnectError::AuthFailed)?;
+        let lifetime = loop {
+            let response = self
+                .round_trip(login::AUTHENTICATE_VERSION, &auth.next_request)
+                .await?;
+            match auth.on_response(&response).map_err(ConnectError::AuthFailed)? {
+                AuthStep::Continue(next) => auth = next,
+                AuthStep::Done(lifetime) => break lifetime,
             }
         };
-        let due = |lasts: Duration| {
+        let due = |lifetime: Duration| {
             let clock = OsClock::new();
-            let due = clock.now().after(lasts.mul_f64(LOGIN_SHARE));
+            let due = clock.now().after(lifetime.mul_f64(REAUTH_FRACTION));
             (clock, due)
         };
-        self.login_due = lasts.map(due);
+        self.reauth_at = lifetime.map(due);
         Ok(())
     }
 
     /// Makes the connection fit for a question: no answer is owed on it, and the login goes on to hold.
-    async fn get_ready(&mut self) -> Result<(), NotIn> {
-        if self.in_doubt {
-            let patience = self.patience;
-            *self = Self::connect_to(&self.address.clone(), &self.access.clone()).await?;
-            self.patience = patience;
+    async fn ensure_ready(&mut self) -> Result<(), ConnectError> {
+        if self.response_pending {
+            let timeout = self.request_timeout;
+            *self = Self::connect_to(&self.address.clone(), &self.conn_config.clone()).await?;
+            self.request_timeout = timeout;
         }
         let is_due = |(clock, due): &(OsClock, Moment)| *due <= clock.now();
-        match self.login_due.as_ref().is_some_and(is_due) {
-            true => self.log_in().await,
+        match self.reauth_at.as_ref().is_some_and(is_due) {
+            true => self.authenticate().await,
             false => Ok(()),
         }
     }
 
     /// Waits until an answer begins that nobody waited for any more, so that the next question cannot overtake that one.
-    pub async fn let_answer(&mut self) {
-        if self.in_doubt {
-            let _ = timeout(self.patience, self.stream.read_u8()).await;
+    pub async fn await_pending_response(&mut self) {
+        if self.response_pending {
+            let _ = timeout(self.request_timeout, self.stream.read_u8()).await;
         }
     }
 
@@ -198,21 +204,21 @@ impl Client {
     }
 
     /// How it was reached.
-    pub const fn access(&self) -> &Access {
-        &self.access
+    pub const fn conn_config(&self) -> &ConnectionConfig {
+        &self.conn_config
     }
 
     /// Lets every answer from now on take this long, and no longer.
-    pub const fn wait_at_most(&mut self, patience: Duration) {
-        self.patience = patience;
+    pub const fn set_request_timeout(&mut self, timeout: Duration) {
+        self.request_timeout = timeout;
     }
 
     /// The newest version of an API that both ends speak, no newer than `newest`.
-    pub fn version(&self, api: ApiKey, newest: i16) -> Option<ApiVersion> {
-        let (least, most) = *self.served.get(&api.code())?;
+    pub fn usable_version(&self, api: ApiKey, max_version: i16) -> Option<ApiVersion> {
+        let (min, max) = *self.api_versions.get(&api.code())?;
         let ours = api.versions();
-        let version = most.min(newest).min(ours.end().0);
-        (least.max(ours.start().0) <= version).then_some(ApiVersion(version))
+        let version = max.min(max_version).min(ours.end().0);
+        (min.max(ours.start().0) <= version).then_some(ApiVersion(version))
     }
 
     /// Asks, in the newest version up to `newest`; the answer comes with the version that was spoken. A connection on
@@ -220,117 +226,121 @@ impl Client {
     ///
     /// # Errors
     /// When the broker does not serve the API, or does not answer.
-    pub async fn ask<R: Request>(
+    pub async fn call<R: Request>(
         &mut self,
-        newest: i16,
-        question: &R,
+        max_version: i16,
+        request: &R,
     ) -> Result<(ApiVersion, R::Response), ClientError> {
-        let version = self.spoken::<R>(newest)?;
+        let version = self.negotiate_version::<R>(max_version)?;
         let address = self.address.clone();
-        let why = || format!("{address} has not answered {} yet{}", R::KEY, who_else(R::KEY));
-        let turn = async {
-            self.get_ready().await?;
-            self.exchange(version, question).await
+        let cause = || format!("{address} has not answered {} yet{}", R::KEY, wait_hint(R::KEY));
+        let task = async {
+            self.ensure_ready().await?;
+            self.round_trip(version, request).await
         };
-        let answer = Waiting::begin().during(why, turn).await;
-        answer
-            .map(|answer| (version, answer))
-            .map_err(|reason| self.no_answer(version, question, reason))
+        let response = WaitReporter::start().report_during(cause, task).await;
+        response
+            .map(|response| (version, response))
+            .map_err(|reason| self.no_response_error(version, request, reason))
     }
 
     /// Sends what is never answered: a Produce with acks=0.
     ///
     /// # Errors
     /// When the broker does not serve the API, or the connection breaks.
-    pub async fn tell<R: Request>(&mut self, newest: i16, message: &R) -> Result<(), ClientError> {
-        let version = self.spoken::<R>(newest)?;
-        let sent = match self.get_ready().await {
+    pub async fn send_oneway<R: Request>(
+        &mut self,
+        max_version: i16,
+        message: &R,
+    ) -> Result<(), ClientError> {
+        let version = self.negotiate_version::<R>(max_version)?;
+        let sent = match self.ensure_ready().await {
             Ok(()) => self.send(version, message).await.map(drop),
-            Err(why) => Err(why.into()),
+            Err(cause) => Err(cause.into()),
         };
-        sent.map_err(|reason| self.no_answer(version, message, reason))
+        sent.map_err(|reason| self.no_response_error(version, message, reason))
     }
 
-    fn spoken<R: Request>(&self, newest: i16) -> Result<ApiVersion, ClientError> {
-        self.version(R::KEY, newest)
-            .ok_or_else(|| ClientError::NotServed {
+    fn negotiate_version<R: Request>(&self, max_version: i16) -> Result<ApiVersion, ClientError> {
+        self.usable_version(R::KEY, max_version)
+            .ok_or_else(|| ClientError::UnsupportedApi {
                 address: self.address.clone(),
                 api: R::KEY,
             })
     }
 
-    fn no_answer<R: Request>(&self, version: ApiVersion, question: &R, reason: String) -> ClientError {
+    fn no_response_error<R: Request>(&self, version: ApiVersion, request: &R, reason: String) -> ClientError {
         // Asking again would not help.
-        if let Err(error) = frame::request(version, CorrelationId(0), None, question) {
-            return ClientError::Unsendable(error.to_string());
+        if let Err(error) = frame::request(version, CorrelationId(0), None, request) {
+            return ClientError::Encode(error.to_string());
         }
-        ClientError::NoAnswer {
+        ClientError::NoResponse {
             address: self.address.clone(),
             api: R::KEY,
             reason,
         }
     }
 
-    async fn exchange<R: Request>(
+    async fn round_trip<R: Request>(
         &mut self,
         version: ApiVersion,
-        question: &R,
+        request: &R,
     ) -> Result<R::Response, String> {
-        self.in_doubt = true;
-        let patience = self.patience;
-        let turn = async {
-            let asked = self.send(version, question).await?;
+        self.response_pending = true;
+        let max_wait = self.request_timeout;
+        let task = async {
+            let sent_id = self.send(version, request).await?;
             let received = read_frame(&mut self.stream).await;
-            Ok::<_, String>((asked, received.map_err(|error| self.lost(&error))?))
+            Ok::<_, String>((sent_id, received.map_err(|error| self.describe_io_error(&error))?))
         };
-        let (asked, received) = match timeout(patience, turn).await {
+        let (sent_id, received) = match timeout(max_wait, task).await {
             Ok(received) => received?,
-            Err(_) => return Err(format!("silent for {} s", patience.as_secs_f32())),
+            Err(_) => return Err(format!("silent for {} s", max_wait.as_secs_f32())),
         };
-        let (answered, body) =
+        let (received_id, body) =
             frame::parse_response::<R>(version, received).map_err(|error| error.to_string())?;
-        if answered != asked {
-            return Err(format!("the answer is to question {answered}, not {asked}"));
+        if received_id != sent_id {
+            return Err(format!("the answer is to question {received_id}, not {sent_id}"));
         }
-        self.in_doubt = false;
+        self.response_pending = false;
         Ok(body)
     }
 
     /// Why no answer came. Only what speaks another protocol takes the first question for a mistake.
-    fn lost(&self, error: &Error) -> String {
+    fn describe_io_error(&self, error: &Error) -> String {
         let is_closed = matches!(
             error.kind(),
             ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted | ErrorKind::UnexpectedEof
         );
-        let why = self.access.lost(error);
-        match self.asked {
+        let reason = self.conn_config.describe_io_error(error);
+        match self.correlation_id {
             1 if is_closed => format!(
-                "{why}; it closed the connection at the first question: perhaps this is the address of a controller, and \
+                "{reason}; it closed the connection at the first question: perhaps this is the address of a controller, and \
                  not of a broker"
             ),
             // Until somebody has logged in he is told what is served, and nothing else.
-            2 if is_closed && self.access.login.is_none() => format!(
-                "{why}; perhaps its listener wants a login: name a file with security.protocol=SASL_SSL, sasl.mechanism and \
+            2 if is_closed && self.conn_config.sasl.is_none() => format!(
+                "{reason}; perhaps its listener wants a login: name a file with security.protocol=SASL_SSL, sasl.mechanism and \
                  sasl.jaas.config by --command-config"
             ),
-            _ => why,
+            _ => reason,
         }
     }
 
     async fn send<R: Request>(&mut self, version: ApiVersion, body: &R) -> Result<CorrelationId, String> {
-        self.asked += 1;
-        let asked = CorrelationId(self.asked);
+        self.correlation_id += 1;
+        let sent_id = CorrelationId(self.correlation_id);
         let sent =
-            frame::request(version, asked, Some("millrace"), body).map_err(|error| error.to_string())?;
+            frame::request(version, sent_id, Some("millrace"), body).map_err(|error| error.to_string())?;
         for part in sent.into_parts() {
             if let Part::Bytes(bytes) = part {
                 let written = self.stream.write_all(&bytes).await;
-                written.map_err(|error| self.access.lost(&error))?;
+                written.map_err(|error| self.conn_config.describe_io_error(&error))?;
             }
         }
         let flushed = self.stream.flush().await;
-        flushed.map_err(|error| self.access.lost(&error))?;
-        Ok(asked)
+        flushed.map_err(|error| self.conn_config.describe_io_error(&error))?;
+        Ok(sent_id)
     }
 }
 
@@ -338,10 +348,10 @@ impl Client {
 async fn read_frame(stream: &mut Stream) -> std::io::Result<Bytes> {
     let mut prefix = [0; frame::PREFIX];
     stream.read_exact(&mut prefix).await?;
-    if let Some(other) = other_protocol(prefix) {
+    if let Some(other) = detect_other_protocol(prefix) {
         return Err(Error::other(other));
     }
-    let size = frame::length(prefix, ANSWER_BYTES_MAX).map_err(Error::other)?;
+    let size = frame::length(prefix, RESPONSE_BYTES_MAX).map_err(Error::other)?;
     let mut body = Vec::new();
     let read = stream.take(size as u64).read_to_end(&mut body).await?;
     if read < size {
@@ -351,7 +361,7 @@ async fn read_frame(stream: &mut Stream) -> std::io::Result<Bytes> {
 }
 
 /// What speaks there instead of Kafka's protocol, by its first bytes. As lengths they would be beyond every limit.
-fn other_protocol(prefix: [u8; frame::PREFIX]) -> Option<&'static str> {
+fn detect_other_protocol(prefix: [u8; frame::PREFIX]) -> Option<&'static str> {
     match prefix {
         [b'H', b'T', b'T', b'P'] => {
             Some("it speaks HTTP, not Kafka's protocol; is it the port of the metrics?")

@@ -9,14 +9,14 @@ use wire::messages::offset_fetch::{
 };
 use wire::{ApiVersion, ErrorCode};
 
-use super::coordinator::Key;
-use super::refusal::refuse;
+use super::coordinator::CoordinatorKey;
+use super::refusal::check_error;
 use super::{Cluster, coordinator};
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
 /// A committed offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Committed {
+pub struct CommittedOffset {
     /// Its topic.
     pub topic: String,
     /// Its partition.
@@ -26,19 +26,26 @@ pub struct Committed {
 }
 
 /// The newest version of OffsetFetch and OffsetCommit that names topics.
-pub const BY_NAME: i16 = 9;
+pub const MAX_TOPIC_NAME_VERSION: i16 = 9;
 
 /// The offsets that a group committed; partitions without one are left out.
 ///
 /// # Errors
 /// When the coordinator cannot be asked or refuses.
-pub async fn offsets(cluster: &mut Cluster, group: &str) -> Result<Vec<Committed>, Failure> {
-    let asked = coordinator::ask(cluster, Key::Group(group), BY_NAME, &question(group, None), code).await?;
-    told(asked.version, asked.answer, group)
+pub async fn fetch_offsets(cluster: &mut Cluster, group: &str) -> Result<Vec<CommittedOffset>, CliError> {
+    let reply = coordinator::call(
+        cluster,
+        CoordinatorKey::Group(group),
+        MAX_TOPIC_NAME_VERSION,
+        &offset_fetch_request(group, None),
+        group_error_code,
+    )
+    .await?;
+    parse_offsets(reply.version, reply.response, group)
 }
 
 /// A topic's part of a commit.
-pub fn to_commit(topic: &str, offsets: impl IntoIterator<Item = (i32, i64)>) -> OffsetCommitRequestTopic {
+pub fn commit_topic(topic: &str, offsets: impl IntoIterator<Item = (i32, i64)>) -> OffsetCommitRequestTopic {
     let partition = |(partition_index, committed_offset)| OffsetCommitRequestPartition {
         partition_index,
         committed_offset,
@@ -53,7 +60,10 @@ pub fn to_commit(topic: &str, offsets: impl IntoIterator<Item = (i32, i64)>) -> 
 }
 
 /// For these partitions, or for all.
-pub fn question(group: &str, wanted: Option<&BTreeMap<String, Vec<i32>>>) -> OffsetFetchRequest {
+pub fn offset_fetch_request(
+    group: &str,
+    requested: Option<&BTreeMap<String, Vec<i32>>>,
+) -> OffsetFetchRequest {
     let old = |(name, partitions): (&String, &Vec<i32>)| OffsetFetchRequestTopic {
         name: name.clone(),
         partition_indexes: partitions.clone(),
@@ -65,10 +75,10 @@ pub fn question(group: &str, wanted: Option<&BTreeMap<String, Vec<i32>>>) -> Off
     };
     OffsetFetchRequest {
         group_id: group.to_owned(),
-        topics: wanted.map(|wanted| wanted.iter().map(old).collect()),
+        topics: requested.map(|requested| requested.iter().map(old).collect()),
         groups: vec![OffsetFetchRequestGroup {
             group_id: group.to_owned(),
-            topics: wanted.map(|wanted| wanted.iter().map(new).collect()),
+            topics: requested.map(|requested| requested.iter().map(new).collect()),
             ..Default::default()
         }],
         require_stable: false,
@@ -76,10 +86,10 @@ pub fn question(group: &str, wanted: Option<&BTreeMap<String, Vec<i32>>>) -> Off
 }
 
 /// What an answer says of the whole group.
-pub fn code(version: ApiVersion, answer: &OffsetFetchResponse) -> ErrorCode {
-    match answer.groups.first() {
+pub fn group_error_code(version: ApiVersion, response: &OffsetFetchResponse) -> ErrorCode {
+    match response.groups.first() {
         Some(group) if 8 <= version.0 => group.error_code,
-        _ => answer.error_code,
+        _ => response.error_code,
     }
 }
 
@@ -87,52 +97,52 @@ pub fn code(version: ApiVersion, answer: &OffsetFetchResponse) -> ErrorCode {
 ///
 /// # Errors
 /// When it is a refusal.
-pub fn told(
+pub fn parse_offsets(
     version: ApiVersion,
-    answer: OffsetFetchResponse,
+    response: OffsetFetchResponse,
     group: &str,
-) -> Result<Vec<Committed>, Failure> {
+) -> Result<Vec<CommittedOffset>, CliError> {
     let what = format!("offsets of {group}");
-    let mut answered: Vec<(&str, i32, i64, ErrorCode)> = Vec::new();
+    let mut entries: Vec<(&str, i32, i64, ErrorCode)> = Vec::new();
     if version.0 < 8 {
-        refuse(answer.error_code, None, &what)?;
-        answered.extend(answer.topics.iter().flat_map(|topic| {
-            let each = topic.partitions.iter();
-            each.map(|one| {
+        check_error(response.error_code, None, &what)?;
+        entries.extend(response.topics.iter().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            partitions.map(|item| {
                 (
                     &*topic.name,
-                    one.partition_index,
-                    one.committed_offset,
-                    one.error_code,
+                    item.partition_index,
+                    item.committed_offset,
+                    item.error_code,
                 )
             })
         }));
     }
-    for group in &answer.groups {
-        refuse(group.error_code, None, &what)?;
-        answered.extend(group.topics.iter().flat_map(|topic| {
-            let each = topic.partitions.iter();
-            each.map(|one| {
+    for group in &response.groups {
+        check_error(group.error_code, None, &what)?;
+        entries.extend(group.topics.iter().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            partitions.map(|item| {
                 (
                     &*topic.name,
-                    one.partition_index,
-                    one.committed_offset,
-                    one.error_code,
+                    item.partition_index,
+                    item.committed_offset,
+                    item.error_code,
                 )
             })
         }));
     }
     let mut found = Vec::new();
-    for (topic, partition, offset, code) in answered {
-        refuse(code, None, &format!("offsets of {group} in {topic}-{partition}"))?;
+    for (topic, partition, offset, code) in entries {
+        check_error(code, None, &format!("offsets of {group} in {topic}-{partition}"))?;
         if 0 <= offset {
-            found.push(Committed {
+            found.push(CommittedOffset {
                 topic: topic.to_owned(),
                 partition,
                 offset,
             });
         }
     }
-    found.sort_by(|one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
+    found.sort_by(|item, other| (&item.topic, item.partition).cmp(&(&other.topic, other.partition)));
     Ok(found)
 }

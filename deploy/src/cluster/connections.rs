@@ -11,18 +11,18 @@ use wire::messages::MetadataRequest;
 use wire::messages::metadata::{MetadataRequestTopic, MetadataResponse, MetadataResponseTopic};
 use wire::{ApiVersion, ErrorCode, Request};
 
-use super::access::Access;
+use super::access::ConnectionConfig;
 use super::client::Client;
-use super::refusal::refuse;
+use super::refusal::check_error;
 use crate::address::Address;
-use crate::outcome::{ClientError, Failure};
+use crate::outcome::{CliError, ClientError};
 
 /// How long one broker is waited for alone, with a question that every broker can answer.
-const HEAD_START: Duration = Duration::from_millis(500);
+const HEDGE_DELAY: Duration = Duration::from_millis(500);
 
 /// A topic and the leaders of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Topic {
+pub struct TopicLeaders {
     /// Its name.
     pub name: String,
     /// Its id; zero where the broker is too old to say it.
@@ -31,7 +31,7 @@ pub struct Topic {
     pub leaders: BTreeMap<i32, Option<i32>>,
 }
 
-impl Topic {
+impl TopicLeaders {
     /// Who leads a partition.
     pub fn leader(&self, partition: i32) -> Option<i32> {
         self.leaders.get(&partition).copied().flatten()
@@ -41,13 +41,13 @@ impl Topic {
     ///
     /// # Errors
     /// With those that it has, where it has not.
-    pub fn expect_partition(&self, partition: i32) -> Result<(), Failure> {
+    pub fn check_partition(&self, partition: i32) -> Result<(), CliError> {
         if self.leaders.contains_key(&partition) {
             return Ok(());
         }
         let name = &self.name;
         let last = self.leaders.keys().next_back().copied().unwrap_or(-1);
-        Err(Failure::Refused(format!(
+        Err(CliError::Failed(format!(
             "{name} has no partition {partition}, only 0 to {last}; `millrace topic describe {name}` shows them"
         )))
     }
@@ -56,11 +56,11 @@ impl Topic {
 /// Connections to the brokers of a cluster, made when they are first needed.
 #[derive(Debug)]
 pub struct Cluster {
-    access: Access,
+    conn_config: ConnectionConfig,
     /// Whoever answered first; asked for what every broker knows.
-    first: Client,
+    any_client: Client,
     brokers: BTreeMap<i32, Address>,
-    open: BTreeMap<i32, Client>,
+    idle_clients: BTreeMap<i32, Client>,
 }
 
 impl Cluster {
@@ -68,23 +68,23 @@ impl Cluster {
     ///
     /// # Errors
     /// When none does.
-    pub async fn connect(access: &Access) -> Result<Self, ClientError> {
+    pub async fn connect(conn_config: &ConnectionConfig) -> Result<Self, ClientError> {
         Ok(Self {
-            access: access.clone(),
-            first: Client::connect(access).await?,
+            conn_config: conn_config.clone(),
+            any_client: Client::connect(conn_config).await?,
             brokers: BTreeMap::new(),
-            open: BTreeMap::new(),
+            idle_clients: BTreeMap::new(),
         })
     }
 
     /// How its brokers are reached.
-    pub const fn access(&self) -> &Access {
-        &self.access
+    pub const fn conn_config(&self) -> &ConnectionConfig {
+        &self.conn_config
     }
 
     /// Whoever answers what every broker can.
     pub const fn any(&mut self) -> &mut Client {
-        &mut self.first
+        &mut self.any_client
     }
 
     /// The brokers, by number, as of the last question.
@@ -96,100 +96,103 @@ impl Cluster {
     ///
     /// # Errors
     /// When no broker answers, or the topic does not exist.
-    pub async fn topic(&mut self, name: &str) -> Result<Topic, Failure> {
-        let answer = self.metadata(&[name]).await?;
-        let topic = answer.topics.first();
-        let topic = topic.ok_or_else(|| Failure::Refused(format!("{name}: the answer is empty")))?;
+    pub async fn topic(&mut self, name: &str) -> Result<TopicLeaders, CliError> {
+        let response = self.metadata(&[name]).await?;
+        let topic = response.topics.first();
+        let topic = topic.ok_or_else(|| CliError::Failed(format!("{name}: the answer is empty")))?;
         if topic.error_code != ErrorCode::LEADER_NOT_AVAILABLE {
-            refuse(topic.error_code, None, name)?;
+            check_error(topic.error_code, None, name)?;
         }
-        Ok(described(name, topic, &self.brokers))
+        Ok(topic_leaders(name, topic, &self.brokers))
     }
 
     /// Asks who is there, and about these topics.
     ///
     /// # Errors
     /// When no broker answers.
-    pub async fn metadata(&mut self, names: &[&str]) -> Result<MetadataResponse, Failure> {
+    pub async fn metadata(&mut self, names: &[&str]) -> Result<MetadataResponse, CliError> {
         let topic = |name: &&str| MetadataRequestTopic {
             name: Some((*name).to_owned()),
             ..Default::default()
         };
-        let question = MetadataRequest {
+        let request = MetadataRequest {
             topics: Some(names.iter().map(topic).collect()),
             allow_auto_topic_creation: false,
             ..Default::default()
         };
-        let (_, answer) = self.ask_any(12, &question).await?;
-        for broker in &answer.brokers {
+        let (_, response) = self.call_any(12, &request).await?;
+        for broker in &response.brokers {
             if let Ok(port) = u16::try_from(broker.port) {
                 let host = broker.host.clone();
                 self.brokers.insert(broker.node_id, Address { host, port });
             }
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Asks what every broker can answer, and may be asked twice. Where the usual one is gone or silent, another takes its place.
     ///
     /// # Errors
     /// When none answers.
-    pub async fn ask_any<R: Request>(
+    pub async fn call_any<R: Request>(
         &mut self,
-        newest: i16,
-        question: &R,
+        max_version: i16,
+        request: &R,
     ) -> Result<(ApiVersion, R::Response), ClientError> {
-        let others = self.access.to(self.known());
-        let elsewhere = pin!(async {
+        let others = self.conn_config.with_brokers(self.known_addresses());
+        let hedge = pin!(async {
             let mut other = Client::connect(&others).await?;
-            other.ask(newest, question).await.map(|answer| (other, answer))
+            other
+                .call(max_version, request)
+                .await
+                .map(|response| (other, response))
         });
-        let (other, answer) = {
-            let mut usual = pin!(self.first.ask(newest, question));
-            let sooner = match timeout(HEAD_START, &mut usual).await {
-                Ok(answer) => Either::Left((answer, elsewhere)),
-                Err(_) => select(usual, elsewhere).await,
+        let (other, response) = {
+            let mut primary = pin!(self.any_client.call(max_version, request));
+            let winner = match timeout(HEDGE_DELAY, &mut primary).await {
+                Ok(response) => Either::Left((response, hedge)),
+                Err(_) => select(primary, hedge).await,
             };
-            match sooner {
-                Either::Left((Err(ClientError::NoAnswer { .. }), elsewhere)) => elsewhere.await?,
-                Either::Left((answer, _)) => return answer,
+            match winner {
+                Either::Left((Err(ClientError::NoResponse { .. }), hedge)) => hedge.await?,
+                Either::Left((response, _)) => return response,
                 Either::Right((Ok(found), _)) => found,
-                Either::Right((Err(_), usual)) => return usual.await,
+                Either::Right((Err(_), primary)) => return primary.await,
             }
         };
-        self.first = other;
-        Ok(answer)
+        self.any_client = other;
+        Ok(response)
     }
 
     /// Where brokers are; the usual one last.
-    fn known(&self) -> Vec<Address> {
-        let mut all = self.access.brokers.clone();
+    fn known_addresses(&self) -> Vec<Address> {
+        let mut all = self.conn_config.brokers.clone();
         all.extend(
             self.brokers
                 .values()
-                .filter(|one| !self.access.brokers.contains(one))
+                .filter(|item| !self.conn_config.brokers.contains(item))
                 .cloned(),
         );
-        all.sort_by_key(|one| one == self.first.address());
+        all.sort_by_key(|item| item == self.any_client.address());
         all
     }
 
-    /// The connection to a broker, to be given back with [`Cluster::give_back`] when it still serves. Several can be waited for
+    /// The connection to a broker, to be given back with [`Cluster::checkin`] when it still serves. Several can be waited for
     /// at once.
     ///
     /// # Errors
     /// When the broker is unknown or cannot be reached.
-    pub fn take(&mut self, broker: i32) -> impl Future<Output = Result<Client, Failure>> + use<> {
-        let open = self.open.remove(&broker);
-        let access = self
+    pub fn checkout(&mut self, broker: i32) -> impl Future<Output = Result<Client, CliError>> + use<> {
+        let open = self.idle_clients.remove(&broker);
+        let conn_config = self
             .brokers
             .get(&broker)
-            .map(|address| self.access.to(vec![address.clone()]));
+            .map(|address| self.conn_config.with_brokers(vec![address.clone()]));
         async move {
-            match (open, access) {
+            match (open, conn_config) {
                 (Some(client), _) => Ok(client),
-                (None, Some(access)) => Ok(Client::connect(&access).await?),
-                (None, None) => Err(Failure::Refused(format!(
+                (None, Some(conn_config)) => Ok(Client::connect(&conn_config).await?),
+                (None, None) => Err(CliError::Failed(format!(
                     "broker {broker} is not known; `millrace status` shows the brokers"
                 ))),
             }
@@ -197,20 +200,24 @@ impl Cluster {
     }
 
     /// Takes a connection back for the next who needs it.
-    pub fn give_back(&mut self, broker: i32, client: Client) {
-        self.open.insert(broker, client);
+    pub fn checkin(&mut self, broker: i32, client: Client) {
+        self.idle_clients.insert(broker, client);
     }
 }
 
 /// What Metadata says of a topic. A leader without an address is as good as none.
-fn described(name: &str, topic: &MetadataResponseTopic, brokers: &BTreeMap<i32, Address>) -> Topic {
+fn topic_leaders(
+    name: &str,
+    topic: &MetadataResponseTopic,
+    brokers: &BTreeMap<i32, Address>,
+) -> TopicLeaders {
     let leader = |id: i32| brokers.contains_key(&id).then_some(id);
     let leaders = topic.partitions.iter();
-    Topic {
+    TopicLeaders {
         name: name.to_owned(),
         id: topic.topic_id,
         leaders: leaders
-            .map(|one| (one.partition_index, leader(one.leader_id)))
+            .map(|item| (item.partition_index, leader(item.leader_id)))
             .collect(),
     }
 }

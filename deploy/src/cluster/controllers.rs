@@ -13,59 +13,59 @@ use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Uri};
 use tower::service_fn;
 
-use super::access::Access;
+use super::access::ConnectionConfig;
 use crate::address::Address;
 
 /// How long a controller may take to say how it is.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Who was asked, and what it says or why it says nothing.
-pub type Answers = Vec<(Address, Result<StatusReply, String>)>;
+pub type StatusResponses = Vec<(Address, Result<StatusReply, String>)>;
 
 /// Asks these controllers how they are, all at once.
-pub async fn statuses(named: &Access) -> Answers {
-    let ask = async |address: &Address| (address.clone(), status_of(address, named.clone()).await);
-    join_all(named.brokers.iter().map(ask)).await
+pub async fn query_statuses(controllers: &ConnectionConfig) -> StatusResponses {
+    let send = async |address: &Address| (address.clone(), query_status(address, controllers.clone()).await);
+    join_all(controllers.brokers.iter().map(send)).await
 }
 
 /// Also asks those that the answers name: the quorum may have grown since a list of it was written.
-pub async fn ask_the_rest(access: &Access, answers: &mut Answers) {
-    let replies = || answers.iter().flat_map(|(_, answer)| answer);
+pub async fn query_discovered(conn_config: &ConnectionConfig, responses: &mut StatusResponses) {
+    let replies = || responses.iter().flat_map(|(_, response)| response);
     let mut rest: Vec<Address> = Vec::new();
     for other in replies().flat_map(|reply| &reply.others) {
         if let Ok(address) = other.address.parse()
             && !replies().any(|reply| reply.id == other.id)
-            && !answers.iter().any(|(asked, _)| *asked == address)
+            && !responses.iter().any(|(queried, _)| *queried == address)
             && !rest.contains(&address)
         {
             rest.push(address);
         }
     }
-    let more = statuses(&access.to(rest)).await;
-    answers.extend(more.into_iter().filter(|(_, answer)| answer.is_ok()));
+    let more = query_statuses(&conn_config.with_brokers(rest)).await;
+    responses.extend(more.into_iter().filter(|(_, response)| response.is_ok()));
 }
 
 /// Asks one how it is, again and again over one connection, and waits for it while it is away.
-pub async fn keep_asking(
+pub async fn poll_status(
     address: Address,
-    access: Access,
-    every: Duration,
-    mut hear: impl FnMut(StatusReply),
+    conn_config: ConnectionConfig,
+    interval: Duration,
+    mut on_status: impl FnMut(StatusReply),
 ) {
     loop {
-        if let Ok(channel) = channel(&address, access.clone(), TIMEOUT).await {
+        if let Ok(channel) = connect_channel(&address, conn_config.clone(), TIMEOUT).await {
             let mut client = MetadataClient::new(channel);
             while let Ok(Ok(reply)) = timeout(TIMEOUT, client.status(StatusRequest {})).await {
-                hear(reply.into_inner());
-                sleep(every).await;
+                on_status(reply.into_inner());
+                sleep(interval).await;
             }
         }
-        sleep(every).await;
+        sleep(interval).await;
     }
 }
 
-async fn status_of(address: &Address, access: Access) -> Result<StatusReply, String> {
-    call(address, access, TIMEOUT, async |channel| {
+async fn query_status(address: &Address, conn_config: ConnectionConfig) -> Result<StatusReply, String> {
+    call(address, conn_config, TIMEOUT, async |channel| {
         MetadataClient::new(channel).status(StatusRequest {}).await
     })
     .await
@@ -77,12 +77,12 @@ async fn status_of(address: &Address, access: Access) -> Result<StatusReply, Str
 /// Why it has no reply.
 pub async fn call<R>(
     address: &Address,
-    access: Access,
-    patience: Duration,
-    ask: impl AsyncFnOnce(Channel) -> Result<tonic::Response<R>, tonic::Status>,
+    conn_config: ConnectionConfig,
+    max_wait: Duration,
+    send: impl AsyncFnOnce(Channel) -> Result<tonic::Response<R>, tonic::Status>,
 ) -> Result<R, String> {
-    let turn = async {
-        match ask(channel(address, access, patience).await?).await {
+    let task = async {
+        match send(connect_channel(address, conn_config, max_wait).await?).await {
             Ok(reply) => Ok(reply.into_inner()),
             Err(status) if status.code() == tonic::Code::Unimplemented => {
                 Err("it is of a release that cannot; start it with this one".to_owned())
@@ -90,19 +90,23 @@ pub async fn call<R>(
             Err(status) => Err(status.message().to_owned()),
         }
     };
-    timeout(patience, turn)
+    timeout(max_wait, task)
         .await
-        .unwrap_or_else(|_| Err(format!("silent for {} s", patience.as_secs())))
+        .unwrap_or_else(|_| Err(format!("silent for {} s", max_wait.as_secs())))
 }
 
 /// A connection for gRPC, protected as those to brokers are.
-async fn channel(address: &Address, access: Access, dial: Duration) -> Result<Channel, String> {
+async fn connect_channel(
+    address: &Address,
+    conn_config: ConnectionConfig,
+    dial_timeout: Duration,
+) -> Result<Channel, String> {
     let to = address.clone();
     let connector = service_fn(move |_: Uri| {
-        let (access, to) = (access.clone(), to.clone());
+        let (conn_config, to) = (conn_config.clone(), to.clone());
         async move {
-            access
-                .dial(&to, dial)
+            conn_config
+                .dial(&to, dial_timeout)
                 .map_ok(TokioIo::new)
                 .map_err(Error::other)
                 .await
@@ -111,16 +115,16 @@ async fn channel(address: &Address, access: Access, dial: Duration) -> Result<Ch
     let endpoint = net::endpoint(
         &address.to_string(),
         ChannelTimeouts {
-            connect: dial,
+            connect: dial_timeout,
             keep_alive: None,
         },
     );
     let connected = endpoint.connect_with_connector(connector).await;
-    connected.map_err(|error| root(&error))
+    connected.map_err(|error| root_cause(&error))
 }
 
 /// The innermost reason: what stands around it only says that something failed.
-fn root(error: &dyn std::error::Error) -> String {
+fn root_cause(error: &dyn std::error::Error) -> String {
     let mut inner = error;
     while let Some(source) = inner.source() {
         inner = source;

@@ -11,32 +11,33 @@ use wire::messages::{
 use wire::{ApiVersion, ErrorCode};
 
 /// The version in which tokens follow as requests.
-pub const HANDSHAKE: ApiVersion = ApiVersion(1);
+pub const HANDSHAKE_VERSION: ApiVersion = ApiVersion(1);
 
 /// The newest.
-pub const AUTHENTICATE: ApiVersion = ApiVersion(2);
+pub const AUTHENTICATE_VERSION: ApiVersion = ApiVersion(2);
 
 /// A login that goes on.
 #[derive(Debug)]
-pub struct LoggingIn {
+#[doc(alias = "SaslClientAuthenticator")]
+pub struct SaslAuthentication {
     exchange: ClientExchange,
     /// What is to be sent next.
-    pub next: SaslAuthenticateRequest,
+    pub next_request: SaslAuthenticateRequest,
 }
 
 /// What an answer leads to.
 #[derive(Debug)]
-pub enum Step {
+pub enum AuthStep {
     /// More is to be sent.
-    GoOn(LoggingIn),
+    Continue(SaslAuthentication),
     /// The login is done, and lasts so long where it does not last for ever.
     Done(Option<Duration>),
 }
 
 /// The first question.
-pub fn handshake(login: &SaslClient) -> SaslHandshakeRequest {
+pub fn handshake_request(sasl: &SaslClient) -> SaslHandshakeRequest {
     SaslHandshakeRequest {
-        mechanism: login.mechanism().to_owned(),
+        mechanism: sasl.mechanism().to_owned(),
     }
 }
 
@@ -44,14 +45,17 @@ pub fn handshake(login: &SaslClient) -> SaslHandshakeRequest {
 ///
 /// # Errors
 /// Why it does not, with the next step; or why there is nothing to log in with.
-pub async fn begin(login: &SaslClient, answer: &SaslHandshakeResponse) -> Result<LoggingIn, String> {
-    let mechanism = login.mechanism();
-    match answer.error_code {
+pub async fn start(
+    sasl: &SaslClient,
+    response: &SaslHandshakeResponse,
+) -> Result<SaslAuthentication, String> {
+    let mechanism = sasl.mechanism();
+    match response.error_code {
         ErrorCode::NONE => {}
         ErrorCode::UNSUPPORTED_SASL_MECHANISM => {
             return Err(format!(
                 "its listener does not take {mechanism} as sasl.mechanism, but {}",
-                answer.mechanisms.join(", ")
+                response.mechanisms.join(", ")
             ));
         }
         ErrorCode::ILLEGAL_SASL_STATE => {
@@ -62,44 +66,47 @@ pub async fn begin(login: &SaslClient, answer: &SaslHandshakeResponse) -> Result
         }
         code => return Err(format!("it refused SaslHandshake: {code}")),
     }
-    let begun = login.start().await;
-    let (exchange, token) = begun.map_err(|error| format!("there is nothing to log in with: {error}"))?;
-    Ok(LoggingIn {
+    let started = sasl.start().await;
+    let (exchange, token) = started.map_err(|error| format!("there is nothing to log in with: {error}"))?;
+    Ok(SaslAuthentication {
         exchange,
-        next: request(token),
+        next_request: authenticate_request(token),
     })
 }
 
-impl LoggingIn {
+impl SaslAuthentication {
     /// Takes an answer.
     ///
     /// # Errors
     /// Why the login is refused, in the broker's words, or why the broker is not trusted.
-    pub fn answered(mut self, answer: &SaslAuthenticateResponse) -> Result<Step, String> {
-        if answer.error_code.is_error() {
-            let why = answer.error_message.as_deref().filter(|why| !why.is_empty());
-            let why = why.map_or_else(|| answer.error_code.to_string(), str::to_owned);
+    pub fn on_response(mut self, response: &SaslAuthenticateResponse) -> Result<AuthStep, String> {
+        if response.error_code.is_error() {
+            let reason = response
+                .error_message
+                .as_deref()
+                .filter(|reason| !reason.is_empty());
+            let reason = reason.map_or_else(|| response.error_code.to_string(), str::to_owned);
             return Err(format!(
-                "the login was refused: {why}; sasl.mechanism and sasl.jaas.config say who logs in, and how"
+                "the login was refused: {reason}; sasl.mechanism and sasl.jaas.config say who logs in, and how"
             ));
         }
-        let token = self.exchange.evaluate_challenge(&answer.auth_bytes);
+        let token = self.exchange.evaluate_challenge(&response.auth_bytes);
         Ok(
             match token.map_err(|error| format!("the login failed: {error}"))? {
                 Some(token) => {
-                    self.next = request(token);
-                    Step::GoOn(self)
+                    self.next_request = authenticate_request(token);
+                    AuthStep::Continue(self)
                 }
                 None => {
-                    let lasts = u64::try_from(answer.session_lifetime_ms).unwrap_or_default();
-                    Step::Done((0 < lasts).then(|| Duration::from_millis(lasts)))
+                    let lifetime = u64::try_from(response.session_lifetime_ms).unwrap_or_default();
+                    AuthStep::Done((0 < lifetime).then(|| Duration::from_millis(lifetime)))
                 }
             },
         )
     }
 }
 
-fn request(token: Vec<u8>) -> SaslAuthenticateRequest {
+fn authenticate_request(token: Vec<u8>) -> SaslAuthenticateRequest {
     SaslAuthenticateRequest {
         auth_bytes: token.into(),
     }

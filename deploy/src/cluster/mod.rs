@@ -26,4 +26,4 @@ pub mod sizes;
 pub mod transactions;
 pub mod voters;
 
-pub use connections::{Cluster, Topic};
+pub use connections::{Cluster, TopicLeaders};

@@ -8,33 +8,33 @@ use futures::future::join_all;
 use wire::messages::ListOffsetsRequest;
 use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
 
-use super::again::{Again, PAUSE};
+use super::again::{RETRY_BACKOFF, Retry};
 use super::client::Client;
-use super::refusal::refuse;
-use super::shortage::no_leader;
-use super::{Cluster, Topic};
-use crate::outcome::Failure;
-use crate::typed::moment;
+use super::refusal::check_error;
+use super::shortage::no_leader_message;
+use super::{Cluster, TopicLeaders};
+use crate::outcome::CliError;
+use crate::typed::parse_timestamp;
 
 /// How long leaders are waited for at most: an election takes less.
-const LIMIT: Duration = Duration::from_secs(15);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A place in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Place {
+pub enum OffsetSpec {
     /// Its first record.
-    Beginning,
+    Earliest,
     /// Behind its last record.
-    End,
+    Latest,
     /// An offset.
-    At(i64),
+    Offset(i64),
     /// So many records before its end.
-    BeforeEnd(i64),
+    BeforeLatest(i64),
     /// The first record of this time or later, in ms since 1970.
-    Time(i64),
+    Timestamp(i64),
 }
 
-impl std::str::FromStr for Place {
+impl std::str::FromStr for OffsetSpec {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -46,26 +46,28 @@ impl std::str::FromStr for Place {
                 .ok_or_else(bad)
         };
         match text {
-            "beginning" | "earliest" => Ok(Self::Beginning),
-            "end" | "latest" => Ok(Self::End),
+            "beginning" | "earliest" => Ok(Self::Earliest),
+            "end" | "latest" => Ok(Self::Latest),
             _ => match (text.strip_prefix('-'), text.strip_prefix('@')) {
-                (Some(count), _) => number(count).map(Self::BeforeEnd),
-                (_, Some(time)) => number(time).or_else(|_| moment(time)).map(Self::Time),
-                _ => number(text).map(Self::At),
+                (Some(count), _) => number(count).map(Self::BeforeLatest),
+                (_, Some(time)) => number(time)
+                    .or_else(|_| parse_timestamp(time))
+                    .map(Self::Timestamp),
+                _ => number(text).map(Self::Offset),
             },
         }
     }
 }
 
 /// What ListOffsets calls the beginning of a log.
-const EARLIEST: i64 = -2;
+const EARLIEST_TIMESTAMP: i64 = -2;
 /// And its end.
-pub const LATEST: i64 = -1;
+pub const LATEST_TIMESTAMP: i64 = -1;
 
 /// What a reader sees of transactions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "snake_case")]
-pub enum Isolation {
+pub enum IsolationLevel {
     /// Nothing that was aborted, and nothing from the first open transaction on.
     #[value(alias = "read-committed")]
     ReadCommitted,
@@ -74,9 +76,9 @@ pub enum Isolation {
     ReadUncommitted,
 }
 
-impl Isolation {
+impl IsolationLevel {
     /// The number on the wire.
-    pub const fn number(self) -> i8 {
+    pub const fn id(self) -> i8 {
         match self {
             Self::ReadUncommitted => 0,
             Self::ReadCommitted => 1,
@@ -86,7 +88,7 @@ impl Isolation {
 
 /// What a partition holds, and the offset of a place in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Span {
+pub struct PartitionOffsets {
     /// Its first record.
     pub start: i64,
     /// Behind its last one.
@@ -94,30 +96,33 @@ pub struct Span {
     /// Behind the last one that this reader may have now: before `end` where it waits for a transaction.
     pub readable_end: i64,
     /// The place; only an offset that was named may lie outside.
-    pub at: i64,
+    pub resolved: i64,
 }
 
 /// By partition: what is told, or why nothing is where asking again may help.
-pub type Told<T> = BTreeMap<i32, Result<T, String>>;
+pub type OffsetResults<T> = BTreeMap<i32, Result<T, String>>;
 
 /// A place in each of these partitions. What is waited for is told.
 ///
 /// # Errors
 /// When a partition has no leader, or its leader does not answer, for longer than is waited; when a leader refuses.
-pub async fn of(
+pub async fn resolve(
     cluster: &mut Cluster,
-    topic: &Topic,
+    topic: &TopicLeaders,
     partitions: &[i32],
-    place: Place,
-) -> Result<BTreeMap<i32, Span>, Failure> {
-    let mut again = Again::every(PAUSE).within(LIMIT);
+    spec: OffsetSpec,
+) -> Result<BTreeMap<i32, PartitionOffsets>, CliError> {
+    let mut retry = Retry::every(RETRY_BACKOFF).with_timeout(LEADER_TIMEOUT);
     let mut topic = topic.clone();
     loop {
-        let told = known(cluster, &topic, partitions, place).await?.into_iter();
-        match told.map(|(partition, span)| Ok((partition, span?))).collect() {
+        let results = try_resolve(cluster, &topic, partitions, spec).await?.into_iter();
+        match results
+            .map(|(partition, offsets)| Ok((partition, offsets?)))
+            .collect()
+        {
             Ok(all) => return Ok(all),
-            Err(why) if again.is_over() => return Err(Failure::Refused(why)),
-            Err(why) => again.after(async || why).await,
+            Err(reason) if retry.is_exhausted() => return Err(CliError::Failed(reason)),
+            Err(reason) => retry.backoff_with_reason(async || reason).await,
         }
         // A leader may have just been elected.
         topic = cluster.topic(&topic.name).await?;
@@ -128,116 +133,129 @@ pub async fn of(
 ///
 /// # Errors
 /// When a leader refuses.
-pub async fn known(
+pub async fn try_resolve(
     cluster: &mut Cluster,
-    topic: &Topic,
+    topic: &TopicLeaders,
     partitions: &[i32],
-    place: Place,
-) -> Result<Told<Span>, Failure> {
-    let mut told = Told::new();
+    spec: OffsetSpec,
+) -> Result<OffsetResults<PartitionOffsets>, CliError> {
+    let mut results = OffsetResults::new();
     let mut by_leader: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
     for partition in partitions {
         match topic.leader(*partition) {
             Some(leader) => by_leader.entry(leader).or_default().push(*partition),
-            None => drop(told.insert(*partition, Err(no_leader(&topic.name, *partition)))),
+            None => drop(results.insert(*partition, Err(no_leader_message(&topic.name, *partition)))),
         }
     }
-    let turns = by_leader.iter().map(|(leader, led)| {
-        let client = cluster.take(*leader);
+    let tasks = by_leader.iter().map(|(leader, led)| {
+        let client = cluster.checkout(*leader);
         async move {
             let mut client = client.await?;
-            spans(&mut client, &topic.name, led, place, Isolation::ReadUncommitted)
-                .await
-                .map(|spans| (client, spans))
+            query_leader(
+                &mut client,
+                &topic.name,
+                led,
+                spec,
+                IsolationLevel::ReadUncommitted,
+            )
+            .await
+            .map(|ranges| (client, ranges))
         }
     });
-    for (turn, (leader, led)) in join_all(turns).await.into_iter().zip(&by_leader) {
-        match turn {
-            Ok((client, spans)) => {
-                cluster.give_back(*leader, client);
-                told.extend(spans);
+    for (task, (leader, led)) in join_all(tasks).await.into_iter().zip(&by_leader) {
+        match task {
+            Ok((client, ranges)) => {
+                cluster.checkin(*leader, client);
+                results.extend(ranges);
             }
-            Err(why) if why.is_passing() => told.extend(led.iter().map(|one| (*one, Err(why.to_string())))),
-            Err(refusal) => return Err(refusal),
+            Err(reason) if reason.is_transient() => {
+                results.extend(led.iter().map(|item| (*item, Err(reason.to_string()))))
+            }
+            Err(rejection) => return Err(rejection),
         }
     }
-    Ok(told)
+    Ok(results)
 }
 
 /// Asks the leader of these partitions.
 ///
 /// # Errors
 /// When it does not answer, or refuses for good.
-pub async fn spans(
+pub async fn query_leader(
     client: &mut Client,
     topic: &str,
     partitions: &[i32],
-    place: Place,
-    isolation: Isolation,
-) -> Result<Told<Span>, Failure> {
-    let mut ask = async |time, isolation| listed(client, topic, partitions, time, isolation).await;
+    spec: OffsetSpec,
+    isolation: IsolationLevel,
+) -> Result<OffsetResults<PartitionOffsets>, CliError> {
+    let mut send = async |time, isolation| list_offsets(client, topic, partitions, time, isolation).await;
     // In this order, since all of them move on meanwhile.
-    let starts = ask(EARLIEST, Isolation::ReadUncommitted).await?;
-    let ends = ask(LATEST, Isolation::ReadUncommitted).await?;
+    let starts = send(EARLIEST_TIMESTAMP, IsolationLevel::ReadUncommitted).await?;
+    let ends = send(LATEST_TIMESTAMP, IsolationLevel::ReadUncommitted).await?;
     let readable_ends = match isolation {
-        Isolation::ReadCommitted => ask(LATEST, isolation).await?,
-        Isolation::ReadUncommitted => ends.clone(),
+        IsolationLevel::ReadCommitted => send(LATEST_TIMESTAMP, isolation).await?,
+        IsolationLevel::ReadUncommitted => ends.clone(),
     };
-    let timed = match place {
-        Place::Time(time) => ask(time, Isolation::ReadUncommitted).await?,
-        _ => Told::new(),
+    let by_timestamp = match spec {
+        OffsetSpec::Timestamp(time) => send(time, IsolationLevel::ReadUncommitted).await?,
+        _ => OffsetResults::new(),
     };
-    let span = |partition: &i32| {
-        let left_out = || Err(format!("offsets of {topic}-{partition}: the answer is empty"));
-        let among = |told: &Told<i64>| told.get(partition).cloned().unwrap_or_else(left_out);
-        let (start, end) = (among(&starts)?, among(&ends)?);
-        let readable_end = among(&readable_ends)?.min(end);
-        let at = match place {
-            Place::Beginning => start,
-            Place::End => readable_end,
-            Place::At(offset) => offset,
-            Place::BeforeEnd(count) => readable_end.saturating_sub(count).max(start),
+    let offsets = |partition: &i32| {
+        let missing = || Err(format!("offsets of {topic}-{partition}: the answer is empty"));
+        let lookup = |results: &OffsetResults<i64>| results.get(partition).cloned().unwrap_or_else(missing);
+        let (start, end) = (lookup(&starts)?, lookup(&ends)?);
+        let readable_end = lookup(&readable_ends)?.min(end);
+        let at = match spec {
+            OffsetSpec::Earliest => start,
+            OffsetSpec::Latest => readable_end,
+            OffsetSpec::Offset(offset) => offset,
+            OffsetSpec::BeforeLatest(count) => readable_end.saturating_sub(count).max(start),
             // Nothing of that time or later: what comes next is the first of it.
-            Place::Time(_) => Some(among(&timed)?)
+            OffsetSpec::Timestamp(_) => Some(lookup(&by_timestamp)?)
                 .filter(|at| (0..end).contains(at))
                 .unwrap_or(end),
         };
-        Ok(Span {
+        Ok(PartitionOffsets {
             start,
             end,
             readable_end,
-            at,
+            resolved: at,
         })
     };
-    Ok(partitions.iter().map(|one| (*one, span(one))).collect())
+    Ok(partitions.iter().map(|item| (*item, offsets(item))).collect())
 }
 
-async fn listed(
+async fn list_offsets(
     client: &mut Client,
     topic: &str,
     partitions: &[i32],
     timestamp: i64,
-    isolation: Isolation,
-) -> Result<Told<i64>, Failure> {
-    let mut told = Told::new();
+    isolation: IsolationLevel,
+) -> Result<OffsetResults<i64>, CliError> {
+    let mut results = OffsetResults::new();
     if partitions.is_empty() {
-        return Ok(told);
+        return Ok(results);
     }
-    let (_, answer) = client
-        .ask(9, &question(topic, partitions, timestamp, isolation))
+    let (_, response) = client
+        .call(9, &list_offsets_request(topic, partitions, timestamp, isolation))
         .await?;
-    for result in answer.topics.iter().flat_map(|topic| &topic.partitions) {
+    for result in response.topics.iter().flat_map(|topic| &topic.partitions) {
         let what = format!("offsets of {topic}-{}", result.partition_index);
         let offset = match result.error_code {
             code if code.is_retriable() => Err(format!("{what}: {code}")),
-            code => refuse(code, None, &what).map(|()| Ok(result.offset))?,
+            code => check_error(code, None, &what).map(|()| Ok(result.offset))?,
         };
-        told.insert(result.partition_index, offset);
+        results.insert(result.partition_index, offset);
     }
-    Ok(told)
+    Ok(results)
 }
 
-fn question(topic: &str, partitions: &[i32], timestamp: i64, isolation: Isolation) -> ListOffsetsRequest {
+fn list_offsets_request(
+    topic: &str,
+    partitions: &[i32],
+    timestamp: i64,
+    isolation: IsolationLevel,
+) -> ListOffsetsRequest {
     let partition = |index: &i32| ListOffsetsPartition {
         partition_index: *index,
         timestamp,
@@ -245,7 +263,7 @@ fn question(topic: &str, partitions: &[i32], timestamp: i64, isolation: Isolatio
     };
     ListOffsetsRequest {
         replica_id: -1,
-        isolation_level: isolation.number(),
+        isolation_level: isolation.id(),
         topics: vec![ListOffsetsTopic {
             name: topic.to_owned(),
             partitions: partitions.iter().map(partition).collect(),
@@ -260,14 +278,17 @@ mod tests {
 
     #[test]
     fn places_are_named_as_people_name_them() {
-        let place = |text: &str| text.parse::<Place>();
-        assert_eq!(place("earliest"), Ok(Place::Beginning));
-        assert_eq!(place("end"), Ok(Place::End));
-        assert_eq!(place("17"), Ok(Place::At(17)));
-        assert_eq!(place("-5"), Ok(Place::BeforeEnd(5)));
-        assert_eq!(place("@1700000000000"), Ok(Place::Time(1_700_000_000_000)));
+        let spec = |text: &str| text.parse::<OffsetSpec>();
+        assert_eq!(spec("earliest"), Ok(OffsetSpec::Earliest));
+        assert_eq!(spec("end"), Ok(OffsetSpec::Latest));
+        assert_eq!(spec("17"), Ok(OffsetSpec::Offset(17)));
+        assert_eq!(spec("-5"), Ok(OffsetSpec::BeforeLatest(5)));
+        assert_eq!(
+            spec("@1700000000000"),
+            Ok(OffsetSpec::Timestamp(1_700_000_000_000))
+        );
         for bad in ["", "middle", "--5", "@", "1.5"] {
-            assert!(place(bad).is_err(), "{bad:?}");
+            assert!(spec(bad).is_err(), "{bad:?}");
         }
     }
 }

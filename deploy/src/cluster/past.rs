@@ -14,77 +14,84 @@ use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::{FollowEvent, FollowRequest, SnapshotPiece};
 use tonic::Streaming;
 
-use super::access::Access;
+use super::access::ConnectionConfig;
 use super::controllers;
 use super::quorum::Quorum;
 use crate::address::Address;
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
 /// A controller says something twice a second.
-const SILENCE_MAX: Duration = Duration::from_secs(15);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// A batch is at most half of it.
 const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// How far back is asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Depth {
+pub enum HistoryDepth {
     /// Whatever leads to the present soonest.
-    Present,
+    Latest,
     /// All that is kept.
-    History,
+    Full,
 }
 
 /// A stream of steps.
 #[derive(Debug)]
-pub struct Past {
-    from: Address,
+pub struct MetadataHistory {
+    address: Address,
     events: Streaming<FollowEvent>,
-    first: Option<Event>,
+    peeked: Option<Event>,
     /// The state after the last step.
     pub image: Image,
     /// Of a snapshot that is not whole yet, with its offset.
-    pieces: (i64, Vec<Record>),
+    chunks: (i64, Vec<Record>),
     /// The steps end here; `None` is never.
     pub until: Option<MetadataOffset>,
     /// The controller is gone.
-    pub is_cut: bool,
+    pub is_disconnected: bool,
 }
 
-impl Past {
+impl MetadataHistory {
     /// From the controller that remembers most, up to what any of them had committed when it was asked.
     ///
     /// # Errors
     /// When none tells anything.
-    pub async fn open(quorum: &Quorum, depth: Depth) -> Result<Past, Failure> {
+    pub async fn open(quorum: &Quorum, depth: HistoryDepth) -> Result<MetadataHistory, CliError> {
         let end = quorum.members.iter().map(|(_, reply)| reply.committed_end).max();
         // One that is cut off, or cannot replay, would never come to the end.
-        let is_led = |it: &&(Address, millrace_proto::v1::StatusReply)| {
+        let has_leader = |it: &&(Address, millrace_proto::v1::StatusReply)| {
             it.1.quarantine.is_none() && it.1.leader.is_some() && quorum.active().is_some()
         };
-        let able = quorum
+        let usable = quorum
             .members
             .iter()
-            .filter(|it| Some(it.1.committed_end) == end || is_led(it));
-        let asked = able.take(if depth == Depth::History { usize::MAX } else { 1 });
-        let opened = join_all(asked.map(|(address, _)| Past::at(address, &quorum.access, depth))).await;
+            .filter(|it| Some(it.1.committed_end) == end || has_leader(it));
+        let candidates = usable.take(if depth == HistoryDepth::Full {
+            usize::MAX
+        } else {
+            1
+        });
+        let opened = join_all(
+            candidates.map(|(address, _)| MetadataHistory::open_at(address, &quorum.conn_config, depth)),
+        )
+        .await;
         let best = opened
             .into_iter()
-            .min_by_key(|it| it.as_ref().map_or(i64::MAX, Past::begins_at));
-        let past = best.expect("somebody has the most")?;
-        Ok(Past {
+            .min_by_key(|it| it.as_ref().map_or(i64::MAX, MetadataHistory::start_offset));
+        let history = best.expect("somebody has the most")?;
+        Ok(MetadataHistory {
             until: end.map(MetadataOffset),
-            ..past
+            ..history
         })
     }
 
     /// Goes on behind the last step, without end, with whoever is there now.
     ///
     /// # Errors
-    /// As [`Past::open`].
-    pub async fn resume(&mut self, quorum: &Quorum) -> Result<(), Failure> {
-        let other = Past::open(quorum, Depth::History).await?;
+    /// As [`MetadataHistory::open`].
+    pub async fn resume(&mut self, quorum: &Quorum) -> Result<(), CliError> {
+        let other = MetadataHistory::open(quorum, HistoryDepth::Full).await?;
         let image = std::mem::take(&mut self.image);
-        *self = Past {
+        *self = MetadataHistory {
             image,
             until: None,
             ..other
@@ -92,34 +99,38 @@ impl Past {
         Ok(())
     }
 
-    async fn at(address: &Address, access: &Access, depth: Depth) -> Result<Past, Failure> {
+    async fn open_at(
+        address: &Address,
+        conn_config: &ConnectionConfig,
+        depth: HistoryDepth,
+    ) -> Result<MetadataHistory, CliError> {
         let request = FollowRequest {
-            history: depth == Depth::History,
+            history: depth == HistoryDepth::Full,
             ..FollowRequest::default()
         };
-        let ask = async |channel| {
+        let send = async |channel| {
             MetadataClient::new(channel)
                 .max_decoding_message_size(MESSAGE_BYTES_MAX)
                 .follow(request)
                 .await
         };
-        let events = controllers::call(address, access.clone(), SILENCE_MAX, ask).await;
-        let mut past = Past {
-            from: address.clone(),
-            events: events.map_err(|why| Failure::Refused(format!("{address}: {why}")))?,
-            first: None,
+        let events = controllers::call(address, conn_config.clone(), IDLE_TIMEOUT, send).await;
+        let mut history = MetadataHistory {
+            address: address.clone(),
+            events: events.map_err(|reason| CliError::Failed(format!("{address}: {reason}")))?,
+            peeked: None,
             image: Image::default(),
-            pieces: (0, Vec::new()),
+            chunks: (0, Vec::new()),
             until: None,
-            is_cut: false,
+            is_disconnected: false,
         };
-        past.first = Some(past.event().await?);
-        Ok(past)
+        history.peeked = Some(history.next_event().await?);
+        Ok(history)
     }
 
-    fn begins_at(&self) -> i64 {
-        match &self.first {
-            Some(Event::Snapshot(piece)) => piece.next_offset,
+    fn start_offset(&self) -> i64 {
+        match &self.peeked {
+            Some(Event::Snapshot(chunk)) => chunk.next_offset,
             _ => 0,
         }
     }
@@ -128,10 +139,13 @@ impl Past {
     ///
     /// # Errors
     /// When the controller falls silent, or what it says cannot be read.
-    pub async fn next(&mut self) -> Result<Option<Step>, Failure> {
+    pub async fn next_step(&mut self) -> Result<Option<Step>, CliError> {
         while self.until.is_none_or(|until| self.image.next_offset < until) {
-            let event = self.event().await.inspect_err(|_| self.is_cut = true)?;
-            let Some(step) = self.take_in(event).map_err(|why| self.failure(&why))? else {
+            let event = self
+                .next_event()
+                .await
+                .inspect_err(|_| self.is_disconnected = true)?;
+            let Some(step) = self.apply_event(event).map_err(|reason| self.error(&reason))? else {
                 continue;
             };
             self.image = step.after.clone();
@@ -145,40 +159,42 @@ impl Past {
     /// The state at the end, after every step was shown.
     ///
     /// # Errors
-    /// As [`Past::next`].
-    pub async fn walk(mut self, mut show: impl FnMut(&Step)) -> Result<Image, Failure> {
-        while let Some(step) = self.next().await? {
-            show(&step);
+    /// As [`MetadataHistory::next_step`].
+    pub async fn replay(mut self, mut on_step: impl FnMut(&Step)) -> Result<Image, CliError> {
+        while let Some(step) = self.next_step().await? {
+            on_step(&step);
         }
         Ok(self.image)
     }
 
-    async fn event(&mut self) -> Result<Event, Failure> {
-        if let Some(first) = self.first.take() {
+    async fn next_event(&mut self) -> Result<Event, CliError> {
+        if let Some(first) = self.peeked.take() {
             return Ok(first);
         }
         loop {
-            match tokio::time::timeout(SILENCE_MAX, self.events.message()).await {
+            match tokio::time::timeout(IDLE_TIMEOUT, self.events.message()).await {
                 Ok(Ok(Some(FollowEvent {
                     event: None | Some(Event::Hello(_)),
                 }))) => {}
                 Ok(Ok(Some(FollowEvent { event: Some(event) }))) => return Ok(event),
-                Ok(Ok(None)) => return Err(self.failure("it has stopped")),
-                Ok(Err(status)) => return Err(self.failure(status.message())),
-                Err(_) => return Err(self.failure("it has fallen silent")),
+                Ok(Ok(None)) => return Err(self.error("it has stopped")),
+                Ok(Err(status)) => return Err(self.error(status.message())),
+                Err(_) => return Err(self.error("it has fallen silent")),
             }
         }
     }
 
     /// What is older than the image is told again by a controller that has just started.
-    fn take_in(&mut self, event: Event) -> Result<Option<Step>, Box<str>> {
+    fn apply_event(&mut self, event: Event) -> Result<Option<Step>, Box<str>> {
         match event {
-            Event::Snapshot(piece) if self.image.next_offset.0 <= piece.next_offset => self.piece(&piece),
+            Event::Snapshot(chunk) if self.image.next_offset.0 <= chunk.next_offset => {
+                self.apply_snapshot_chunk(&chunk)
+            }
             Event::Batch(bytes) => {
-                let batch = MetadataBatch::decode(&bytes).map_err(words)?;
+                let batch = MetadataBatch::decode(&bytes).map_err(error_text)?;
                 let is_new = self.image.next_offset <= batch.base_offset;
                 is_new
-                    .then(|| Step::from_batch(&self.image, &batch).map_err(words))
+                    .then(|| Step::from_batch(&self.image, &batch).map_err(error_text))
                     .transpose()
             }
             Event::Progress(progress) => {
@@ -189,29 +205,32 @@ impl Past {
         }
     }
 
-    fn piece(&mut self, piece: &SnapshotPiece) -> Result<Option<Step>, Box<str>> {
-        if self.pieces.0 != piece.next_offset {
-            self.pieces = (piece.next_offset, Vec::new());
+    fn apply_snapshot_chunk(&mut self, chunk: &SnapshotPiece) -> Result<Option<Step>, Box<str>> {
+        if self.chunks.0 != chunk.next_offset {
+            self.chunks = (chunk.next_offset, Vec::new());
         }
-        for bytes in &piece.records {
-            self.pieces.1.push(Record::decode(bytes).map_err(words)?);
+        for bytes in &chunk.records {
+            self.chunks.1.push(Record::decode(bytes).map_err(error_text)?);
         }
-        if !piece.last {
+        if !chunk.last {
             return Ok(None);
         }
         let header = SnapshotHeader {
-            next_offset: MetadataOffset(piece.next_offset),
-            last_term: Term(piece.last_term),
+            next_offset: MetadataOffset(chunk.next_offset),
+            last_term: Term(chunk.last_term),
         };
-        let image = Image::from_snapshot(header, std::mem::take(&mut self.pieces.1)).map_err(words)?;
+        let image = Image::from_snapshot(header, std::mem::take(&mut self.chunks.1)).map_err(error_text)?;
         Ok(Some(Step::from_gap(&self.image, image)))
     }
 
-    fn failure(&self, why: &str) -> Failure {
-        Failure::Refused(format!("the metadata of the controller at {}: {why}", self.from))
+    fn error(&self, reason: &str) -> CliError {
+        CliError::Failed(format!(
+            "the metadata of the controller at {}: {reason}",
+            self.address
+        ))
     }
 }
 
-fn words(error: impl std::fmt::Display) -> Box<str> {
+fn error_text(error: impl std::fmt::Display) -> Box<str> {
     error.to_string().into()
 }

@@ -5,17 +5,17 @@ use metadata::finalising::ControllerFeatures;
 use millrace_proto::convert::controller_features;
 use millrace_proto::v1::{StatusReply, VoterStatus};
 
-use super::access::Access;
+use super::access::ConnectionConfig;
 use super::client::Client;
 use super::{ask, controllers};
 use crate::address::Address;
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
 /// Those that answered.
 #[derive(Debug)]
 pub struct Quorum {
     /// How they are reached.
-    pub access: Access,
+    pub conn_config: ConnectionConfig,
     /// At least one; the active one first, then who has the most.
     pub members: Vec<(Address, StatusReply)>,
 }
@@ -25,29 +25,32 @@ impl Quorum {
     ///
     /// # Errors
     /// When none answers.
-    pub async fn find(access: &Access, mut named: Vec<Address>) -> Result<Quorum, Failure> {
-        if named.is_empty() {
-            named = known_to_a_broker(access)
-                .await
-                .map_err(|why| Failure::Refused(format!("{why}\nname controllers with --controllers")))?;
+    pub async fn discover(
+        conn_config: &ConnectionConfig,
+        mut addresses: Vec<Address>,
+    ) -> Result<Quorum, CliError> {
+        if addresses.is_empty() {
+            addresses = controllers_from_broker(conn_config).await.map_err(|reason| {
+                CliError::Failed(format!("{reason}\nname controllers with --controllers"))
+            })?;
         }
-        let access = access.to(named);
-        let mut answers = controllers::statuses(&access).await;
-        controllers::ask_the_rest(&access, &mut answers).await;
-        let mut why = vec![
+        let conn_config = conn_config.with_brokers(addresses);
+        let mut responses = controllers::query_statuses(&conn_config).await;
+        controllers::query_discovered(&conn_config, &mut responses).await;
+        let mut reason = vec![
             "no controller answers. They are asked themselves: from where they can be reached, and with TLS as one of super.users".to_owned(),
         ];
         let mut members = Vec::new();
-        for (address, answer) in answers {
-            match answer {
+        for (address, response) in responses {
+            match response {
                 Ok(reply) => members.push((address, reply)),
-                Err(error) => why.push(format!("{address}: {error}")),
+                Err(error) => reason.push(format!("{address}: {error}")),
             }
         }
         members.sort_by_key(|(_, reply)| std::cmp::Reverse((reply.active, reply.committed_end)));
         match members.is_empty() {
-            true => Err(Failure::Refused(why.join("\n"))),
-            false => Ok(Quorum { access, members }),
+            true => Err(CliError::Failed(reason.join("\n"))),
+            false => Ok(Quorum { conn_config, members }),
         }
     }
 
@@ -60,7 +63,7 @@ impl Quorum {
     }
 
     /// What everybody runs who has a vote or is to get one: as it says now, else as it told the active one last.
-    pub fn releases(&self) -> ControllerFeatures {
+    pub fn supported_features(&self) -> ControllerFeatures {
         let (_, best) = &self.members[0];
         let levels = |it: &VoterStatus| match self.members.iter().find(|(_, reply)| reply.id == it.id) {
             Some((_, reply)) => Some(controller_features(&reply.features)),
@@ -74,9 +77,9 @@ impl Quorum {
     }
 }
 
-async fn known_to_a_broker(access: &Access) -> Result<Vec<Address>, Failure> {
-    let mut client = Client::connect(access).await?;
-    let brokers = ask::cluster(&mut client).await?.brokers;
-    let found = ask::controllers(&mut client, &brokers).await?;
-    found.ok_or_else(|| Failure::Refused("the broker does not say where the controllers are".to_owned()))
+async fn controllers_from_broker(conn_config: &ConnectionConfig) -> Result<Vec<Address>, CliError> {
+    let mut client = Client::connect(conn_config).await?;
+    let brokers = ask::describe_cluster(&mut client).await?.brokers;
+    let found = ask::controller_addresses(&mut client, &brokers).await?;
+    found.ok_or_else(|| CliError::Failed("the broker does not say where the controllers are".to_owned()))
 }

@@ -2,39 +2,42 @@
 
 use wire::ErrorCode;
 
-use crate::outcome::{Failure, STILL_OPEN};
+use crate::outcome::{CliError, MAY_STILL_APPLY};
 
 /// A refusal of the broker as a failure of the command, with the broker's own words where it has some.
 ///
 /// # Errors
 /// When `code` is an error.
-pub fn refuse(code: ErrorCode, message: Option<&str>, what: &str) -> Result<(), Failure> {
+pub fn check_error(code: ErrorCode, message: Option<&str>, what: &str) -> Result<(), CliError> {
     if !code.is_error() {
         return Ok(());
     }
-    let (meaning, next) = advice(code);
-    let why = message.filter(|text| !text.is_empty()).unwrap_or(meaning);
-    let words: Vec<&str> = [why, next].into_iter().filter(|text| !text.is_empty()).collect();
-    let words = match words.is_empty() {
+    let (meaning, next_step) = error_hints(code);
+    let reason = message.filter(|text| !text.is_empty()).unwrap_or(meaning);
+    let parts: Vec<&str> = [reason, next_step]
+        .into_iter()
+        .filter(|text| !text.is_empty())
+        .collect();
+    let parts = match parts.is_empty() {
         true => String::new(),
-        false => format!(": {}", words.join("; ")),
+        false => format!(": {}", parts.join("; ")),
     };
-    Err(Failure::Refused(format!("{what}: {code}{words}")))
+    Err(CliError::Failed(format!("{what}: {code}{parts}")))
 }
 
 /// The same for a change: one that is not done in time has not failed.
 ///
 /// # Errors
 /// When `code` is an error.
-pub fn refuse_change(code: ErrorCode, message: Option<&str>, what: &str) -> Result<(), Failure> {
+pub fn check_write_error(code: ErrorCode, message: Option<&str>, what: &str) -> Result<(), CliError> {
     // A coordinator says the second of a write that its replicas are late with.
-    let is_open = matches!(
+    let is_indeterminate = matches!(
         code,
         ErrorCode::REQUEST_TIMED_OUT | ErrorCode::COORDINATOR_NOT_AVAILABLE
     );
-    match refuse(code, message, what) {
-        Err(late) if is_open => Err(Failure::Refused(format!("{late}{STILL_OPEN}"))),
-        settled => settled,
+    match check_error(code, message, what) {
+        Err(error) if is_indeterminate => Err(CliError::Failed(format!("{error}{MAY_STILL_APPLY}"))),
+        result => result,
     }
 }
 
@@ -42,19 +45,19 @@ pub fn refuse_change(code: ErrorCode, message: Option<&str>, what: &str) -> Resu
 ///
 /// # Errors
 /// A line for each.
-pub fn all_of(results: impl IntoIterator<Item = Result<(), Failure>>) -> Result<(), Failure> {
+pub fn collect_errors(results: impl IntoIterator<Item = Result<(), CliError>>) -> Result<(), CliError> {
     let lines: Vec<String> = results
         .into_iter()
         .filter_map(|result| Some(result.err()?.to_string()))
         .collect();
     match lines.is_empty() {
         true => Ok(()),
-        false => Err(Failure::Refused(lines.join("\n"))),
+        false => Err(CliError::Failed(lines.join("\n"))),
     }
 }
 
 /// What an error means, for one that comes without words, and what to do about it; empty where nothing is to be said.
-const fn advice(code: ErrorCode) -> (&'static str, &'static str) {
+const fn error_hints(code: ErrorCode) -> (&'static str, &'static str) {
     match code {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => (
             "there is no such topic or partition",

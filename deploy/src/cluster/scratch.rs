@@ -8,25 +8,25 @@ use wire::messages::delete_topics::DeleteTopicState;
 use wire::messages::{CreateTopicsRequest, DeleteTopicsRequest};
 
 use super::Cluster;
-use super::access::Access;
-use super::again::{Again, PAUSE};
+use super::access::ConnectionConfig;
+use super::again::{RETRY_BACKOFF, Retry};
 use super::client::Client;
-use super::refusal::refuse;
-use crate::outcome::Failure;
+use super::refusal::check_error;
+use crate::outcome::CliError;
 
 /// How long a topic may take to be made, and then to be in sync.
-const LIMIT: Duration = Duration::from_secs(30);
+const TOPIC_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A new topic for a command, named after it.
 ///
 /// # Errors
 /// When it cannot be made, or its replicas do not come in sync.
 pub async fn create(
-    access: &Access,
+    conn_config: &ConnectionConfig,
     command: &str,
     partitions: i32,
     replication_factor: i16,
-) -> Result<String, Failure> {
+) -> Result<String, CliError> {
     let clock = OsClock::new();
     let name = format!("millrace-{command}-{}", clock.wall());
     // What is deleted should give its disk back at once, also where that takes a minute by default.
@@ -45,53 +45,57 @@ pub async fn create(
         configs,
         ..Default::default()
     };
-    let question = CreateTopicsRequest {
+    let request = CreateTopicsRequest {
         topics: vec![topic],
-        timeout_ms: i32::try_from(LIMIT.as_millis()).unwrap_or(i32::MAX),
+        timeout_ms: i32::try_from(TOPIC_TIMEOUT.as_millis()).unwrap_or(i32::MAX),
         validate_only: false,
     };
-    let mut client = Client::connect(access).await?;
-    let (_, answer) = client.ask(7, &question).await?;
-    for result in &answer.topics {
-        refuse(result.error_code, result.error_message.as_deref(), &name)?;
+    let mut client = Client::connect(conn_config).await?;
+    let (_, response) = client.call(7, &request).await?;
+    for result in &response.topics {
+        check_error(result.error_code, result.error_message.as_deref(), &name)?;
     }
-    let mut cluster = Cluster::connect(access).await?;
-    let look = async || in_sync(&mut cluster, &name, partitions).await;
-    let again = Again::every(PAUSE).within(LIMIT);
-    match again.settled(look, |in_sync| !in_sync).await {
+    let mut cluster = Cluster::connect(conn_config).await?;
+    let poll = async || is_fully_replicated(&mut cluster, &name, partitions).await;
+    let retry = Retry::every(RETRY_BACKOFF).with_timeout(TOPIC_TIMEOUT);
+    match retry.poll_while(poll, |is_replicated| !is_replicated).await {
         true => Ok(name),
-        false => Err(Failure::Refused(format!("{name} does not come in sync"))),
+        false => Err(CliError::Failed(format!("{name} does not come in sync"))),
     }
 }
 
 /// Whether every partition has its leader and all its replicas, as every broker would say.
-async fn in_sync(cluster: &mut Cluster, name: &str, partitions: i32) -> bool {
-    let Ok(answer) = cluster.metadata(&[name]).await else {
+async fn is_fully_replicated(cluster: &mut Cluster, name: &str, partitions: i32) -> bool {
+    let Ok(response) = cluster.metadata(&[name]).await else {
         return false;
     };
-    let all: Vec<_> = answer.topics.iter().flat_map(|topic| &topic.partitions).collect();
+    let all: Vec<_> = response
+        .topics
+        .iter()
+        .flat_map(|topic| &topic.partitions)
+        .collect();
     i32::try_from(all.len()) == Ok(partitions)
         && all
             .iter()
-            .all(|one| 0 <= one.leader_id && one.isr_nodes.len() == one.replica_nodes.len())
+            .all(|item| 0 <= item.leader_id && item.isr_nodes.len() == item.replica_nodes.len())
 }
 
 /// Deletes it.
 ///
 /// # Errors
 /// When the cluster refuses.
-pub async fn delete(access: &Access, name: &str) -> Result<(), Failure> {
-    let question = DeleteTopicsRequest {
+pub async fn delete(conn_config: &ConnectionConfig, name: &str) -> Result<(), CliError> {
+    let request = DeleteTopicsRequest {
         topics: vec![DeleteTopicState {
             name: Some(name.to_owned()),
             ..Default::default()
         }],
         topic_names: vec![name.to_owned()],
-        timeout_ms: i32::try_from(LIMIT.as_millis()).unwrap_or(i32::MAX),
+        timeout_ms: i32::try_from(TOPIC_TIMEOUT.as_millis()).unwrap_or(i32::MAX),
     };
-    let (_, answer) = Client::connect(access).await?.ask(6, &question).await?;
-    for result in &answer.responses {
-        refuse(result.error_code, result.error_message.as_deref(), name)?;
+    let (_, response) = Client::connect(conn_config).await?.call(6, &request).await?;
+    for result in &response.responses {
+        check_error(result.error_code, result.error_message.as_deref(), name)?;
     }
     Ok(())
 }

@@ -7,35 +7,35 @@ use wire::messages::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsP
 
 use super::ask::TopicView;
 use super::connections::Cluster;
-use super::refusal::refuse;
-use crate::outcome::Failure;
+use super::refusal::check_error;
+use crate::outcome::CliError;
 
 /// Bytes by topic, all replicas together.
 #[derive(Debug, Default)]
-pub struct Sizes {
+pub struct TopicSizes {
     /// Of those that were told of.
     pub by_topic: BTreeMap<String, u64>,
     /// Brokers with replicas that are not counted.
-    pub untold: Vec<i32>,
+    pub unreported_brokers: Vec<i32>,
 }
 
 /// What the logs hold; with `retention.ms` and `retention.bytes`, what these would delete now. `only` leaves out the other brokers.
-pub async fn of(
+pub async fn query(
     cluster: &mut Cluster,
     topics: &[&TopicView],
     retention: Option<(i64, i64)>,
-    only: Option<i32>,
-) -> Sizes {
+    only_broker: Option<i32>,
+) -> TopicSizes {
     let named = topics.iter().map(|topic| DescribableLogDirTopic {
         topic: topic.name.clone(),
         partitions: topic.partitions.iter().map(|it| it.partition).collect(),
     });
-    let mut question = DescribeLogDirsRequest {
+    let mut request = DescribeLogDirsRequest {
         topics: Some(named.collect()),
         ..Default::default()
     };
     if let Some(limits) = retention {
-        (question.retention_ms, question.retention_bytes) = limits;
+        (request.retention_ms, request.retention_bytes) = limits;
     }
     let replicas = topics
         .iter()
@@ -43,12 +43,12 @@ pub async fn of(
         .flat_map(|it| &it.replicas);
     let brokers: std::collections::BTreeSet<i32> = replicas
         .copied()
-        .filter(|id| only.is_none_or(|only| only == *id))
+        .filter(|id| only_broker.is_none_or(|only_broker| only_broker == *id))
         .collect();
-    let mut sizes = Sizes::default();
+    let mut sizes = TopicSizes::default();
     for broker in brokers {
-        let logs = logs(cluster, broker, &question).await;
-        let mut is_whole = logs.is_ok();
+        let logs = describe_log_dirs(cluster, broker, &request).await;
+        let mut is_complete = logs.is_ok();
         for (topic, log) in logs.unwrap_or_default() {
             match u64::try_from(if retention.is_some() {
                 log.expiring_bytes
@@ -56,24 +56,24 @@ pub async fn of(
                 log.partition_size
             }) {
                 Ok(bytes) => *sizes.by_topic.entry(topic).or_default() += bytes,
-                Err(_) => is_whole = false,
+                Err(_) => is_complete = false,
             }
         }
-        sizes.untold.extend((!is_whole).then_some(broker));
+        sizes.unreported_brokers.extend((!is_complete).then_some(broker));
     }
     sizes
 }
 
-async fn logs(
+async fn describe_log_dirs(
     cluster: &mut Cluster,
     broker: i32,
-    question: &DescribeLogDirsRequest,
-) -> Result<Vec<(String, DescribeLogDirsPartition)>, Failure> {
-    let mut client = cluster.take(broker).await?;
-    let (_, answer) = client.ask(5, question).await?;
-    cluster.give_back(broker, client);
-    refuse(answer.error_code, None, "log directories")?;
-    let topics = answer.results.into_iter().flat_map(|dir| dir.topics);
+    request: &DescribeLogDirsRequest,
+) -> Result<Vec<(String, DescribeLogDirsPartition)>, CliError> {
+    let mut client = cluster.checkout(broker).await?;
+    let (_, response) = client.call(5, request).await?;
+    cluster.checkin(broker, client);
+    check_error(response.error_code, None, "log directories")?;
+    let topics = response.results.into_iter().flat_map(|dir| dir.topics);
     let logs = topics.flat_map(|topic| {
         topic
             .partitions

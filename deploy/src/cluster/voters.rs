@@ -10,28 +10,28 @@ use wire::messages::add_raft_voter::Listener;
 use wire::messages::describe_quorum::{Node, RequestPartitionData, RequestTopicData, ResponsePartitionData};
 use wire::messages::{AddRaftVoterRequest, DescribeQuorumRequest, RemoveRaftVoterRequest};
 
-use super::access::Access;
-use super::again::Again;
+use super::access::ConnectionConfig;
+use super::again::Retry;
 use super::ask::CHANGE_TIMEOUT_MS;
 use super::client::Client;
 use super::controllers;
-use super::refusal::refuse;
-use crate::outcome::Failure;
+use super::refusal::check_error;
+use crate::outcome::CliError;
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const RPC_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why the voters are as they were.
 #[derive(Debug)]
-pub enum Unchanged {
+pub enum VoterChangeError {
     /// It may be possible soon.
-    NotYet(String),
+    Retriable(String),
     /// Asking again does not help.
-    Refused(Failure),
+    Fatal(CliError),
 }
 
-impl<E: Into<Failure>> From<E> for Unchanged {
-    fn from(failure: E) -> Self {
-        Self::Refused(failure.into())
+impl<E: Into<CliError>> From<E> for VoterChangeError {
+    fn from(error: E) -> Self {
+        Self::Fatal(error.into())
     }
 }
 
@@ -39,38 +39,44 @@ impl<E: Into<Failure>> From<E> for Unchanged {
 ///
 /// # Errors
 /// When the broker does not answer or refuses.
-pub async fn describe(client: &mut Client) -> Result<(ResponsePartitionData, Vec<Node>), Failure> {
-    const WHAT: &str = "the quorum cannot be described";
+pub async fn describe_quorum(client: &mut Client) -> Result<(ResponsePartitionData, Vec<Node>), CliError> {
+    const ERROR_CONTEXT: &str = "the quorum cannot be described";
     let topics = vec![RequestTopicData {
         topic_name: "__cluster_metadata".to_owned(),
         partitions: vec![RequestPartitionData::default()],
     }];
-    let (_, answer) = client.ask(2, &DescribeQuorumRequest { topics }).await?;
-    refuse(answer.error_code, answer.error_message.as_deref(), WHAT)?;
-    let log = answer
+    let (_, response) = client.call(2, &DescribeQuorumRequest { topics }).await?;
+    check_error(
+        response.error_code,
+        response.error_message.as_deref(),
+        ERROR_CONTEXT,
+    )?;
+    let log = response
         .topics
         .into_iter()
         .flat_map(|topic| topic.partitions)
         .next();
-    let log = log.ok_or_else(|| Failure::Refused(format!("{WHAT}: the answer is empty")))?;
-    refuse(log.error_code, log.error_message.as_deref(), WHAT)?;
-    Ok((log, answer.nodes))
+    let log = log.ok_or_else(|| CliError::Failed(format!("{ERROR_CONTEXT}: the answer is empty")))?;
+    check_error(log.error_code, log.error_message.as_deref(), ERROR_CONTEXT)?;
+    Ok((log, response.nodes))
 }
 
 /// Asks until a change is made or refused.
 ///
 /// # Errors
 /// The refusal, or what was waited for when the time was over.
-pub async fn insist(
-    mut again: Again,
-    mut ask: impl AsyncFnMut() -> Result<(), Unchanged>,
-) -> Result<(), Failure> {
+pub async fn retry_change(
+    mut retry: Retry,
+    mut send: impl AsyncFnMut() -> Result<(), VoterChangeError>,
+) -> Result<(), CliError> {
     loop {
-        match ask().await {
+        match send().await {
             Ok(()) => return Ok(()),
-            Err(Unchanged::Refused(failure)) => return Err(failure),
-            Err(Unchanged::NotYet(why)) if again.is_over() => return Err(Failure::Refused(why)),
-            Err(Unchanged::NotYet(why)) => again.after(async || why).await,
+            Err(VoterChangeError::Fatal(error)) => return Err(error),
+            Err(VoterChangeError::Retriable(reason)) if retry.is_exhausted() => {
+                return Err(CliError::Failed(reason));
+            }
+            Err(VoterChangeError::Retriable(reason)) => retry.backoff_with_reason(async || reason).await,
         }
     }
 }
@@ -79,25 +85,25 @@ pub async fn insist(
 /// made already.
 ///
 /// # Errors
-/// [`Unchanged`].
-pub async fn at_controllers(
-    named: &Access,
+/// [`VoterChangeError`].
+pub async fn change_via_controllers(
+    config: &ConnectionConfig,
     change: VoterChange,
     id: i32,
     validate_only: bool,
-) -> Result<(), Unchanged> {
-    let mut answers = controllers::statuses(named).await;
-    controllers::ask_the_rest(named, &mut answers).await;
-    let active = answers
+) -> Result<(), VoterChangeError> {
+    let mut responses = controllers::query_statuses(config).await;
+    controllers::query_discovered(config, &mut responses).await;
+    let active = responses
         .iter()
-        .find(|(_, answer)| answer.as_ref().is_ok_and(|reply| reply.active));
+        .find(|(_, response)| response.as_ref().is_ok_and(|reply| reply.active));
     let Some((address, _)) = active else {
-        let silent = answers
+        let errors = responses
             .iter()
-            .filter_map(|(address, answer)| Some(format!("; {address}: {}", answer.as_ref().err()?)));
-        return Err(Unchanged::NotYet(format!(
+            .filter_map(|(address, response)| Some(format!("; {address}: {}", response.as_ref().err()?)));
+        return Err(VoterChangeError::Retriable(format!(
             "no controller is active{}",
-            silent.collect::<String>()
+            errors.collect::<String>()
         )));
     };
     let request = ChangeVoterRequest {
@@ -107,24 +113,26 @@ pub async fn at_controllers(
         directory: None,
         validate_only,
     };
-    let ask = async |channel| AdminClient::new(channel).change_voter(request).await;
-    let reply = controllers::call(address, named.clone(), PATIENCE, ask).await;
-    let Some(refusal) = reply
-        .map_err(|why| Unchanged::NotYet(format!("{address}: {why}")))?
+    let send = async |channel| AdminClient::new(channel).change_voter(request).await;
+    let reply = controllers::call(address, config.clone(), RPC_TIMEOUT, send).await;
+    let Some(rejection) = reply
+        .map_err(|reason| VoterChangeError::Retriable(format!("{address}: {reason}")))?
         .refusal
     else {
         return Ok(());
     };
-    Err(match (refusal.kind(), change) {
+    Err(match (rejection.kind(), change) {
         (RefusalKind::NotActive | RefusalKind::TimedOut, _)
-        | (RefusalKind::UnsupportedVersion, VoterChange::Add) => Unchanged::NotYet(refusal.message),
-        (RefusalKind::UnsupportedVersion, _) => has_no_vote(id),
-        _ => Failure::Refused(refusal.message).into(),
+        | (RefusalKind::UnsupportedVersion, VoterChange::Add) => {
+            VoterChangeError::Retriable(rejection.message)
+        }
+        (RefusalKind::UnsupportedVersion, _) => not_a_voter(id),
+        _ => CliError::Failed(rejection.message).into(),
     })
 }
 
-fn has_no_vote(id: i32) -> Unchanged {
-    Failure::Refused(format!(
+fn not_a_voter(id: i32) -> VoterChangeError {
+    CliError::Failed(format!(
         "controller {id} has no vote; `millrace status` shows who has"
     ))
     .into()
@@ -133,17 +141,17 @@ fn has_no_vote(id: i32) -> Unchanged {
 /// Asks a broker.
 ///
 /// # Errors
-/// [`Unchanged`].
-pub async fn through_broker(
+/// [`VoterChangeError`].
+pub async fn change_via_broker(
     client: &mut Client,
     change: VoterChange,
     voter_id: i32,
-) -> Result<(), Unchanged> {
-    let (log, nodes) = describe(client).await?;
-    let mut known = log.current_voters.iter().chain(&log.observers);
-    let found = known.find(|one| one.replica_id == voter_id && one.replica_directory_id != Uuid::ZERO);
-    let directory = found.map(|one| one.replica_directory_id);
-    let (code, why) = if change == VoterChange::Add {
+) -> Result<(), VoterChangeError> {
+    let (log, nodes) = describe_quorum(client).await?;
+    let mut replicas = log.current_voters.iter().chain(&log.observers);
+    let found = replicas.find(|item| item.replica_id == voter_id && item.replica_directory_id != Uuid::ZERO);
+    let directory = found.map(|item| item.replica_directory_id);
+    let (code, reason) = if change == VoterChange::Add {
         let unknown = format!(
             "controller {voter_id} does not follow the quorum; start it with controller.quorum.bootstrap.servers"
         );
@@ -153,28 +161,34 @@ pub async fn through_broker(
             cluster_id: None,
             timeout_ms: CHANGE_TIMEOUT_MS,
             voter_id,
-            voter_directory_id: directory.ok_or(Unchanged::NotYet(unknown))?,
+            voter_directory_id: directory.ok_or(VoterChangeError::Retriable(unknown))?,
             listeners: listeners
-                .map(|one| Listener {
-                    name: one.name,
+                .map(|item| Listener {
+                    name: item.name,
                     ..Default::default()
                 })
                 .collect(),
             ..Default::default()
         };
-        let (_, answer) = client.ask(1, &request).await?;
-        (answer.error_code, answer.error_message)
+        let (_, response) = client.call(1, &request).await?;
+        (response.error_code, response.error_message)
     } else {
         let request = RemoveRaftVoterRequest {
             cluster_id: None,
             voter_id,
-            voter_directory_id: directory.ok_or_else(|| has_no_vote(voter_id))?,
+            voter_directory_id: directory.ok_or_else(|| not_a_voter(voter_id))?,
         };
-        let (_, answer) = client.ask(0, &request).await?;
-        (answer.error_code, answer.error_message)
+        let (_, response) = client.call(0, &request).await?;
+        (response.error_code, response.error_message)
     };
     match code {
-        ErrorCode::REQUEST_TIMED_OUT => Err(Unchanged::NotYet(why.unwrap_or_else(|| code.to_string()))),
-        _ => Ok(refuse(code, why.as_deref(), "the voters stay as they are")?),
+        ErrorCode::REQUEST_TIMED_OUT => Err(VoterChangeError::Retriable(
+            reason.unwrap_or_else(|| code.to_string()),
+        )),
+        _ => Ok(check_error(
+            code,
+            reason.as_deref(),
+            "the voters stay as they are",
+        )?),
     }
 }

@@ -3,15 +3,15 @@
 use clap::{Args, Subcommand};
 use serde_json::json;
 
-use super::options::Bootstrap;
+use super::options::BootstrapArgs;
 use crate::cluster::client::Client;
-use crate::moves::mover::Pace;
-use crate::moves::picture::Picture;
+use crate::moves::mover::ThrottleArgs;
+use crate::moves::picture::ClusterState;
 use crate::moves::{drain, proposal};
-use crate::outcome::Failure;
-use crate::terminal::table::{counted, numbers};
-use crate::terminal::{Style, say, say_json};
-use crate::typed::{List, all};
+use crate::outcome::CliError;
+use crate::terminal::table::{format_ids, pluralize};
+use crate::terminal::{Style, print, print_json};
+use crate::typed::{CommaList, flatten_lists};
 
 /// What to do with brokers.
 #[derive(Debug, Subcommand)]
@@ -28,11 +28,11 @@ pub enum BrokerCommand {
 pub struct DrainArgs {
     /// Their node.id; name all that are to go, so that nothing is copied twice.
     #[arg(value_name = "ID", required = true)]
-    ids: Vec<List<i32>>,
+    ids: Vec<CommaList<i32>>,
     #[command(flatten)]
-    bootstrap: Bootstrap,
+    bootstrap: BootstrapArgs,
     #[command(flatten)]
-    pace: Pace,
+    pace: ThrottleArgs,
     /// Only show what would move.
     #[arg(long)]
     dry_run: bool,
@@ -45,43 +45,47 @@ pub struct DrainArgs {
 ///
 /// # Errors
 /// When it is refused, or the cluster does not answer.
-pub async fn run(BrokerCommand::Drain(args): &BrokerCommand, style: Style) -> Result<(), Failure> {
-    let (access, mut ids) = (args.bootstrap.access()?, all(&args.ids));
+pub async fn run(BrokerCommand::Drain(args): &BrokerCommand, style: Style) -> Result<(), CliError> {
+    let (conn_config, mut ids) = (args.bootstrap.conn_config()?, flatten_lists(&args.ids));
     ids.sort_unstable();
     ids.dedup();
-    let picture = Picture::take(&mut Client::connect(&access).await?).await?;
+    let state = ClusterState::fetch(&mut Client::connect(&conn_config).await?).await?;
     let is_known = |id: i32| {
-        picture.brokers.contains_key(&id) || picture.partitions.values().any(|placed| placed.lies_on(&[id]))
+        state.brokers.contains_key(&id)
+            || state
+                .partitions
+                .values()
+                .any(|placement| placement.has_replica_on(&[id]))
     };
     if let Some(id) = ids.iter().find(|id| !is_known(**id)) {
-        return Err(Failure::Refused(format!(
+        return Err(CliError::Failed(format!(
             "broker {id} is not registered and holds nothing; `millrace status` shows the brokers"
         )));
     }
-    let named = numbers(&ids);
+    let id_list = format_ids(&ids);
     let (text, fields) = if args.dry_run {
-        let targets = drain::planned(&picture, &ids)?;
+        let targets = drain::plan_targets(&state, &ids)?;
         (
-            proposal::lines(&picture, &targets).join("\n"),
-            proposal::json(&picture, &targets, false),
+            proposal::lines(&state, &targets).join("\n"),
+            proposal::json(&state, &targets, false),
         )
     } else if args.cancel {
-        drain::cancel(&access, &ids).await?;
+        drain::cancel(&conn_config, &ids).await?;
         (
-            format!("The drain of {named} is cancelled."),
+            format!("The drain of {id_list} is cancelled."),
             json!({ "cancelled": ids }),
         )
     } else {
-        let moved = drain::run(&access, &ids, args.pace).await?;
+        let moved = drain::run(&conn_config, &ids, args.pace).await?;
         let text = format!(
-            "{} moved. Empty, unregistered and to be stopped: {named}.",
-            counted(moved, "partition")
+            "{} moved. Empty, unregistered and to be stopped: {id_list}.",
+            pluralize(moved, "partition")
         );
         (text, json!({ "unregistered": ids, "moved": moved }))
     };
     match style {
-        Style::Text => text.lines().for_each(say),
-        Style::Json => say_json(&fields),
+        Style::Text => text.lines().for_each(print),
+        Style::Json => print_json(&fields),
     }
     Ok(())
 }

@@ -7,18 +7,18 @@ use clap::{Args, Subcommand};
 use millrace_proto::v1::quorum_client::QuorumClient;
 use millrace_proto::v1::{RecoverReply, RecoverRequest, VoterChange};
 
-use super::options::{Bootstrap, configured};
+use super::options::{BootstrapArgs, load_client_config};
 use crate::address::Address;
-use crate::cluster::again::{Again, PAUSE};
+use crate::cluster::again::{RETRY_BACKOFF, Retry};
 use crate::cluster::client::Client;
 use crate::cluster::{controllers, voters};
-use crate::outcome::{Failure, STILL_OPEN};
-use crate::terminal::table::numbers;
-use crate::terminal::{Style, say, say_json};
-use crate::typed::{List, all, seconds};
+use crate::outcome::{CliError, MAY_STILL_APPLY};
+use crate::terminal::table::format_ids;
+use crate::terminal::{Style, print, print_json};
+use crate::typed::{CommaList, flatten_lists, parse_duration};
 
 /// It asks all the others before it answers.
-const PATIENCE: Duration = Duration::from_secs(10);
+const RPC_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What to do with controllers.
 #[derive(Debug, Subcommand)]
@@ -31,7 +31,7 @@ pub enum ControllerCommand {
     ///
     /// All controllers must run, those that lost their data on empty directories. Changes of the metadata that only those held
     /// are given up, and their old directories must never come back.
-    Recover(RecoverArgs),
+    Recover(RecoverQuorumArgs),
 }
 
 /// Options of `add` and `remove`.
@@ -41,21 +41,21 @@ pub struct VoterArgs {
     #[arg(value_name = "ID", value_parser = clap::value_parser!(i32).range(0..))]
     id: i32,
     #[command(flatten)]
-    bootstrap: Bootstrap,
+    bootstrap: BootstrapArgs,
     /// Ask these controllers instead of a broker, HOST:PORT, separated by commas.
     #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
-    controllers: Vec<List<Address>>,
+    controllers: Vec<CommaList<Address>>,
     /// How long to wait until the change is safe.
-    #[arg(long, value_name = "SECONDS", default_value = "20", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", default_value = "20", value_parser = parse_duration)]
     timeout: Duration,
 }
 
 /// Options of `recover`.
 #[derive(Debug, Args)]
-pub struct RecoverArgs {
+pub struct RecoverQuorumArgs {
     /// The controllers, HOST:PORT, separated by commas.
     #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS", required = true)]
-    controllers: Vec<List<Address>>,
+    controllers: Vec<CommaList<Address>>,
     /// For controllers that speak TLS: a client.properties with the certificate of a node, or of one of super.users.
     #[arg(long, value_name = "FILE", env = "MILLRACE_COMMAND_CONFIG")]
     command_config: Option<PathBuf>,
@@ -68,28 +68,28 @@ pub struct RecoverArgs {
 ///
 /// # Errors
 /// What each controller has against it.
-pub async fn run(command: &ControllerCommand, style: Style) -> Result<(), Failure> {
+pub async fn run(command: &ControllerCommand, style: Style) -> Result<(), CliError> {
     match command {
-        ControllerCommand::Add(args) => change(VoterChange::Add, args, style).await,
-        ControllerCommand::Remove(args) => change(VoterChange::Remove, args, style).await,
+        ControllerCommand::Add(args) => change_voter(VoterChange::Add, args, style).await,
+        ControllerCommand::Remove(args) => change_voter(VoterChange::Remove, args, style).await,
         ControllerCommand::Recover(args) => recover(args, style).await,
     }
 }
 
-async fn insist(change: VoterChange, args: &VoterArgs) -> Result<(), Failure> {
-    let (id, access) = (args.id, args.bootstrap.access()?);
-    let again = || Again::every(PAUSE).within(args.timeout);
+async fn retry_change(change: VoterChange, args: &VoterArgs) -> Result<(), CliError> {
+    let (id, conn_config) = (args.id, args.bootstrap.conn_config()?);
+    let retry = || Retry::every(RETRY_BACKOFF).with_timeout(args.timeout);
     if args.controllers.is_empty() {
-        let mut client = Client::connect(&access).await?;
-        voters::insist(again(), async || {
-            voters::through_broker(&mut client, change, id).await
+        let mut client = Client::connect(&conn_config).await?;
+        voters::retry_change(retry(), async || {
+            voters::change_via_broker(&mut client, change, id).await
         })
         .await?;
     } else {
-        let named = access.to(all(&args.controllers));
+        let config = conn_config.with_brokers(flatten_lists(&args.controllers));
         for validate_only in [true, false] {
-            voters::insist(again(), async || {
-                voters::at_controllers(&named, change, id, validate_only).await
+            voters::retry_change(retry(), async || {
+                voters::change_via_controllers(&config, change, id, validate_only).await
             })
             .await?;
         }
@@ -97,57 +97,58 @@ async fn insist(change: VoterChange, args: &VoterArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn change(change: VoterChange, args: &VoterArgs, style: Style) -> Result<(), Failure> {
+async fn change_voter(change: VoterChange, args: &VoterArgs, style: Style) -> Result<(), CliError> {
     let id = args.id;
-    let silent = |_| {
-        Failure::Refused(format!(
-            "controller {id}: no answer in time{STILL_OPEN}; `millrace status` shows who has a vote"
+    let timed_out = |_| {
+        CliError::Failed(format!(
+            "controller {id}: no answer in time{MAY_STILL_APPLY}; `millrace status` shows who has a vote"
         ))
     };
     // The last question begins in time, and says what was waited for.
-    tokio::time::timeout(args.timeout + PATIENCE, insist(change, args))
+    tokio::time::timeout(args.timeout + RPC_TIMEOUT, retry_change(change, args))
         .await
-        .map_err(silent)??;
+        .map_err(timed_out)??;
     match (style, change == VoterChange::Add) {
-        (Style::Json, votes) => say_json(&serde_json::json!({ "controller": id, "votes": votes })),
-        (Style::Text, true) => say(&format!("Controller {id} has a vote.")),
-        (Style::Text, false) => say(&format!(
+        (Style::Json, votes) => print_json(&serde_json::json!({ "controller": id, "votes": votes })),
+        (Style::Text, true) => print(&format!("Controller {id} has a vote.")),
+        (Style::Text, false) => print(&format!(
             "Controller {id} has no vote any more, and can be stopped."
         )),
     }
     Ok(())
 }
 
-async fn recover(args: &RecoverArgs, style: Style) -> Result<(), Failure> {
-    let named = configured(args.command_config.as_deref(), &host::env_vars())?.to(all(&args.controllers));
-    let mut all = controllers::statuses(&named).await;
-    controllers::ask_the_rest(&named, &mut all).await;
-    let mut refusals = vec!["no controller goes on with its log:".to_owned()];
+async fn recover(args: &RecoverQuorumArgs, style: Style) -> Result<(), CliError> {
+    let config = load_client_config(args.command_config.as_deref(), &host::env_vars())?
+        .with_brokers(flatten_lists(&args.controllers));
+    let mut all = controllers::query_statuses(&config).await;
+    controllers::query_discovered(&config, &mut all).await;
+    let mut rejections = vec!["no controller goes on with its log:".to_owned()];
     for (address, _) in &all {
         let request = RecoverRequest {
             execute: args.execute,
         };
-        let ask = async |channel| QuorumClient::new(channel).recover(request).await;
-        match controllers::call(address, named.clone(), PATIENCE, ask).await {
+        let send = async |channel| QuorumClient::new(channel).recover(request).await;
+        match controllers::call(address, config.clone(), RPC_TIMEOUT, send).await {
             Ok(reply) => {
-                show(&reply, args.execute, style);
+                print_recovery(&reply, args.execute, style);
                 return Ok(());
             }
-            Err(why) => refusals.push(format!("{address}: {why}")),
+            Err(reason) => rejections.push(format!("{address}: {reason}")),
         }
     }
-    Err(Failure::Refused(refusals.join("\n")))
+    Err(CliError::Failed(rejections.join("\n")))
 }
 
-fn show(RecoverReply { survivor, lost }: &RecoverReply, executed: bool, style: Style) {
+fn print_recovery(RecoverReply { survivor, lost }: &RecoverReply, executed: bool, style: Style) {
     if style == Style::Json {
-        return say_json(&serde_json::json!({ "survivor": survivor, "lost": lost, "executed": executed }));
+        return print_json(&serde_json::json!({ "survivor": survivor, "lost": lost, "executed": executed }));
     }
-    say(&format!(
+    print(&format!(
         "Controllers that have lost their data: {}.",
-        numbers(lost)
+        format_ids(lost)
     ));
-    say(&match executed {
+    print(&match executed {
         true => format!(
             "The quorum goes on with the log of controller {survivor}; `millrace status` shows when it leads."
         ),

@@ -9,34 +9,34 @@ use metadata::feature::parse_level;
 use metadata::image::Image;
 use serde::Serialize;
 
-use super::group::described;
-use super::options::{AtControllers, partition_name};
-use crate::cluster::past::{Depth, Past};
+use super::group::describe_group;
+use super::options::{ControllerArgs, parse_partition};
+use crate::cluster::past::{HistoryDepth, MetadataHistory};
 use crate::cluster::quorum::Quorum;
-use crate::cluster::refusal::refuse;
+use crate::cluster::refusal::check_error;
 use crate::cluster::{Cluster, coordinator};
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 use crate::terminal::origin::OriginView;
-use crate::terminal::table::counted;
-use crate::terminal::{Style, printable, say, say_json};
+use crate::terminal::table::pluralize;
+use crate::terminal::{Style, escape_control, print, print_json};
 
 /// How long a coordinator may take to tell of a group.
-const PATIENCE: Duration = Duration::from_secs(5);
+const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Options of `explain`.
 #[derive(Debug, Args)]
 pub struct ExplainArgs {
     #[command(flatten)]
-    at: AtControllers,
+    at: ControllerArgs,
     /// What; left out, whatever is worst in the cluster.
     #[arg(requires = "name")]
-    kind: Option<Kind>,
+    kind: Option<ExplainKind>,
     /// Which: a name, TOPIC-NUMBER of a partition, or the id of a broker.
     name: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-enum Kind {
+enum ExplainKind {
     Topic,
     Partition,
     Broker,
@@ -60,40 +60,43 @@ struct FindingView {
 }
 
 impl ExplanationView {
-    fn of(quorum: &Quorum, mut told: Explanation) -> Self {
+    fn new(quorum: &Quorum, mut explanation: Explanation) -> Self {
         if quorum.active().is_none() {
             let text = "no controller is active: this is the last that was decided, and nobody is fenced or elected meanwhile";
-            told.causes.insert(
+            explanation.causes.insert(
                 0,
                 Finding {
                     text: text.to_owned(),
                     origin: None,
                 },
             );
-            told.next_step =
+            explanation.next_step =
                 Some("start controllers until most of them run; `millrace status` shows which do".to_owned());
-            told.health = told.health.max(Health::Degraded);
+            explanation.health = explanation.health.max(Health::Degraded);
         }
         let view = |it: Finding| FindingView {
             since: it.origin.as_deref().map(OriginView::from),
             text: it.text,
         };
         Self {
-            health: match told.health {
+            health: match explanation.health {
                 Health::Healthy => "well",
                 Health::Degraded => "degraded",
                 Health::ReadOnly => "read-only",
                 Health::Down => "down",
             },
-            state: view(told.state),
-            causes: told.causes.into_iter().map(view).collect(),
-            next: told.next_step,
+            state: view(explanation.state),
+            causes: explanation.causes.into_iter().map(view).collect(),
+            next: explanation.next_step,
         }
     }
 
     /// The state, a line for each cause, and the step.
     pub fn lines(&self) -> Vec<String> {
-        let next = self.next.iter().map(|next| format!("next: {}", printable(next)));
+        let next = self
+            .next
+            .iter()
+            .map(|next| format!("next: {}", escape_control(next)));
         std::iter::once(self.state.line())
             .chain(self.cause_lines())
             .chain(next)
@@ -108,22 +111,22 @@ impl ExplanationView {
 
 impl FindingView {
     fn line(&self) -> String {
-        let text = printable(&self.text);
+        let text = escape_control(&self.text);
         match &self.since {
             None => text,
             Some(it) if it.client_id.is_none() && it.host.is_none() => {
                 format!("{text} [{}, offset {}]", it.time, it.offset)
             }
-            Some(it) => format!("{text} [{}, offset {}, by {}]", it.time, it.offset, it.who()),
+            Some(it) => format!("{text} [{}, offset {}, by {}]", it.time, it.offset, it.actor()),
         }
     }
 }
 
-async fn look_back(quorum: &Quorum) -> Result<(Image, EventIndex), Failure> {
+async fn load_history(quorum: &Quorum) -> Result<(Image, EventIndex), CliError> {
     let mut trail = EventIndex::default();
-    let image = Past::open(quorum, Depth::History)
+    let image = MetadataHistory::open(quorum, HistoryDepth::Full)
         .await?
-        .walk(|step| trail.record_step(step))
+        .replay(|step| trail.record_step(step))
         .await?;
     Ok((image, trail))
 }
@@ -132,92 +135,109 @@ async fn look_back(quorum: &Quorum) -> Result<(Image, EventIndex), Failure> {
 ///
 /// # Errors
 /// When no controller tells its metadata.
-pub async fn of_cluster(quorum: &Quorum) -> Result<ExplanationView, Failure> {
-    let (image, trail) = look_back(quorum).await?;
-    Ok(ExplanationView::of(quorum, explain::cluster(&image, &trail)))
+pub async fn explain_cluster(quorum: &Quorum) -> Result<ExplanationView, CliError> {
+    let (image, trail) = load_history(quorum).await?;
+    Ok(ExplanationView::new(quorum, explain::cluster(&image, &trail)))
 }
 
 /// Explains.
 ///
 /// # Errors
 /// When no controller tells its metadata, or the name names nothing.
-pub async fn run(args: &ExplainArgs, style: Style) -> Result<(), Failure> {
+pub async fn run(args: &ExplainArgs, style: Style) -> Result<(), CliError> {
     let quorum = args.at.quorum().await?;
     let view = match args.kind.zip(args.name.as_deref()) {
-        None => of_cluster(&quorum).await?,
-        Some((kind, name)) => ExplanationView::of(&quorum, of_one(args, &quorum, kind, name).await?),
+        None => explain_cluster(&quorum).await?,
+        Some((kind, name)) => {
+            ExplanationView::new(&quorum, explain_resource(args, &quorum, kind, name).await?)
+        }
     };
     match style {
-        Style::Json => say_json(&view),
-        Style::Text => view.lines().iter().for_each(|line| say(line)),
+        Style::Json => print_json(&view),
+        Style::Text => view.lines().iter().for_each(|line| print(line)),
     }
     Ok(())
 }
 
-async fn of_one(args: &ExplainArgs, quorum: &Quorum, kind: Kind, name: &str) -> Result<Explanation, Failure> {
-    let (image, trail) = &look_back(quorum).await?;
-    let wrong = |why: String| Failure::Usage(vec![why]);
+async fn explain_resource(
+    args: &ExplainArgs,
+    quorum: &Quorum,
+    kind: ExplainKind,
+    name: &str,
+) -> Result<Explanation, CliError> {
+    let (image, trail) = &load_history(quorum).await?;
+    let invalid = |reason: String| CliError::Usage(vec![reason]);
     match kind {
-        Kind::Topic => Ok(explain::topic(image, trail, name)),
-        Kind::Partition => {
-            let (topic, index) = partition_name(name).map_err(wrong)?;
+        ExplainKind::Topic => Ok(explain::topic(image, trail, name)),
+        ExplainKind::Partition => {
+            let (topic, index) = parse_partition(name).map_err(invalid)?;
             let Some(found) = image.topic_by_name(&topic) else {
                 return Ok(explain::topic(image, trail, &topic));
             };
             let none = || {
-                Failure::Refused(format!(
+                CliError::Failed(format!(
                     "{topic} has partitions 0 to {}",
                     found.partitions.len() - 1
                 ))
             };
             explain::partition(image, trail, found, PartitionIndex(index)).ok_or_else(none)
         }
-        Kind::Broker => {
+        ExplainKind::Broker => {
             let id = name
                 .trim()
                 .parse()
-                .map_err(|_| wrong(format!("{name:?} is not the id of a broker")))?;
+                .map_err(|_| invalid(format!("{name:?} is not the id of a broker")))?;
             Ok(explain::broker(image, trail, BrokerId(id)))
         }
-        Kind::Group => of_group(args, image, trail, name).await,
-        Kind::Feature => {
-            let unknown = || wrong(parse_level(name, "").err().unwrap_or_default());
-            explain::feature(image, trail, &quorum.releases(), name).ok_or_else(unknown)
+        ExplainKind::Group => explain_group(args, image, trail, name).await,
+        ExplainKind::Feature => {
+            let unknown = || invalid(parse_level(name, "").err().unwrap_or_default());
+            explain::feature(image, trail, &quorum.supported_features(), name).ok_or_else(unknown)
         }
     }
 }
 
 /// The metadata says who coordinates it, and that one the rest.
-async fn of_group(
+async fn explain_group(
     args: &ExplainArgs,
     image: &Image,
     trail: &EventIndex,
     name: &str,
-) -> Result<Explanation, Failure> {
-    let found = image.topic_by_name(coordinator::OFFSETS).and_then(|offsets| {
-        let index = coordinator::partition_of(name, offsets.partitions.len().try_into().ok()?);
-        explain::group(image, trail, name, offsets, PartitionIndex(index))
-    });
-    let mut told = found
-        .ok_or_else(|| Failure::Refused(format!("there is no group yet, nor {}", coordinator::OFFSETS)))?;
-    if told.health == Health::Down {
-        return Ok(told);
+) -> Result<Explanation, CliError> {
+    let found = image
+        .topic_by_name(coordinator::OFFSETS_TOPIC)
+        .and_then(|offsets| {
+            let index = coordinator::partition_for(name, offsets.partitions.len().try_into().ok()?);
+            explain::group(image, trail, name, offsets, PartitionIndex(index))
+        });
+    let mut explanation = found.ok_or_else(|| {
+        CliError::Failed(format!(
+            "there is no group yet, nor {}",
+            coordinator::OFFSETS_TOPIC
+        ))
+    })?;
+    if explanation.health == Health::Down {
+        return Ok(explanation);
     }
-    let asking = async {
-        let (group, _) = described(&mut Cluster::connect(&args.at.bootstrap.access()?).await?, name).await?;
-        refuse(group.error_code, group.error_message.as_deref(), name).map(|()| group)
+    let query = async {
+        let (group, _) = describe_group(
+            &mut Cluster::connect(&args.at.bootstrap.conn_config()?).await?,
+            name,
+        )
+        .await?;
+        check_error(group.error_code, group.error_message.as_deref(), name).map(|()| group)
     };
-    let (text, next) = match tokio::time::timeout(PATIENCE, asking).await {
-        Ok(Ok(group)) => members(&group.group_state, &counted(group.members.len(), "member")),
-        Ok(Err(why)) => (why.to_string(), None),
+    let (text, next) = match tokio::time::timeout(COORDINATOR_TIMEOUT, query).await {
+        Ok(Ok(group)) => describe_group_state(&group.group_state, &pluralize(group.members.len(), "member")),
+        Ok(Err(reason)) => (reason.to_string(), None),
         Err(_) => ("its coordinator does not answer".to_owned(), None),
     };
-    told.causes.push(Finding { text, origin: None });
-    told.next_step = told.next_step.or(next.map(str::to_owned));
-    Ok(told)
+    explanation.causes.push(Finding { text, origin: None });
+    explanation.next_step = explanation.next_step.or(next.map(str::to_owned));
+    Ok(explanation)
 }
 
-fn members(state: &str, count: &str) -> (String, Option<&'static str>) {
+fn describe_group_state(state: &str, count: &str) -> (String, Option<&'static str>) {
     let (text, next) = match state {
         "Empty" | "Dead" => (
             "it has no members, so nobody reads for it".to_owned(),

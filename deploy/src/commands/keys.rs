@@ -3,7 +3,7 @@
 use metadata::config::{Key, KeyState, NodeRoles, Scope, catalogue, render_reference_page};
 use serde::Serialize;
 
-use crate::terminal::{Style, say, say_json};
+use crate::terminal::{Style, print, print_json};
 
 #[derive(Debug, Serialize)]
 struct KeyView {
@@ -21,12 +21,12 @@ struct KeyView {
 /// Prints the catalogue.
 pub fn run(style: Style) {
     match style {
-        Style::Text => say(render_reference_page().trim_end()),
+        Style::Text => print(render_reference_page().trim_end()),
         Style::Json => {
             let keys = [Scope::Node, Scope::Topic]
                 .into_iter()
                 .flat_map(|scope| catalogue().keys(scope));
-            say_json(&keys.map(view).collect::<Vec<_>>());
+            print_json(&keys.map(view).collect::<Vec<_>>());
         }
     }
 }

@@ -9,20 +9,20 @@ use sasl::SaslClient;
 use tls::Tls;
 
 use crate::address::Address;
-use crate::cluster::access::Access;
+use crate::cluster::access::ConnectionConfig;
 use crate::cluster::quorum::Quorum;
-use crate::outcome::Failure;
-use crate::typed::{List, all};
+use crate::outcome::CliError;
+use crate::typed::{CommaList, flatten_lists};
 
 /// Where brokers are unless somebody says it.
-const USUAL: (&str, u16) = ("127.0.0.1", 9092);
+const DEFAULT_BOOTSTRAP: (&str, u16) = ("127.0.0.1", 9092);
 
 /// How variables begin that say what a line of `--command-config` would.
-const VARIABLES: &str = "MILLRACE_CLIENT_";
+const CLIENT_ENV_PREFIX: &str = "MILLRACE_CLIENT_";
 
 /// Where the cluster is, and how it is spoken to.
 #[derive(Debug, Args)]
-pub struct Bootstrap {
+pub struct BootstrapArgs {
     /// Brokers to ask, HOST:PORT, separated by commas; the first that answers is taken. bootstrap.servers of --command-config
     /// comes before the default [default: 127.0.0.1:9092]
     #[arg(
@@ -31,57 +31,57 @@ pub struct Bootstrap {
         alias = "bootstrap-server",
         env = "MILLRACE_BOOTSTRAP"
     )]
-    pub bootstrap: Vec<List<Address>>,
+    pub bootstrap: Vec<CommaList<Address>>,
     /// A client.properties as Kafka's own tools take it, for brokers that speak TLS or want a login: security.protocol, ssl.*,
     /// sasl.*. A variable such as MILLRACE_CLIENT_SASL_JAAS_CONFIG is stronger than its line
     #[arg(long, value_name = "FILE", env = "MILLRACE_COMMAND_CONFIG")]
     pub command_config: Option<PathBuf>,
 }
 
-impl Bootstrap {
+impl BootstrapArgs {
     /// How the cluster is reached.
     ///
     /// # Errors
     /// Everything that is wrong with the file, or with those that it names.
-    pub fn access(&self) -> Result<Access, Failure> {
-        let mut access = configured(self.command_config.as_deref(), &host::env_vars())?;
+    pub fn conn_config(&self) -> Result<ConnectionConfig, CliError> {
+        let mut conn_config = load_client_config(self.command_config.as_deref(), &host::env_vars())?;
         if !self.bootstrap.is_empty() {
-            access.brokers = all(&self.bootstrap);
+            conn_config.brokers = flatten_lists(&self.bootstrap);
         }
-        if access.brokers.is_empty() {
-            let (host, port) = (USUAL.0.to_owned(), USUAL.1);
-            access.brokers.push(Address { host, port });
+        if conn_config.brokers.is_empty() {
+            let (host, port) = (DEFAULT_BOOTSTRAP.0.to_owned(), DEFAULT_BOOTSTRAP.1);
+            conn_config.brokers.push(Address { host, port });
         }
-        Ok(access)
+        Ok(conn_config)
     }
 }
 
 /// Where the cluster is, for what only its controllers can tell.
 #[derive(Debug, Args)]
-pub struct AtControllers {
+pub struct ControllerArgs {
     /// Its brokers, and how it is spoken to.
     #[command(flatten)]
-    pub bootstrap: Bootstrap,
+    pub bootstrap: BootstrapArgs,
     /// Controllers to ask, HOST:PORT, separated by commas; left out, a broker is asked where they are.
     #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
-    controllers: Vec<List<Address>>,
+    controllers: Vec<CommaList<Address>>,
 }
 
-impl AtControllers {
+impl ControllerArgs {
     /// Finds them.
     ///
     /// # Errors
     /// When none answers.
-    pub async fn quorum(&self) -> Result<Quorum, Failure> {
-        self.quorum_by(&self.bootstrap.access()?).await
+    pub async fn quorum(&self) -> Result<Quorum, CliError> {
+        self.quorum_with(&self.bootstrap.conn_config()?).await
     }
 
     /// The same where the way to the brokers was found otherwise.
     ///
     /// # Errors
     /// When none answers.
-    pub async fn quorum_by(&self, access: &Access) -> Result<Quorum, Failure> {
-        Quorum::find(access, all(&self.controllers)).await
+    pub async fn quorum_with(&self, conn_config: &ConnectionConfig) -> Result<Quorum, CliError> {
+        Quorum::discover(conn_config, flatten_lists(&self.controllers)).await
     }
 }
 
@@ -89,7 +89,7 @@ impl AtControllers {
 ///
 /// # Errors
 /// A sentence, where it is neither.
-pub fn partition_name(text: &str) -> Result<(String, i32), String> {
+pub fn parse_partition(text: &str) -> Result<(String, i32), String> {
     let split = text
         .trim()
         .rsplit_once(['-', ':'])
@@ -102,47 +102,48 @@ pub fn partition_name(text: &str) -> Result<(String, i32), String> {
 ///
 /// # Errors
 /// Everything that is wrong with the file, or with those that it names.
-pub fn by_file(path: Option<&Path>) -> Result<Access, Failure> {
-    configured(path, &[])
+pub fn config_from_file(path: Option<&Path>) -> Result<ConnectionConfig, CliError> {
+    load_client_config(path, &[])
 }
 
 /// By a file and variables of the environment, which suit secrets that come from elsewhere.
 ///
 /// # Errors
-/// As [`by_file`].
-pub fn configured(path: Option<&Path>, environment: &[(String, String)]) -> Result<Access, Failure> {
+/// As [`config_from_file`].
+pub fn load_client_config(
+    path: Option<&Path>,
+    environment: &[(String, String)],
+) -> Result<ConnectionConfig, CliError> {
     let mut text = String::new();
-    let mut told_by = Vec::new();
+    let mut sources = Vec::new();
     if let Some(path) = path {
-        told_by.push(path.display().to_string());
+        sources.push(path.display().to_string());
         text = host::read_config_file(path)
-            .map_err(|error| Failure::Usage(vec![format!("{}: {error}", path.display())]))?;
+            .map_err(|error| CliError::Usage(vec![format!("{}: {error}", path.display())]))?;
     }
     for (name, value) in environment {
         if let Some(key) = name
-            .strip_prefix(VARIABLES)
+            .strip_prefix(CLIENT_ENV_PREFIX)
             .filter(|_| is_env_var_set(name, value))
         {
             let key = key.to_ascii_lowercase().replace('_', ".");
             text = format!("{text}\n\n{}", render_property(&key, value));
-            told_by.push(name.clone());
+            sources.push(name.clone());
         }
     }
-    let told_by = told_by.join(", ");
-    let wrong = |lines: Vec<String>| {
-        let named = lines.iter().map(|line| format!("{told_by}: {line}"));
-        Failure::Usage(named.collect())
+    let sources = sources.join(", ");
+    let invalid = |lines: Vec<String>| {
+        let named = lines.iter().map(|line| format!("{sources}: {line}"));
+        CliError::Usage(named.collect())
     };
     let settings = ClientSettings::parse(&text);
-    let settings = settings.map_err(|errors| wrong(errors.iter().map(ToString::to_string).collect()))?;
+    let settings = settings.map_err(|errors| invalid(errors.iter().map(ToString::to_string).collect()))?;
     let tls = settings.tls.as_ref().map(Tls::open).transpose();
     let brokers = settings.bootstrap.into_iter();
-    Ok(Access {
+    Ok(ConnectionConfig {
         brokers: brokers.map(|(host, port)| Address { host, port }).collect(),
-        tls: tls.map_err(|error| wrong(vec![error.to_string()]))?,
-        login: settings
-            .sasl
-            .map(|login| SaslClient::open(&login, &net::fetcher())),
+        tls: tls.map_err(|error| invalid(vec![error.to_string()]))?,
+        sasl: settings.sasl.map(|sasl| SaslClient::open(&sasl, &net::fetcher())),
     })
 }
 
@@ -162,7 +163,7 @@ pub enum Acks {
 
 impl Acks {
     /// The number on the wire.
-    pub const fn number(self) -> i16 {
+    pub const fn wire_value(self) -> i16 {
         match self {
             Self::All => -1,
             Self::Leader => 1,
@@ -175,7 +176,7 @@ impl Acks {
 ///
 /// # Errors
 /// A sentence, where there is no equals sign.
-pub fn pair(text: &str) -> Result<(String, String), String> {
+pub fn parse_key_value(text: &str) -> Result<(String, String), String> {
     let (key, value) = text
         .split_once('=')
         .ok_or_else(|| format!("{text:?} is not KEY=VALUE"))?;

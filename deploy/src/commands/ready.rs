@@ -5,22 +5,22 @@ use std::time::Duration;
 use net::http::{self, StatusCode};
 
 use crate::address::Address;
-use crate::outcome::Failure;
-use crate::terminal::{Style, say, say_json};
+use crate::outcome::CliError;
+use crate::terminal::{Style, print, print_json};
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Prints the node's answer.
 ///
 /// # Errors
-/// [`Failure::No`] while it is not ready; why it cannot be asked.
-pub async fn run(node: &Address, style: Style) -> Result<(), Failure> {
-    let failed = |why: String| {
-        Failure::Refused(format!(
-            "{node}: {why}; name the metrics.listener of a node that runs"
+/// [`CliError::Negative`] while it is not ready; why it cannot be asked.
+pub async fn run(node: &Address, style: Style) -> Result<(), CliError> {
+    let failed = |reason: String| {
+        CliError::Failed(format!(
+            "{node}: {reason}; name the metrics.listener of a node that runs"
         ))
     };
-    let (status, body) = http::get((&node.host, node.port), "/readyz", PATIENCE)
+    let (status, body) = http::get((&node.host, node.port), "/readyz", REQUEST_TIMEOUT)
         .await
         .map_err(failed)?;
     let is_ready = match status {
@@ -28,12 +28,12 @@ pub async fn run(node: &Address, style: Style) -> Result<(), Failure> {
         StatusCode::SERVICE_UNAVAILABLE => false,
         other => return Err(failed(format!("it answers {other}"))),
     };
-    let said = body.trim_ascii();
+    let body_text = body.trim_ascii();
     match style {
-        Style::Text => say(said),
+        Style::Text => print(body_text),
         Style::Json => {
-            say_json(&serde_json::json!({ "ready": is_ready, "reason": (!is_ready).then_some(said) }))
+            print_json(&serde_json::json!({ "ready": is_ready, "reason": (!is_ready).then_some(body_text) }))
         }
     }
-    is_ready.then_some(()).ok_or(Failure::No)
+    is_ready.then_some(()).ok_or(CliError::Negative)
 }

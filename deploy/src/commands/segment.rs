@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use wire::batch::{Batch, Record, TimestampType};
 use wire::codec::Codec;
 
-use crate::outcome::Failure;
-use crate::terminal::table::counted;
-use crate::terminal::{self, Answers, Style};
+use crate::outcome::CliError;
+use crate::terminal::table::pluralize;
+use crate::terminal::{self, Style, TrackedStdout};
 
 /// What to do with the files of a log.
 #[derive(Debug, Subcommand)]
@@ -51,43 +51,47 @@ const BODY_BYTES_MAX: usize = 1 << 30;
 /// # Errors
 /// With exit code 2 where a file is no segment by its name, and nothing is printed; when a file cannot be read, or
 /// something in it is damaged, after what could be read was printed.
-pub fn run(args: &DumpArgs, style: Style) -> Result<(), Failure> {
-    let strange: Vec<String> = args.files.iter().filter_map(|file| not_a_segment(file)).collect();
-    if !strange.is_empty() {
-        return Err(Failure::Usage(strange));
+pub fn run(args: &DumpArgs, style: Style) -> Result<(), CliError> {
+    let errors: Vec<String> = args
+        .files
+        .iter()
+        .filter_map(|file| file_name_error(file))
+        .collect();
+    if !errors.is_empty() {
+        return Err(CliError::Usage(errors));
     }
-    let mut damaged = Vec::new();
+    let mut corrupt = Vec::new();
     for file in &args.files {
         let summary = match style {
-            Style::Text => as_text(file, args.detail),
-            Style::Json => as_json(file, args.detail),
+            Style::Text => dump_text(file, args.detail),
+            Style::Json => dump_json(file, args.detail),
         };
         // What could not be written is no fault of the file.
-        terminal::delivered()?;
-        let shown = file.display();
-        let summary = summary.map_err(|error| Failure::machine(&shown.to_string(), &error))?;
+        terminal::check_stdout()?;
+        let displayed = file.display();
+        let summary = summary.map_err(|error| CliError::io(&displayed.to_string(), &error))?;
         if 0 < summary.bad_batches {
-            damaged.push(format!(
-                "{shown}: damaged batches: {} of {}",
+            corrupt.push(format!(
+                "{displayed}: damaged batches: {} of {}",
                 summary.bad_batches, summary.batches
             ));
         }
         if 0 < summary.trailing_bytes {
-            damaged.push(format!(
-                "{shown}: {} at the end without a batch",
-                counted(summary.trailing_bytes, "byte")
+            corrupt.push(format!(
+                "{displayed}: {} at the end without a batch",
+                pluralize(summary.trailing_bytes, "byte")
             ));
         }
     }
-    match damaged.is_empty() {
+    match corrupt.is_empty() {
         true => Ok(()),
-        false => Err(Failure::Refused(damaged.join("\n"))),
+        false => Err(CliError::Failed(corrupt.join("\n"))),
     }
 }
 
 /// What is wrong with a name. Other files of a log hold no batches: read as if they did, an empty index looks sound and
 /// a database damaged.
-fn not_a_segment(file: &Path) -> Option<String> {
+fn file_name_error(file: &Path) -> Option<String> {
     const SEGMENTS: [&str; 2] = [".log", ".log.deleted"];
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let is_segment = SEGMENTS.iter().any(|end| name.ends_with(end));
@@ -100,34 +104,34 @@ fn not_a_segment(file: &Path) -> Option<String> {
     })
 }
 
-fn as_text(file: &Path, detail: DumpDetail) -> std::io::Result<DumpSummary> {
+fn dump_text(file: &Path, detail: DumpDetail) -> std::io::Result<DumpSummary> {
     let detail = match detail {
         DumpDetail::Batches => Detail::Batches,
         DumpDetail::Records => Detail::Records,
         DumpDetail::Contents => Detail::Contents,
     };
-    let mut out = BufWriter::new(Answers);
+    let mut out = BufWriter::new(TrackedStdout);
     let summary = dump_segment(&OsDisk, file, detail, &mut out)?;
     out.flush()?;
     Ok(summary)
 }
 
-fn as_json(file: &Path, detail: DumpDetail) -> std::io::Result<DumpSummary> {
-    let mut out = BufWriter::new(Answers);
+fn dump_json(file: &Path, detail: DumpDetail) -> std::io::Result<DumpSummary> {
+    let mut out = BufWriter::new(TrackedStdout);
     let mut summary = DumpSummary::default();
     let ended = for_each_batch(&OsDisk, file, &mut |position, batch| {
         let intact = batch.check().is_ok();
-        let mut shown = header(batch, position, intact);
+        let mut displayed = header_json(batch, position, intact);
         summary.batches += 1;
         if detail != DumpDetail::Batches {
-            let records = records(batch, detail);
+            let records = records_json(batch, detail);
             summary.records += records.as_ref().map_or(0, |records| records.len() as u64);
             summary.bad_batches += u64::from(!intact || records.is_err());
-            shown["records"] = records.map_or(Value::Null, Value::from);
+            displayed["records"] = records.map_or(Value::Null, Value::from);
         } else {
             summary.bad_batches += u64::from(!intact);
         }
-        writeln!(out, "{shown}")
+        writeln!(out, "{displayed}")
     })?;
     if let Some(CorruptTail { bytes, reason: what }) = ended {
         summary.trailing_bytes = bytes;
@@ -137,14 +141,14 @@ fn as_json(file: &Path, detail: DumpDetail) -> std::io::Result<DumpSummary> {
     Ok(summary)
 }
 
-fn time_name(batch: &Batch) -> &'static str {
+fn timestamp_type_name(batch: &Batch) -> &'static str {
     match batch.header.attributes.timestamp_type() {
         TimestampType::CreateTime => "CreateTime",
         TimestampType::LogAppendTime => "LogAppendTime",
     }
 }
 
-fn header(batch: &Batch, position: u64, intact: bool) -> Value {
+fn header_json(batch: &Batch, position: u64, intact: bool) -> Value {
     let header = &batch.header;
     json!({
         "base_offset": header.base_offset,
@@ -158,7 +162,7 @@ fn header(batch: &Batch, position: u64, intact: bool) -> Value {
         "base_sequence": header.base_sequence,
         "transactional": header.attributes.is_transactional(),
         "control": header.attributes.is_control(),
-        "timestamp_type": time_name(batch),
+        "timestamp_type": timestamp_type_name(batch),
         "max_timestamp": header.max_timestamp,
         "codec": header.attributes.codec().map_or("unknown", Codec::name),
         "crc": header.crc,
@@ -167,13 +171,13 @@ fn header(batch: &Batch, position: u64, intact: bool) -> Value {
 }
 
 /// The records; an error where they cannot be read.
-fn records(batch: &Batch, detail: DumpDetail) -> Result<Vec<Value>, ()> {
+fn records_json(batch: &Batch, detail: DumpDetail) -> Result<Vec<Value>, ()> {
     let mut records = batch.stream(BODY_BYTES_MAX).map_err(drop)?;
-    let mut shown = Vec::new();
+    let mut displayed = Vec::new();
     while let Some(record) = records.next_record() {
-        shown.push(record_json(batch, &record.map_err(drop)?, detail));
+        displayed.push(record_json(batch, &record.map_err(drop)?, detail));
     }
-    Ok(shown)
+    Ok(displayed)
 }
 
 fn record_json(batch: &Batch, record: &Record<'_>, detail: DumpDetail) -> Value {
@@ -184,7 +188,7 @@ fn record_json(batch: &Batch, record: &Record<'_>, detail: DumpDetail) -> Value 
     };
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let headers: Vec<String> = record.headers.map(|header| text(header.key)).collect();
-    let mut shown = json!({
+    let mut displayed = json!({
         "offset": batch.header.base_offset.wrapping_add(i64::from(record.offset_delta)),
         "timestamp": time,
         "key_size": size(record.key),
@@ -192,17 +196,17 @@ fn record_json(batch: &Batch, record: &Record<'_>, detail: DumpDetail) -> Value 
         "header_keys": headers,
     });
     if batch.header.attributes.is_control() {
-        shown["marker"] = marker(record).into();
+        displayed["marker"] = marker_json(record).into();
     }
     if detail == DumpDetail::Contents {
-        shown["key"] = record.key.map(text).into();
-        shown["value"] = record.value.map(text).into();
+        displayed["key"] = record.key.map(text).into();
+        displayed["value"] = record.value.map(text).into();
     }
-    shown
+    displayed
 }
 
 /// How a control record ends a transaction, where it does. Key and value each begin with a version of two bytes.
-fn marker(record: &Record<'_>) -> Option<Value> {
+fn marker_json(record: &Record<'_>) -> Option<Value> {
     let ends = match i16::from_be_bytes(*record.key?.get(2..)?.first_chunk()?) {
         0 => "ABORT",
         1 => "COMMIT",

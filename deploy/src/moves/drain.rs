@@ -5,89 +5,95 @@
 use metadata::moves::{ALL, CORDONED_LOG_DIRS};
 use wire::messages::UnregisterBrokerRequest;
 
-use super::mover::{self, Mover, Pace, in_rounds};
-use super::picture::Picture;
-use super::plan::{self, Targets};
-use super::throttles::{self, BROKER, Throttles};
-use crate::cluster::access::Access;
+use super::mover::{self, ReassignmentExecutor, ThrottleArgs, reconcile_until_done};
+use super::picture::ClusterState;
+use super::plan::{self, TargetAssignments};
+use super::throttles::{self, BROKER_RESOURCE, Throttles};
+use crate::cluster::access::ConnectionConfig;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse_change;
-use crate::outcome::Failure;
-use crate::terminal::tell;
+use crate::cluster::refusal::check_write_error;
+use crate::outcome::CliError;
+use crate::terminal::eprint;
 
 /// The moves that are still to begin.
 ///
 /// # Errors
 /// Why the other brokers cannot hold it all.
-pub fn planned(picture: &Picture, leaving: &[i32]) -> Result<Targets, Failure> {
-    plan::drain(picture, leaving).map_err(|why| Failure::Refused(format!("the drain is refused: {why}")))
+pub fn plan_targets(state: &ClusterState, leaving: &[i32]) -> Result<TargetAssignments, CliError> {
+    plan::drain(state, leaving).map_err(|reason| CliError::Failed(format!("the drain is refused: {reason}")))
 }
 
 /// Drains, and unregisters in this order. How many partitions were moved.
 ///
 /// # Errors
 /// When it is refused, or the cluster does not answer for long.
-pub async fn run(access: &Access, leaving: &[i32], pace: Pace) -> Result<usize, Failure> {
-    let mut mover = Mover::at(pace);
-    let round = async |client: &mut Client, picture: Picture| {
-        let open = planned(&picture, leaving)?;
+pub async fn run(
+    conn_config: &ConnectionConfig,
+    leaving: &[i32],
+    pace: ThrottleArgs,
+) -> Result<usize, CliError> {
+    let mut executor = ReassignmentExecutor::new(pace);
+    let round = async |client: &mut Client, state: ClusterState| {
+        let pending = plan_targets(&state, leaving)?;
         // A partition may have been created between the picture and the cordon.
-        let was_open = cordon(&picture, leaving, true).await?;
-        mover::cancel(client, &picture, |placed| {
-            placed.adding.iter().any(|id| leaving.contains(id))
+        let newly_cordoned = set_cordoned(&state, leaving, true).await?;
+        mover::cancel(client, &state, |placement| {
+            placement.adding_replicas.iter().any(|id| leaving.contains(id))
         })
         .await?;
-        if !mover
-            .go_on(client, &picture, open, |placed| placed.lies_on(leaving))
+        if !executor
+            .step(client, &state, pending, |placement| {
+                placement.has_replica_on(leaving)
+            })
             .await?
-            || was_open
+            || newly_cordoned
         {
             return Ok(false);
         }
-        unregister(client, &picture, leaving).await.map(|()| true)
+        unregister(client, &state, leaving).await.map(|()| true)
     };
-    in_rounds(access, round).await?;
-    Ok(mover.moved.len())
+    reconcile_until_done(conn_config, round).await?;
+    Ok(executor.moved.len())
 }
 
 /// Gives a drain up: what has moved stays where it is, and the brokers take replicas again.
 ///
 /// # Errors
 /// When the cluster does not answer or refuses.
-pub async fn cancel(access: &Access, staying: &[i32]) -> Result<(), Failure> {
-    let round = async |client: &mut Client, picture: Picture| {
-        if mover::cancel(client, &picture, |placed| {
-            placed.removing.iter().any(|id| staying.contains(id))
+pub async fn cancel(conn_config: &ConnectionConfig, staying: &[i32]) -> Result<(), CliError> {
+    let round = async |client: &mut Client, state: ClusterState| {
+        if mover::cancel(client, &state, |placement| {
+            placement.removing_replicas.iter().any(|id| staying.contains(id))
         })
         .await?
         {
             return Ok(false);
         }
-        Throttles::default().lift(client, &picture).await?;
-        cordon(&picture, staying, false).await?;
+        Throttles::default().clear(client, &state).await?;
+        set_cordoned(&state, staying, false).await?;
         Ok(true)
     };
-    in_rounds(access, round).await
+    reconcile_until_done(conn_config, round).await
 }
 
 /// Closes or opens those of the brokers that run: each takes its own configuration alone. False if all were so already.
-async fn cordon(picture: &Picture, brokers: &[i32], closed: bool) -> Result<bool, Failure> {
+async fn set_cordoned(state: &ClusterState, brokers: &[i32], cordoned: bool) -> Result<bool, CliError> {
     let mut changed = false;
-    for (id, holder) in picture
+    for (id, broker) in state
         .brokers
         .iter()
-        .filter(|(id, holder)| brokers.contains(id) && holder.is_open == closed)
+        .filter(|(id, broker)| brokers.contains(id) && broker.accepts_replicas == cordoned)
     {
-        let Some(own) = &holder.access else {
-            tell(&format!(
+        let Some(own) = &broker.conn_config else {
+            eprint(&format!(
                 "broker {id} does not answer; if it was cordoned, cancel once more when it runs"
             ));
             continue;
         };
-        let change = throttles::resource(
-            BROKER,
+        let change = throttles::alter_resource(
+            BROKER_RESOURCE,
             &id.to_string(),
-            [(CORDONED_LOG_DIRS, closed.then(|| ALL.to_owned()))],
+            [(CORDONED_LOG_DIRS, cordoned.then(|| ALL.to_owned()))],
         );
         throttles::alter(&mut Client::connect(own).await?, vec![change]).await?;
         changed = true;
@@ -95,21 +101,21 @@ async fn cordon(picture: &Picture, brokers: &[i32], closed: bool) -> Result<bool
     Ok(changed)
 }
 
-async fn unregister(client: &mut Client, picture: &Picture, leaving: &[i32]) -> Result<(), Failure> {
-    if let Some(topic) = &picture.unseen {
-        return Err(Failure::Refused(format!(
+async fn unregister(client: &mut Client, state: &ClusterState, leaving: &[i32]) -> Result<(), CliError> {
+    if let Some(topic) = &state.hidden_topic {
+        return Err(CliError::Failed(format!(
             "brokers hold {topic}, which is not described to whoever asks; a drain must be allowed to describe every topic"
         )));
     }
     for broker_id in leaving
         .iter()
         .copied()
-        .filter(|id| picture.brokers.contains_key(id))
+        .filter(|id| state.brokers.contains_key(id))
     {
-        let (_, answer) = client.ask(0, &UnregisterBrokerRequest { broker_id }).await?;
-        refuse_change(
-            answer.error_code,
-            answer.error_message.as_deref(),
+        let (_, response) = client.call(0, &UnregisterBrokerRequest { broker_id }).await?;
+        check_write_error(
+            response.error_code,
+            response.error_message.as_deref(),
             &format!("broker {broker_id}"),
         )?;
     }

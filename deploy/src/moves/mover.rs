@@ -11,35 +11,35 @@ use wire::ErrorCode;
 use wire::messages::AlterPartitionReassignmentsRequest;
 use wire::messages::alter_partition_reassignments::{ReassignablePartition, ReassignableTopic};
 
-use super::picture::{Name, Picture, Placed};
-use super::plan::Targets;
+use super::picture::{ClusterState, PartitionKey, Placement};
+use super::plan::TargetAssignments;
 use super::throttles::Throttles;
-use crate::cluster::access::Access;
-use crate::cluster::again::Again;
+use crate::cluster::access::ConnectionConfig;
+use crate::cluster::again::Retry;
 use crate::cluster::ask::CHANGE_TIMEOUT_MS;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse_change;
-use crate::outcome::Failure;
-use crate::terminal::table::{counted, numbers, sized};
-use crate::terminal::tell;
+use crate::cluster::refusal::check_write_error;
+use crate::outcome::CliError;
+use crate::terminal::eprint;
+use crate::terminal::table::{format_bytes, format_ids, pluralize};
 
 /// Between two rounds.
-const PAUSE: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// So many rounds in a row may fail, once one has not: a broker that is restarted is back by then.
 const FAILURES_MAX: usize = 120;
 /// Between two lines of progress.
-const TOLD_EVERY: Duration = Duration::from_secs(3);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 /// Partitions in one request.
-const REQUEST_MAX: usize = 1_000;
+const PARTITIONS_PER_REQUEST: usize = 1_000;
 /// What leaves nothing to be done for a partition.
-const OVERTAKEN: [ErrorCode; 2] = [
+const IGNORED_ERRORS: [ErrorCode; 2] = [
     ErrorCode::NO_REASSIGNMENT_IN_PROGRESS,
     ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
 ];
 
 /// How fast replicas move.
 #[derive(Clone, Copy, Debug, Args)]
-pub struct Pace {
+pub struct ThrottleArgs {
     /// Bytes a second that each broker sends and fetches for the moves; more than is written to the partitions that move.
     #[arg(long, value_name = "BYTES", default_value_t = 50_000_000, value_parser = clap::value_parser!(u64).range(1..1 << 62))]
     pub throttle: u64,
@@ -52,64 +52,65 @@ pub struct Pace {
 ///
 /// # Errors
 /// That of the first round, or of the last of many.
-pub async fn in_rounds(
-    access: &Access,
-    mut round: impl AsyncFnMut(&mut Client, Picture) -> Result<bool, Failure>,
-) -> Result<(), Failure> {
-    let (mut access, mut again, mut failures_left) = (access.clone(), Again::every(PAUSE), 0);
+pub async fn reconcile_until_done(
+    conn_config: &ConnectionConfig,
+    mut round: impl AsyncFnMut(&mut Client, ClusterState) -> Result<bool, CliError>,
+) -> Result<(), CliError> {
+    let (mut conn_config, mut retry, mut failures_left) =
+        (conn_config.clone(), Retry::every(POLL_INTERVAL), 0);
     loop {
         let done = async {
-            let mut client = Client::connect(&access).await?;
-            let picture = Picture::take(&mut client).await?;
+            let mut client = Client::connect(&conn_config).await?;
+            let state = ClusterState::fetch(&mut client).await?;
             // The broker that was named may be one that goes.
-            for address in picture
+            for address in state
                 .brokers
                 .values()
-                .flat_map(|holder| &holder.access)
+                .flat_map(|broker| &broker.conn_config)
                 .flat_map(|own| &own.brokers)
             {
-                if !access.brokers.contains(address) {
-                    access.brokers.push(address.clone());
+                if !conn_config.brokers.contains(address) {
+                    conn_config.brokers.push(address.clone());
                 }
             }
-            round(&mut client, picture).await
+            round(&mut client, state).await
         };
         match done.await {
             Ok(true) => return Ok(()),
             Ok(false) => {
                 failures_left = FAILURES_MAX;
-                again.is_well();
+                retry.reset_progress();
             }
-            Err(failure) if failures_left == 0 => return Err(failure),
-            Err(failure) => {
+            Err(error) if failures_left == 0 => return Err(error),
+            Err(error) => {
                 failures_left -= 1;
-                again.still(&failure.to_string());
+                retry.report_waiting(&error.to_string());
             }
         }
-        again.pause().await;
+        retry.backoff().await;
     }
 }
 
 /// The moves of one command.
 #[derive(Debug)]
-pub struct Mover {
-    pace: Pace,
+pub struct ReassignmentExecutor {
+    limits: ThrottleArgs,
     throttles: Throttles,
     /// What it has begun, or found in progress.
-    pub moved: BTreeSet<Name>,
+    pub moved: BTreeSet<PartitionKey>,
     clock: OsClock,
-    told_at: Option<Moment>,
+    reported_at: Option<Moment>,
 }
 
-impl Mover {
+impl ReassignmentExecutor {
     /// One that has moved nothing yet.
-    pub fn at(pace: Pace) -> Mover {
-        Mover {
-            pace,
+    pub fn new(limits: ThrottleArgs) -> ReassignmentExecutor {
+        ReassignmentExecutor {
+            limits,
             throttles: Throttles::default(),
             moved: BTreeSet::new(),
             clock: OsClock::new(),
-            told_at: None,
+            reported_at: None,
         }
     }
 
@@ -118,84 +119,94 @@ impl Mover {
     ///
     /// # Errors
     /// When the broker does not answer or refuses.
-    pub async fn go_on(
+    pub async fn step(
         &mut self,
         client: &mut Client,
-        picture: &Picture,
-        open: Targets,
-        awaited: impl Fn(&Placed) -> bool,
-    ) -> Result<bool, Failure> {
-        let running = picture
+        state: &ClusterState,
+        pending: TargetAssignments,
+        awaited: impl Fn(&Placement) -> bool,
+    ) -> Result<bool, CliError> {
+        let running = state
             .partitions
             .iter()
-            .filter(|(_, placed)| placed.is_moving() && awaited(placed));
-        let running: Targets = running
-            .map(|(name, placed)| (name.clone(), placed.target.clone()))
+            .filter(|(_, placement)| placement.is_reassigning() && awaited(placement));
+        let running: TargetAssignments = running
+            .map(|(name, placement)| (name.clone(), placement.target.clone()))
             .collect();
-        if open.is_empty() && running.is_empty() {
-            self.throttles.lift(client, picture).await?;
+        if pending.is_empty() && running.is_empty() {
+            self.throttles.clear(client, state).await?;
             return Ok(true);
         }
-        self.tell(picture, &running, &open);
-        let copies = |(name, target): &(Name, Vec<i32>)| {
+        self.report_progress(state, &running, &pending);
+        let needs_copy = |(name, target): &(PartitionKey, Vec<i32>)| {
             target
                 .iter()
-                .any(|id| !picture.partitions[name].target.contains(id))
+                .any(|id| !state.partitions[name].target.contains(id))
         };
-        let (copied, reordered): (Targets, Targets) = open.into_iter().partition(copies);
-        let free = usize::from(self.pace.at_once).saturating_sub(running.len());
-        let wave: Targets = copied.into_iter().take(free).chain(reordered).collect();
+        let (copied, reordered): (TargetAssignments, TargetAssignments) =
+            pending.into_iter().partition(needs_copy);
+        let free = usize::from(self.limits.at_once).saturating_sub(running.len());
+        let batch: TargetAssignments = copied.into_iter().take(free).chain(reordered).collect();
         self.throttles
-            .set(client, self.pace.throttle, picture, &wave)
+            .set(client, self.limits.throttle, state, &batch)
             .await?;
-        self.moved.extend(running.into_keys().chain(wave.keys().cloned()));
+        self.moved
+            .extend(running.into_keys().chain(batch.keys().cloned()));
         reassign(
             client,
-            wave.into_iter().map(|(name, target)| (name, Some(target))),
+            batch.into_iter().map(|(name, target)| (name, Some(target))),
         )
         .await?;
         Ok(false)
     }
 
-    fn tell(&mut self, picture: &Picture, running: &Targets, open: &Targets) {
+    fn report_progress(
+        &mut self,
+        state: &ClusterState,
+        running: &TargetAssignments,
+        pending: &TargetAssignments,
+    ) {
         let now = self.clock.now();
-        if self.told_at.is_some_and(|at| now.since(at) < TOLD_EVERY) {
+        if self
+            .reported_at
+            .is_some_and(|at| now.since(at) < PROGRESS_INTERVAL)
+        {
             return;
         }
-        self.told_at = Some(now);
-        let left = counted(running.len() + open.len(), "partition");
-        let bytes = sized(to_copy(picture, running) + to_copy(picture, open));
-        let is_away = |id: &i32| {
-            picture
+        self.reported_at = Some(now);
+        let left = pluralize(running.len() + pending.len(), "partition");
+        let bytes = format_bytes(bytes_to_copy(state, running) + bytes_to_copy(state, pending));
+        let is_offline = |id: &i32| {
+            state
                 .brokers
                 .get(id)
-                .is_none_or(|holder| holder.access.is_none())
+                .is_none_or(|broker| broker.conn_config.is_none())
         };
-        let away: BTreeSet<i32> = running.values().flatten().copied().filter(is_away).collect();
-        let away = match away.is_empty() {
+        let offline: BTreeSet<i32> = running.values().flatten().copied().filter(is_offline).collect();
+        let offline = match offline.is_empty() {
             true => String::new(),
             false => format!(
                 "; these brokers of theirs do not answer: {}",
-                numbers(&Vec::from_iter(away))
+                format_ids(&Vec::from_iter(offline))
             ),
         };
-        tell(&format!(
-            "{left} and {bytes} left to move, {} in progress{away}",
+        eprint(&format!(
+            "{left} and {bytes} left to move, {} in progress{offline}",
             running.len()
         ));
     }
 }
 
 /// The bytes that are still to be copied for these targets.
-pub fn to_copy(picture: &Picture, targets: &Targets) -> u64 {
-    let lacking = targets.iter().flat_map(|(name, target)| {
-        let placed = &picture.partitions[name];
+pub fn bytes_to_copy(state: &ClusterState, targets: &TargetAssignments) -> u64 {
+    let missing_bytes = targets.iter().flat_map(|(name, target)| {
+        let placement = &state.partitions[name];
         let new = target
             .iter()
-            .filter(|id| placed.adding.contains(id) || !placed.target.contains(id));
-        new.map(|id| placed.lacking(*id))
+            .filter(|id| placement.adding_replicas.contains(id) || !placement.target.contains(id));
+        new.map(|id| placement.bytes_to_copy(*id))
     });
-    lacking.sum()
+    missing_bytes.sum()
 }
 
 /// Cancels the moves in progress that are meant; false if there are none.
@@ -204,23 +215,23 @@ pub fn to_copy(picture: &Picture, targets: &Targets) -> u64 {
 /// When the broker does not answer or refuses.
 pub async fn cancel(
     client: &mut Client,
-    picture: &Picture,
-    is_meant: impl Fn(&Placed) -> bool,
-) -> Result<bool, Failure> {
-    let meant = || {
-        picture
+    state: &ClusterState,
+    is_selected: impl Fn(&Placement) -> bool,
+) -> Result<bool, CliError> {
+    let selected = || {
+        state
             .partitions
             .iter()
-            .filter(|(_, placed)| placed.is_moving() && is_meant(placed))
+            .filter(|(_, placement)| placement.is_reassigning() && is_selected(placement))
     };
-    reassign(client, meant().map(|(name, _)| (name.clone(), None))).await?;
-    Ok(meant().next().is_some())
+    reassign(client, selected().map(|(name, _)| (name.clone(), None))).await?;
+    Ok(selected().next().is_some())
 }
 
 async fn reassign(
     client: &mut Client,
-    targets: impl Iterator<Item = (Name, Option<Vec<i32>>)>,
-) -> Result<(), Failure> {
+    targets: impl Iterator<Item = (PartitionKey, Option<Vec<i32>>)>,
+) -> Result<(), CliError> {
     let topics = targets.map(|((name, partition_index), replicas)| ReassignableTopic {
         name,
         partitions: vec![ReassignablePartition {
@@ -228,27 +239,27 @@ async fn reassign(
             replicas,
         }],
     });
-    for some in topics.collect::<Vec<_>>().chunks(REQUEST_MAX) {
-        let question = AlterPartitionReassignmentsRequest {
+    for chunk in topics.collect::<Vec<_>>().chunks(PARTITIONS_PER_REQUEST) {
+        let request = AlterPartitionReassignmentsRequest {
             timeout_ms: CHANGE_TIMEOUT_MS,
             // Somebody else may have begun a move since the picture was taken.
             allow_replication_factor_change: false,
-            topics: some.to_vec(),
+            topics: chunk.to_vec(),
         };
-        let (_, answer) = client.ask(1, &question).await?;
-        refuse_change(
-            answer.error_code,
-            answer.error_message.as_deref(),
+        let (_, response) = client.call(1, &request).await?;
+        check_write_error(
+            response.error_code,
+            response.error_message.as_deref(),
             "replicas cannot be moved",
         )?;
-        for topic in &answer.responses {
-            for one in topic
+        for topic in &response.responses {
+            for item in topic
                 .partitions
                 .iter()
-                .filter(|one| !OVERTAKEN.contains(&one.error_code))
+                .filter(|item| !IGNORED_ERRORS.contains(&item.error_code))
             {
-                let what = format!("{}-{}", topic.name, one.partition_index);
-                refuse_change(one.error_code, one.error_message.as_deref(), &what)?;
+                let what = format!("{}-{}", topic.name, item.partition_index);
+                check_write_error(item.error_code, item.error_message.as_deref(), &what)?;
             }
         }
     }

@@ -5,55 +5,57 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::mover::to_copy;
-use super::picture::Picture;
-use super::plan::Targets;
-use crate::terminal::table::{counted, numbers, sized, table};
+use super::mover::bytes_to_copy;
+use super::picture::ClusterState;
+use super::plan::TargetAssignments;
+use crate::terminal::table::{format_bytes, format_ids, pluralize, table};
 
 /// Moves that are listed for a person.
 const LISTED_MAX: usize = 20;
 
 #[derive(Clone, Copy, Default, Serialize)]
-struct Share {
+struct BrokerSummary {
     replicas: usize,
     leaders: usize,
     bytes: u64,
 }
 
 /// What each broker holds before and after.
-fn shares(picture: &Picture, targets: &Targets) -> BTreeMap<i32, [Share; 2]> {
-    let mut shares: BTreeMap<i32, [Share; 2]> = picture
-        .brokers
-        .keys()
-        .map(|id| (*id, Default::default()))
-        .collect();
-    for (name, placed) in &picture.partitions {
-        let after = targets.get(name).unwrap_or(&placed.target);
-        for (when, (replicas, leader)) in [(&placed.target, placed.leader), (after, after.first().copied())]
-            .into_iter()
-            .enumerate()
+fn summaries(state: &ClusterState, targets: &TargetAssignments) -> BTreeMap<i32, [BrokerSummary; 2]> {
+    let mut by_broker: BTreeMap<i32, [BrokerSummary; 2]> =
+        state.brokers.keys().map(|id| (*id, Default::default())).collect();
+    for (name, placement) in &state.partitions {
+        let after = targets.get(name).unwrap_or(&placement.target);
+        for (when, (replicas, leader)) in [
+            (&placement.target, placement.leader),
+            (after, after.first().copied()),
+        ]
+        .into_iter()
+        .enumerate()
         {
             for id in replicas {
-                let share = &mut shares.entry(*id).or_default()[when];
-                share.replicas += 1;
-                share.leaders += usize::from(leader == Some(*id));
-                share.bytes += placed.size();
+                let summary = &mut by_broker.entry(*id).or_default()[when];
+                summary.replicas += 1;
+                summary.leaders += usize::from(leader == Some(*id));
+                summary.bytes += placement.size();
             }
         }
     }
-    shares
+    by_broker
 }
 
 /// For a person.
-pub fn lines(picture: &Picture, targets: &Targets) -> Vec<String> {
-    let rows = shares(picture, targets).into_iter().map(|(id, [before, after])| {
-        vec![
-            id.to_string(),
-            format!("{} -> {}", before.replicas, after.replicas),
-            format!("{} -> {}", before.leaders, after.leaders),
-            format!("{} -> {}", sized(before.bytes), sized(after.bytes)),
-        ]
-    });
+pub fn lines(state: &ClusterState, targets: &TargetAssignments) -> Vec<String> {
+    let rows = summaries(state, targets)
+        .into_iter()
+        .map(|(id, [before, after])| {
+            vec![
+                id.to_string(),
+                format!("{} -> {}", before.replicas, after.replicas),
+                format!("{} -> {}", before.leaders, after.leaders),
+                format!("{} -> {}", format_bytes(before.bytes), format_bytes(after.bytes)),
+            ]
+        });
     let mut lines = table(
         &["BROKER", "REPLICAS", "LEADERS", "SIZE"],
         &rows.collect::<Vec<_>>(),
@@ -62,8 +64,8 @@ pub fn lines(picture: &Picture, targets: &Targets) -> Vec<String> {
     for (name @ (topic, index), target) in targets.iter().take(LISTED_MAX) {
         lines.push(format!(
             "{topic}-{index}: {} -> {}",
-            numbers(&picture.partitions[name].target),
-            numbers(target)
+            format_ids(&state.partitions[name].target),
+            format_ids(target)
         ));
     }
     if LISTED_MAX < targets.len() {
@@ -74,23 +76,23 @@ pub fn lines(picture: &Picture, targets: &Targets) -> Vec<String> {
     }
     lines.push(format!(
         "{} to move, {} to copy.",
-        counted(targets.len(), "partition"),
-        sized(to_copy(picture, targets))
+        pluralize(targets.len(), "partition"),
+        format_bytes(bytes_to_copy(state, targets))
     ));
     lines
 }
 
 /// For a script.
-pub fn json(picture: &Picture, targets: &Targets, executed: bool) -> Value {
-    let brokers = shares(picture, targets).into_iter();
+pub fn json(state: &ClusterState, targets: &TargetAssignments, executed: bool) -> Value {
+    let brokers = summaries(state, targets).into_iter();
     let brokers = brokers.map(|(id, [before, after])| json!({ "id": id, "before": before, "after": after }));
     let partitions = targets.iter().map(|(name @ (topic, index), target)| {
-        json!({ "topic": topic, "partition": index, "from": picture.partitions[name].target, "replicas": target })
+        json!({ "topic": topic, "partition": index, "from": state.partitions[name].target, "replicas": target })
     });
     json!({
         "version": 1,
         "partitions": partitions.collect::<Value>(),
-        "bytes": to_copy(picture, targets),
+        "bytes": bytes_to_copy(state, targets),
         "brokers": brokers.collect::<Value>(),
         "executed": executed,
     })

@@ -9,24 +9,24 @@ use wire::messages::describe_configs::DescribeConfigsResource;
 use wire::messages::incremental_alter_configs::{AlterConfigsResource, AlterableConfig};
 use wire::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 
-use super::picture::Picture;
-use super::plan::Targets;
+use super::picture::ClusterState;
+use super::plan::TargetAssignments;
 use crate::cluster::ask;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse_change;
-use crate::outcome::Failure;
+use crate::cluster::refusal::check_write_error;
+use crate::outcome::CliError;
 
 /// Kafka's number for the configuration of a broker; without a name it is that of all.
-pub const BROKER: i8 = 4;
-const TOPIC: i8 = 2;
-const RATES: [&str; 2] = [LEADER.rate, FOLLOWER.rate];
-const LISTS: [&str; 2] = [LEADER.replicas, FOLLOWER.replicas];
+pub const BROKER_RESOURCE: i8 = 4;
+const TOPIC_RESOURCE: i8 = 2;
+const RATE_KEYS: [&str; 2] = [LEADER.rate, FOLLOWER.rate];
+const REPLICA_KEYS: [&str; 2] = [LEADER.replicas, FOLLOWER.replicas];
 
 /// The throttles of one command.
 #[derive(Debug, Default)]
 pub struct Throttles {
     /// The rates before it set its own.
-    former: Option<[Option<String>; 2]>,
+    previous_rates: Option<[Option<String>; 2]>,
 }
 
 impl Throttles {
@@ -38,20 +38,20 @@ impl Throttles {
         &mut self,
         client: &mut Client,
         rate: u64,
-        picture: &Picture,
-        wave: &Targets,
-    ) -> Result<(), Failure> {
-        if self.former.is_none() {
-            self.former = Some(rates(client).await?);
-        } else if wave.is_empty() {
+        state: &ClusterState,
+        batch: &TargetAssignments,
+    ) -> Result<(), CliError> {
+        if self.previous_rates.is_none() {
+            self.previous_rates = Some(fetch_rates(client).await?);
+        } else if batch.is_empty() {
             return Ok(());
         }
-        let wanted = lists(picture, wave);
-        let (mut changes, _) = list_changes(client, wanted.keys().cloned().collect(), &wanted).await?;
-        changes.push(resource(
-            BROKER,
+        let requested = throttled_replicas(state, batch);
+        let (mut changes, _) = list_changes(client, requested.keys().cloned().collect(), &requested).await?;
+        changes.push(alter_resource(
+            BROKER_RESOURCE,
             "",
-            RATES.map(|key| (key, Some(rate.to_string()))),
+            RATE_KEYS.map(|key| (key, Some(rate.to_string()))),
         ));
         alter(client, changes).await
     }
@@ -60,36 +60,48 @@ impl Throttles {
     ///
     /// # Errors
     /// When the broker does not answer or refuses.
-    pub async fn lift(&self, client: &mut Client, picture: &Picture) -> Result<(), Failure> {
-        let wanted = lists(picture, &Targets::new());
-        let topics: BTreeSet<&String> = picture.partitions.keys().map(|(topic, _)| topic).collect();
-        let resting = topics.into_iter().filter(|topic| !wanted.contains_key(*topic));
-        let (mut changes, is_standing) = list_changes(client, resting.cloned().collect(), &wanted).await?;
-        let rates = match is_standing || !wanted.is_empty() {
-            true => self.former.clone(),
+    pub async fn clear(&self, client: &mut Client, state: &ClusterState) -> Result<(), CliError> {
+        let requested = throttled_replicas(state, &TargetAssignments::new());
+        let topics: BTreeSet<&String> = state.partitions.keys().map(|(topic, _)| topic).collect();
+        let idle = topics.into_iter().filter(|topic| !requested.contains_key(*topic));
+        let (mut changes, has_wildcard) = list_changes(client, idle.cloned().collect(), &requested).await?;
+        let rates = match has_wildcard || !requested.is_empty() {
+            true => self.previous_rates.clone(),
             false => Some([None, None]),
         };
-        changes.extend(rates.map(|rates| resource(BROKER, "", RATES.into_iter().zip(rates))));
+        changes
+            .extend(rates.map(|rates| alter_resource(BROKER_RESOURCE, "", RATE_KEYS.into_iter().zip(rates))));
         alter(client, changes).await
     }
 }
 
 /// By topic: who may be copied from, and who copies.
-type Lists = BTreeMap<String, [Vec<String>; 2]>;
+type ThrottledReplicas = BTreeMap<String, [Vec<String>; 2]>;
 
-fn lists(picture: &Picture, wave: &Targets) -> Lists {
-    let mut lists = Lists::new();
-    for (name @ (topic, index), placed) in &picture.partitions {
-        let begun = wave
+fn throttled_replicas(state: &ClusterState, batch: &TargetAssignments) -> ThrottledReplicas {
+    let mut lists = ThrottledReplicas::new();
+    for (name @ (topic, index), placement) in &state.partitions {
+        let started = batch
             .get(name)
             .into_iter()
             .flatten()
-            .filter(|id| !placed.target.contains(id));
+            .filter(|id| !placement.target.contains(id));
         let entry = |id: &i32| format!("{index}:{id}");
-        let new: Vec<String> = placed.adding.iter().chain(begun).map(entry).collect();
+        let new: Vec<String> = placement
+            .adding_replicas
+            .iter()
+            .chain(started)
+            .map(entry)
+            .collect();
         if !new.is_empty() {
             let [leaders, followers] = lists.entry(topic.clone()).or_default();
-            leaders.extend(placed.target.iter().chain(&placed.removing).map(entry));
+            leaders.extend(
+                placement
+                    .target
+                    .iter()
+                    .chain(&placement.removing_replicas)
+                    .map(entry),
+            );
             followers.extend(new);
         }
     }
@@ -100,44 +112,44 @@ fn lists(picture: &Picture, wave: &Targets) -> Lists {
 async fn list_changes(
     client: &mut Client,
     topics: Vec<String>,
-    wanted: &Lists,
-) -> Result<(Vec<AlterConfigsResource>, bool), Failure> {
-    let (mut changes, mut is_standing) = (Vec::new(), false);
-    for (topic, held) in ask::topic_configs(client, &topics, Some(&LISTS)).await? {
+    requested: &ThrottledReplicas,
+) -> Result<(Vec<AlterConfigsResource>, bool), CliError> {
+    let (mut changes, mut has_wildcard) = (Vec::new(), false);
+    for (topic, current) in ask::topic_configs(client, &topics, Some(&REPLICA_KEYS)).await? {
         let mut values = Vec::new();
-        for (at, key) in LISTS.into_iter().enumerate() {
-            let held = held
+        for (index, key) in REPLICA_KEYS.into_iter().enumerate() {
+            let current = current
                 .get(key)
-                .filter(|held| held.overridden)
-                .and_then(|held| held.value.as_deref());
-            let list = wanted.get(&topic).map(|lists| lists[at].join(","));
-            if held == Some(ALL) {
-                is_standing = true;
-            } else if held != list.as_deref() {
+                .filter(|current| current.overridden)
+                .and_then(|current| current.value.as_deref());
+            let list = requested.get(&topic).map(|lists| lists[index].join(","));
+            if current == Some(ALL) {
+                has_wildcard = true;
+            } else if current != list.as_deref() {
                 values.push((key, list));
             }
         }
-        changes.extend((!values.is_empty()).then(|| resource(TOPIC, &topic, values)));
+        changes.extend((!values.is_empty()).then(|| alter_resource(TOPIC_RESOURCE, &topic, values)));
     }
-    Ok((changes, is_standing))
+    Ok((changes, has_wildcard))
 }
 
-async fn rates(client: &mut Client) -> Result<[Option<String>; 2], Failure> {
-    let question = DescribeConfigsRequest {
+async fn fetch_rates(client: &mut Client) -> Result<[Option<String>; 2], CliError> {
+    let request = DescribeConfigsRequest {
         resources: vec![DescribeConfigsResource {
-            resource_type: BROKER,
+            resource_type: BROKER_RESOURCE,
             resource_name: String::new(),
-            configuration_keys: Some(RATES.map(str::to_owned).into()),
+            configuration_keys: Some(RATE_KEYS.map(str::to_owned).into()),
         }],
         ..Default::default()
     };
-    let (_, answer) = client.ask(4, &question).await?;
-    let held = || answer.results.iter().flat_map(|result| &result.configs);
-    Ok(RATES.map(|key| held().find(|config| config.name == key)?.value.clone()))
+    let (_, response) = client.call(4, &request).await?;
+    let current = || response.results.iter().flat_map(|result| &result.configs);
+    Ok(RATE_KEYS.map(|key| current().find(|config| config.name == key)?.value.clone()))
 }
 
 /// Sets keys of one resource; those without a value are deleted.
-pub fn resource(
+pub fn alter_resource(
     kind: i8,
     name: &str,
     values: impl IntoIterator<Item = (&'static str, Option<String>)>,
@@ -160,24 +172,24 @@ pub fn resource(
 ///
 /// # Errors
 /// When the broker does not answer, or refuses one.
-pub async fn alter(client: &mut Client, changes: Vec<AlterConfigsResource>) -> Result<(), Failure> {
+pub async fn alter(client: &mut Client, changes: Vec<AlterConfigsResource>) -> Result<(), CliError> {
     /// Fewer than one request may write.
-    const AT_ONCE: usize = 1_000;
-    for some in changes.chunks(AT_ONCE) {
-        let question = IncrementalAlterConfigsRequest {
-            resources: some.to_vec(),
+    const RESOURCES_PER_REQUEST: usize = 1_000;
+    for chunk in changes.chunks(RESOURCES_PER_REQUEST) {
+        let request = IncrementalAlterConfigsRequest {
+            resources: chunk.to_vec(),
             validate_only: false,
         };
-        for one in client.ask(1, &question).await?.1.responses {
-            let whose = if one.resource_type == TOPIC {
-                &one.resource_name
+        for item in client.call(1, &request).await?.1.responses {
+            let owner = if item.resource_type == TOPIC_RESOURCE {
+                &item.resource_name
             } else {
                 "brokers"
             };
-            refuse_change(
-                one.error_code,
-                one.error_message.as_deref(),
-                &format!("configuration of {whose}"),
+            check_write_error(
+                item.error_code,
+                item.error_message.as_deref(),
+                &format!("configuration of {owner}"),
             )?;
         }
     }

@@ -2,7 +2,7 @@
 
 use observe::Signals;
 
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
 /// What tells a command to stop.
 #[derive(Debug)]
@@ -13,25 +13,25 @@ impl Interrupt {
     ///
     /// # Errors
     /// When the machine does not deliver signals.
-    pub fn new() -> Result<Self, Failure> {
-        Self::of(Signals::install_stop_only())
+    pub fn new() -> Result<Self, CliError> {
+        Self::from_signals(Signals::install_stop_only())
     }
 
     /// For a command that others depend on: no signal ends the process that people send out of habit.
     ///
     /// # Errors
     /// As [`Self::new`].
-    pub fn of_nodes() -> Result<Self, Failure> {
-        Self::of(Signals::install())
+    pub fn for_supervisor() -> Result<Self, CliError> {
+        Self::from_signals(Signals::install())
     }
 
-    fn of(signals: std::io::Result<Signals>) -> Result<Self, Failure> {
-        let signals = signals.map_err(|error| Failure::machine("signals cannot be received", &error))?;
+    fn from_signals(signals: std::io::Result<Signals>) -> Result<Self, CliError> {
+        let signals = signals.map_err(|error| CliError::io("signals cannot be received", &error))?;
         Ok(Self(signals))
     }
 
     /// Comes back when the next signal has come.
-    pub async fn next(&mut self) {
+    pub async fn recv(&mut self) {
         self.0.wait_for_stop().await;
     }
 }

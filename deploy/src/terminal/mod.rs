@@ -1,8 +1,8 @@
 //! What a person or a script reads: answers on standard output, complaints and progress on standard error.
 //!
 //! Nobody may take an answer: its reader has gone away (`millrace keys | head -1`), or its disk is full. What cannot be
-//! written is dropped, and remembered: whoever has more to do asks [`delivered`] whether anybody still listens, and so
-//! does the end of every command. A command that others depend on waits for no reader either, see [`wait_for_nobody`].
+//! written is dropped, and remembered: whoever has more to do asks [`check_stdout`] whether anybody still listens, and so
+//! does the end of every command. A command that others depend on waits for no reader either, see [`set_non_blocking`].
 
 pub mod interrupt;
 pub mod origin;
@@ -17,9 +17,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Serialize;
 
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
-pub use quoted::{printable, quoted};
+pub use quoted::{escape_control, shell_quote};
 
 /// How an answer is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,90 +31,90 @@ pub enum Style {
 }
 
 /// Why standard output takes nothing any more.
-static ENDED: OnceLock<io::Error> = OnceLock::new();
+static STDOUT_ERROR: OnceLock<io::Error> = OnceLock::new();
 
 /// Whether this command goes on, whoever reads what it says.
-static WAITS_FOR_NOBODY: AtomicBool = AtomicBool::new(false);
+static NON_BLOCKING: AtomicBool = AtomicBool::new(false);
 
 /// From now on nothing that is said waits for a reader: one that sleeps must not keep the nodes of a cluster from being
 /// watched and stopped. Whoever calls this lets [`settle`] be the last thing.
-pub fn wait_for_nobody() {
-    WAITS_FOR_NOBODY.store(true, Ordering::Relaxed);
+pub fn set_non_blocking() {
+    NON_BLOCKING.store(true, Ordering::Relaxed);
 }
 
 /// Lets out what was said and not waited for.
-pub fn settle() {
-    if WAITS_FOR_NOBODY.load(Ordering::Relaxed) {
+pub fn flush() {
+    if NON_BLOCKING.load(Ordering::Relaxed) {
         observe::stdout().drain();
         observe::stderr().drain();
     }
 }
 
 /// A line of the answer.
-pub fn say(line: &str) {
-    if WAITS_FOR_NOBODY.load(Ordering::Relaxed) {
+pub fn print(line: &str) {
+    if NON_BLOCKING.load(Ordering::Relaxed) {
         return observe::stdout().write_line(format!("{line}\n").as_bytes());
     }
-    let _ = writeln!(Answers, "{line}");
+    let _ = writeln!(TrackedStdout, "{line}");
 }
 
 /// A line about what goes on or what is wrong.
-pub fn tell(line: &str) {
-    if WAITS_FOR_NOBODY.load(Ordering::Relaxed) {
+pub fn eprint(line: &str) {
+    if NON_BLOCKING.load(Ordering::Relaxed) {
         return observe::stderr().write_line(format!("{line}\n").as_bytes());
     }
     let _ = writeln!(io::stderr(), "{line}");
 }
 
 /// The answer as one JSON document.
-pub fn say_json(answer: &impl Serialize) {
-    let text = serde_json::to_string_pretty(answer).expect("answers hold texts, numbers and lists only");
-    say(&text);
+pub fn print_json(value: &impl Serialize) {
+    let text = serde_json::to_string_pretty(value).expect("answers hold texts, numbers and lists only");
+    print(&text);
 }
 
 /// An empty screen, where there is a screen; a line between two answers elsewhere.
-pub fn wipe() {
+pub fn clear_screen() {
     if io::stdout().is_terminal() {
-        let _ = write!(Answers, "\x1b[2J\x1b[H");
+        let _ = write!(TrackedStdout, "\x1b[2J\x1b[H");
     } else {
-        say("---");
+        print("---");
     }
 }
 
 /// Whether everything that was said until now was taken.
 ///
 /// # Errors
-/// [`Failure::ReaderGone`] where the reader has gone away, else with what is wrong with standard output.
-pub fn delivered() -> Result<(), Failure> {
-    match ENDED.get() {
+/// [`CliError::StdoutClosed`] where the reader has gone away, else with what is wrong with standard output.
+pub fn check_stdout() -> Result<(), CliError> {
+    match STDOUT_ERROR.get() {
         None => Ok(()),
-        Some(error) if error.kind() == ErrorKind::BrokenPipe => Err(Failure::ReaderGone),
-        Some(error) => Err(Failure::machine("standard output", error)),
+        Some(error) if error.kind() == ErrorKind::BrokenPipe => Err(CliError::StdoutClosed),
+        Some(error) => Err(CliError::io("standard output", error)),
     }
 }
 
-/// Standard output, for answers that are more than lines. What it cannot take is remembered for [`delivered`].
+/// Standard output, for answers that are more than lines. What it cannot take is remembered for [`check_stdout`].
 #[derive(Debug, Clone, Copy)]
-pub struct Answers;
+pub struct TrackedStdout;
 
-impl Write for Answers {
+impl Write for TrackedStdout {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        remembered(io::stdout().write(bytes))
+        record_error(io::stdout().write(bytes))
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        remembered(io::stdout().flush())
+        record_error(io::stdout().flush())
     }
 }
 
-fn remembered<T>(done: io::Result<T>) -> io::Result<T> {
-    match done {
+fn record_error<T>(result: io::Result<T>) -> io::Result<T> {
+    match result {
         Err(error) if error.kind() != ErrorKind::Interrupted => {
-            let again = io::Error::from(error.kind());
+            let copy = io::Error::from(error.kind());
             // The first one says why.
-            let _ = ENDED.set(error);
-            Err(again)
+            let _ = STDOUT_ERROR.set(error);
+            Err(copy)
         }
-        done => done,
+        result => result,
     }
 }

@@ -3,8 +3,8 @@
 use metadata::history::Origin;
 use serde::Serialize;
 
-use super::quoted::printable;
-use super::times::dated;
+use super::quoted::escape_control;
+use super::times::format_time;
 
 /// An origin, as it is told.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -30,36 +30,36 @@ impl From<&Origin> for OriginView {
             provenance: by,
         }: &Origin,
     ) -> Self {
-        let given = |text: &String| (!text.is_empty()).then(|| text.clone());
+        let non_empty = |text: &String| (!text.is_empty()).then(|| text.clone());
         Self {
             offset: offset.0,
-            time: dated(by.wall_time_ms),
+            time: format_time(by.wall_time_ms),
             by: by.actor.clone(),
-            client_id: given(&by.client_id),
-            host: given(&by.client_host),
-            reason: given(&by.reason),
+            client_id: non_empty(&by.client_id),
+            host: non_empty(&by.client_host),
+            reason: non_empty(&by.reason),
         }
     }
 }
 
 impl OriginView {
     /// `User:alice (millrace from 10.0.0.7)`.
-    pub fn who(&self) -> String {
+    pub fn actor(&self) -> String {
         let client = [&self.client_id, &self.host]
             .into_iter()
             .flatten()
             .map(String::as_str);
-        printable(&match client.collect::<Vec<_>>().join(" from ").as_str() {
+        escape_control(&match client.collect::<Vec<_>>().join(" from ").as_str() {
             "" => self.by.clone(),
             client => format!("{} ({client})", self.by),
         })
     }
 
     /// With the reason behind it.
-    pub fn who_and_why(&self) -> String {
+    pub fn actor_and_reason(&self) -> String {
         (self.reason.as_ref()).map_or_else(
-            || self.who(),
-            |reason| format!("{}: {}", self.who(), printable(reason)),
+            || self.actor(),
+            |reason| format!("{}: {}", self.actor(), escape_control(reason)),
         )
     }
 }

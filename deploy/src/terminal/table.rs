@@ -24,7 +24,7 @@ pub fn table(heading: &[&str], rows: &[Vec<String>]) -> Vec<String> {
 }
 
 /// Numbers with commas between them; a dash for none.
-pub fn numbers(list: &[i32]) -> String {
+pub fn format_ids(list: &[i32]) -> String {
     if list.is_empty() {
         return "-".to_owned();
     }
@@ -32,7 +32,7 @@ pub fn numbers(list: &[i32]) -> String {
 }
 
 /// A size as people read it: `12.3 GiB`.
-pub fn sized(bytes: u64) -> String {
+pub fn format_bytes(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["KiB", "MiB", "GiB", "TiB", "PiB"];
     if bytes < 1024 {
         return format!("{bytes} B");
@@ -50,7 +50,7 @@ pub fn sized(bytes: u64) -> String {
 }
 
 /// So many of something, in words: `1 partition`, `2 partitions`.
-pub fn counted<N: Display + PartialEq + From<u8>>(count: N, what: &str) -> String {
+pub fn pluralize<N: Display + PartialEq + From<u8>>(count: N, what: &str) -> String {
     let plural = if count == N::from(1) { "" } else { "s" };
     format!("{count} {what}{plural}")
 }
@@ -74,14 +74,14 @@ mod tests {
     #[test]
     fn no_numbers_are_a_dash() {
         assert_eq!(
-            (numbers(&[]), numbers(&[3, 1])),
+            (format_ids(&[]), format_ids(&[3, 1])),
             ("-".to_owned(), "3,1".to_owned())
         );
     }
 
     #[test]
     fn one_is_not_many() {
-        let texts = [0_usize, 1, 2].map(|count| counted(count, "partition"));
+        let texts = [0_usize, 1, 2].map(|count| pluralize(count, "partition"));
         assert_eq!(texts, ["0 partitions", "1 partition", "2 partitions"]);
     }
 }

@@ -3,7 +3,7 @@
 use chrono::{DateTime, SecondsFormat};
 
 /// Milliseconds since 1970 in UTC, to the second, as options take it.
-pub fn dated(millis: i64) -> String {
+pub fn format_time(millis: i64) -> String {
     DateTime::from_timestamp_millis(millis).map_or_else(
         || format!("{millis} ms after 1970"),
         |at| at.to_rfc3339_opts(SecondsFormat::Secs, true),
@@ -11,7 +11,7 @@ pub fn dated(millis: i64) -> String {
 }
 
 /// Milliseconds in their two largest units: `3 min 20 s`. Less than none, by clocks that differ, is none.
-pub fn spanned(millis: i64) -> String {
+pub fn format_duration(millis: i64) -> String {
     match millis.max(0) / 1000 {
         seconds @ ..60 => format!("{seconds} s"),
         seconds @ ..3600 => format!("{} min {} s", seconds / 60, seconds % 60),
@@ -27,15 +27,18 @@ mod tests {
     #[test]
     fn a_span_has_two_units_at_most() {
         assert_eq!(
-            [-5000, 59_999, 200_000, 3_660_000, 90_000_000].map(spanned),
+            [-5000, 59_999, 200_000, 3_660_000, 90_000_000].map(format_duration),
             ["0 s", "59 s", "3 min 20 s", "1 h 1 min", "1 d 1 h"]
         );
     }
 
     #[test]
     fn a_moment_is_shown_as_it_is_typed() {
-        assert_eq!(dated(86_400_999), "1970-01-02T00:00:00Z");
-        assert_eq!(crate::typed::moment(&dated(86_400_000)), Ok(86_400_000));
-        assert_eq!(dated(i64::MAX), "9223372036854775807 ms after 1970");
+        assert_eq!(format_time(86_400_999), "1970-01-02T00:00:00Z");
+        assert_eq!(
+            crate::typed::parse_timestamp(&format_time(86_400_000)),
+            Ok(86_400_000)
+        );
+        assert_eq!(format_time(i64::MAX), "9223372036854775807 ms after 1970");
     }
 }

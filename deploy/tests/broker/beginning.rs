@@ -8,16 +8,16 @@ use std::process::{Command, Stdio};
 use crate::harness::Broker;
 
 /// Exit code and what was printed.
-pub fn run(sets: &[&str]) -> (Option<i32>, String) {
+pub fn run(overrides: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-broker"));
-    for set in sets {
+    for set in overrides {
         command.args(["--set", set]);
     }
     let output = command.output().unwrap();
     (output.status.code(), String::from_utf8(output.stderr).unwrap())
 }
 
-pub fn minimal(dir: &Path, port: u16) -> Vec<String> {
+pub fn minimal_config(dir: &Path, port: u16) -> Vec<String> {
     vec![
         "process.roles=broker".to_owned(),
         "node.id=1".to_owned(),
@@ -32,17 +32,20 @@ pub fn minimal(dir: &Path, port: u16) -> Vec<String> {
 fn a_wrong_configuration_is_told_line_by_line_and_opens_nothing() {
     let home = tempfile::tempdir().unwrap();
     let dir = home.path().join("data");
-    let mut sets = minimal(&dir, 0);
-    sets.extend(["nodde.id=1".to_owned(), "num.partitions=many".to_owned()]);
-    let sets: Vec<&str> = sets.iter().map(String::as_str).collect();
+    let mut overrides = minimal_config(&dir, 0);
+    overrides.extend(["nodde.id=1".to_owned(), "num.partitions=many".to_owned()]);
+    let overrides: Vec<&str> = overrides.iter().map(String::as_str).collect();
 
-    let (code, told) = run(&sets);
+    let (code, stderr_text) = run(&overrides);
 
     assert_eq!(code, Some(2));
-    let lines: Vec<&str> = told.lines().collect();
-    assert_eq!(lines.len(), 2, "{told}");
-    assert!(lines[0].starts_with("nodde.id=1: unknown key"), "{told}");
-    assert!(lines[1].starts_with("num.partitions=many: wrong type"), "{told}");
+    let lines: Vec<&str> = stderr_text.lines().collect();
+    assert_eq!(lines.len(), 2, "{stderr_text}");
+    assert!(lines[0].starts_with("nodde.id=1: unknown key"), "{stderr_text}");
+    assert!(
+        lines[1].starts_with("num.partitions=many: wrong type"),
+        "{stderr_text}"
+    );
     assert!(!dir.exists());
 }
 
@@ -50,7 +53,7 @@ fn a_wrong_configuration_is_told_line_by_line_and_opens_nothing() {
 #[test]
 fn no_memory_is_backed_by_huge_pages() {
     let broker = Broker::start(&[]);
-    let status = broker.kernel_status();
+    let status = broker.proc_status();
     assert!(status.lines().any(|line| line == "THP_enabled:\t0"), "{status}");
 }
 
@@ -59,15 +62,21 @@ fn a_port_that_is_taken_is_told_and_nothing_is_opened() {
     let home = tempfile::tempdir().unwrap();
     let dir = home.path().join("data");
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-    let sets = minimal(&dir, taken.local_addr().unwrap().port());
-    let sets: Vec<&str> = sets.iter().map(String::as_str).collect();
+    let overrides = minimal_config(&dir, taken.local_addr().unwrap().port());
+    let overrides: Vec<&str> = overrides.iter().map(String::as_str).collect();
 
-    let (code, told) = run(&sets);
+    let (code, stderr_text) = run(&overrides);
 
     assert_eq!(code, Some(2));
-    assert!(told.starts_with("listeners=PLAINTEXT://127.0.0.1:"), "{told}");
-    assert!(told.contains("cannot be bound"), "{told}");
-    assert!(told.contains("another process listens there: stop it"), "{told}");
+    assert!(
+        stderr_text.starts_with("listeners=PLAINTEXT://127.0.0.1:"),
+        "{stderr_text}"
+    );
+    assert!(stderr_text.contains("cannot be bound"), "{stderr_text}");
+    assert!(
+        stderr_text.contains("another process listens there: stop it"),
+        "{stderr_text}"
+    );
     assert!(!dir.exists());
 }
 
@@ -76,13 +85,16 @@ fn a_directory_of_another_node_is_left_as_it_is() {
     let home = tempfile::tempdir().unwrap();
     let identity = "version=1\ncluster.id=c\nnode.id=7\ndirectory.id=ASNFZ4mrze_-3LqYdlQyEA\n";
     std::fs::write(home.path().join("meta.properties"), identity).unwrap();
-    let sets = minimal(home.path(), 0);
-    let sets: Vec<&str> = sets.iter().map(String::as_str).collect();
+    let overrides = minimal_config(home.path(), 0);
+    let overrides: Vec<&str> = overrides.iter().map(String::as_str).collect();
 
-    let (code, told) = run(&sets);
+    let (code, stderr_text) = run(&overrides);
 
     assert_eq!(code, Some(2));
-    assert!(told.contains("belongs to node 7, this is node 1"), "{told}");
+    assert!(
+        stderr_text.contains("belongs to node 7, this is node 1"),
+        "{stderr_text}"
+    );
     let names: Vec<_> = std::fs::read_dir(home.path())
         .unwrap()
         .map(|entry| entry.unwrap().file_name())
@@ -105,7 +117,7 @@ fn a_broker_that_reaches_no_controller_says_whom_it_tries_and_why_that_fails() {
     std::fs::write(known.join("meta.properties"), identity).unwrap();
     for dir in [home.path().join("empty"), known] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-broker"));
-        for set in minimal(&dir, 0) {
+        for set in minimal_config(&dir, 0) {
             command.args(["--set", &set]);
         }
         let mut process = command
@@ -114,21 +126,21 @@ fn a_broker_that_reaches_no_controller_says_whom_it_tries_and_why_that_fails() {
             .spawn()
             .unwrap();
 
-        let said = BufReader::new(process.stderr.take().unwrap()).lines();
-        let told = said
+        let log_text = BufReader::new(process.stderr.take().unwrap()).lines();
+        let stderr_text = log_text
             .map_while(Result::ok)
             .find(|line| line.contains("no controller answers"));
 
         process.kill().unwrap();
         process.wait().unwrap();
-        let told = told.unwrap();
+        let stderr_text = stderr_text.unwrap();
         for part in [
             "WARN",
             "127.0.0.1:9: ",
             "Connection refused",
             "controller.quorum.voters",
         ] {
-            assert!(told.contains(part), "{part} in {told}");
+            assert!(stderr_text.contains(part), "{part} in {stderr_text}");
         }
     }
 }
@@ -136,19 +148,19 @@ fn a_broker_that_reaches_no_controller_says_whom_it_tries_and_why_that_fails() {
 #[test]
 fn a_broker_that_is_asked_to_stop_marks_its_directory_clean() {
     let broker = Broker::start(&[]);
-    let mark = broker.data().join(".kafka_cleanshutdown");
+    let mark = broker.data_dir().join(".kafka_cleanshutdown");
     assert!(!mark.exists());
 
-    let ended = broker.terminate();
+    let exited = broker.terminate();
 
-    assert_eq!(ended.status.code(), Some(0));
+    assert_eq!(exited.status.code(), Some(0));
     let mark = std::fs::read_to_string(&mark).unwrap();
     assert!(mark.contains("\"brokerEpoch\":5"), "{mark}");
 }
 
 /// A figure of the line that a broker ends with.
-fn figure(said: &str, key: &str) -> u64 {
-    let last = said.lines().rfind(|line| line.contains(" stopped ")).unwrap();
+fn stop_line_value(log_text: &str, key: &str) -> u64 {
+    let last = log_text.lines().rfind(|line| line.contains(" stopped ")).unwrap();
     let value = last.split(&format!(" {key}=")).nth(1).unwrap();
     value.split(' ').next().unwrap().parse().unwrap()
 }
@@ -158,23 +170,23 @@ fn figure(said: &str, key: &str) -> u64 {
 #[test]
 fn a_broker_that_is_asked_to_stop_twice_waits_no_longer_and_still_ends_in_order() {
     let mut broker = Broker::start(&[]);
-    broker.controller().let_nobody_go();
-    broker.ask_to_stop();
+    broker.controller().deny_shutdowns();
+    broker.send_sigterm();
     // The pauses before the fifth question are 50, 100, 200 and 400 ms.
-    broker.asks_to_be_let_go(5);
+    broker.wait_for_shutdown_requests(5);
 
-    broker.ask_to_stop();
-    let (status, said) = broker.ends();
+    broker.send_sigterm();
+    let (status, log_text) = broker.wait_for_exit();
 
-    assert_eq!(status.code(), Some(0), "{said}");
-    assert!(said.contains("stopping without being let go"), "{said}");
-    assert!(said.contains("cause=AskedAgain"), "{said}");
-    assert!(750 <= figure(&said, "took_ms"), "{said}");
+    assert_eq!(status.code(), Some(0), "{log_text}");
+    assert!(log_text.contains("stopping without being let go"), "{log_text}");
+    assert!(log_text.contains("cause=AskedAgain"), "{log_text}");
+    assert!(750 <= stop_line_value(&log_text, "took_ms"), "{log_text}");
     assert!(
-        figure(&said, "closing_ms") + 750 <= figure(&said, "took_ms"),
-        "{said}"
+        stop_line_value(&log_text, "closing_ms") + 750 <= stop_line_value(&log_text, "took_ms"),
+        "{log_text}"
     );
-    let mark = std::fs::read_to_string(broker.data().join(".kafka_cleanshutdown")).unwrap();
+    let mark = std::fs::read_to_string(broker.data_dir().join(".kafka_cleanshutdown")).unwrap();
     assert!(mark.contains("\"brokerEpoch\":5"), "{mark}");
 }
 
@@ -185,16 +197,16 @@ fn a_broker_that_no_controller_answers_stops_after_a_session_timeout_and_in_orde
         "broker.session.timeout.ms=1500",
         "broker.heartbeat.interval.ms=400",
     ]);
-    broker.controller().fall_silent();
+    broker.controller().stop_responding();
 
-    broker.ask_to_stop();
-    let (status, said) = broker.ends();
+    broker.send_sigterm();
+    let (status, log_text) = broker.wait_for_exit();
 
-    assert_eq!(status.code(), Some(0), "{said}");
-    assert!(said.contains("stopping without being let go"), "{said}");
-    assert!(said.contains("cause=NoControllerAnswers"), "{said}");
-    assert!(1500 <= figure(&said, "took_ms"), "{said}");
-    let mark = std::fs::read_to_string(broker.data().join(".kafka_cleanshutdown")).unwrap();
+    assert_eq!(status.code(), Some(0), "{log_text}");
+    assert!(log_text.contains("stopping without being let go"), "{log_text}");
+    assert!(log_text.contains("cause=NoControllerAnswers"), "{log_text}");
+    assert!(1500 <= stop_line_value(&log_text, "took_ms"), "{log_text}");
+    let mark = std::fs::read_to_string(broker.data_dir().join(".kafka_cleanshutdown")).unwrap();
     assert!(mark.contains("\"brokerEpoch\":5"), "{mark}");
 }
 
@@ -203,32 +215,32 @@ fn a_broker_that_no_controller_answers_stops_after_a_session_timeout_and_in_orde
 #[test]
 fn a_broker_whose_controllers_are_all_gone_stops_soon_and_in_order() {
     let mut broker = Broker::start(&["broker.session.timeout.ms=3600000"]);
-    broker.loses_its_controller();
+    broker.stop_controller();
 
-    broker.ask_to_stop();
-    let (status, said) = broker.ends();
+    broker.send_sigterm();
+    let (status, log_text) = broker.wait_for_exit();
 
-    assert_eq!(status.code(), Some(0), "{said}");
-    assert!(said.contains("cause=NoControllerAnswers"), "{said}");
-    assert!(broker.data().join(".kafka_cleanshutdown").exists());
+    assert_eq!(status.code(), Some(0), "{log_text}");
+    assert!(log_text.contains("cause=NoControllerAnswers"), "{log_text}");
+    assert!(broker.data_dir().join(".kafka_cleanshutdown").exists());
 }
 
 /// R1.15: its registration may be decided when it is gone, and would count as one after a kill. It served nothing, so it leaves
 /// the mark that it found, and its name; whoever comes next says so.
 #[test]
 fn a_broker_that_is_stopped_before_it_is_registered_leaves_the_mark_that_it_found_and_its_name() {
-    let ended = Broker::start(&[]).terminate();
+    let exited = Broker::start(&[]).terminate();
 
-    let (first, status) = ended.again_without_an_answer();
+    let (first, status) = exited.restart_without_controller_response();
     assert_eq!(status.code(), Some(0));
     assert_eq!((first.previous_epoch, first.unserved.len()), (Some(5), 0));
 
-    let (second, status) = ended.again_without_an_answer();
+    let (second, status) = exited.restart_without_controller_response();
     assert_eq!(status.code(), Some(0));
     assert_eq!(second.previous_epoch, Some(5));
     assert_eq!(second.unserved, std::slice::from_ref(&first.incarnation));
 
-    let (third, _) = ended.again_without_an_answer();
+    let (third, _) = exited.restart_without_controller_response();
     assert_eq!(third.unserved, [first.incarnation, second.incarnation]);
 }
 
@@ -236,22 +248,22 @@ fn a_broker_that_is_stopped_before_it_is_registered_leaves_the_mark_that_it_foun
 #[test]
 fn a_broker_whose_only_log_directory_fails_says_so_and_ends() {
     let mut broker = Broker::start(&["replica.high.watermark.checkpoint.interval.ms=100"]);
-    let data = broker.data();
+    let data = broker.data_dir();
     std::fs::rename(&data, data.with_extension("gone")).unwrap();
 
-    let (status, said) = broker.ends();
+    let (status, log_text) = broker.wait_for_exit();
 
-    assert_eq!(status.code(), Some(1), "{said}");
-    let errors: Vec<&str> = said.lines().filter(|line| line.contains("ERROR")).collect();
-    let told = errors
+    assert_eq!(status.code(), Some(1), "{log_text}");
+    let errors: Vec<&str> = log_text.lines().filter(|line| line.contains("ERROR")).collect();
+    let stderr_text = errors
         .iter()
         .filter(|line| line.contains("every log directory is offline"));
-    assert_eq!(told.count(), 1, "{said}");
+    assert_eq!(stderr_text.count(), 1, "{log_text}");
     assert!(
-        said.contains("see to the disks of log.dirs, then start this broker again"),
-        "{said}"
+        log_text.contains("see to the disks of log.dirs, then start this broker again"),
+        "{log_text}"
     );
-    assert!(errors.len() <= 4, "{said}");
+    assert!(errors.len() <= 4, "{log_text}");
 }
 
 /// Several directories that failed in one moment were told of one by one, and that they were all of them as often.
@@ -266,13 +278,13 @@ fn a_broker_whose_log_directories_all_fail_at_once_says_so_once() {
     ]);
     std::fs::rename(home.path(), home.path().with_extension("gone")).unwrap();
 
-    let (status, said) = broker.ends();
+    let (status, log_text) = broker.wait_for_exit();
 
     std::fs::remove_dir_all(home.path().with_extension("gone")).unwrap();
-    assert_eq!(status.code(), Some(1), "{said}");
-    let told = said.lines().filter(|line| line.contains("ERROR"));
-    let told = told.filter(|line| line.contains("every log directory is offline"));
-    assert_eq!(told.count(), 1, "{said}");
+    assert_eq!(status.code(), Some(1), "{log_text}");
+    let stderr_text = log_text.lines().filter(|line| line.contains("ERROR"));
+    let stderr_text = stderr_text.filter(|line| line.contains("every log directory is offline"));
+    assert_eq!(stderr_text.count(), 1, "{log_text}");
 }
 
 /// BC-132, R4.89.
@@ -282,12 +294,12 @@ fn a_broker_that_meets_a_newer_level_says_what_it_lacks_and_what_to_do() {
     let name = metadata::feature::MILLRACE_VERSION.to_owned();
     broker
         .controller()
-        .append_of_a_newer_release(metadata::record::Record::FeatureLevelSet { name, level: 99 });
+        .append_unsupported(metadata::record::Record::FeatureLevelSet { name, level: 99 });
 
-    let (status, said) = broker.ends();
+    let (status, log_text) = broker.wait_for_exit();
 
-    assert_eq!(status.code(), Some(1), "{said}");
+    assert_eq!(status.code(), Some(1), "{log_text}");
     for part in ["millrace.version", "99", "0 to 2", "newer release"] {
-        assert!(said.contains(part), "{part}: {said}");
+        assert!(log_text.contains(part), "{part}: {log_text}");
     }
 }

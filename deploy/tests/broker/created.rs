@@ -6,10 +6,10 @@ use wire::ErrorCode;
 use wire::messages::CreateTopicsRequest;
 use wire::messages::create_topics::CreatableTopic;
 
-use crate::frames::create;
-use crate::protected::{Keys, SAFE};
+use crate::frames::create_topic;
+use crate::protected::{TLS_LISTENER, TestCa};
 
-fn allowed(user: &str, operation: Operation) -> Record {
+fn allow_acl(user: &str, operation: Operation) -> Record {
     Record::AclAdded(Acl {
         resource_type: ResourceType::Topic,
         pattern_type: PatternType::Prefixed,
@@ -23,19 +23,19 @@ fn allowed(user: &str, operation: Operation) -> Record {
 
 #[test]
 fn who_makes_a_topic_need_not_be_allowed_to_see_what_it_is_like() {
-    let keys = Keys::new();
+    let keys = TestCa::new();
     let broker = keys.broker(&[
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "super.users=User:ANONYMOUS",
     ]);
     broker.controller().append(vec![
-        allowed("maker", Operation::Create),
-        allowed("owner", Operation::Create),
-        allowed("owner", Operation::DescribeConfigs),
+        allow_acl("maker", Operation::Create),
+        allow_acl("owner", Operation::Create),
+        allow_acl("owner", Operation::DescribeConfigs),
     ]);
     // Once this is answered the broker has the rules, which came before it.
-    create(&mut broker.connect(), "first");
-    let made = |user: &str| {
+    create_topic(&mut broker.connect(), "first");
+    let created = |user: &str| {
         let topic = CreatableTopic {
             name: format!("new-{user}"),
             num_partitions: 2,
@@ -47,8 +47,8 @@ fn who_makes_a_topic_need_not_be_allowed_to_see_what_it_is_like() {
             timeout_ms: 10_000,
             validate_only: false,
         };
-        let mut peer = broker.connect_to(SAFE).by_tls(&keys.client(Some(user)));
-        let topic = peer.ask(7, &request).topics.remove(0);
+        let mut peer = broker.connect_to(TLS_LISTENER).with_tls(&keys.client(Some(user)));
+        let topic = peer.call(7, &request).topics.remove(0);
         assert_eq!(topic.error_code, ErrorCode::NONE);
         assert!(!topic.topic_id.is_zero());
         let configs = topic.configs.unwrap_or_default();
@@ -59,6 +59,9 @@ fn who_makes_a_topic_need_not_be_allowed_to_see_what_it_is_like() {
         )
     };
 
-    assert_eq!(made("owner"), (ErrorCode::NONE, 2, false));
-    assert_eq!(made("maker"), (ErrorCode::TOPIC_AUTHORIZATION_FAILED, -1, true));
+    assert_eq!(created("owner"), (ErrorCode::NONE, 2, false));
+    assert_eq!(
+        created("maker"),
+        (ErrorCode::TOPIC_AUTHORIZATION_FAILED, -1, true)
+    );
 }

@@ -29,7 +29,7 @@ use tonic::{Request, Response, Status, Streaming};
 const CLUSTER: &str = "shell-test";
 
 /// A topic that this controller never has room for.
-pub const NO_ROOM_FOR: &str = "too-much";
+pub const DISK_FULL_TOPIC: &str = "too-much";
 
 struct State {
     image: Image,
@@ -44,11 +44,11 @@ pub struct FakeController {
     /// What brokers asked to be registered with.
     registrations: Arc<watch::Sender<Vec<v1::Register>>>,
     /// How often a broker asked to be let go.
-    farewells: Arc<watch::Sender<usize>>,
+    shutdown_requests: Arc<watch::Sender<usize>>,
     /// Brokers are heard and not answered.
-    is_silent: Arc<AtomicBool>,
+    is_unresponsive: Arc<AtomicBool>,
     /// No broker is let go.
-    is_clinging: Arc<AtomicBool>,
+    denies_shutdown: Arc<AtomicBool>,
 }
 
 impl FakeController {
@@ -61,9 +61,9 @@ impl FakeController {
             })),
             end: Arc::new(watch::Sender::new(0)),
             registrations: Arc::default(),
-            farewells: Arc::default(),
-            is_silent: Arc::default(),
-            is_clinging: Arc::default(),
+            shutdown_requests: Arc::default(),
+            is_unresponsive: Arc::default(),
+            denies_shutdown: Arc::default(),
         };
         controller.append(metadata::feature::bootstrap_records(1, &[]));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -82,13 +82,13 @@ impl FakeController {
     }
 
     /// From now on no registration and no heartbeat is answered.
-    pub fn fall_silent(&self) {
-        self.is_silent.store(true, Ordering::SeqCst);
+    pub fn stop_responding(&self) {
+        self.is_unresponsive.store(true, Ordering::SeqCst);
     }
 
     /// From now on a broker that asks to be let go is told "not yet".
-    pub fn let_nobody_go(&self) {
-        self.is_clinging.store(true, Ordering::SeqCst);
+    pub fn deny_shutdowns(&self) {
+        self.denies_shutdown.store(true, Ordering::SeqCst);
     }
 
     /// Fences every broker; whoever is answered asks to be trusted again.
@@ -107,16 +107,16 @@ impl FakeController {
     }
 
     /// Comes back when brokers have asked so often to be let go.
-    pub async fn asked_to_let_go(&self, count: usize) {
-        let mut asked = self.farewells.subscribe();
-        asked.wait_for(|asked| count <= *asked).await.unwrap();
+    pub async fn wait_for_shutdown_requests(&self, count: usize) {
+        let mut requests = self.shutdown_requests.subscribe();
+        requests.wait_for(|requests| count <= *requests).await.unwrap();
     }
 
     /// What is asked for after so many registrations, as soon as it is.
     pub async fn registration_after(&self, count: usize) -> v1::Register {
-        let mut asked = self.registrations.subscribe();
-        let asked = asked.wait_for(|all| count < all.len()).await.unwrap();
-        asked[count].clone()
+        let mut requests = self.registrations.subscribe();
+        let requests = requests.wait_for(|all| count < all.len()).await.unwrap();
+        requests[count].clone()
     }
 
     /// How often a broker asked to be registered.
@@ -132,7 +132,7 @@ impl FakeController {
     }
 
     /// Commits a record that only a newer release can replay.
-    pub fn append_of_a_newer_release(&self, record: Record) {
+    pub fn append_unsupported(&self, record: Record) {
         self.commit(vec![record], |image, _| image.next_offset.0 += 1);
     }
 
@@ -192,7 +192,7 @@ impl FakeController {
         (id, self.append(records))
     }
 
-    fn register(&self, said: &v1::Register) -> BrokerEpoch {
+    fn register(&self, request: &v1::Register) -> BrokerEpoch {
         let offset = self.next_offset();
         let epoch = BrokerEpoch(offset.0);
         let endpoint = |endpoint: &v1::BrokerEndpoint| Endpoint {
@@ -203,12 +203,12 @@ impl FakeController {
         };
         let level = |level: i32| i16::try_from(level).unwrap();
         self.append(vec![Record::BrokerRegistered(BrokerRegistered {
-            broker: BrokerId(said.broker),
+            broker: BrokerId(request.broker),
             epoch,
             registered_at: None,
-            incarnation: IncarnationId(said.incarnation.parse().unwrap()),
-            endpoints: said.endpoints.iter().map(endpoint).collect(),
-            features: said
+            incarnation: IncarnationId(request.incarnation.parse().unwrap()),
+            endpoints: request.endpoints.iter().map(endpoint).collect(),
+            features: request
                 .features
                 .iter()
                 .map(|f| {
@@ -221,8 +221,8 @@ impl FakeController {
                     )
                 })
                 .collect(),
-            rack: said.rack.clone(),
-            directories: said
+            rack: request.rack.clone(),
+            directories: request
                 .directories
                 .iter()
                 .map(|id| DirectoryId(id.parse().unwrap()))
@@ -233,21 +233,21 @@ impl FakeController {
         epoch
     }
 
-    fn heartbeat(&self, said: &v1::Heartbeat) -> v1::HeartbeatReply {
-        let id = BrokerId(said.broker);
+    fn heartbeat(&self, request: &v1::Heartbeat) -> v1::HeartbeatReply {
+        let id = BrokerId(request.broker);
         let broker = Arc::clone(&self.state.lock().image.brokers[&id]);
-        let is_caught_up = broker.registered_at.0 < said.applied_end;
-        if said.want_shutdown {
-            self.farewells.send_modify(|asked| *asked += 1);
+        let is_caught_up = broker.registered_at.0 < request.applied_end;
+        if request.want_shutdown {
+            self.shutdown_requests.send_modify(|requests| *requests += 1);
         }
-        if said.want_shutdown && !self.is_clinging.load(Ordering::SeqCst) {
+        if request.want_shutdown && !self.denies_shutdown.load(Ordering::SeqCst) {
             return v1::HeartbeatReply {
                 is_caught_up,
                 is_fenced: true,
                 should_shut_down: true,
             };
         }
-        let unfence = broker.fenced && is_caught_up && !said.want_fence;
+        let unfence = broker.fenced && is_caught_up && !request.want_fence;
         if unfence {
             self.append(vec![Record::BrokerRegistrationChanged(
                 BrokerRegistrationChanged {
@@ -332,27 +332,27 @@ impl Session for FakeController {
     ) -> Result<Response<Self::OpenStream>, Status> {
         use v1::{broker_says::Says, controller_says};
         let controller = self.clone();
-        let answers = request.into_inner().filter_map(move |said| {
-            let says = match said.ok()?.says? {
+        let responses = request.into_inner().filter_map(move |incoming| {
+            let message = match incoming.ok()?.says? {
                 Says::Register(register) => {
                     controller
                         .registrations
                         .send_modify(|all| all.push(register.clone()));
-                    if controller.is_silent.load(Ordering::SeqCst) {
+                    if controller.is_unresponsive.load(Ordering::SeqCst) {
                         return None;
                     }
                     let epoch = controller.register(&register).0;
                     controller_says::Says::Registered(v1::Registered { epoch })
                 }
-                Says::Heartbeat(_) if controller.is_silent.load(Ordering::SeqCst) => return None,
+                Says::Heartbeat(_) if controller.is_unresponsive.load(Ordering::SeqCst) => return None,
                 Says::Heartbeat(heartbeat) => {
                     controller_says::Says::Heartbeat(controller.heartbeat(&heartbeat))
                 }
                 Says::Goodbye(_) => return None,
             };
-            Some(Ok(v1::ControllerSays { says: Some(says) }))
+            Some(Ok(v1::ControllerSays { says: Some(message) }))
         });
-        Ok(Response::new(Box::pin(answers)))
+        Ok(Response::new(Box::pin(responses)))
     }
 }
 
@@ -378,7 +378,7 @@ impl Admin for FakeController {
     ) -> Result<Response<v1::CreateTopicsReply>, Status> {
         let mut reply = v1::CreateTopicsReply::default();
         let topics = request.into_inner().topics;
-        if topics.iter().any(|topic| topic.name == NO_ROOM_FOR) {
+        if topics.iter().any(|topic| topic.name == DISK_FULL_TOPIC) {
             reply.refusal = Some(v1::Refusal {
                 kind: v1::RefusalKind::Unavailable.into(),
                 message: "controller 100: the disk is almost full".to_owned(),
@@ -390,12 +390,12 @@ impl Admin for FakeController {
             let partitions = topic.partitions.unwrap_or(1);
             let (id, end) = self.create(&topic.name, partitions, &topic.configs);
             reply.visible_at = end;
-            let made = v1::TopicMade {
+            let created = v1::TopicMade {
                 topic_id: id.to_string(),
                 partitions,
                 replication_factor: 1,
             };
-            let result = Some(v1::new_topic_result::Result::Made(made));
+            let result = Some(v1::new_topic_result::Result::Made(created));
             reply.topics.push(v1::NewTopicResult {
                 name: topic.name,
                 result,
@@ -435,11 +435,11 @@ impl Admin for FakeController {
         &self,
         request: Request<v1::AllocateProducerIdsRequest>,
     ) -> Result<Response<v1::AllocateProducerIdsReply>, Status> {
-        let asked = request.into_inner();
+        let requests = request.into_inner();
         let first = self.state.lock().image.next_producer_id.0;
         self.append(vec![Record::ProducerIdsAllocated {
-            broker: BrokerId(asked.broker),
-            broker_epoch: BrokerEpoch(asked.broker_epoch),
+            broker: BrokerId(requests.broker),
+            broker_epoch: BrokerEpoch(requests.broker_epoch),
             next: ProducerId(first + 1000),
         }]);
         Ok(Response::new(v1::AllocateProducerIdsReply {

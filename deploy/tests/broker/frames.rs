@@ -12,12 +12,12 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Records};
 
-use crate::fake_controller::NO_ROOM_FOR;
-use crate::harness::{Broker, Peer};
+use crate::fake_controller::DISK_FULL_TOPIC;
+use crate::harness::{Broker, Connection};
 
 fn is_alive(broker: &Broker) -> bool {
-    let answer = broker.connect().ask(0, &ApiVersionsRequest::default());
-    answer.error_code == ErrorCode::NONE
+    let response = broker.connect().call(0, &ApiVersionsRequest::default());
+    response.error_code == ErrorCode::NONE
 }
 
 pub fn frame(bytes: &[u8]) -> Vec<u8> {
@@ -75,12 +75,12 @@ fn a_version_from_the_future_is_told_how_to_ask_again() {
 
     // No tagged fields, then a body that nobody could read.
     peer.send(&frame(&header(18, 99, b"\0anything")));
-    let answer = peer.receive_frame();
+    let response = peer.receive_frame();
 
     // Correlation id 7, error 35, one key: 18 from 0 to 5.
-    assert_eq!(&answer[..], [0, 0, 0, 7, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 5]);
+    assert_eq!(&response[..], [0, 0, 0, 7, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 5]);
     assert_eq!(
-        peer.ask(0, &ApiVersionsRequest::default()).error_code,
+        peer.call(0, &ApiVersionsRequest::default()).error_code,
         ErrorCode::NONE
     );
 }
@@ -90,7 +90,7 @@ fn announced_bytes_that_never_come_pin_no_memory() {
     let broker = Broker::start(&[]);
     let before = broker.resident_bytes();
 
-    let mut peers: Vec<Peer> = (0..500).map(|_| broker.connect()).collect();
+    let mut peers: Vec<Connection> = (0..500).map(|_| broker.connect()).collect();
     for peer in &mut peers {
         peer.send(&[&(100 * 1024 * 1024_i32).to_be_bytes()[..], &[0]].concat());
     }
@@ -108,8 +108,8 @@ fn a_client_that_has_finished_sending_gets_its_answers() {
     let broker = Broker::start(&[]);
     let mut peer = broker.connect();
 
-    peer.start(0, &ApiVersionsRequest::default());
-    peer.start(
+    peer.send_request(0, &ApiVersionsRequest::default());
+    peer.send_request(
         1,
         &MetadataRequest {
             topics: Some(Vec::new()),
@@ -135,7 +135,7 @@ fn a_request_that_comes_byte_by_byte_is_answered_like_any_other() {
     assert_eq!(peer.receive_frame()[..6], [0, 0, 0, 7, 0, 0]);
 }
 
-pub fn produced(topic: &str, value: &[u8]) -> ProduceRequest {
+pub fn produce_request(topic: &str, value: &[u8]) -> ProduceRequest {
     let records = Records::Bytes(batch(value));
     let partition = PartitionProduceData { index: 0, records };
     ProduceRequest {
@@ -157,21 +157,21 @@ fn batch(value: &[u8]) -> Bytes {
     builder.build()
 }
 
-pub fn create(peer: &mut Peer, topic: &str) {
+pub fn create_topic(peer: &mut Connection, topic: &str) {
     let topics = vec![CreatableTopic {
         name: topic.into(),
         num_partitions: 1,
         replication_factor: 1,
         ..Default::default()
     }];
-    let made = peer.ask(
+    let created = peer.call(
         7,
         &CreateTopicsRequest {
             topics,
             ..Default::default()
         },
     );
-    assert_eq!(made.topics[0].error_code, ErrorCode::NONE);
+    assert_eq!(created.topics[0].error_code, ErrorCode::NONE);
 }
 
 /// A controller whose disk is almost full was asked again and again until the client's time was over, and the client was
@@ -181,7 +181,7 @@ fn a_topic_that_the_controller_has_no_room_for_is_refused_with_the_reason() {
     let broker = Broker::start(&[]);
     let request = CreateTopicsRequest {
         topics: vec![CreatableTopic {
-            name: NO_ROOM_FOR.into(),
+            name: DISK_FULL_TOPIC.into(),
             num_partitions: 1,
             replication_factor: 1,
             ..Default::default()
@@ -191,24 +191,24 @@ fn a_topic_that_the_controller_has_no_room_for_is_refused_with_the_reason() {
         ..Default::default()
     };
 
-    let refused = broker.connect().ask(7, &request);
+    let refused = broker.connect().call(7, &request);
 
     assert_eq!(refused.topics[0].error_code, ErrorCode::KAFKA_STORAGE_ERROR);
-    let why = refused.topics[0].error_message.as_deref();
-    assert_eq!(why, Some("controller 100: the disk is almost full"));
+    let reason = refused.topics[0].error_message.as_deref();
+    assert_eq!(reason, Some("controller 100: the disk is almost full"));
 }
 
 #[test]
 fn answers_leave_in_the_order_of_the_requests() {
     let broker = Broker::start(&[]);
     let mut peer = broker.connect();
-    create(&mut peer, "orders");
-    let waiting = waiting_fetch("orders");
+    create_topic(&mut peer, "orders");
+    let waiting = long_poll_fetch("orders");
 
-    peer.start(11, &waiting);
-    peer.start(9, &produced("orders", b"first"));
-    peer.start(9, &produced("orders", b"second"));
-    peer.start(0, &ApiVersionsRequest::default());
+    peer.send_request(11, &waiting);
+    peer.send_request(9, &produce_request("orders", b"first"));
+    peer.send_request(9, &produce_request("orders", b"second"));
+    peer.send_request(0, &ApiVersionsRequest::default());
 
     let (first, fetched) = peer.receive::<FetchRequest>(11);
     let (second, one) = peer.receive::<ProduceRequest>(9);
@@ -228,15 +228,15 @@ fn answers_leave_in_the_order_of_the_requests() {
 fn what_was_produced_is_fetched_byte_for_byte() {
     let broker = Broker::start(&[]);
     let mut peer = broker.connect();
-    create(&mut peer, "bytes");
+    create_topic(&mut peer, "bytes");
     let value = vec![b'x'; 100_000];
-    let answer = peer.ask(9, &produced("bytes", &value));
+    let response = peer.call(9, &produce_request("bytes", &value));
     assert_eq!(
-        answer.responses[0].partition_responses[0].error_code,
+        response.responses[0].partition_responses[0].error_code,
         ErrorCode::NONE
     );
 
-    let fetched = peer.ask(
+    let fetched = peer.call(
         11,
         &FetchRequest {
             max_wait_ms: 1000,
@@ -266,9 +266,9 @@ fn what_was_produced_is_fetched_byte_for_byte() {
 fn a_client_that_asks_for_a_wait_of_weeks_and_goes_keeps_no_connection() {
     let broker = Broker::start(&["connections.max.idle.ms=1000"]);
     let mut peer = broker.connect();
-    create(&mut peer, "quiet");
+    create_topic(&mut peer, "quiet");
 
-    peer.start(
+    peer.send_request(
         11,
         &FetchRequest {
             max_wait_ms: i32::MAX,
@@ -291,8 +291,8 @@ fn a_client_that_asks_for_a_wait_of_weeks_and_goes_keeps_no_connection() {
 #[test]
 fn a_client_that_never_reads_its_answers_keeps_no_connection() {
     let broker = Broker::start(&["connections.max.idle.ms=200", "max.connections=1"]);
-    let mut deaf = broker.connect();
-    deaf.fill(&frame(&header(18, 0, &[])));
+    let mut unresponsive = broker.connect();
+    unresponsive.fill_send_buffer(&frame(&header(18, 0, &[])));
 
     // Its place becomes free.
     let mut refused = 0;
@@ -311,24 +311,24 @@ fn a_client_that_never_reads_its_answers_keeps_no_connection() {
 fn a_resource_that_is_named_ten_thousand_times_is_not_described_as_often() {
     let broker = Broker::start(&[]);
     let mut peer = broker.connect();
-    let again = DescribeConfigsResource {
+    let retried = DescribeConfigsResource {
         resource_type: 4,
         resource_name: "1".into(),
         configuration_keys: None,
     };
     let request = DescribeConfigsRequest {
-        resources: vec![again; 10_000],
+        resources: vec![retried; 10_000],
         include_synonyms: true,
         include_documentation: true,
     };
 
-    let answer = peer.ask(4, &request);
+    let response = peer.call(4, &request);
 
-    assert_eq!(answer.results.len(), 10_000);
-    assert!(100 < answer.results[15].configs.len());
+    assert_eq!(response.results.len(), 10_000);
+    assert!(100 < response.results[15].configs.len());
     let refused = |code: ErrorCode| code == ErrorCode::INVALID_REQUEST;
     assert!(
-        answer.results[16..]
+        response.results[16..]
             .iter()
             .all(|result| refused(result.error_code))
     );
@@ -351,17 +351,17 @@ fn an_error_that_repeats_the_longest_name_is_answered() {
         validate_only: false,
     };
 
-    let answer = peer.ask(1, &request);
+    let response = peer.call(1, &request);
 
-    assert_eq!(answer.responses[0].error_code, ErrorCode::INVALID_REQUEST);
+    assert_eq!(response.responses[0].error_code, ErrorCode::INVALID_REQUEST);
     assert_eq!(
-        answer.responses[0].error_message.as_ref().map(String::len),
+        response.responses[0].error_message.as_ref().map(String::len),
         Some(32_767)
     );
 }
 
 /// A fetch of what nobody has written yet: it is answered after a while.
-pub fn waiting_fetch(topic: &str) -> FetchRequest {
+pub fn long_poll_fetch(topic: &str) -> FetchRequest {
     FetchRequest {
         max_wait_ms: 300,
         min_bytes: 1,

@@ -19,7 +19,7 @@ use wire::{ApiVersion, CorrelationId, Request, frame};
 use crate::fake_controller::FakeController;
 
 /// Patience with a process that does not do what it must; far above what any step takes.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A running broker; it ends with the test.
 pub struct Broker {
@@ -30,25 +30,25 @@ pub struct Broker {
     pub metrics: Option<u16>,
     dir: TempDir,
     /// What it says after it is ready.
-    rest: Option<JoinHandle<Vec<String>>>,
-    sets: Vec<String>,
+    remaining_log: Option<JoinHandle<Vec<String>>>,
+    overrides: Vec<String>,
     controller: FakeController,
     runtime: Runtime,
 }
 
 impl Broker {
     /// What the kernel says of its process.
-    pub fn kernel_status(&self) -> String {
+    pub fn proc_status(&self) -> String {
         std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap()
     }
 
     /// Starts one and waits until it serves.
-    pub fn start(sets: &[&str]) -> Broker {
-        Broker::start_by("exec \"$0\" \"$@\"", sets)
+    pub fn start(overrides: &[&str]) -> Broker {
+        Broker::start_with_shell("exec \"$0\" \"$@\"", overrides)
     }
 
     /// Starts one by a line of the shell, which has its program and arguments as `$0` and `$@`.
-    pub fn start_by(shell: &str, sets: &[&str]) -> Broker {
+    pub fn start_with_shell(shell: &str, overrides: &[&str]) -> Broker {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
@@ -56,7 +56,7 @@ impl Broker {
             .unwrap();
         let (controller, controllers) = runtime.block_on(FakeController::start());
         let dir = tempfile::tempdir().unwrap();
-        let own = [
+        let base = [
             "process.roles=broker".to_owned(),
             "node.id=1".to_owned(),
             "listeners=PLAINTEXT://127.0.0.1:0".to_owned(),
@@ -64,9 +64,9 @@ impl Broker {
             "controller.listener.names=CONTROLLER".to_owned(),
             format!("log.dirs={}", dir.path().join("data").display()),
         ];
-        let more = sets.iter().map(|set| (*set).to_owned());
-        let sets: Vec<String> = own.into_iter().chain(more).collect();
-        let mut process = spawn(shell, &sets);
+        let more = overrides.iter().map(|set| (*set).to_owned());
+        let overrides: Vec<String> = base.into_iter().chain(more).collect();
+        let mut process = spawn(shell, &overrides);
         let mut lines = BufReader::new(process.stderr.take().unwrap()).lines();
         let mut seen = Vec::new();
         let ready = lines.by_ref().map_while(Result::ok).find(|line| {
@@ -83,10 +83,10 @@ impl Broker {
             };
             line.split("127.0.0.1:").skip(1).map(port).collect()
         };
-        let watched = seen
+        let metrics_line = seen
             .iter()
             .find(|line| line.contains("metrics and probes are served"));
-        let (ports, metrics) = (ports_in(&ready), watched.map(|line| ports_in(line)[0]));
+        let (ports, metrics) = (ports_in(&ready), metrics_line.map(|line| ports_in(line)[0]));
         // The rest of what it says is read, or the pipe would fill up.
         let rest = std::thread::spawn(move || lines.map_while(Result::ok).collect());
         Broker {
@@ -94,40 +94,40 @@ impl Broker {
             ports,
             metrics,
             dir,
-            rest: Some(rest),
-            sets,
+            remaining_log: Some(rest),
+            overrides,
             controller,
             runtime,
         }
     }
 
     /// A fresh connection.
-    pub fn connect(&self) -> Peer {
+    pub fn connect(&self) -> Connection {
         self.connect_as("test")
     }
 
     /// One of somebody who calls himself so.
-    pub fn connect_as(&self, name: &'static str) -> Peer {
-        Peer {
-            name,
+    pub fn connect_as(&self, name: &'static str) -> Connection {
+        Connection {
+            client_id: name,
             ..self.connect_to(0)
         }
     }
 
     /// One to its n-th listener.
-    pub fn connect_to(&self, listener: usize) -> Peer {
+    pub fn connect_to(&self, listener: usize) -> Connection {
         let stream = TcpStream::connect(("127.0.0.1", self.ports[listener])).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        Peer {
+        stream.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
+        Connection {
             stream,
             tls: None,
-            next: 0,
-            name: "test",
+            next_correlation_id: 0,
+            client_id: "test",
         }
     }
 
     /// Its log directory.
-    pub fn data(&self) -> PathBuf {
+    pub fn data_dir(&self) -> PathBuf {
         self.dir.path().join("data")
     }
 
@@ -137,14 +137,14 @@ impl Broker {
     }
 
     /// Its controller ends: the connections break, and nothing listens any more.
-    pub fn loses_its_controller(&mut self) {
-        let ended = std::mem::replace(&mut self.runtime, Runtime::new().unwrap());
-        ended.shutdown_timeout(PATIENCE);
+    pub fn stop_controller(&mut self) {
+        let exited = std::mem::replace(&mut self.runtime, Runtime::new().unwrap());
+        exited.shutdown_timeout(TEST_TIMEOUT);
     }
 
     /// Asks it to stop.
-    pub fn ask_to_stop(&self) {
-        ask_to_stop(&self.process);
+    pub fn send_sigterm(&self) {
+        send_sigterm(&self.process);
     }
 
     /// Sends it a signal.
@@ -153,21 +153,22 @@ impl Broker {
     }
 
     /// Waits until it has asked so often to be let go.
-    pub fn asks_to_be_let_go(&self, count: usize) {
-        self.runtime.block_on(self.controller.asked_to_let_go(count));
+    pub fn wait_for_shutdown_requests(&self, count: usize) {
+        self.runtime
+            .block_on(self.controller.wait_for_shutdown_requests(count));
     }
 
     /// Waits until it ends by itself: how, and what it said.
-    pub fn ends(&mut self) -> (ExitStatus, String) {
+    pub fn wait_for_exit(&mut self) -> (ExitStatus, String) {
         let status = self.process.wait().unwrap();
-        let said = self.rest.take().unwrap().join().unwrap();
-        (status, said.join("\n"))
+        let log_lines = self.remaining_log.take().unwrap().join().unwrap();
+        (status, log_lines.join("\n"))
     }
 
     /// Asks it to stop and waits until it has; its directory stays while the result lives.
-    pub fn terminate(mut self) -> Ended {
-        let status = stopped(&mut self.process);
-        Ended { status, broker: self }
+    pub fn terminate(mut self) -> ExitedBroker {
+        let status = stop_and_wait(&mut self.process);
+        ExitedBroker { status, broker: self }
     }
 
     /// Resident memory of the process, in bytes.
@@ -187,35 +188,35 @@ impl Drop for Broker {
 }
 
 /// A broker that has ended.
-pub struct Ended {
+pub struct ExitedBroker {
     /// How.
     pub status: ExitStatus,
     broker: Broker,
 }
 
-impl Ended {
+impl ExitedBroker {
     /// The next process on the same directory asks to be registered, is not answered, and is asked to stop: what it asked
     /// for, and how it ended.
-    pub fn again_without_an_answer(&self) -> (v1::Register, ExitStatus) {
+    pub fn restart_without_controller_response(&self) -> (v1::Register, ExitStatus) {
         let Broker {
             controller, runtime, ..
         } = &self.broker;
-        controller.fall_silent();
+        controller.stop_responding();
         let before = controller.registration_count();
-        let mut process = spawn("exec \"$0\" \"$@\"", &self.broker.sets);
+        let mut process = spawn("exec \"$0\" \"$@\"", &self.broker.overrides);
         let stderr = process.stderr.take().unwrap();
         let read = std::thread::spawn(move || BufReader::new(stderr).lines().count());
-        let asked = runtime.block_on(controller.registration_after(before));
-        let status = stopped(&mut process);
+        let request = runtime.block_on(controller.registration_after(before));
+        let status = stop_and_wait(&mut process);
         read.join().unwrap();
-        (asked, status)
+        (request, status)
     }
 }
 
-fn spawn(shell: &str, sets: &[String]) -> Child {
+fn spawn(shell: &str, overrides: &[String]) -> Child {
     let mut command = Command::new("sh");
     command.args(["-c", shell, env!("CARGO_BIN_EXE_millrace-broker")]);
-    for set in sets {
+    for set in overrides {
         command.args(["--set", set]);
     }
     command
@@ -226,28 +227,28 @@ fn spawn(shell: &str, sets: &[String]) -> Child {
         .unwrap()
 }
 
-fn ask_to_stop(process: &Child) {
+fn send_sigterm(process: &Child) {
     kill_process(Pid::from_child(process), Signal::TERM).unwrap();
 }
 
 /// Asks a process to stop and waits until it has.
-fn stopped(process: &mut Child) -> ExitStatus {
-    ask_to_stop(process);
+fn stop_and_wait(process: &mut Child) -> ExitStatus {
+    send_sigterm(process);
     process.wait().unwrap()
 }
 
 /// The client's end of a connection.
-pub struct Peer {
+pub struct Connection {
     stream: TcpStream,
     tls: Option<ClientConnection>,
-    next: i32,
+    next_correlation_id: i32,
     /// What it calls itself.
-    name: &'static str,
+    client_id: &'static str,
 }
 
-impl Peer {
+impl Connection {
     /// Speaks TLS from now on.
-    pub fn by_tls(mut self, config: &Arc<ClientConfig>) -> Peer {
+    pub fn with_tls(mut self, config: &Arc<ClientConfig>) -> Connection {
         let name = "localhost".try_into().unwrap();
         self.tls = Some(ClientConnection::new(Arc::clone(config), name).unwrap());
         self
@@ -255,13 +256,16 @@ impl Peer {
 
     /// The certificate that the broker showed.
     pub fn certificate(&self) -> Vec<u8> {
-        let shown = self.tls.as_ref().unwrap().peer_certificates().unwrap();
-        shown[0].to_vec()
+        let output = self.tls.as_ref().unwrap().peer_certificates().unwrap();
+        output[0].to_vec()
     }
 
     /// Under another name.
-    pub fn called(self, name: &'static str) -> Peer {
-        Peer { name, ..self }
+    pub fn with_client_id(self, name: &'static str) -> Connection {
+        Connection {
+            client_id: name,
+            ..self
+        }
     }
 
     /// Sends bytes as they are.
@@ -291,15 +295,15 @@ impl Peer {
     /// All that comes until the broker closes the connection.
     pub fn receive_all(&mut self) -> Vec<u8> {
         let mut all = Vec::new();
-        let mut piece = [0; 1000];
-        while let Ok(came @ 1..) = self.read(&mut piece) {
-            all.extend_from_slice(&piece[..came]);
+        let mut chunk = [0; 1000];
+        while let Ok(received @ 1..) = self.read(&mut chunk) {
+            all.extend_from_slice(&chunk[..received]);
         }
         all
     }
 
     /// Sends the same again and again until the broker takes nothing more in.
-    pub fn fill(&mut self, bytes: &[u8]) {
+    pub fn fill_send_buffer(&mut self, bytes: &[u8]) {
         let short = Some(Duration::from_millis(100));
         self.stream.set_write_timeout(short).unwrap();
         let many = bytes.repeat(1000);
@@ -324,21 +328,21 @@ impl Peer {
     /// Whether nothing has come that was not read.
     pub fn has_nothing_to_read(&self) -> bool {
         self.stream.set_nonblocking(true).unwrap();
-        let came = self.stream.peek(&mut [0]);
+        let received = self.stream.peek(&mut [0]);
         self.stream.set_nonblocking(false).unwrap();
-        came.is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock)
+        received.is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock)
     }
 
     /// Whether something comes, and not the end of the connection.
-    pub fn is_answered(&self) -> bool {
+    pub fn has_response(&self) -> bool {
         self.stream.peek(&mut [0]).is_ok_and(|count| 0 < count)
     }
 
     /// Sends a request.
-    pub fn start<R: Request>(&mut self, version: i16, request: &R) {
-        let id = CorrelationId(self.next);
-        self.next += 1;
-        let bytes = frame::request(ApiVersion(version), id, Some(self.name), request)
+    pub fn send_request<R: Request>(&mut self, version: i16, request: &R) {
+        let id = CorrelationId(self.next_correlation_id);
+        self.next_correlation_id += 1;
+        let bytes = frame::request(ApiVersion(version), id, Some(self.client_id), request)
             .unwrap()
             .into_bytes();
         self.send(&bytes);
@@ -361,14 +365,14 @@ impl Peer {
     }
 
     /// Sends a request and waits for its answer; none where the broker closes the connection instead.
-    pub fn try_ask<R: Request>(&mut self, version: i16, request: &R) -> Option<R::Response> {
-        self.start(version, request);
-        self.is_answered().then(|| self.receive::<R>(version).1)
+    pub fn try_call<R: Request>(&mut self, version: i16, request: &R) -> Option<R::Response> {
+        self.send_request(version, request);
+        self.has_response().then(|| self.receive::<R>(version).1)
     }
 
     /// Sends a request and waits for its answer.
-    pub fn ask<R: Request>(&mut self, version: i16, request: &R) -> R::Response {
-        self.start(version, request);
+    pub fn call<R: Request>(&mut self, version: i16, request: &R) -> R::Response {
+        self.send_request(version, request);
         self.receive::<R>(version).1
     }
 }

@@ -12,25 +12,25 @@ use wire::messages::{
     SaslHandshakeRequest,
 };
 
-use crate::frames::{create, frame, header, produced, waiting_fetch};
-use crate::harness::{Broker, Peer};
-use crate::metrics::ask;
+use crate::frames::{create_topic, frame, header, long_poll_fetch, produce_request};
+use crate::harness::{Broker, Connection};
+use crate::metrics::http_get;
 
-const PLAIN: usize = 0;
-const LOGIN: usize = 1;
+const PLAINTEXT_LISTENER: usize = 0;
+const SASL_LISTENER: usize = 1;
 const SCRAM: SaslMechanism = SaslMechanism::Scram(ScramMechanism::Sha256);
 
 /// A broker with a listener in plain text and one where alice, bob and whoever has a credential log in.
 fn broker(more: &[&str]) -> Broker {
-    let mut sets = vec![
+    let mut overrides = vec![
         "listeners=PLAINTEXT://127.0.0.1:0,LOGIN://127.0.0.1:0",
         "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,LOGIN:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
         "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256",
         "listener.name.login.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule \
          required user_alice=\"wonder\" user_bob=\"builder\";",
     ];
-    sets.extend(more);
-    Broker::start(&sets)
+    overrides.extend(more);
+    Broker::start(&overrides)
 }
 
 fn handshake(mechanism: &str) -> SaslHandshakeRequest {
@@ -39,26 +39,26 @@ fn handshake(mechanism: &str) -> SaslHandshakeRequest {
     }
 }
 
-fn password(user: &str, password: &str) -> SaslAuthenticateRequest {
+fn plain_request(user: &str, password: &str) -> SaslAuthenticateRequest {
     SaslAuthenticateRequest {
         auth_bytes: format!("\0{user}\0{password}").into_bytes().into(),
     }
 }
 
-fn log_in(peer: &mut Peer, user: &str, secret: &str) -> SaslAuthenticateResponse {
-    assert_eq!(peer.ask(1, &handshake("PLAIN")).error_code, ErrorCode::NONE);
-    peer.ask(2, &password(user, secret))
+fn authenticate(peer: &mut Connection, user: &str, secret: &str) -> SaslAuthenticateResponse {
+    assert_eq!(peer.call(1, &handshake("PLAIN")).error_code, ErrorCode::NONE);
+    peer.call(2, &plain_request(user, secret))
 }
 
 /// Somebody who is in.
-fn alice(broker: &Broker) -> Peer {
-    let mut peer = broker.connect_to(LOGIN);
-    let answer = log_in(&mut peer, "alice", "wonder");
-    assert_eq!(answer.error_code, ErrorCode::NONE, "{answer:?}");
+fn alice(broker: &Broker) -> Connection {
+    let mut peer = broker.connect_to(SASL_LISTENER);
+    let response = authenticate(&mut peer, "alice", "wonder");
+    assert_eq!(response.error_code, ErrorCode::NONE, "{response:?}");
     peer
 }
 
-fn named(topic: &str) -> MetadataRequest {
+fn metadata_request(topic: &str) -> MetadataRequest {
     MetadataRequest {
         topics: Some(vec![MetadataRequestTopic {
             name: Some(topic.into()),
@@ -68,9 +68,9 @@ fn named(topic: &str) -> MetadataRequest {
     }
 }
 
-fn is_served(peer: &mut Peer) -> bool {
-    let answer = peer.try_ask(12, &MetadataRequest::default());
-    answer.is_some_and(|answer| answer.cluster_id.is_some())
+fn is_served(peer: &mut Connection) -> bool {
+    let response = peer.try_call(12, &MetadataRequest::default());
+    response.is_some_and(|response| response.cluster_id.is_some())
 }
 
 /// BC-145
@@ -80,21 +80,21 @@ fn whoever_has_not_logged_in_is_told_what_is_served_and_nothing_else() {
         "connection.failed.authentication.delay.ms=0",
         "sasl.server.max.receive.size=300",
     ]);
-    let connect = || broker.connect_to(LOGIN);
+    let connect = || broker.connect_to(SASL_LISTENER);
 
     let mut peer = connect();
-    let refused = peer.ask(12, &named("orders"));
+    let refused = peer.call(12, &metadata_request("orders"));
     assert_eq!(refused.topics[0].error_code, ErrorCode::ILLEGAL_SASL_STATE);
     assert!(refused.brokers.is_empty() && refused.cluster_id.is_none());
     assert!(peer.is_closed(), "Metadata first");
 
     let mut peer = connect();
-    let refused = peer.ask(2, &password("alice", "wonder"));
+    let refused = peer.call(2, &plain_request("alice", "wonder"));
     assert_eq!(refused.error_code, ErrorCode::ILLEGAL_SASL_STATE);
     assert!(peer.is_closed(), "SaslAuthenticate first");
 
     let mut peer = connect();
-    let told = peer.ask(
+    let stderr_text = peer.call(
         3,
         &ApiVersionsRequest {
             client_software_name: "test".into(),
@@ -102,19 +102,19 @@ fn whoever_has_not_logged_in_is_told_what_is_served_and_nothing_else() {
             ..Default::default()
         },
     );
-    assert!(told.api_keys.iter().any(|api| api.api_key == 36));
-    assert_eq!(peer.ask(1, &handshake("PLAIN")).error_code, ErrorCode::NONE);
-    let refused = peer.ask(0, &ApiVersionsRequest::default());
+    assert!(stderr_text.api_keys.iter().any(|api| api.api_key == 36));
+    assert_eq!(peer.call(1, &handshake("PLAIN")).error_code, ErrorCode::NONE);
+    let refused = peer.call(0, &ApiVersionsRequest::default());
     assert_eq!(refused.error_code, ErrorCode::ILLEGAL_SASL_STATE);
     assert!(peer.is_closed(), "ApiVersions after the handshake");
 
     let mut peer = connect();
-    peer.ask(0, &ApiVersionsRequest::default());
-    peer.start(0, &ApiVersionsRequest::default());
+    peer.call(0, &ApiVersionsRequest::default());
+    peer.send_request(0, &ApiVersionsRequest::default());
     assert!(peer.is_closed(), "ApiVersions twice");
 
     let mut peer = connect();
-    let refused = peer.ask(1, &handshake("GSSAPI"));
+    let refused = peer.call(1, &handshake("GSSAPI"));
     assert_eq!(refused.error_code, ErrorCode::UNSUPPORTED_SASL_MECHANISM);
     assert_eq!(refused.mechanisms, ["PLAIN", "SCRAM-SHA-256"]);
     assert!(peer.is_closed(), "an unknown mechanism");
@@ -139,17 +139,17 @@ fn whoever_has_not_logged_in_is_told_what_is_served_and_nothing_else() {
 fn a_wrong_password_is_answered_late_and_says_nothing_of_the_user() {
     let delay = Duration::from_millis(200);
     let broker = broker(&["connection.failed.authentication.delay.ms=200"]);
-    let mut told = Vec::new();
+    let mut stderr_text = Vec::new();
     for (user, secret) in [("alice", "wrong"), ("nobody", "wonder")] {
-        let mut peer = broker.connect_to(LOGIN);
-        let begun = Instant::now();
-        let answer = log_in(&mut peer, user, secret);
-        assert!(delay <= begun.elapsed());
-        assert_eq!(answer.error_code, ErrorCode::SASL_AUTHENTICATION_FAILED);
+        let mut peer = broker.connect_to(SASL_LISTENER);
+        let started = Instant::now();
+        let response = authenticate(&mut peer, user, secret);
+        assert!(delay <= started.elapsed());
+        assert_eq!(response.error_code, ErrorCode::SASL_AUTHENTICATION_FAILED);
         assert!(peer.is_closed());
-        told.push(answer.error_message.unwrap());
+        stderr_text.push(response.error_message.unwrap());
     }
-    assert_eq!(told[0], told[1]);
+    assert_eq!(stderr_text[0], stderr_text[1]);
 }
 
 /// aiokafka takes the reason why its token is refused for a welcome, and goes on.
@@ -161,38 +161,41 @@ fn the_operator_hears_of_a_refused_token_also_from_clients_that_do_not_heed_it()
         "sasl.oauthbearer.expected.audience=kafka",
         "sasl.oauthbearer.expected.issuer=https://issuer.example",
     ]);
-    let mut peer = broker.connect_to(LOGIN);
-    assert_eq!(peer.ask(1, &handshake("OAUTHBEARER")).error_code, ErrorCode::NONE);
-    let shown = SaslAuthenticateRequest {
+    let mut peer = broker.connect_to(SASL_LISTENER);
+    assert_eq!(
+        peer.call(1, &handshake("OAUTHBEARER")).error_code,
+        ErrorCode::NONE
+    );
+    let output = SaslAuthenticateRequest {
         auth_bytes: (&b"n,,\x01auth=Bearer a.b.c\x01\x01"[..]).into(),
     };
-    let told = peer.ask(2, &shown);
+    let stderr_text = peer.call(2, &output);
     assert_eq!(
-        (told.error_code, &told.auth_bytes[..]),
+        (stderr_text.error_code, &stderr_text.auth_bytes[..]),
         (ErrorCode::NONE, &br#"{"status":"invalid_token"}"#[..])
     );
-    let refused = peer.ask(12, &named("orders"));
+    let refused = peer.call(12, &metadata_request("orders"));
     assert_eq!(refused.topics[0].error_code, ErrorCode::ILLEGAL_SASL_STATE);
     assert!(peer.is_closed());
 
-    broker.ask_to_stop();
-    let (_, said) = broker.ends();
+    broker.send_sigterm();
+    let (_, output_text) = broker.wait_for_exit();
     assert!(
-        said.contains("the keys for tokens") && said.contains("(OAUTHBEARER)"),
-        "{said}"
+        output_text.contains("the keys for tokens") && output_text.contains("(OAUTHBEARER)"),
+        "{output_text}"
     );
 }
 
 #[test]
 fn a_listener_without_logins_says_so_and_goes_on() {
     let broker = broker(&[]);
-    let mut peer = broker.connect_to(PLAIN);
+    let mut peer = broker.connect_to(PLAINTEXT_LISTENER);
     assert_eq!(
-        peer.ask(1, &handshake("PLAIN")).error_code,
+        peer.call(1, &handshake("PLAIN")).error_code,
         ErrorCode::ILLEGAL_SASL_STATE
     );
     assert_eq!(
-        peer.ask(2, &password("alice", "wonder")).error_code,
+        peer.call(2, &plain_request("alice", "wonder")).error_code,
         ErrorCode::ILLEGAL_SASL_STATE
     );
     assert!(is_served(&mut peer));
@@ -201,7 +204,7 @@ fn a_listener_without_logins_says_so_and_goes_on() {
 #[test]
 fn those_who_connect_and_do_not_log_in_keep_nobody_out() {
     let broker = broker(&["max.connections=1"]);
-    let _silent: Vec<Peer> = (0..20).map(|_| broker.connect_to(LOGIN)).collect();
+    let _silent: Vec<Connection> = (0..20).map(|_| broker.connect_to(SASL_LISTENER)).collect();
     assert!(is_served(&mut alice(&broker)));
 }
 
@@ -209,31 +212,31 @@ fn those_who_connect_and_do_not_log_in_keep_nobody_out() {
 #[test]
 fn a_login_on_an_open_connection_keeps_the_order_of_answers() {
     let broker = broker(&["connections.max.reauth.ms=3600000"]);
-    let mut peer = broker.connect_to(LOGIN);
-    let first = log_in(&mut peer, "alice", "wonder");
+    let mut peer = broker.connect_to(SASL_LISTENER);
+    let first = authenticate(&mut peer, "alice", "wonder");
     assert_eq!(first.session_lifetime_ms, 3_600_000);
-    create(&mut peer, "orders");
-    let waiting = waiting_fetch("orders");
+    create_topic(&mut peer, "orders");
+    let waiting = long_poll_fetch("orders");
 
-    peer.start(11, &waiting);
-    peer.start(9, &produced("orders", b"one"));
-    peer.start(1, &handshake("PLAIN"));
-    peer.start(2, &password("alice", "wonder"));
-    peer.start(9, &produced("orders", b"two"));
+    peer.send_request(11, &waiting);
+    peer.send_request(9, &produce_request("orders", b"one"));
+    peer.send_request(1, &handshake("PLAIN"));
+    peer.send_request(2, &plain_request("alice", "wonder"));
+    peer.send_request(9, &produce_request("orders", b"two"));
 
     assert_eq!(peer.receive::<FetchRequest>(11).1.error_code, ErrorCode::NONE);
-    let offset = |peer: &mut Peer| {
-        let (_, answer) = peer.receive::<wire::messages::ProduceRequest>(9);
-        answer.responses[0].partition_responses[0].base_offset
+    let offset = |peer: &mut Connection| {
+        let (_, response) = peer.receive::<wire::messages::ProduceRequest>(9);
+        response.responses[0].partition_responses[0].base_offset
     };
     assert_eq!(offset(&mut peer), 0);
     assert_eq!(
         peer.receive::<SaslHandshakeRequest>(1).1.error_code,
         ErrorCode::NONE
     );
-    let again = peer.receive::<SaslAuthenticateRequest>(2).1;
+    let retried = peer.receive::<SaslAuthenticateRequest>(2).1;
     assert_eq!(
-        (again.error_code, again.session_lifetime_ms),
+        (retried.error_code, retried.session_lifetime_ms),
         (ErrorCode::NONE, 3_600_000)
     );
     assert_eq!(offset(&mut peer), 1);
@@ -250,8 +253,8 @@ fn a_connection_keeps_its_user_and_its_mechanism() {
     ]);
     for (mechanism, user, secret) in [("PLAIN", "bob", "builder"), ("SCRAM-SHA-256", "alice", "wonder")] {
         let mut peer = alice(&broker);
-        assert_eq!(peer.ask(1, &handshake(mechanism)).error_code, ErrorCode::NONE);
-        let refused = peer.ask(2, &password(user, secret));
+        assert_eq!(peer.call(1, &handshake(mechanism)).error_code, ErrorCode::NONE);
+        let refused = peer.call(2, &plain_request(user, secret));
         assert_eq!(
             refused.error_code,
             ErrorCode::SASL_AUTHENTICATION_FAILED,
@@ -268,8 +271,8 @@ fn the_first_request_after_the_end_of_a_login_is_not_answered() {
     let mut idle = alice(&broker);
     let mut new = alice(&broker);
     // Clients of old begin with version 0, and send their tokens as they are.
-    let mut old = broker.connect_to(LOGIN);
-    assert_eq!(old.ask(0, &handshake("PLAIN")).error_code, ErrorCode::NONE);
+    let mut old = broker.connect_to(SASL_LISTENER);
+    assert_eq!(old.call(0, &handshake("PLAIN")).error_code, ErrorCode::NONE);
     old.send(&frame(b"\0alice\0wonder"));
     assert!(old.receive_frame().is_empty());
 
@@ -279,8 +282,11 @@ fn the_first_request_after_the_end_of_a_login_is_not_answered() {
     }
 
     // Its time is over too; nobody has closed it meanwhile, and another login brings it back.
-    assert_eq!(log_in(&mut idle, "alice", "wonder").error_code, ErrorCode::NONE);
-    let (_, text) = ask(broker.metrics.unwrap(), "/metrics");
+    assert_eq!(
+        authenticate(&mut idle, "alice", "wonder").error_code,
+        ErrorCode::NONE
+    );
+    let (_, text) = http_get(broker.metrics.unwrap(), "/metrics");
     let value = |name: &str| {
         let series = format!("kafka_server_socket_server_metrics_{name}_total{{listener=\"LOGIN\"}} ");
         text.lines().find_map(|line| line.strip_prefix(&series)).unwrap()
@@ -292,9 +298,9 @@ fn the_first_request_after_the_end_of_a_login_is_not_answered() {
 }
 
 /// Logs in by SCRAM as a node does.
-fn by_scram(peer: &mut Peer, user: &str, secret: &str) -> ErrorCode {
+fn authenticate_scram(peer: &mut Connection, user: &str, secret: &str) -> ErrorCode {
     let fetch: sasl::FetchFn = std::sync::Arc::new(|_| panic!("a password needs nothing from elsewhere"));
-    let login = sasl::SaslClient::open(
+    let sasl_client = sasl::SaslClient::open(
         &SaslClientSettings {
             mechanism: SCRAM,
             credentials: SaslCredentials::Password {
@@ -305,19 +311,19 @@ fn by_scram(peer: &mut Peer, user: &str, secret: &str) -> ErrorCode {
         &fetch,
     );
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    let (mut exchange, mut token) = runtime.block_on(login.start()).unwrap();
-    peer.ask(1, &handshake(login.mechanism()));
+    let (mut exchange, mut token) = runtime.block_on(sasl_client.start()).unwrap();
+    peer.call(1, &handshake(sasl_client.mechanism()));
     loop {
-        let answer = peer.ask(
+        let response = peer.call(
             2,
             &SaslAuthenticateRequest {
                 auth_bytes: token.into(),
             },
         );
-        if answer.error_code.is_error() {
-            return answer.error_code;
+        if response.error_code.is_error() {
+            return response.error_code;
         }
-        match exchange.evaluate_challenge(&answer.auth_bytes).unwrap() {
+        match exchange.evaluate_challenge(&response.auth_bytes).unwrap() {
             Some(next) => token = next,
             None => return ErrorCode::NONE,
         }
@@ -336,7 +342,7 @@ fn a_user_who_was_deleted_does_not_come_in_again() {
         }]);
     };
     let credential = sasl::derive_credential("pw", b"salt", 4096, ScramMechanism::Sha256);
-    let mut result = by_scram(&mut broker.connect_to(LOGIN), "carol", "pw");
+    let mut result = authenticate_scram(&mut broker.connect_to(SASL_LISTENER), "carol", "pw");
     assert_eq!(result, ErrorCode::SASL_AUTHENTICATION_FAILED);
     for (credential, expected) in [
         (Some(credential), ErrorCode::NONE),
@@ -345,7 +351,7 @@ fn a_user_who_was_deleted_does_not_come_in_again() {
         set(credential);
         // The broker follows its controller within moments.
         while result != expected {
-            result = by_scram(&mut broker.connect_to(LOGIN), "carol", "pw");
+            result = authenticate_scram(&mut broker.connect_to(SASL_LISTENER), "carol", "pw");
         }
     }
 }

@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 use wire::messages::fetch::{FetchPartition, FetchTopic};
 use wire::messages::{ApiVersionsRequest, FetchRequest};
 
-use crate::frames::{create, produced};
+use crate::frames::{create_topic, produce_request};
 use crate::harness::Broker;
 
 /// The status code and the body.
-pub fn ask(port: u16, path: &str) -> (u16, String) {
+pub fn http_get(port: u16, path: &str) -> (u16, String) {
     let request = net::http::get(("127.0.0.1", port), path, std::time::Duration::from_mins(1));
     let (status, body) = net::http::block_on(request).unwrap();
     (status.as_u16(), body)
@@ -25,17 +25,17 @@ fn a_broker_is_watched_where_its_configuration_says() {
     let broker = Broker::start(&["metrics.listener=127.0.0.1:0"]);
     let port = broker.metrics.unwrap();
 
-    assert_eq!(ask(port, "/livez").0, 200);
-    assert_eq!(ask(port, "/readyz"), (200, "ready\n".into()));
+    assert_eq!(http_get(port, "/livez").0, 200);
+    assert_eq!(http_get(port, "/readyz"), (200, "ready\n".into()));
     let mut peer = broker.connect();
-    peer.ask(4, &ApiVersionsRequest::default());
-    peer.ask(4, &ApiVersionsRequest::default());
-    create(&mut peer, "orders");
-    peer.ask(9, &produced("orders", b"one"));
+    peer.call(4, &ApiVersionsRequest::default());
+    peer.call(4, &ApiVersionsRequest::default());
+    create_topic(&mut peer, "orders");
+    peer.call(9, &produce_request("orders", b"one"));
 
-    let (_, text) = ask(port, "/metrics");
-    let asked = "kafka_network_requestmetrics_requests_total{request=\"ApiVersions\",version=\"4\"}";
-    assert_eq!(value(&text, asked), Some(2.0), "{text}");
+    let (_, text) = http_get(port, "/metrics");
+    let request = "kafka_network_requestmetrics_requests_total{request=\"ApiVersions\",version=\"4\"}";
+    assert_eq!(value(&text, request), Some(2.0), "{text}");
     let times = "kafka_network_requestmetrics_totaltimems_count{request=\"ApiVersions\"}";
     assert_eq!(value(&text, times), Some(2.0), "{text}");
     assert_eq!(
@@ -44,7 +44,7 @@ fn a_broker_is_watched_where_its_configuration_says() {
         "{text}"
     );
     let of_dir = |name: &str| {
-        let dir = broker.data();
+        let dir = broker.data_dir();
         value(&text, &format!("{name}{{logDirectory=\"{}\"}}", dir.display()))
     };
     assert_eq!(
@@ -88,13 +88,13 @@ fn every_name_is_explained_once_whatever_has_several_values() {
     let log_dirs = format!("log.dirs={}", paths.join(","));
     let broker = Broker::start(&["metrics.listener=127.0.0.1:0", &log_dirs]);
     let mut peer = broker.connect();
-    create(&mut peer, "orders");
-    create(&mut peer, "payments");
-    peer.ask(9, &produced("orders", b"one"));
-    peer.ask(9, &produced("payments", b"one"));
-    peer.ask(4, &ApiVersionsRequest::default());
+    create_topic(&mut peer, "orders");
+    create_topic(&mut peer, "payments");
+    peer.call(9, &produce_request("orders", b"one"));
+    peer.call(9, &produce_request("payments", b"one"));
+    peer.call(4, &ApiVersionsRequest::default());
 
-    let (_, text) = ask(broker.metrics.unwrap(), "/metrics");
+    let (_, text) = http_get(broker.metrics.unwrap(), "/metrics");
 
     for about in ["# TYPE ", "# HELP "] {
         let lines = text.lines().filter_map(|line| line.strip_prefix(about));
@@ -117,19 +117,19 @@ fn every_name_is_explained_once_whatever_has_several_values() {
 }
 
 /// Looks until the numbers are these.
-pub fn becomes(port: u16, wanted: &[(&str, f64)]) {
-    let began = Instant::now();
+pub fn wait_for_metrics(port: u16, expected: &[(&str, f64)]) {
+    let started = Instant::now();
     loop {
-        let (_, text) = ask(port, "/metrics");
-        if wanted
+        let (_, text) = http_get(port, "/metrics");
+        if expected
             .iter()
             .all(|(series, number)| value(&text, series) == Some(*number))
         {
             return;
         }
         assert!(
-            began.elapsed() < Duration::from_secs(60),
-            "{wanted:?} not in {text}"
+            started.elapsed() < Duration::from_secs(60),
+            "{expected:?} not in {text}"
         );
     }
 }
@@ -139,7 +139,7 @@ fn what_waits_is_seen_while_it_waits_and_errors_are_counted() {
     let broker = Broker::start(&["metrics.listener=127.0.0.1:0"]);
     let port = broker.metrics.unwrap();
     let mut peer = broker.connect();
-    create(&mut peer, "orders");
+    create_topic(&mut peer, "orders");
     let fetch = |topic: &str, max_wait_ms| FetchRequest {
         max_wait_ms,
         min_bytes: 1,
@@ -154,18 +154,18 @@ fn what_waits_is_seen_while_it_waits_and_errors_are_counted() {
         ..Default::default()
     };
     let delayed = "kafka_server_delayedoperationpurgatory_purgatorysize{delayedOperation=\"Fetch\"}";
-    becomes(port, &[(delayed, 0.0)]);
+    wait_for_metrics(port, &[(delayed, 0.0)]);
 
-    peer.start(11, &fetch("orders", 600_000));
-    becomes(port, &[(delayed, 1.0)]);
-    broker.connect().ask(9, &produced("orders", b"one"));
+    peer.send_request(11, &fetch("orders", 600_000));
+    wait_for_metrics(port, &[(delayed, 1.0)]);
+    broker.connect().call(9, &produce_request("orders", b"one"));
     peer.receive::<FetchRequest>(11);
-    peer.ask(11, &fetch("nowhere", 0));
+    peer.call(11, &fetch("nowhere", 0));
 
     let error =
         "kafka_network_requestmetrics_errors_total{request=\"Fetch\",error=\"UNKNOWN_TOPIC_OR_PARTITION\"}";
-    becomes(port, &[(delayed, 0.0), (error, 1.0)]);
-    let (_, text) = ask(port, "/metrics");
+    wait_for_metrics(port, &[(delayed, 0.0), (error, 1.0)]);
+    let (_, text) = http_get(port, "/metrics");
     for threads in [
         "kafka_network_socketserver_networkprocessoravgidle_percent",
         "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",

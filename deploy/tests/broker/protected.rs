@@ -14,33 +14,33 @@ use wire::messages::{ApiVersionsRequest, DescribeConfigsRequest, FetchRequest, M
 use wire::{ErrorCode, Records};
 
 use crate::beginning;
-use crate::frames::{create, frame, header, produced};
-use crate::harness::{Broker, Peer};
+use crate::frames::{create_topic, frame, header, produce_request};
+use crate::harness::{Broker, Connection};
 
-const PLAIN: usize = 0;
+const PLAINTEXT_LISTENER: usize = 0;
 /// The listener where clients show who they are.
-pub const SAFE: usize = 1;
+pub const TLS_LISTENER: usize = 1;
 const SECRET: &str = "opens-the-store";
 
 /// A CA, and the keys of those whom it knows, in files.
-pub struct Keys {
+pub struct TestCa {
     dir: TempDir,
-    authority: CertifiedIssuer<'static, KeyPair>,
+    issuer: CertifiedIssuer<'static, KeyPair>,
 }
 
-impl Keys {
-    pub fn new() -> Keys {
+impl TestCa {
+    pub fn new() -> TestCa {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, "ca");
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-        let keys = Keys {
+        let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let test_ca = TestCa {
             dir: tempfile::tempdir().unwrap(),
-            authority,
+            issuer: ca,
         };
-        std::fs::write(keys.path("ca"), keys.authority.pem()).unwrap();
-        std::fs::write(keys.path("broker"), keys.of("broker")).unwrap();
-        keys
+        std::fs::write(test_ca.path("ca"), test_ca.issuer.pem()).unwrap();
+        std::fs::write(test_ca.path("broker"), test_ca.issue("broker")).unwrap();
+        test_ca
     }
 
     fn path(&self, name: &str) -> std::path::PathBuf {
@@ -48,19 +48,19 @@ impl Keys {
     }
 
     /// A key and its certificate.
-    fn of(&self, name: &str) -> String {
+    fn issue(&self, name: &str) -> String {
         let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
         params.distinguished_name = rcgen::DistinguishedName::new();
         params.distinguished_name.push(DnType::CommonName, name);
         let key = KeyPair::generate().unwrap();
-        let certificate = params.signed_by(&key, &self.authority).unwrap();
+        let certificate = params.signed_by(&key, &self.issuer).unwrap();
         format!("{}{}", key.serialize_pem(), certificate.pem())
     }
 
     /// What a client needs; a name for one that shows who it is.
     pub fn client(&self, name: Option<&str>) -> Arc<ClientConfig> {
         let mut roots = RootCertStore::empty();
-        roots.add(self.authority.der().clone()).unwrap();
+        roots.add(self.issuer.der().clone()).unwrap();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
@@ -69,7 +69,7 @@ impl Keys {
         let Some(name) = name else {
             return Arc::new(config.with_no_client_auth());
         };
-        let pem = self.of(name);
+        let pem = self.issue(name);
         let chain = CertificateDer::pem_slice_iter(pem.as_bytes()).map(Result::unwrap);
         let key = PrivateKeyDer::from_pem_slice(pem.as_bytes()).unwrap();
         Arc::new(config.with_client_auth_cert(chain.collect(), key).unwrap())
@@ -77,26 +77,26 @@ impl Keys {
 
     /// A plain and a safe listener; brokers use the safe one.
     fn settings(&self) -> Vec<String> {
-        let mut sets = vec![
+        let mut overrides = vec![
             "listeners=PLAINTEXT://127.0.0.1:0,SAFE://127.0.0.1:0".to_owned(),
             "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SAFE:SSL,CONTROLLER:PLAINTEXT".to_owned(),
             "inter.broker.listener.name=SAFE".to_owned(),
         ];
         for (store, file) in [("keystore", "broker"), ("truststore", "ca")] {
-            sets.push(format!("ssl.{store}.type=PEM"));
-            sets.push(format!("ssl.{store}.location={}", self.path(file).display()));
+            overrides.push(format!("ssl.{store}.type=PEM"));
+            overrides.push(format!("ssl.{store}.location={}", self.path(file).display()));
         }
-        sets
+        overrides
     }
 
     pub fn broker(&self, more: &[&str]) -> Broker {
-        let sets = self.settings();
-        let sets: Vec<&str> = sets
+        let overrides = self.settings();
+        let overrides: Vec<&str> = overrides
             .iter()
             .map(String::as_str)
             .chain(more.iter().copied())
             .collect();
-        Broker::start(&sets)
+        Broker::start(&overrides)
     }
 }
 
@@ -117,28 +117,31 @@ fn fetch_as(replica: i32) -> FetchRequest {
 
 #[test]
 fn each_client_is_told_the_addresses_of_the_listener_that_he_came_by() {
-    let keys = Keys::new();
-    let broker = keys.broker(&[]);
-    let told = |mut peer: Peer| peer.ask(12, &MetadataRequest::default()).brokers[0].port;
-    let mut safe = broker.connect_to(SAFE).by_tls(&keys.client(None));
+    let ca = TestCa::new();
+    let broker = ca.broker(&[]);
+    let stderr_text = |mut peer: Connection| peer.call(12, &MetadataRequest::default()).brokers[0].port;
+    let mut safe = broker.connect_to(TLS_LISTENER).with_tls(&ca.client(None));
     assert_eq!(
-        safe.ask(0, &ApiVersionsRequest::default()).error_code,
+        safe.call(0, &ApiVersionsRequest::default()).error_code,
         ErrorCode::NONE
     );
-    assert_eq!(told(safe), i32::from(broker.ports[SAFE]));
-    assert_eq!(told(broker.connect_to(PLAIN)), i32::from(broker.ports[PLAIN]));
+    assert_eq!(stderr_text(safe), i32::from(broker.ports[TLS_LISTENER]));
+    assert_eq!(
+        stderr_text(broker.connect_to(PLAINTEXT_LISTENER)),
+        i32::from(broker.ports[PLAINTEXT_LISTENER])
+    );
 }
 
 #[test]
 fn what_was_produced_by_tls_is_fetched_byte_for_byte() {
-    let keys = Keys::new();
-    let broker = keys.broker(&[]);
-    let mut peer = broker.connect_to(SAFE).by_tls(&keys.client(None));
-    create(&mut peer, "bytes");
+    let ca = TestCa::new();
+    let broker = ca.broker(&[]);
+    let mut peer = broker.connect_to(TLS_LISTENER).with_tls(&ca.client(None));
+    create_topic(&mut peer, "bytes");
     for size in [1, 16 * 1024, 900_000, 900_000] {
-        let answer = peer.ask(9, &produced("bytes", &vec![b'x'; size]));
+        let response = peer.call(9, &produce_request("bytes", &vec![b'x'; size]));
         assert_eq!(
-            answer.responses[0].partition_responses[0].error_code,
+            response.responses[0].partition_responses[0].error_code,
             ErrorCode::NONE
         );
     }
@@ -155,8 +158,8 @@ fn what_was_produced_by_tls_is_fetched_byte_for_byte() {
         }],
         ..Default::default()
     };
-    let records = |mut peer: Peer| match peer
-        .ask(11, &request)
+    let records = |mut peer: Connection| match peer
+        .call(11, &request)
         .responses
         .remove(0)
         .partitions
@@ -169,63 +172,63 @@ fn what_was_produced_by_tls_is_fetched_byte_for_byte() {
     let stored = records(peer);
     assert!(1_816_385 < stored.len());
     assert!(
-        stored == records(broker.connect_to(PLAIN)),
+        stored == records(broker.connect_to(PLAINTEXT_LISTENER)),
         "both listeners give the same"
     );
 }
 
 #[test]
 fn whoever_has_no_certificate_stays_outside_where_one_is_required() {
-    let keys = Keys::new();
-    let broker = keys.broker(&["listener.name.safe.ssl.client.auth=required"]);
-    let safe = |name| broker.connect_to(SAFE).by_tls(&keys.client(name));
-    let asked = ApiVersionsRequest::default();
-    assert_eq!(safe(Some("alice")).ask(0, &asked).error_code, ErrorCode::NONE);
+    let ca = TestCa::new();
+    let broker = ca.broker(&["listener.name.safe.ssl.client.auth=required"]);
+    let safe = |name| broker.connect_to(TLS_LISTENER).with_tls(&ca.client(name));
+    let request = ApiVersionsRequest::default();
+    assert_eq!(safe(Some("alice")).call(0, &request).error_code, ErrorCode::NONE);
     let mut nobody = safe(None);
-    nobody.start(0, &asked);
+    nobody.send_request(0, &request);
     assert!(nobody.receive_all().is_empty());
 }
 
 #[test]
 fn only_brokers_fetch_as_such() {
-    let keys = Keys::new();
-    let broker = keys.broker(&[]);
-    let refused = |mut peer: Peer| {
-        let answer = peer.ask(17, &fetch_as(2));
-        answer.error_code == ErrorCode::CLUSTER_AUTHORIZATION_FAILED
+    let ca = TestCa::new();
+    let broker = ca.broker(&[]);
+    let refused = |mut peer: Connection| {
+        let response = peer.call(17, &fetch_as(2));
+        response.error_code == ErrorCode::CLUSTER_AUTHORIZATION_FAILED
     };
-    let safe = |name| broker.connect_to(SAFE).by_tls(&keys.client(name));
+    let safe = |name| broker.connect_to(TLS_LISTENER).with_tls(&ca.client(name));
     assert!(refused(safe(Some("alice"))));
     assert!(refused(safe(None)));
-    assert!(refused(broker.connect_to(PLAIN)));
+    assert!(refused(broker.connect_to(PLAINTEXT_LISTENER)));
     assert!(!refused(safe(Some("broker"))));
 }
 
 #[test]
 fn whoever_speaks_plain_text_to_tls_hears_that_nothing_is_served() {
-    let keys = Keys::new();
-    let broker = keys.broker(&[]);
-    let mut client = broker.connect_to(SAFE);
-    let answer = client.ask(3, &ApiVersionsRequest::default());
-    let served: Vec<i16> = answer.api_keys.iter().map(|api| api.api_key).collect();
-    assert_eq!((answer.error_code, served), (ErrorCode::NONE, vec![18]));
+    let ca = TestCa::new();
+    let broker = ca.broker(&[]);
+    let mut client = broker.connect_to(TLS_LISTENER);
+    let response = client.call(3, &ApiVersionsRequest::default());
+    let served: Vec<i16> = response.api_keys.iter().map(|api| api.api_key).collect();
+    assert_eq!((response.error_code, served), (ErrorCode::NONE, vec![18]));
     // Of a version that is not known here, and then as he was told.
-    let mut newer = broker.connect_to(SAFE);
+    let mut newer = broker.connect_to(TLS_LISTENER);
     newer.send(&frame(&header(18, 99, b"\0anything")));
     assert_eq!(newer.receive_frame()[4..6], [0, 35]);
-    assert_eq!(newer.ask(0, &ApiVersionsRequest::default()).api_keys.len(), 1);
+    assert_eq!(newer.call(0, &ApiVersionsRequest::default()).api_keys.len(), 1);
     for other in [b"GET / HTTP/1.1\r\n\r\n".to_vec(), frame(&header(3, 1, &[0; 4]))] {
-        let mut stranger = broker.connect_to(SAFE);
-        stranger.send(&other);
-        assert!(stranger.is_closed());
+        let mut outsider = broker.connect_to(TLS_LISTENER);
+        outsider.send(&other);
+        assert!(outsider.is_closed());
     }
 }
 
 #[test]
 fn whoever_speaks_tls_to_plain_text_gets_an_alert() {
-    let keys = Keys::new();
-    let broker = keys.broker(&[]);
-    let mut client = broker.connect_to(PLAIN);
+    let ca = TestCa::new();
+    let broker = ca.broker(&[]);
+    let mut client = broker.connect_to(PLAINTEXT_LISTENER);
     // The beginning of a client's first record.
     client.send(&[22, 3, 1, 2, 0, 1, 0, 1, 252, 3, 3]);
     assert_eq!(client.receive_all(), [21, 3, 3, 0, 2, 2, 70]);
@@ -234,27 +237,30 @@ fn whoever_speaks_tls_to_plain_text_gets_an_alert() {
 /// Connections that say nothing took the places of clients.
 #[test]
 fn those_who_connect_and_are_silent_keep_nobody_out() {
-    let keys = Keys::new();
-    let broker = keys.broker(&["max.connections=1"]);
-    let _silent: Vec<Peer> = (0..20).map(|_| broker.connect_to(SAFE)).collect();
-    let mut client = broker.connect_to(SAFE).by_tls(&keys.client(None));
+    let ca = TestCa::new();
+    let broker = ca.broker(&["max.connections=1"]);
+    let _silent: Vec<Connection> = (0..20).map(|_| broker.connect_to(TLS_LISTENER)).collect();
+    let mut client = broker.connect_to(TLS_LISTENER).with_tls(&ca.client(None));
     assert_eq!(
-        client.ask(0, &ApiVersionsRequest::default()).error_code,
+        client.call(0, &ApiVersionsRequest::default()).error_code,
         ErrorCode::NONE
     );
 }
 
 #[test]
 fn the_operators_command_gets_in_by_tls_where_clients_have_taken_every_connection() {
-    let keys = Keys::new();
-    let sets = keys.settings();
-    let sets: Vec<&str> = sets.iter().map(String::as_str).collect();
-    let broker = Broker::start_by("ulimit -n 160; exec \"$0\" \"$@\"", &sets);
-    let _held: Vec<Peer> = (0..250).map(|_| broker.connect_to(PLAIN)).collect();
-    let config = keys.client(None);
+    let ca = TestCa::new();
+    let overrides = ca.settings();
+    let overrides: Vec<&str> = overrides.iter().map(String::as_str).collect();
+    let broker = Broker::start_with_shell("ulimit -n 160; exec \"$0\" \"$@\"", &overrides);
+    let _held: Vec<Connection> = (0..250).map(|_| broker.connect_to(PLAINTEXT_LISTENER)).collect();
+    let config = ca.client(None);
     let is_served = |name| {
-        let mut peer = broker.connect_to(SAFE).by_tls(&config).called(name);
-        peer.start(0, &ApiVersionsRequest::default());
+        let mut peer = broker
+            .connect_to(TLS_LISTENER)
+            .with_tls(&config)
+            .with_client_id(name);
+        peer.send_request(0, &ApiVersionsRequest::default());
         !peer.is_closed()
     };
     // Those that wait to say who they are go first.
@@ -264,18 +270,18 @@ fn the_operators_command_gets_in_by_tls_where_clients_have_taken_every_connectio
 
 #[test]
 fn secrets_are_neither_described_nor_told() {
-    let keys = Keys::new();
+    let ca = TestCa::new();
     let password = format!("ssl.truststore.password={SECRET}");
-    let key = keys.of("inline");
+    let key = ca.issue("inline");
     let inline = format!("listener.name.safe.ssl.keystore.key={key}");
-    let broker = keys.broker(&[&password, "listener.name.other.ssl.key.password=opens-the-store"]);
+    let broker = ca.broker(&[&password, "listener.name.other.ssl.key.password=opens-the-store"]);
     let mut peer = broker.connect();
     let resource = DescribeConfigsResource {
         resource_type: 4,
         resource_name: "1".into(),
         configuration_keys: None,
     };
-    peer.start(
+    peer.send_request(
         4,
         &DescribeConfigsRequest {
             resources: vec![resource],
@@ -283,58 +289,58 @@ fn secrets_are_neither_described_nor_told() {
             include_documentation: true,
         },
     );
-    let answer = peer.receive_frame();
-    let told = String::from_utf8_lossy(&answer);
-    assert!(told.contains("ssl.truststore.password"));
-    assert!(!told.contains(SECRET));
-    broker.ask_to_stop();
+    let response = peer.receive_frame();
+    let stderr_text = String::from_utf8_lossy(&response);
+    assert!(stderr_text.contains("ssl.truststore.password"));
+    assert!(!stderr_text.contains(SECRET));
+    broker.send_sigterm();
     let mut broker = broker;
-    let (_, said) = broker.ends();
-    assert!(!said.contains(SECRET), "{said}");
+    let (_, output_text) = broker.wait_for_exit();
+    assert!(!output_text.contains(SECRET), "{output_text}");
 
     // A key without its certificate is wrong, and still nobody's business.
-    let sets = [keys.settings(), vec![inline]].concat();
-    let (code, told) = refused(&keys, &sets);
+    let overrides = [ca.settings(), vec![inline]].concat();
+    let (code, stderr_text) = startup_failure(&ca, &overrides);
     assert_eq!(code, Some(2));
-    assert!(told.contains("ssl.keystore"), "{told}");
-    assert!(!told.contains("PRIVATE KEY"), "{told}");
+    assert!(stderr_text.contains("ssl.keystore"), "{stderr_text}");
+    assert!(!stderr_text.contains("PRIVATE KEY"), "{stderr_text}");
 }
 
 #[test]
 fn a_wrong_key_is_told_before_anything_is_opened() {
-    let keys = Keys::new();
-    std::fs::write(keys.path("broker"), "no key").unwrap();
-    let (code, told) = refused(&keys, &keys.settings());
-    assert_eq!(code, Some(2), "{told}");
-    assert_eq!(told.lines().count(), 1, "{told}");
-    assert!(told.contains("ssl.keystore.location"), "{told}");
+    let ca = TestCa::new();
+    std::fs::write(ca.path("broker"), "no key").unwrap();
+    let (code, stderr_text) = startup_failure(&ca, &ca.settings());
+    assert_eq!(code, Some(2), "{stderr_text}");
+    assert_eq!(stderr_text.lines().count(), 1, "{stderr_text}");
+    assert!(stderr_text.contains("ssl.keystore.location"), "{stderr_text}");
 }
 
 #[test]
 fn a_replaced_certificate_is_shown_to_those_who_come_and_breaks_no_connection() {
-    let keys = Keys::new();
-    let broker = keys.broker(&[]);
-    let client = keys.client(None);
-    let asked = ApiVersionsRequest::default();
+    let ca = TestCa::new();
+    let broker = ca.broker(&[]);
+    let client = ca.client(None);
+    let request = ApiVersionsRequest::default();
     let connected = || {
-        let mut peer = broker.connect_to(SAFE).by_tls(&client);
-        assert_eq!(peer.ask(0, &asked).error_code, ErrorCode::NONE);
+        let mut peer = broker.connect_to(TLS_LISTENER).with_tls(&client);
+        assert_eq!(peer.call(0, &request).error_code, ErrorCode::NONE);
         peer
     };
     let mut first = connected();
-    std::fs::write(keys.path("next"), keys.of("broker")).unwrap();
-    std::fs::rename(keys.path("next"), keys.path("broker")).unwrap();
+    std::fs::write(ca.path("next"), ca.issue("broker")).unwrap();
+    std::fs::rename(ca.path("next"), ca.path("broker")).unwrap();
     while connected().certificate() == first.certificate() {}
-    assert_eq!(first.ask(0, &asked).error_code, ErrorCode::NONE);
+    assert_eq!(first.call(0, &request).error_code, ErrorCode::NONE);
 }
 
 /// How a broker ends that must not begin, and what it says.
-fn refused(keys: &Keys, sets: &[String]) -> (Option<i32>, String) {
-    let data = keys.path("data");
-    let mut all = beginning::minimal(&data, 0);
-    all.extend(sets.iter().cloned());
+fn startup_failure(ca: &TestCa, overrides: &[String]) -> (Option<i32>, String) {
+    let data = ca.path("data");
+    let mut all = beginning::minimal_config(&data, 0);
+    all.extend(overrides.iter().cloned());
     let all: Vec<&str> = all.iter().map(String::as_str).collect();
-    let ended = beginning::run(&all);
+    let exited = beginning::run(&all);
     assert!(!Path::new(&data).exists());
-    ended
+    exited
 }

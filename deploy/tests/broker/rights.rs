@@ -19,20 +19,21 @@ use wire::messages::{
     InitProducerIdRequest, MetadataRequest, ProduceRequest,
 };
 
-use crate::frames::{create, produced};
-use crate::harness::{Broker, PATIENCE, Peer};
-use crate::metrics::ask;
-use crate::protected::{Keys, SAFE};
+use crate::frames::{create_topic, produce_request};
+use crate::harness::{Broker, Connection, TEST_TIMEOUT};
+use crate::metrics::http_get;
+use crate::protected::{TLS_LISTENER, TestCa};
 use crate::rights_table::{
-    Need, ROWS, Row, TRANSACTION, Target, Without, commit, coordinator, creation, rule, say,
+    AclCase, CASES, RequiredAcl, TRANSACTIONAL_ID, Target, WhenDenied, acl_creation, allow_acl, call_debug,
+    find_coordinator_request, offset_commit_request,
 };
 use crate::rights_transactions;
 
-const HERE: Target = Target {
+const EXISTING: Target = Target {
     topic: "orders",
     group: "shop",
 };
-const NOWHERE: Target = Target {
+const MISSING: Target = Target {
     topic: "secrets",
     group: "spies",
 };
@@ -45,72 +46,74 @@ const SETTINGS: &[&str] = &[
     "offsets.topic.replication.factor=1",
 ];
 
-fn needed(user: &str, need: &Need) -> Acl {
-    let name = match need.resource_type {
-        ResourceType::Topic => HERE.topic,
-        ResourceType::Group => HERE.group,
+fn acl_for(user: &str, permission: &RequiredAcl) -> Acl {
+    let name = match permission.resource_type {
+        ResourceType::Topic => EXISTING.topic,
+        ResourceType::Group => EXISTING.group,
         ResourceType::Cluster => CLUSTER_NAME,
-        _ => TRANSACTION,
+        _ => TRANSACTIONAL_ID,
     };
-    rule(user, need.operation, need.resource_type, name)
+    allow_acl(user, permission.operation, permission.resource_type, name)
 }
 
 /// Who has every right that a row needs, but perhaps one.
-fn user(row: usize, lacks: Option<usize>) -> String {
-    match lacks {
-        None => format!("has-{row}"),
-        Some(need) => format!("lacks-{row}-{need}"),
+fn user(case: usize, missing_permission: Option<usize>) -> String {
+    match missing_permission {
+        None => format!("has-{case}"),
+        Some(permission) => format!("lacks-{case}-{permission}"),
     }
 }
 
 /// The rules hold, and the topic is there, when this returns.
-fn with_rules(broker: &Broker, rules: impl IntoIterator<Item = Acl>) -> Peer {
-    let added: Vec<Record> = rules.into_iter().map(Record::AclAdded).collect();
+fn with_acls(broker: &Broker, acls: impl IntoIterator<Item = Acl>) -> Connection {
+    let added: Vec<Record> = acls.into_iter().map(Record::AclAdded).collect();
     // No controller commits a batch without records, and no broker takes one.
     if !added.is_empty() {
         broker.controller().append(added);
     }
     let mut admin = broker.connect();
-    create(&mut admin, HERE.topic);
+    create_topic(&mut admin, EXISTING.topic);
     admin
 }
 
 /// The group exists when this returns.
-fn with_group(admin: &mut Peer) {
-    until_accepted("the group's coordinator", || {
-        say(admin, 4, &coordinator(0, HERE.group))
+fn with_group(admin: &mut Connection) {
+    retry_until_ok("the group's coordinator", || {
+        call_debug(admin, 4, &find_coordinator_request(0, EXISTING.group))
     });
-    until_accepted("the first commit", || say(admin, 8, &commit(&HERE)));
+    retry_until_ok("the first commit", || {
+        call_debug(admin, 8, &offset_commit_request(&EXISTING))
+    });
 }
 
 /// The id is known to its coordinator when this returns.
-fn with_transactional_id(admin: &mut Peer) {
-    until_accepted("the id's coordinator", || {
-        say(admin, 4, &coordinator(1, TRANSACTION))
+fn with_transactional_id(admin: &mut Connection) {
+    retry_until_ok("the id's coordinator", || {
+        call_debug(admin, 4, &find_coordinator_request(1, TRANSACTIONAL_ID))
     });
     let request = InitProducerIdRequest {
-        transactional_id: Some(TRANSACTION.into()),
+        transactional_id: Some(TRANSACTIONAL_ID.into()),
         transaction_timeout_ms: 60_000,
         ..Default::default()
     };
-    until_accepted("its producer", || say(admin, 4, &request));
+    retry_until_ok("its producer", || call_debug(admin, 4, &request));
 }
 
 /// Asks again while there is no coordinator yet.
-fn until_accepted(what: &str, mut ask: impl FnMut() -> String) {
-    let begun = Instant::now();
+fn retry_until_ok(what: &str, mut send: impl FnMut() -> String) {
+    let started = Instant::now();
     loop {
-        let answer = ask();
-        if !answer.contains("COORDINATOR") {
-            assert!(answer.contains("error_code: NONE"), "{what}: {answer}");
+        let response = send();
+        if !response.contains("COORDINATOR") {
+            assert!(response.contains("error_code: NONE"), "{what}: {response}");
             return;
         }
-        assert!(begun.elapsed() < PATIENCE, "{what}: {answer}");
+        assert!(started.elapsed() < TEST_TIMEOUT, "{what}: {response}");
     }
 }
 
-fn as_user(broker: &Broker, config: &Arc<ClientConfig>) -> Peer {
-    broker.connect_to(SAFE).by_tls(config)
+fn connect_as_user(broker: &Broker, config: &Arc<ClientConfig>) -> Connection {
+    broker.connect_to(TLS_LISTENER).with_tls(config)
 }
 
 /// A controller that decides, in place of the one that stands in for it.
@@ -126,7 +129,7 @@ impl Controller {
         let port = free.local_addr().unwrap().port();
         drop(free);
         let dir = tempfile::tempdir().unwrap();
-        let sets = [
+        let overrides = [
             "process.roles=controller".to_owned(),
             "node.id=101".to_owned(),
             format!("controller.quorum.voters=101@127.0.0.1:{port}"),
@@ -135,7 +138,7 @@ impl Controller {
             format!("log.dirs={}", dir.path().join("data").display()),
         ];
         let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-controller"));
-        for set in sets
+        for set in overrides
             .iter()
             .map(String::as_str)
             .chain(SETTINGS[..2].iter().copied())
@@ -160,123 +163,130 @@ impl Drop for Controller {
 
 #[test]
 fn each_api_asks_for_the_rights_in_its_row_and_shows_nobody_what_is_hidden() {
-    let (keys, controller) = (Keys::new(), Controller::start());
+    let (keys, controller) = (TestCa::new(), Controller::start());
     let voters = format!("controller.quorum.voters=101@127.0.0.1:{}", controller.port);
-    let mut sets = SETTINGS.to_vec();
-    sets.extend([
+    let mut overrides = SETTINGS.to_vec();
+    overrides.extend([
         voters.as_str(),
         "transaction.state.log.num.partitions=1",
         "transaction.state.log.replication.factor=1",
         "transaction.state.log.min.isr=1",
     ]);
-    let broker = keys.broker(&sets);
+    let broker = keys.broker(&overrides);
     let mut admin = broker.connect();
-    let rows: Vec<&Row> = rights_transactions::ROWS.iter().chain(ROWS).collect();
-    let rules = rows.iter().enumerate().flat_map(|(at, row)| {
-        let lacking = (0..row.needs.len()).map(Some);
+    let cases: Vec<&AclCase> = rights_transactions::CASES.iter().chain(CASES).collect();
+    let acls = cases.iter().enumerate().flat_map(|(index, case)| {
+        let lacking = (0..case.required.len()).map(Some);
         let users = std::iter::once(None).chain(lacking);
-        users.flat_map(move |lacks| {
-            let needs = row.needs.iter().enumerate();
-            let had = needs.filter(move |(need, _)| Some(*need) != lacks);
-            had.map(move |(_, need)| creation(&needed(&user(at, lacks), need)))
+        users.flat_map(move |missing_permission| {
+            let needs = case.required.iter().enumerate();
+            let had = needs.filter(move |(permission, _)| Some(*permission) != missing_permission);
+            had.map(move |(_, permission)| {
+                acl_creation(&acl_for(&user(index, missing_permission), permission))
+            })
         })
     });
-    let creations = rules.collect();
-    let made = admin.ask(2, &CreateAclsRequest { creations });
-    assert!(made.results.iter().all(|rule| rule.error_code == ErrorCode::NONE));
-    create(&mut admin, HERE.topic);
+    let creations = acls.collect();
+    let created = admin.call(2, &CreateAclsRequest { creations });
+    assert!(
+        created
+            .results
+            .iter()
+            .all(|acl| acl.error_code == ErrorCode::NONE)
+    );
+    create_topic(&mut admin, EXISTING.topic);
     with_group(&mut admin);
     with_transactional_id(&mut admin);
-    let answer = admin.ask(0, &ApiVersionsRequest::default());
-    for api in answer.api_keys {
-        let has_row = rows.iter().any(|row| row.api.code() == api.api_key);
+    let response = admin.call(0, &ApiVersionsRequest::default());
+    for api in response.api_keys {
+        let has_case = cases.iter().any(|case| case.api.code() == api.api_key);
         assert!(
-            has_row,
+            has_case,
             "API {} is served and has no row in rights_table.rs",
             api.api_key
         );
     }
-    let wrong = rows.iter().enumerate().flat_map(|(at, row)| {
-        let ask = |name: &str, target: &Target| {
-            let mut peer = as_user(&broker, &keys.client(Some(name)));
-            (row.ask)(&mut peer, target)
+    let failures = cases.iter().enumerate().flat_map(|(index, case)| {
+        let send = |name: &str, target: &Target| {
+            let mut peer = connect_as_user(&broker, &keys.client(Some(name)));
+            (case.send)(&mut peer, target)
         };
-        wrong(at, row, ask)
+        check_case(index, case, send)
     });
-    let wrong: Vec<String> = wrong.collect();
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    let failures: Vec<String> = failures.collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 /// What does not hold of a row.
-fn wrong(at: usize, row: &Row, ask: impl Fn(&str, &Target) -> String) -> Vec<String> {
-    let mut wrong = Vec::new();
+fn check_case(index: usize, case: &AclCase, send: impl Fn(&str, &Target) -> String) -> Vec<String> {
+    let mut failures = Vec::new();
     let mut expect = |holds: bool, what: String| {
         if !holds {
-            wrong.push(format!("{} (row {at}), {what}", row.api));
+            failures.push(format!("{} (row {index}), {what}", case.api));
         }
     };
-    let allowed = ask(&user(at, None), &HERE);
+    let allowed = send(&user(index, None), &EXISTING);
     expect(
         !allowed.contains("AUTHORIZATION_FAILED"),
         format!("allowed: {allowed}"),
     );
-    for (lacked, need) in row.needs.iter().enumerate() {
-        let denied = ask(&user(at, Some(lacked)), &HERE);
-        let told = match &need.without {
-            Without::Code(code) => denied.contains(&code.to_string()),
-            Without::LeftOut => {
-                let name = needed("", need).name;
+    for (missing_index, permission) in case.required.iter().enumerate() {
+        let denied = send(&user(index, Some(missing_index)), &EXISTING);
+        let is_visible = match &permission.when_denied {
+            WhenDenied::Code(code) => denied.contains(&code.to_string()),
+            WhenDenied::Omitted => {
+                let name = acl_for("", permission).name;
                 expect(allowed.contains(&name), format!("allowed to see: {allowed}"));
                 denied.contains(&name) || denied.contains("AUTHORIZATION_FAILED")
             }
         };
-        let is_right = told == matches!(need.without, Without::Code(_));
-        expect(is_right, format!("without {}: {denied}", need.operation));
+        let is_expected = is_visible == matches!(permission.when_denied, WhenDenied::Code(_));
+        expect(is_expected, format!("without {}: {denied}", permission.operation));
     }
     let unnamed = |target: &Target| {
-        let answer = ask("nobody", target);
-        answer.replace(target.topic, "-").replace(target.group, "-")
+        let response = send("nobody", target);
+        response.replace(target.topic, "-").replace(target.group, "-")
     };
-    let (here, nowhere) = (unnamed(&HERE), unnamed(&NOWHERE));
+    let (existing, missing) = (unnamed(&EXISTING), unnamed(&MISSING));
     expect(
-        here == nowhere,
-        format!("what is hidden shows: {here}, but {nowhere}"),
+        existing == missing,
+        format!("what is hidden shows: {existing}, but {missing}"),
     );
-    wrong
+    failures
 }
 
 /// BC-146.
 #[test]
 fn one_rule_is_enough_where_it_says_enough() {
     use ResourceType::{Cluster, Topic};
-    let keys = Keys::new();
+    let keys = TestCa::new();
     let broker = keys.broker(SETTINGS);
     let prefixed = Acl {
         pattern_type: PatternType::Prefixed,
-        ..rule("prefix", Operation::Describe, Topic, "o")
+        ..allow_acl("prefix", Operation::Describe, Topic, "o")
     };
     let elsewhere = Acl {
         host: "10.0.0.0/8".into(),
-        ..rule("elsewhere", Operation::Describe, Topic, HERE.topic)
+        ..allow_acl("elsewhere", Operation::Describe, Topic, EXISTING.topic)
     };
     let near = Acl {
         host: "127.0.0.1".into(),
-        ..rule("near", Operation::Describe, Topic, HERE.topic)
+        ..allow_acl("near", Operation::Describe, Topic, EXISTING.topic)
     };
-    with_rules(
+    with_acls(
         &broker,
         [
             prefixed,
             elsewhere,
             near,
-            rule("all", Operation::All, Topic, HERE.topic),
-            rule("writer", Operation::Write, Topic, HERE.topic),
-            rule("creator", Operation::Create, Cluster, CLUSTER_NAME),
+            allow_acl("all", Operation::All, Topic, EXISTING.topic),
+            allow_acl("writer", Operation::Write, Topic, EXISTING.topic),
+            allow_acl("creator", Operation::Create, Cluster, CLUSTER_NAME),
         ],
     );
     let code = |name: &str| {
-        let mut peer = as_user(&broker, &keys.client(Some(name)));
-        peer.ask(9, &about(HERE.topic)).topics[0].error_code
+        let mut peer = connect_as_user(&broker, &keys.client(Some(name)));
+        peer.call(9, &metadata_request(EXISTING.topic)).topics[0].error_code
     };
     let denied = ErrorCode::TOPIC_AUTHORIZATION_FAILED;
     let codes = ["prefix", "near", "all", "writer", "elsewhere", "creator"].map(code);
@@ -285,18 +295,18 @@ fn one_rule_is_enough_where_it_says_enough() {
 
     // Whoever may write somewhere may do so idempotently.
     let producer = |name: &str| {
-        let mut peer = as_user(&broker, &keys.client(Some(name)));
+        let mut peer = connect_as_user(&broker, &keys.client(Some(name)));
         let request = InitProducerIdRequest {
             transactional_id: None,
             ..Default::default()
         };
-        peer.ask(4, &request).error_code
+        peer.call(4, &request).error_code
     };
     assert_ne!(producer("writer"), ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     assert_eq!(producer("prefix"), ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
 }
 
-fn about(topic: &str) -> MetadataRequest {
+fn metadata_request(topic: &str) -> MetadataRequest {
     let topic = MetadataRequestTopic {
         name: Some(topic.into()),
         ..Default::default()
@@ -312,89 +322,89 @@ fn about(topic: &str) -> MetadataRequest {
 #[test]
 fn a_topic_is_made_for_whoever_may_make_it() {
     use ResourceType::{Cluster, Topic};
-    let keys = Keys::new();
+    let keys = TestCa::new();
     let broker = keys.broker(SETTINGS);
-    let mut admin = with_rules(
+    let mut admin = with_acls(
         &broker,
         [
-            rule("reader", Operation::Describe, Topic, "new"),
-            rule("maker", Operation::Describe, Topic, "new"),
-            rule("maker", Operation::Create, Topic, "new"),
-            rule("founder", Operation::Describe, Topic, "newer"),
-            rule("founder", Operation::Create, Cluster, CLUSTER_NAME),
+            allow_acl("reader", Operation::Describe, Topic, "new"),
+            allow_acl("maker", Operation::Describe, Topic, "new"),
+            allow_acl("maker", Operation::Create, Topic, "new"),
+            allow_acl("founder", Operation::Describe, Topic, "newer"),
+            allow_acl("founder", Operation::Create, Cluster, CLUSTER_NAME),
         ],
     );
-    let ask = |name: &str, topic: &str| {
+    let send = |name: &str, topic: &str| {
         let request = MetadataRequest {
             allow_auto_topic_creation: true,
-            ..about(topic)
+            ..metadata_request(topic)
         };
-        let mut peer = as_user(&broker, &keys.client(Some(name)));
-        peer.ask(9, &request).topics[0].error_code
+        let mut peer = connect_as_user(&broker, &keys.client(Some(name)));
+        peer.call(9, &request).topics[0].error_code
     };
-    assert_eq!(ask("reader", "new"), ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+    assert_eq!(send("reader", "new"), ErrorCode::TOPIC_AUTHORIZATION_FAILED);
     for (name, topic) in [("maker", "new"), ("founder", "newer")] {
-        assert_eq!(ask(name, topic), ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
-        let begun = Instant::now();
-        while admin.ask(9, &about(topic)).topics[0].error_code != ErrorCode::NONE {
-            assert!(begun.elapsed() < PATIENCE, "{topic} was not made");
+        assert_eq!(send(name, topic), ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+        let started = Instant::now();
+        while admin.call(9, &metadata_request(topic)).topics[0].error_code != ErrorCode::NONE {
+            assert!(started.elapsed() < TEST_TIMEOUT, "{topic} was not made");
         }
     }
 }
 
 #[test]
 fn the_id_of_a_hidden_topic_does_not_give_its_name_away() {
-    let keys = Keys::new();
+    let keys = TestCa::new();
     let broker = keys.broker(SETTINGS);
-    let mut admin = with_rules(&broker, []);
+    let mut admin = with_acls(&broker, []);
     let known = MetadataRequest {
         include_cluster_authorized_operations: false,
-        ..about(HERE.topic)
+        ..metadata_request(EXISTING.topic)
     };
-    let id = admin.ask(12, &known).topics[0].topic_id;
-    let mut nobody = as_user(&broker, &keys.client(Some("nobody")));
+    let id = admin.call(12, &known).topics[0].topic_id;
+    let mut nobody = connect_as_user(&broker, &keys.client(Some("nobody")));
     for (topic_id, code) in [
         (id, ErrorCode::TOPIC_AUTHORIZATION_FAILED),
         (Uuid::from_bytes([7; 16]), ErrorCode::UNKNOWN_TOPIC_ID),
     ] {
-        let asked = MetadataRequestTopic { topic_id, name: None };
+        let requested = MetadataRequestTopic { topic_id, name: None };
         let request = MetadataRequest {
-            topics: Some(vec![asked]),
+            topics: Some(vec![requested]),
             ..Default::default()
         };
-        let told = &nobody.ask(12, &request).topics[0];
-        assert_eq!((told.error_code, told.name.as_deref()), (code, None));
+        let is_visible = &nobody.call(12, &request).topics[0];
+        assert_eq!((is_visible.error_code, is_visible.name.as_deref()), (code, None));
 
-        let mut request: ProduceRequest = produced("", b"a");
+        let mut request: ProduceRequest = produce_request("", b"a");
         request.topic_data = vec![TopicProduceData {
             topic_id,
             ..request.topic_data.remove(0)
         }];
-        let told = nobody.ask(13, &request);
-        assert_eq!(told.responses[0].partition_responses[0].error_code, code);
+        let is_visible = nobody.call(13, &request);
+        assert_eq!(is_visible.responses[0].partition_responses[0].error_code, code);
     }
 }
 
 #[test]
 fn a_client_is_told_what_it_may_do() {
     use ResourceType::{Cluster, Group, Topic};
-    let keys = Keys::new();
+    let keys = TestCa::new();
     let broker = keys.broker(SETTINGS);
-    let mut admin = with_rules(
+    let mut admin = with_acls(
         &broker,
         [
-            rule("some", Operation::Read, Topic, HERE.topic),
-            rule("some", Operation::Read, Group, HERE.group),
-            rule("some", Operation::Alter, Cluster, CLUSTER_NAME),
+            allow_acl("some", Operation::Read, Topic, EXISTING.topic),
+            allow_acl("some", Operation::Read, Group, EXISTING.group),
+            allow_acl("some", Operation::Alter, Cluster, CLUSTER_NAME),
         ],
     );
     with_group(&mut admin);
-    let some = as_user(&broker, &keys.client(Some("some")));
-    let nobody = as_user(&broker, &keys.client(Some("nobody")));
-    let operations = |mut peer: Peer| {
-        let metadata = peer.ask(9, &about(HERE.topic));
+    let some = connect_as_user(&broker, &keys.client(Some("some")));
+    let nobody = connect_as_user(&broker, &keys.client(Some("nobody")));
+    let operations = |mut peer: Connection| {
+        let metadata = peer.call(9, &metadata_request(EXISTING.topic));
         let groups = DescribeGroupsRequest {
-            groups: vec![HERE.group.into()],
+            groups: vec![EXISTING.group.into()],
             include_authorized_operations: true,
         };
         let cluster = DescribeClusterRequest {
@@ -404,9 +414,9 @@ fn a_client_is_told_what_it_may_do() {
         };
         [
             metadata.topics[0].topic_authorized_operations,
-            peer.ask(5, &groups).groups[0].authorized_operations,
+            peer.call(5, &groups).groups[0].authorized_operations,
             metadata.cluster_authorized_operations,
-            peer.ask(0, &cluster).cluster_authorized_operations,
+            peer.call(0, &cluster).cluster_authorized_operations,
         ]
     };
     // Read is bit 3, alter 7, describe 8.
@@ -417,26 +427,29 @@ fn a_client_is_told_what_it_may_do() {
 
 #[test]
 fn what_is_denied_is_told_once_and_counted_each_time() {
-    let keys = Keys::new();
-    let mut sets = SETTINGS.to_vec();
-    sets.push("metrics.listener=127.0.0.1:0");
-    let mut broker = keys.broker(&sets);
-    with_rules(&broker, []);
-    let mut nobody = as_user(&broker, &keys.client(Some("nobody")));
+    let keys = TestCa::new();
+    let mut overrides = SETTINGS.to_vec();
+    overrides.push("metrics.listener=127.0.0.1:0");
+    let mut broker = keys.broker(&overrides);
+    with_acls(&broker, []);
+    let mut nobody = connect_as_user(&broker, &keys.client(Some("nobody")));
     for _ in 0..5 {
-        nobody.ask(9, &about(HERE.topic));
-        nobody.ask(9, &produced(HERE.topic, b"a"));
+        nobody.call(9, &metadata_request(EXISTING.topic));
+        nobody.call(9, &produce_request(EXISTING.topic, b"a"));
     }
-    let metrics = ask(broker.metrics.unwrap(), "/metrics").1;
+    let metrics = http_get(broker.metrics.unwrap(), "/metrics").1;
     let count = "millrace_requests_denied_total{operation=\"WRITE\",resource_type=\"TOPIC\"} 5";
     assert!(metrics.contains(count), "{metrics}");
-    broker.ask_to_stop();
-    let (_, said) = broker.ends();
-    let told: Vec<&str> = said.lines().filter(|line| line.contains("not allowed")).collect();
+    broker.send_sigterm();
+    let (_, output_text) = broker.wait_for_exit();
+    let is_visible: Vec<&str> = output_text
+        .lines()
+        .filter(|line| line.contains("not allowed"))
+        .collect();
     // Of the topic, and of the cluster, whose operations were asked for.
-    assert_eq!(told.len(), 3, "{said}");
-    let write = told.iter().find(|line| line.contains("WRITE")).unwrap();
-    for part in ["User:CN=nobody", "127.0.0.1", "TOPIC", HERE.topic, "times=1"] {
+    assert_eq!(is_visible.len(), 3, "{output_text}");
+    let write = is_visible.iter().find(|line| line.contains("WRITE")).unwrap();
+    for part in ["User:CN=nobody", "127.0.0.1", "TOPIC", EXISTING.topic, "times=1"] {
         assert!(write.contains(part), "{write}");
     }
 }

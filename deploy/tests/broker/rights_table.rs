@@ -40,11 +40,11 @@ use wire::messages::{
 };
 use wire::{ApiKey, ErrorCode, Request};
 
-use crate::frames::produced;
-use crate::harness::Peer;
+use crate::frames::produce_request;
+use crate::harness::Connection;
 
 /// The only transactional id that rules name.
-pub const TRANSACTION: &str = "payments";
+pub const TRANSACTIONAL_ID: &str = "payments";
 
 /// In a filter of rules, whatever it is.
 const ANY: i8 = 1;
@@ -56,92 +56,92 @@ pub struct Target {
 }
 
 /// A right that a request needs.
-pub struct Need {
+pub struct RequiredAcl {
     pub operation: Operation,
     pub resource_type: ResourceType,
-    pub without: Without,
+    pub when_denied: WhenDenied,
 }
 
 /// What a client sees who lacks a right.
-pub enum Without {
+pub enum WhenDenied {
     /// This code, and no more.
     Code(ErrorCode),
     /// An answer that does not name the topic or the group.
-    LeftOut,
+    Omitted,
 }
 
 /// One thing that an API asks for.
-pub struct Row {
+pub struct AclCase {
     pub api: ApiKey,
-    pub needs: &'static [Need],
+    pub required: &'static [RequiredAcl],
     /// Asks for it, and gives the answer as text.
-    pub ask: fn(&mut Peer, &Target) -> String,
+    pub send: fn(&mut Connection, &Target) -> String,
 }
 
-type Ask = fn(&mut Peer, &Target) -> String;
+type SendFn = fn(&mut Connection, &Target) -> String;
 
-pub const fn row(api: ApiKey, needs: &'static [Need], ask: Ask) -> Row {
-    Row { api, needs, ask }
+pub const fn case(api: ApiKey, required: &'static [RequiredAcl], send: SendFn) -> AclCase {
+    AclCase { api, required, send }
 }
 
-pub const fn on_topic(operation: Operation) -> Need {
-    Need {
+pub const fn on_topic(operation: Operation) -> RequiredAcl {
+    RequiredAcl {
         operation,
         resource_type: Topic,
-        without: Without::Code(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
+        when_denied: WhenDenied::Code(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
     }
 }
 
-pub const fn on_group(operation: Operation) -> Need {
-    Need {
+pub const fn on_group(operation: Operation) -> RequiredAcl {
+    RequiredAcl {
         operation,
         resource_type: Group,
-        without: Without::Code(ErrorCode::GROUP_AUTHORIZATION_FAILED),
+        when_denied: WhenDenied::Code(ErrorCode::GROUP_AUTHORIZATION_FAILED),
     }
 }
 
-pub const fn on_cluster(operation: Operation) -> Need {
-    Need {
+pub const fn on_cluster(operation: Operation) -> RequiredAcl {
+    RequiredAcl {
         operation,
         resource_type: Cluster,
-        without: Without::Code(ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
+        when_denied: WhenDenied::Code(ErrorCode::CLUSTER_AUTHORIZATION_FAILED),
     }
 }
 
-pub const fn on_transaction(operation: Operation) -> Need {
-    Need {
+pub const fn on_transaction(operation: Operation) -> RequiredAcl {
+    RequiredAcl {
         operation,
         resource_type: TransactionalId,
-        without: Without::Code(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
+        when_denied: WhenDenied::Code(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
     }
 }
 
-pub const fn to_see(resource_type: ResourceType) -> Need {
-    Need {
+pub const fn to_list(resource_type: ResourceType) -> RequiredAcl {
+    RequiredAcl {
         operation: Describe,
         resource_type,
-        without: Without::LeftOut,
+        when_denied: WhenDenied::Omitted,
     }
 }
 
 /// In the order in which they can be asked for: what deletes comes last.
-pub const ROWS: &[Row] = &[
-    row(ApiKey::ApiVersions, &[], |peer, _| {
-        say(peer, 0, &ApiVersionsRequest::default())
+pub const CASES: &[AclCase] = &[
+    case(ApiKey::ApiVersions, &[], |peer, _| {
+        call_debug(peer, 0, &ApiVersionsRequest::default())
     }),
-    row(ApiKey::DescribeCluster, &[], |peer, _| {
-        say(peer, 0, &DescribeClusterRequest::default())
+    case(ApiKey::DescribeCluster, &[], |peer, _| {
+        call_debug(peer, 0, &DescribeClusterRequest::default())
     }),
-    row(ApiKey::Produce, &[on_topic(Write)], |peer, at| {
-        say(peer, 9, &produced(at.topic, b"a"))
+    case(ApiKey::Produce, &[on_topic(Write)], |peer, at| {
+        call_debug(peer, 9, &produce_request(at.topic, b"a"))
     }),
-    row(ApiKey::Fetch, &[on_topic(Read)], |peer, at| {
-        say(peer, 12, &fetch(at, -1))
+    case(ApiKey::Fetch, &[on_topic(Read)], |peer, at| {
+        call_debug(peer, 12, &fetch_request(at, -1))
     }),
-    row(ApiKey::Fetch, &[on_cluster(ClusterAction)], |peer, at| {
-        say(peer, 12, &fetch(at, 2))
+    case(ApiKey::Fetch, &[on_cluster(ClusterAction)], |peer, at| {
+        call_debug(peer, 12, &fetch_request(at, 2))
     }),
-    row(ApiKey::ListOffsets, &[on_topic(Describe)], |peer, at| {
+    case(ApiKey::ListOffsets, &[on_topic(Describe)], |peer, at| {
         let partition = ListOffsetsPartition {
             timestamp: -1,
             ..Default::default()
@@ -155,15 +155,19 @@ pub const ROWS: &[Row] = &[
             topics: vec![topic],
             ..Default::default()
         };
-        say(peer, 5, &request)
+        call_debug(peer, 5, &request)
     }),
-    row(ApiKey::OffsetForLeaderEpoch, &[on_topic(Describe)], of_epoch),
-    row(
+    case(
+        ApiKey::OffsetForLeaderEpoch,
+        &[on_topic(Describe)],
+        offset_for_leader_epoch,
+    ),
+    case(
         ApiKey::OffsetForLeaderEpoch,
         &[on_cluster_or_topic(ClusterAction)],
-        of_epoch,
+        offset_for_leader_epoch,
     ),
-    row(ApiKey::Metadata, &[on_topic(Describe)], |peer, at| {
+    case(ApiKey::Metadata, &[on_topic(Describe)], |peer, at| {
         let topic = MetadataRequestTopic {
             name: Some(at.topic.into()),
             ..Default::default()
@@ -173,34 +177,34 @@ pub const ROWS: &[Row] = &[
             allow_auto_topic_creation: false,
             ..Default::default()
         };
-        say(peer, 9, &request)
+        call_debug(peer, 9, &request)
     }),
-    row(ApiKey::Metadata, &[to_see(Topic)], |peer, _| {
+    case(ApiKey::Metadata, &[to_list(Topic)], |peer, _| {
         let request = MetadataRequest {
             topics: None,
             ..Default::default()
         };
-        say(peer, 9, &request)
+        call_debug(peer, 9, &request)
     }),
-    row(
+    case(
         ApiKey::DescribeTopicPartitions,
         &[on_topic(Describe)],
         |peer, at| {
             let topic = messages::describe_topic_partitions::TopicRequest {
                 name: at.topic.into(),
             };
-            say(peer, 0, &pages(vec![topic]))
+            call_debug(peer, 0, &describe_partitions_request(vec![topic]))
         },
     ),
-    row(ApiKey::DescribeTopicPartitions, &[to_see(Topic)], |peer, _| {
-        say(peer, 0, &pages(Vec::new()))
+    case(ApiKey::DescribeTopicPartitions, &[to_list(Topic)], |peer, _| {
+        call_debug(peer, 0, &describe_partitions_request(Vec::new()))
     }),
-    row(
+    case(
         ApiKey::OffsetCommit,
         &[on_group(Read), on_topic(Read)],
-        |peer, at| say(peer, 8, &commit(at)),
+        |peer, at| call_debug(peer, 8, &offset_commit_request(at)),
     ),
-    row(
+    case(
         ApiKey::OffsetFetch,
         &[on_group(Describe), on_topic(Describe)],
         |peer, at| {
@@ -209,66 +213,72 @@ pub const ROWS: &[Row] = &[
                 partition_indexes: vec![0],
                 ..Default::default()
             };
-            say(peer, 8, &committed(at, Some(vec![topic])))
+            call_debug(peer, 8, &offset_fetch_request(at, Some(vec![topic])))
         },
     ),
-    row(
+    case(
         ApiKey::OffsetFetch,
-        &[on_group(Describe), to_see(Topic)],
-        |peer, at| say(peer, 8, &committed(at, None)),
+        &[on_group(Describe), to_list(Topic)],
+        |peer, at| call_debug(peer, 8, &offset_fetch_request(at, None)),
     ),
-    row(ApiKey::FindCoordinator, &[on_group(Describe)], |peer, at| {
-        say(peer, 4, &coordinator(0, at.group))
+    case(ApiKey::FindCoordinator, &[on_group(Describe)], |peer, at| {
+        call_debug(peer, 4, &find_coordinator_request(0, at.group))
     }),
-    row(ApiKey::FindCoordinator, &[on_transaction(Describe)], |peer, _| {
-        say(peer, 4, &coordinator(1, TRANSACTION))
+    case(ApiKey::FindCoordinator, &[on_transaction(Describe)], |peer, _| {
+        call_debug(peer, 4, &find_coordinator_request(1, TRANSACTIONAL_ID))
     }),
-    row(
+    case(
         ApiKey::FindCoordinator,
         &[on_cluster(ClusterAction)],
-        |peer, _| say(peer, 6, &coordinator(2, "g:AAAAAAAAAAAAAAAAAAAAAQ:0")),
+        |peer, _| {
+            call_debug(
+                peer,
+                6,
+                &find_coordinator_request(2, "g:AAAAAAAAAAAAAAAAAAAAAQ:0"),
+            )
+        },
     ),
-    row(ApiKey::JoinGroup, &[on_group(Read)], |peer, at| {
+    case(ApiKey::JoinGroup, &[on_group(Read)], |peer, at| {
         let request = JoinGroupRequest {
             group_id: at.group.into(),
             session_timeout_ms: 10_000,
             member_id: "stranger".into(),
             ..Default::default()
         };
-        say(peer, 5, &request)
+        call_debug(peer, 5, &request)
     }),
-    row(ApiKey::SyncGroup, &[on_group(Read)], |peer, at| {
+    case(ApiKey::SyncGroup, &[on_group(Read)], |peer, at| {
         let request = SyncGroupRequest {
             group_id: at.group.into(),
             ..Default::default()
         };
-        say(peer, 4, &request)
+        call_debug(peer, 4, &request)
     }),
-    row(ApiKey::Heartbeat, &[on_group(Read)], |peer, at| {
+    case(ApiKey::Heartbeat, &[on_group(Read)], |peer, at| {
         let request = HeartbeatRequest {
             group_id: at.group.into(),
             ..Default::default()
         };
-        say(peer, 4, &request)
+        call_debug(peer, 4, &request)
     }),
-    row(ApiKey::LeaveGroup, &[on_group(Read)], |peer, at| {
+    case(ApiKey::LeaveGroup, &[on_group(Read)], |peer, at| {
         let request = LeaveGroupRequest {
             group_id: at.group.into(),
             ..Default::default()
         };
-        say(peer, 4, &request)
+        call_debug(peer, 4, &request)
     }),
-    row(ApiKey::DescribeGroups, &[on_group(Describe)], |peer, at| {
+    case(ApiKey::DescribeGroups, &[on_group(Describe)], |peer, at| {
         let request = DescribeGroupsRequest {
             groups: vec![at.group.into()],
             ..Default::default()
         };
-        say(peer, 5, &request)
+        call_debug(peer, 5, &request)
     }),
-    row(ApiKey::ListGroups, &[to_see(Group)], |peer, _| {
-        say(peer, 4, &ListGroupsRequest::default())
+    case(ApiKey::ListGroups, &[to_list(Group)], |peer, _| {
+        call_debug(peer, 4, &ListGroupsRequest::default())
     }),
-    row(
+    case(
         ApiKey::InitProducerId,
         &[on_cluster(IdempotentWrite)],
         |peer, _| {
@@ -276,95 +286,95 @@ pub const ROWS: &[Row] = &[
                 transactional_id: None,
                 ..Default::default()
             };
-            say(peer, 4, &request)
+            call_debug(peer, 4, &request)
         },
     ),
-    row(ApiKey::InitProducerId, &[on_transaction(Write)], |peer, _| {
+    case(ApiKey::InitProducerId, &[on_transaction(Write)], |peer, _| {
         let request = InitProducerIdRequest {
-            transactional_id: Some(TRANSACTION.into()),
+            transactional_id: Some(TRANSACTIONAL_ID.into()),
             ..Default::default()
         };
-        say(peer, 4, &request)
+        call_debug(peer, 4, &request)
     }),
-    row(
+    case(
         ApiKey::DescribeConfigs,
         &[on_topic(DescribeConfigs)],
-        |peer, at| say(peer, 4, &configs(2, at.topic)),
+        |peer, at| call_debug(peer, 4, &describe_configs_request(2, at.topic)),
     ),
-    row(
+    case(
         ApiKey::DescribeConfigs,
         &[on_cluster(DescribeConfigs)],
-        |peer, _| say(peer, 4, &configs(4, "1")),
+        |peer, _| call_debug(peer, 4, &describe_configs_request(4, "1")),
     ),
-    row(
+    case(
         ApiKey::ListConfigResources,
         &[on_cluster(DescribeConfigs)],
-        |peer, _| say(peer, 1, &ListConfigResourcesRequest::default()),
+        |peer, _| call_debug(peer, 1, &ListConfigResourcesRequest::default()),
     ),
-    row(ApiKey::AlterReplicaLogDirs, &[on_cluster(Alter)], |peer, at| {
+    case(ApiKey::AlterReplicaLogDirs, &[on_cluster(Alter)], |peer, at| {
         let topics = vec![AlterReplicaLogDirTopic {
             name: at.topic.to_owned(),
             partitions: vec![0],
         }];
         let path = "/no/such/directory".to_owned();
         let dirs = vec![AlterReplicaLogDir { path, topics }];
-        say(peer, 2, &AlterReplicaLogDirsRequest { dirs })
+        call_debug(peer, 2, &AlterReplicaLogDirsRequest { dirs })
     }),
-    row(ApiKey::DescribeLogDirs, &[on_cluster(Describe)], |peer, _| {
-        say(peer, 4, &DescribeLogDirsRequest::default())
+    case(ApiKey::DescribeLogDirs, &[on_cluster(Describe)], |peer, _| {
+        call_debug(peer, 4, &DescribeLogDirsRequest::default())
     }),
-    row(ApiKey::DescribeQuorum, &[on_cluster(Describe)], |peer, _| {
-        say(peer, 0, &DescribeQuorumRequest::default())
+    case(ApiKey::DescribeQuorum, &[on_cluster(Describe)], |peer, _| {
+        call_debug(peer, 0, &DescribeQuorumRequest::default())
     }),
-    row(ApiKey::AlterConfigs, &[on_cluster(AlterConfigs)], |peer, _| {
-        say(peer, 1, &replaced(8, "1"))
+    case(ApiKey::AlterConfigs, &[on_cluster(AlterConfigs)], |peer, _| {
+        call_debug(peer, 1, &alter_configs_request(8, "1"))
     }),
-    row(ApiKey::AlterConfigs, &[on_topic(AlterConfigs)], |peer, at| {
-        say(peer, 1, &replaced(2, at.topic))
+    case(ApiKey::AlterConfigs, &[on_topic(AlterConfigs)], |peer, at| {
+        call_debug(peer, 1, &alter_configs_request(2, at.topic))
     }),
-    row(
+    case(
         ApiKey::IncrementalAlterConfigs,
         &[on_cluster(AlterConfigs)],
-        |peer, _| say(peer, 1, &adjusted(8, "1")),
+        |peer, _| call_debug(peer, 1, &incremental_alter_request(8, "1")),
     ),
-    row(
+    case(
         ApiKey::IncrementalAlterConfigs,
         &[on_topic(AlterConfigs)],
-        |peer, at| say(peer, 1, &adjusted(2, at.topic)),
+        |peer, at| call_debug(peer, 1, &incremental_alter_request(2, at.topic)),
     ),
-    row(
+    case(
         ApiKey::AlterPartitionReassignments,
         &[on_cluster(Alter)],
-        |peer, _| say(peer, 1, &messages::AlterPartitionReassignmentsRequest::default()),
+        |peer, _| call_debug(peer, 1, &messages::AlterPartitionReassignmentsRequest::default()),
     ),
-    row(
+    case(
         ApiKey::ListPartitionReassignments,
         &[on_cluster(Describe)],
-        |peer, _| say(peer, 0, &messages::ListPartitionReassignmentsRequest::default()),
+        |peer, _| call_debug(peer, 0, &messages::ListPartitionReassignmentsRequest::default()),
     ),
-    row(ApiKey::AddRaftVoter, &[on_cluster(Alter)], |peer, _| {
-        say(peer, 1, &messages::AddRaftVoterRequest::default())
+    case(ApiKey::AddRaftVoter, &[on_cluster(Alter)], |peer, _| {
+        call_debug(peer, 1, &messages::AddRaftVoterRequest::default())
     }),
-    row(ApiKey::RemoveRaftVoter, &[on_cluster(Alter)], |peer, _| {
-        say(peer, 0, &messages::RemoveRaftVoterRequest::default())
+    case(ApiKey::RemoveRaftVoter, &[on_cluster(Alter)], |peer, _| {
+        call_debug(peer, 0, &messages::RemoveRaftVoterRequest::default())
     }),
-    row(ApiKey::UpdateFeatures, &[on_cluster(Alter)], |peer, _| {
-        say(peer, 2, &messages::UpdateFeaturesRequest::default())
+    case(ApiKey::UpdateFeatures, &[on_cluster(Alter)], |peer, _| {
+        call_debug(peer, 2, &messages::UpdateFeaturesRequest::default())
     }),
-    row(ApiKey::UnregisterBroker, &[on_cluster(Alter)], |peer, _| {
-        say(peer, 0, &messages::UnregisterBrokerRequest::default())
+    case(ApiKey::UnregisterBroker, &[on_cluster(Alter)], |peer, _| {
+        call_debug(peer, 0, &messages::UnregisterBrokerRequest::default())
     }),
-    row(ApiKey::UnregisterController, &[on_cluster(Alter)], |peer, _| {
-        say(peer, 0, &messages::UnregisterControllerRequest::default())
+    case(ApiKey::UnregisterController, &[on_cluster(Alter)], |peer, _| {
+        call_debug(peer, 0, &messages::UnregisterControllerRequest::default())
     }),
-    row(ApiKey::ElectLeaders, &[on_cluster(Alter)], |peer, _| {
+    case(ApiKey::ElectLeaders, &[on_cluster(Alter)], |peer, _| {
         let request = ElectLeadersRequest {
             timeout_ms: 60_000,
             ..Default::default()
         };
-        say(peer, 1, &request)
+        call_debug(peer, 1, &request)
     }),
-    row(ApiKey::CreateTopics, &[on_topic(Create)], |peer, at| {
+    case(ApiKey::CreateTopics, &[on_topic(Create)], |peer, at| {
         let topic = CreatableTopic {
             name: at.topic.into(),
             num_partitions: 1,
@@ -376,9 +386,9 @@ pub const ROWS: &[Row] = &[
             timeout_ms: 60_000,
             validate_only: true,
         };
-        say(peer, 5, &request)
+        call_debug(peer, 5, &request)
     }),
-    row(ApiKey::CreatePartitions, &[on_topic(Alter)], |peer, at| {
+    case(ApiKey::CreatePartitions, &[on_topic(Alter)], |peer, at| {
         let topic = CreatePartitionsTopic {
             name: at.topic.into(),
             count: 1,
@@ -389,15 +399,15 @@ pub const ROWS: &[Row] = &[
             timeout_ms: 60_000,
             validate_only: true,
         };
-        say(peer, 2, &request)
+        call_debug(peer, 2, &request)
     }),
-    row(ApiKey::SaslHandshake, &[], |peer, _| {
-        say(peer, 1, &SaslHandshakeRequest::default())
+    case(ApiKey::SaslHandshake, &[], |peer, _| {
+        call_debug(peer, 1, &SaslHandshakeRequest::default())
     }),
-    row(ApiKey::SaslAuthenticate, &[], |peer, _| {
-        say(peer, 2, &SaslAuthenticateRequest::default())
+    case(ApiKey::SaslAuthenticate, &[], |peer, _| {
+        call_debug(peer, 2, &SaslAuthenticateRequest::default())
     }),
-    row(ApiKey::DescribeAcls, &[on_cluster(Describe)], |peer, _| {
+    case(ApiKey::DescribeAcls, &[on_cluster(Describe)], |peer, _| {
         let request = DescribeAclsRequest {
             resource_type_filter: ANY,
             pattern_type_filter: ANY,
@@ -405,14 +415,14 @@ pub const ROWS: &[Row] = &[
             permission_type: ANY,
             ..Default::default()
         };
-        say(peer, 2, &request)
+        call_debug(peer, 2, &request)
     }),
-    row(ApiKey::CreateAcls, &[on_cluster(Alter)], |peer, _| {
-        let unused = rule("somebody", Read, Topic, "nowhere");
-        let creations = vec![creation(&unused)];
-        say(peer, 2, &CreateAclsRequest { creations })
+    case(ApiKey::CreateAcls, &[on_cluster(Alter)], |peer, _| {
+        let unused = allow_acl("somebody", Read, Topic, "nowhere");
+        let creations = vec![acl_creation(&unused)];
+        call_debug(peer, 2, &CreateAclsRequest { creations })
     }),
-    row(ApiKey::DeleteAcls, &[on_cluster(Alter)], |peer, _| {
+    case(ApiKey::DeleteAcls, &[on_cluster(Alter)], |peer, _| {
         let filter = DeleteAclsFilter {
             resource_type_filter: ANY,
             resource_name_filter: Some("nowhere".into()),
@@ -422,14 +432,14 @@ pub const ROWS: &[Row] = &[
             ..Default::default()
         };
         let filters = vec![filter];
-        say(peer, 2, &DeleteAclsRequest { filters })
+        call_debug(peer, 2, &DeleteAclsRequest { filters })
     }),
-    row(
+    case(
         ApiKey::DescribeClientQuotas,
         &[on_cluster(DescribeConfigs)],
-        |peer, _| say(peer, 1, &DescribeClientQuotasRequest::default()),
+        |peer, _| call_debug(peer, 1, &DescribeClientQuotasRequest::default()),
     ),
-    row(
+    case(
         ApiKey::AlterClientQuotas,
         &[on_cluster(AlterConfigs)],
         |peer, _| {
@@ -445,15 +455,15 @@ pub const ROWS: &[Row] = &[
                 entries: vec![entry],
                 validate_only: true,
             };
-            say(peer, 1, &request)
+            call_debug(peer, 1, &request)
         },
     ),
-    row(
+    case(
         ApiKey::DescribeUserScramCredentials,
         &[on_cluster(Describe)],
-        |peer, _| say(peer, 0, &DescribeUserScramCredentialsRequest::default()),
+        |peer, _| call_debug(peer, 0, &DescribeUserScramCredentialsRequest::default()),
     ),
-    row(
+    case(
         ApiKey::AlterUserScramCredentials,
         &[on_cluster(Alter)],
         |peer, _| {
@@ -465,23 +475,23 @@ pub const ROWS: &[Row] = &[
                 deletions: vec![deletion],
                 ..Default::default()
             };
-            say(peer, 0, &request)
+            call_debug(peer, 0, &request)
         },
     ),
     // Refused to everybody: there are no tokens.
-    row(ApiKey::CreateDelegationToken, &[], |peer, _| {
-        say(peer, 2, &CreateDelegationTokenRequest::default())
+    case(ApiKey::CreateDelegationToken, &[], |peer, _| {
+        call_debug(peer, 2, &CreateDelegationTokenRequest::default())
     }),
-    row(ApiKey::RenewDelegationToken, &[], |peer, _| {
-        say(peer, 2, &RenewDelegationTokenRequest::default())
+    case(ApiKey::RenewDelegationToken, &[], |peer, _| {
+        call_debug(peer, 2, &RenewDelegationTokenRequest::default())
     }),
-    row(ApiKey::ExpireDelegationToken, &[], |peer, _| {
-        say(peer, 2, &ExpireDelegationTokenRequest::default())
+    case(ApiKey::ExpireDelegationToken, &[], |peer, _| {
+        call_debug(peer, 2, &ExpireDelegationTokenRequest::default())
     }),
-    row(ApiKey::DescribeDelegationToken, &[], |peer, _| {
-        say(peer, 2, &DescribeDelegationTokenRequest::default())
+    case(ApiKey::DescribeDelegationToken, &[], |peer, _| {
+        call_debug(peer, 2, &DescribeDelegationTokenRequest::default())
     }),
-    row(ApiKey::DeleteRecords, &[on_topic(Delete)], |peer, at| {
+    case(ApiKey::DeleteRecords, &[on_topic(Delete)], |peer, at| {
         let partition = DeleteRecordsPartition {
             partition_index: 0,
             offset: 0,
@@ -494,9 +504,9 @@ pub const ROWS: &[Row] = &[
             topics: vec![topic],
             timeout_ms: 60_000,
         };
-        say(peer, 2, &request)
+        call_debug(peer, 2, &request)
     }),
-    row(
+    case(
         ApiKey::OffsetDelete,
         &[on_group(Delete), on_topic(Read)],
         |peer, at| {
@@ -504,7 +514,7 @@ pub const ROWS: &[Row] = &[
                 name: at.topic.into(),
                 partitions: vec![OffsetDeleteRequestPartition::default()],
             }];
-            say(
+            call_debug(
                 peer,
                 0,
                 &messages::OffsetDeleteRequest {
@@ -514,40 +524,40 @@ pub const ROWS: &[Row] = &[
             )
         },
     ),
-    row(ApiKey::DeleteGroups, &[on_group(Delete)], |peer, at| {
+    case(ApiKey::DeleteGroups, &[on_group(Delete)], |peer, at| {
         let request = DeleteGroupsRequest {
             groups_names: vec![at.group.into()],
         };
-        say(peer, 2, &request)
+        call_debug(peer, 2, &request)
     }),
-    row(ApiKey::DeleteTopics, &[on_topic(Delete)], |peer, at| {
+    case(ApiKey::DeleteTopics, &[on_topic(Delete)], |peer, at| {
         let request = DeleteTopicsRequest {
             topic_names: vec![at.topic.into()],
             timeout_ms: 60_000,
             ..Default::default()
         };
-        say(peer, 5, &request)
+        call_debug(peer, 5, &request)
     }),
 ];
 
 /// The answer to a request as text; error codes stand in it by their names.
-pub fn say<R: Request>(peer: &mut Peer, version: i16, request: &R) -> String
+pub fn call_debug<R: Request>(peer: &mut Connection, version: i16, request: &R) -> String
 where
     R::Response: Debug,
 {
-    format!("{:?}", peer.ask(version, request))
+    format!("{:?}", peer.call(version, request))
 }
 
 /// A right on the cluster in place of one on each topic.
-const fn on_cluster_or_topic(operation: Operation) -> Need {
-    Need {
-        without: Without::Code(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
+const fn on_cluster_or_topic(operation: Operation) -> RequiredAcl {
+    RequiredAcl {
+        when_denied: WhenDenied::Code(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
         ..on_cluster(operation)
     }
 }
 
 /// A rule that lets somebody do something to one resource.
-pub fn rule(user: &str, operation: Operation, resource_type: ResourceType, name: &str) -> Acl {
+pub fn allow_acl(user: &str, operation: Operation, resource_type: ResourceType, name: &str) -> Acl {
     Acl {
         resource_type,
         pattern_type: PatternType::Literal,
@@ -560,7 +570,7 @@ pub fn rule(user: &str, operation: Operation, resource_type: ResourceType, name:
 }
 
 /// A rule as a request has it.
-pub fn creation(acl: &Acl) -> AclCreation {
+pub fn acl_creation(acl: &Acl) -> AclCreation {
     AclCreation {
         resource_type: acl.resource_type.number(),
         resource_name: acl.name.clone(),
@@ -572,25 +582,25 @@ pub fn creation(acl: &Acl) -> AclCreation {
     }
 }
 
-fn of_epoch(peer: &mut Peer, at: &Target) -> String {
+fn offset_for_leader_epoch(peer: &mut Connection, target: &Target) -> String {
     let topic = OffsetForLeaderTopic {
-        topic: at.topic.into(),
+        topic: target.topic.into(),
         partitions: vec![OffsetForLeaderPartition::default()],
     };
     let request = OffsetForLeaderEpochRequest {
         topics: vec![topic],
         ..Default::default()
     };
-    say(peer, 4, &request)
+    call_debug(peer, 4, &request)
 }
 
-fn fetch(at: &Target, replica_id: i32) -> FetchRequest {
+fn fetch_request(target: &Target, replica_id: i32) -> FetchRequest {
     let partition = FetchPartition {
         partition_max_bytes: 1,
         ..Default::default()
     };
     let topic = FetchTopic {
-        topic: at.topic.into(),
+        topic: target.topic.into(),
         partitions: vec![partition],
         ..Default::default()
     };
@@ -602,7 +612,9 @@ fn fetch(at: &Target, replica_id: i32) -> FetchRequest {
     }
 }
 
-fn pages(topics: Vec<messages::describe_topic_partitions::TopicRequest>) -> DescribeTopicPartitionsRequest {
+fn describe_partitions_request(
+    topics: Vec<messages::describe_topic_partitions::TopicRequest>,
+) -> DescribeTopicPartitionsRequest {
     DescribeTopicPartitionsRequest {
         topics,
         ..Default::default()
@@ -610,22 +622,25 @@ fn pages(topics: Vec<messages::describe_topic_partitions::TopicRequest>) -> Desc
 }
 
 /// Commits an offset, which makes the group.
-pub fn commit(at: &Target) -> OffsetCommitRequest {
+pub fn offset_commit_request(target: &Target) -> OffsetCommitRequest {
     let topic = OffsetCommitRequestTopic {
-        name: at.topic.into(),
+        name: target.topic.into(),
         partitions: vec![OffsetCommitRequestPartition::default()],
         ..Default::default()
     };
     OffsetCommitRequest {
-        group_id: at.group.into(),
+        group_id: target.group.into(),
         topics: vec![topic],
         ..Default::default()
     }
 }
 
-fn committed(at: &Target, topics: Option<Vec<OffsetFetchRequestTopics>>) -> OffsetFetchRequest {
+fn offset_fetch_request(
+    target: &Target,
+    topics: Option<Vec<OffsetFetchRequestTopics>>,
+) -> OffsetFetchRequest {
     let group = OffsetFetchRequestGroup {
-        group_id: at.group.into(),
+        group_id: target.group.into(),
         topics,
         ..Default::default()
     };
@@ -636,7 +651,7 @@ fn committed(at: &Target, topics: Option<Vec<OffsetFetchRequestTopics>>) -> Offs
 }
 
 /// Looks for a coordinator.
-pub fn coordinator(key_type: i8, key: &str) -> FindCoordinatorRequest {
+pub fn find_coordinator_request(key_type: i8, key: &str) -> FindCoordinatorRequest {
     FindCoordinatorRequest {
         key_type,
         coordinator_keys: vec![key.into()],
@@ -644,7 +659,7 @@ pub fn coordinator(key_type: i8, key: &str) -> FindCoordinatorRequest {
     }
 }
 
-fn configs(resource_type: i8, name: &str) -> DescribeConfigsRequest {
+fn describe_configs_request(resource_type: i8, name: &str) -> DescribeConfigsRequest {
     let resource = DescribeConfigsResource {
         resource_type,
         resource_name: name.into(),
@@ -656,7 +671,7 @@ fn configs(resource_type: i8, name: &str) -> DescribeConfigsRequest {
     }
 }
 
-fn replaced(resource_type: i8, name: &str) -> AlterConfigsRequest {
+fn alter_configs_request(resource_type: i8, name: &str) -> AlterConfigsRequest {
     let resource = messages::alter_configs::AlterConfigsResource {
         resource_type,
         resource_name: name.into(),
@@ -668,7 +683,7 @@ fn replaced(resource_type: i8, name: &str) -> AlterConfigsRequest {
     }
 }
 
-fn adjusted(resource_type: i8, name: &str) -> IncrementalAlterConfigsRequest {
+fn incremental_alter_request(resource_type: i8, name: &str) -> IncrementalAlterConfigsRequest {
     let resource = messages::incremental_alter_configs::AlterConfigsResource {
         resource_type,
         resource_name: name.into(),

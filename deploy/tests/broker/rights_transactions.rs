@@ -12,126 +12,137 @@ use wire::messages::{
     EndTxnRequest, ListTransactionsRequest, TxnOffsetCommitRequest, WriteTxnMarkersRequest,
 };
 
-use crate::harness::Peer;
+use crate::harness::Connection;
 use crate::rights_table::{
-    Row, TRANSACTION, Target, on_cluster, on_group, on_topic, on_transaction, row, say, to_see,
+    AclCase, TRANSACTIONAL_ID, Target, call_debug, case, on_cluster, on_group, on_topic, on_transaction,
+    to_list,
 };
 
-const UNKNOWN: i64 = 1 << 40;
+const UNKNOWN_PRODUCER_ID: i64 = 1 << 40;
 
-pub const ROWS: &[Row] = &[
-    row(
+pub const CASES: &[AclCase] = &[
+    case(
         ApiKey::AddPartitionsToTxn,
         &[on_transaction(Write), on_topic(Write)],
-        add,
+        add_partitions,
     ),
-    row(ApiKey::AddPartitionsToTxn, &[on_cluster(ClusterAction)], verify),
-    row(
+    case(
+        ApiKey::AddPartitionsToTxn,
+        &[on_cluster(ClusterAction)],
+        verify_partitions,
+    ),
+    case(
         ApiKey::AddOffsetsToTxn,
         &[on_transaction(Write), on_group(Read)],
-        add_group,
+        add_offsets,
     ),
-    row(
+    case(
         ApiKey::TxnOffsetCommit,
         &[on_transaction(Write), on_group(Read), on_topic(Read)],
-        stage,
+        txn_offset_commit,
     ),
-    row(ApiKey::EndTxn, &[on_transaction(Write)], end),
-    row(ApiKey::WriteTxnMarkers, &[on_cluster(ClusterAction)], mark),
-    row(ApiKey::WriteTxnMarkers, &[on_cluster(Alter)], mark),
-    row(ApiKey::DescribeProducers, &[on_topic(Read)], |peer, at| {
+    case(ApiKey::EndTxn, &[on_transaction(Write)], end_txn),
+    case(
+        ApiKey::WriteTxnMarkers,
+        &[on_cluster(ClusterAction)],
+        write_txn_markers,
+    ),
+    case(ApiKey::WriteTxnMarkers, &[on_cluster(Alter)], write_txn_markers),
+    case(ApiKey::DescribeProducers, &[on_topic(Read)], |peer, at| {
         let topics = vec![TopicRequest {
             name: at.topic.into(),
             partition_indexes: vec![0],
         }];
-        say(peer, 0, &DescribeProducersRequest { topics })
+        call_debug(peer, 0, &DescribeProducersRequest { topics })
     }),
-    row(
+    case(
         ApiKey::DescribeTransactions,
         &[on_transaction(Describe)],
         |peer, _| {
-            let transactional_ids = vec![TRANSACTION.into()];
-            say(peer, 0, &DescribeTransactionsRequest { transactional_ids })
+            let transactional_ids = vec![TRANSACTIONAL_ID.into()];
+            call_debug(peer, 0, &DescribeTransactionsRequest { transactional_ids })
         },
     ),
-    row(ApiKey::ListTransactions, &[to_see(TransactionalId)], |peer, _| {
-        say(peer, 0, &ListTransactionsRequest::default())
-    }),
+    case(
+        ApiKey::ListTransactions,
+        &[to_list(TransactionalId)],
+        |peer, _| call_debug(peer, 0, &ListTransactionsRequest::default()),
+    ),
 ];
 
-fn topics(at: &Target) -> Vec<AddPartitionsToTxnTopic> {
+fn topics(target: &Target) -> Vec<AddPartitionsToTxnTopic> {
     vec![AddPartitionsToTxnTopic {
-        name: at.topic.into(),
+        name: target.topic.into(),
         partitions: vec![0],
     }]
 }
 
-fn add(peer: &mut Peer, at: &Target) -> String {
+fn add_partitions(peer: &mut Connection, target: &Target) -> String {
     let request = AddPartitionsToTxnRequest {
-        v3_and_below_transactional_id: TRANSACTION.into(),
-        v3_and_below_producer_id: UNKNOWN,
-        v3_and_below_topics: topics(at),
+        v3_and_below_transactional_id: TRANSACTIONAL_ID.into(),
+        v3_and_below_producer_id: UNKNOWN_PRODUCER_ID,
+        v3_and_below_topics: topics(target),
         ..Default::default()
     };
-    say(peer, 3, &request)
+    call_debug(peer, 3, &request)
 }
 
-fn verify(peer: &mut Peer, at: &Target) -> String {
+fn verify_partitions(peer: &mut Connection, target: &Target) -> String {
     let request = AddPartitionsToTxnRequest {
         transactions: vec![AddPartitionsToTxnTransaction {
-            transactional_id: TRANSACTION.into(),
-            producer_id: UNKNOWN,
+            transactional_id: TRANSACTIONAL_ID.into(),
+            producer_id: UNKNOWN_PRODUCER_ID,
             producer_epoch: 0,
             verify_only: true,
-            topics: topics(at),
+            topics: topics(target),
         }],
         ..Default::default()
     };
-    say(peer, 4, &request)
+    call_debug(peer, 4, &request)
 }
 
-fn add_group(peer: &mut Peer, at: &Target) -> String {
+fn add_offsets(peer: &mut Connection, target: &Target) -> String {
     let request = AddOffsetsToTxnRequest {
-        transactional_id: TRANSACTION.into(),
-        producer_id: UNKNOWN,
+        transactional_id: TRANSACTIONAL_ID.into(),
+        producer_id: UNKNOWN_PRODUCER_ID,
         producer_epoch: 0,
-        group_id: at.group.into(),
+        group_id: target.group.into(),
     };
-    say(peer, 3, &request)
+    call_debug(peer, 3, &request)
 }
 
-fn stage(peer: &mut Peer, at: &Target) -> String {
+fn txn_offset_commit(peer: &mut Connection, target: &Target) -> String {
     let request = TxnOffsetCommitRequest {
-        transactional_id: TRANSACTION.into(),
-        group_id: at.group.into(),
-        producer_id: UNKNOWN,
+        transactional_id: TRANSACTIONAL_ID.into(),
+        group_id: target.group.into(),
+        producer_id: UNKNOWN_PRODUCER_ID,
         topics: vec![TxnOffsetCommitRequestTopic {
-            name: at.topic.into(),
+            name: target.topic.into(),
             partitions: vec![TxnOffsetCommitRequestPartition::default()],
             ..Default::default()
         }],
         ..Default::default()
     };
-    say(peer, 3, &request)
+    call_debug(peer, 3, &request)
 }
 
-fn end(peer: &mut Peer, _: &Target) -> String {
+fn end_txn(peer: &mut Connection, _: &Target) -> String {
     let request = EndTxnRequest {
-        transactional_id: TRANSACTION.into(),
-        producer_id: UNKNOWN,
+        transactional_id: TRANSACTIONAL_ID.into(),
+        producer_id: UNKNOWN_PRODUCER_ID,
         ..Default::default()
     };
-    say(peer, 3, &request)
+    call_debug(peer, 3, &request)
 }
 
-fn mark(peer: &mut Peer, at: &Target) -> String {
+fn write_txn_markers(peer: &mut Connection, target: &Target) -> String {
     let markers = vec![WritableTxnMarker {
-        producer_id: UNKNOWN,
+        producer_id: UNKNOWN_PRODUCER_ID,
         topics: vec![WritableTxnMarkerTopic {
-            name: at.topic.into(),
+            name: target.topic.into(),
             partition_indexes: vec![0],
         }],
         ..Default::default()
     }];
-    say(peer, 1, &WriteTxnMarkersRequest { markers })
+    call_debug(peer, 1, &WriteTxnMarkersRequest { markers })
 }

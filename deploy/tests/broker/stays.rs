@@ -6,29 +6,29 @@ use wire::messages::{
     MetadataRequest,
 };
 
-use crate::harness::{Broker, Peer};
+use crate::harness::{Broker, Connection};
 use crate::metrics;
 
-fn is_answered(mut peer: Peer) -> bool {
-    peer.try_ask(3, &ApiVersionsRequest::default()).is_some()
+fn gets_response(mut peer: Connection) -> bool {
+    peer.try_call(3, &ApiVersionsRequest::default()).is_some()
 }
 
 /// Clients took the answer of the last broker for the state of the cluster, and forgot every address that they knew.
 #[test]
 fn a_broker_that_has_nobody_to_name_closes_the_connection() {
     let broker = Broker::start(&[]);
-    let asked = MetadataRequest::default();
-    assert!(!broker.connect().ask(12, &asked).brokers.is_empty());
+    let request = MetadataRequest::default();
+    assert!(!broker.connect().call(12, &request).brokers.is_empty());
 
-    broker.controller().fall_silent();
+    broker.controller().stop_responding();
     broker.controller().fence_all();
-    while let Some(answer) = broker.connect().try_ask(12, &asked) {
-        assert!(!answer.brokers.is_empty(), "{answer:?}");
+    while let Some(response) = broker.connect().try_call(12, &request) {
+        assert!(!response.brokers.is_empty(), "{response:?}");
     }
     let peer = || broker.connect();
     assert!(
         peer()
-            .try_ask(
+            .try_call(
                 1,
                 &DescribeClusterRequest {
                     endpoint_type: 1,
@@ -39,50 +39,50 @@ fn a_broker_that_has_nobody_to_name_closes_the_connection() {
     );
     assert!(
         peer()
-            .try_ask(0, &DescribeTopicPartitionsRequest::default())
+            .try_call(0, &DescribeTopicPartitionsRequest::default())
             .is_none()
     );
     let of_group = FindCoordinatorRequest {
         coordinator_keys: vec!["readers".into()],
         ..Default::default()
     };
-    assert!(peer().try_ask(4, &of_group).is_none());
+    assert!(peer().try_call(4, &of_group).is_none());
     // An operator who looks for fenced brokers sees them.
     let with_fenced = DescribeClusterRequest {
         endpoint_type: 1,
         include_fenced_brokers: true,
         ..Default::default()
     };
-    assert_eq!(peer().ask(2, &with_fenced).brokers.len(), 1);
+    assert_eq!(peer().call(2, &with_fenced).brokers.len(), 1);
 }
 
 /// Clients that open connections and never close them took the descriptors of the logs, and the broker ended.
 #[test]
 fn clients_that_take_every_connection_leave_some_to_the_cluster_and_to_probes() {
-    let broker = Broker::start_by(
+    let broker = Broker::start_with_shell(
         "ulimit -n 160; exec \"$0\" \"$@\"",
         &["metrics.listener=127.0.0.1:0"],
     );
-    let held: Vec<Peer> = (0..250).map(|_| broker.connect()).collect();
+    let held: Vec<Connection> = (0..250).map(|_| broker.connect()).collect();
     // Those that wait to say who they are go first.
-    while is_answered(broker.connect()) {}
+    while gets_response(broker.connect()) {}
     for name in ["millrace", "millrace-replica"] {
-        while !is_answered(broker.connect_as(name)) {}
+        while !gets_response(broker.connect_as(name)) {}
     }
     let port = broker.metrics.unwrap();
-    assert_eq!(metrics::ask(port, "/readyz").0, 200);
+    assert_eq!(metrics::http_get(port, "/readyz").0, 200);
     drop(held);
-    while !is_answered(broker.connect()) {}
-    let ended = broker.terminate();
-    assert_eq!(ended.status.code(), Some(0));
+    while !gets_response(broker.connect()) {}
+    let exited = broker.terminate();
+    assert_eq!(exited.status.code(), Some(0));
 }
 
 /// It served no more clients than the soft limit allowed, though it may raise that.
 #[test]
 fn a_broker_takes_all_the_descriptors_that_it_may_have() {
-    let broker = Broker::start_by("ulimit -S -n 100; exec \"$0\" \"$@\"", &[]);
-    let held: Vec<Peer> = (0..200).map(|_| broker.connect()).collect();
-    assert!(is_answered(broker.connect()));
+    let broker = Broker::start_with_shell("ulimit -S -n 100; exec \"$0\" \"$@\"", &[]);
+    let held: Vec<Connection> = (0..200).map(|_| broker.connect()).collect();
+    assert!(gets_response(broker.connect()));
     drop(held);
 }
 
@@ -90,25 +90,28 @@ fn a_broker_takes_all_the_descriptors_that_it_may_have() {
 #[test]
 fn signals_that_people_send_out_of_habit_end_no_broker_and_a_closed_terminal_ends_it_in_order() {
     // The tests may have been begun with `nohup`, which is inherited.
-    let mut broker = Broker::start_by("exec env --default-signal=HUP \"$0\" \"$@\"", &[]);
+    let mut broker = Broker::start_with_shell("exec env --default-signal=HUP \"$0\" \"$@\"", &[]);
     for habit in [Signal::QUIT, Signal::USR1, Signal::USR2] {
         broker.signal(habit);
     }
-    assert!(is_answered(broker.connect()));
+    assert!(gets_response(broker.connect()));
     broker.signal(Signal::HUP);
-    let (status, said) = broker.ends();
-    assert_eq!(status.code(), Some(0), "{said}");
-    assert!(said.contains("cause=Released"), "{said}");
-    assert!(said.contains("nothing is done on this signal"), "{said}");
+    let (status, output_text) = broker.wait_for_exit();
+    assert_eq!(status.code(), Some(0), "{output_text}");
+    assert!(output_text.contains("cause=Released"), "{output_text}");
+    assert!(
+        output_text.contains("nothing is done on this signal"),
+        "{output_text}"
+    );
 }
 
 /// Whoever begins one with `nohup` means it to outlive the terminal.
 #[test]
 fn a_broker_that_was_begun_with_nohup_outlives_its_terminal() {
-    let broker = Broker::start_by("trap '' HUP; exec \"$0\" \"$@\"", &[]);
+    let broker = Broker::start_with_shell("trap '' HUP; exec \"$0\" \"$@\"", &[]);
     broker.signal(Signal::HUP);
-    assert!(is_answered(broker.connect()));
-    let ignored = broker.kernel_status();
+    assert!(gets_response(broker.connect()));
+    let ignored = broker.proc_status();
     let ignored = ignored
         .lines()
         .find_map(|line| line.strip_prefix("SigIgn:\t"))

@@ -17,10 +17,10 @@ use wire::messages::{
 };
 use wire::{ApiKey, ErrorCode};
 
-use crate::made_up::Broker;
+use crate::made_up::FakeBroker;
 use crate::{err, json, out};
 
-const RULES: &[ApiKey] = &[
+const ACL_APIS: &[ApiKey] = &[
     ApiKey::ApiVersions,
     ApiKey::Metadata,
     ApiKey::Fetch,
@@ -30,14 +30,14 @@ const RULES: &[ApiKey] = &[
     ApiKey::DeleteAcls,
 ];
 
-const LOGINS: &[ApiKey] = &[
+const SASL_APIS: &[ApiKey] = &[
     ApiKey::ApiVersions,
     ApiKey::Metadata,
     ApiKey::SaslHandshake,
     ApiKey::SaslAuthenticate,
 ];
 
-fn rule(pattern_type: PatternType, name: &str, principal: &str, operation: Operation) -> Acl {
+fn topic_acl(pattern_type: PatternType, name: &str, principal: &str, operation: Operation) -> Acl {
     Acl {
         resource_type: ResourceType::Topic,
         pattern_type,
@@ -49,12 +49,12 @@ fn rule(pattern_type: PatternType, name: &str, principal: &str, operation: Opera
     }
 }
 
-fn rules() -> Vec<Acl> {
-    let literal = |name, principal, operation| rule(PatternType::Literal, name, principal, operation);
+fn acls() -> Vec<Acl> {
+    let literal = |name, principal, operation| topic_acl(PatternType::Literal, name, principal, operation);
     vec![
         literal("orders", "User:alice", Operation::Read),
         literal("orders", "User:alice", Operation::Write),
-        rule(PatternType::Prefixed, "ord", "User:bob", Operation::Read),
+        topic_acl(PatternType::Prefixed, "ord", "User:bob", Operation::Read),
         Acl {
             host: "10.0.0.0/8".to_owned(),
             permission: Permission::Deny,
@@ -67,7 +67,7 @@ fn rules() -> Vec<Acl> {
     ]
 }
 
-fn read(filter: DeleteAclsFilter) -> AclFilter {
+fn parse_filter(filter: DeleteAclsFilter) -> AclFilter {
     AclFilter {
         resource_type: ResourceType::numbered(filter.resource_type_filter),
         pattern: match filter.pattern_type_filter {
@@ -83,17 +83,17 @@ fn read(filter: DeleteAclsFilter) -> AclFilter {
     }
 }
 
-pub fn described(asked: DescribeAclsRequest) -> DescribeAclsResponse {
-    let filter = read(DeleteAclsFilter {
-        resource_type_filter: asked.resource_type_filter,
-        resource_name_filter: asked.resource_name_filter,
-        pattern_type_filter: asked.pattern_type_filter,
-        principal_filter: asked.principal_filter,
-        host_filter: asked.host_filter,
-        operation: asked.operation,
-        permission_type: asked.permission_type,
+pub fn describe_acls(request: DescribeAclsRequest) -> DescribeAclsResponse {
+    let filter = parse_filter(DeleteAclsFilter {
+        resource_type_filter: request.resource_type_filter,
+        resource_name_filter: request.resource_name_filter,
+        pattern_type_filter: request.pattern_type_filter,
+        principal_filter: request.principal_filter,
+        host_filter: request.host_filter,
+        operation: request.operation,
+        permission_type: request.permission_type,
     });
-    let found = rules().into_iter().filter(|acl| filter.matches(acl));
+    let found = acls().into_iter().filter(|acl| filter.matches(acl));
     let resource = |acl: Acl| DescribeAclsResource {
         resource_type: acl.resource_type.number(),
         resource_name: acl.name,
@@ -112,8 +112,8 @@ pub fn described(asked: DescribeAclsRequest) -> DescribeAclsResponse {
 }
 
 /// Bob gets nothing.
-pub fn created(asked: &CreateAclsRequest) -> CreateAclsResponse {
-    let result = asked.creations.iter().map(|one| AclCreationResult {
+pub fn create_acls(request: &CreateAclsRequest) -> CreateAclsResponse {
+    let result = request.creations.iter().map(|one| AclCreationResult {
         error_code: match one.principal.as_str() {
             "User:bob" => ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
             _ => ErrorCode::NONE,
@@ -126,7 +126,7 @@ pub fn created(asked: &CreateAclsRequest) -> CreateAclsResponse {
     }
 }
 
-pub fn deleted(asked: DeleteAclsRequest) -> DeleteAclsResponse {
+pub fn delete_acls(request: DeleteAclsRequest) -> DeleteAclsResponse {
     let matching = |acl: Acl| DeleteAclsMatchingAcl {
         resource_type: acl.resource_type.number(),
         resource_name: acl.name,
@@ -138,21 +138,21 @@ pub fn deleted(asked: DeleteAclsRequest) -> DeleteAclsResponse {
         ..Default::default()
     };
     let result = |filter: DeleteAclsFilter| {
-        let filter = read(filter);
-        let found = rules().into_iter().filter(|acl| filter.matches(acl));
+        let filter = parse_filter(filter);
+        let found = acls().into_iter().filter(|acl| filter.matches(acl));
         DeleteAclsFilterResult {
             matching_acls: found.map(matching).collect(),
             ..Default::default()
         }
     };
     DeleteAclsResponse {
-        filter_results: asked.filters.into_iter().map(result).collect(),
+        filter_results: request.filters.into_iter().map(result).collect(),
         ..Default::default()
     }
 }
 
 /// What the nodes were started with.
-pub fn policy() -> Vec<DescribeConfigsResourceResult> {
+pub fn authorizer_configs() -> Vec<DescribeConfigsResourceResult> {
     let config = |name: &str, value: &str| DescribeConfigsResourceResult {
         name: name.to_owned(),
         value: Some(value.to_owned()),
@@ -164,8 +164,8 @@ pub fn policy() -> Vec<DescribeConfigsResourceResult> {
     ]
 }
 
-pub fn shaken(asked: &SaslHandshakeRequest) -> SaslHandshakeResponse {
-    let is_known = asked.mechanism == "PLAIN";
+pub fn sasl_handshake(request: &SaslHandshakeRequest) -> SaslHandshakeResponse {
+    let is_known = request.mechanism == "PLAIN";
     SaslHandshakeResponse {
         error_code: match is_known {
             true => ErrorCode::NONE,
@@ -175,8 +175,8 @@ pub fn shaken(asked: &SaslHandshakeRequest) -> SaslHandshakeResponse {
     }
 }
 
-pub fn authenticated(asked: &SaslAuthenticateRequest) -> SaslAuthenticateResponse {
-    if asked.auth_bytes == Bytes::from_static(b"\0alice\0wonder") {
+pub fn sasl_authenticate(request: &SaslAuthenticateRequest) -> SaslAuthenticateResponse {
+    if request.auth_bytes == Bytes::from_static(b"\0alice\0wonder") {
         return SaslAuthenticateResponse {
             session_lifetime_ms: 1,
             ..Default::default()
@@ -191,7 +191,7 @@ pub fn authenticated(asked: &SaslAuthenticateRequest) -> SaslAuthenticateRespons
 
 #[tokio::test]
 async fn rules_are_listed_by_what_they_hold_for() {
-    let broker = Broker::serving(RULES).await;
+    let broker = FakeBroker::serving(ACL_APIS).await;
     let all = broker.command(&["acl", "list"]).await;
     assert_eq!((all.status.code(), err(&all)), (Some(0), String::new()));
     assert_eq!(
@@ -219,7 +219,7 @@ async fn rules_are_listed_by_what_they_hold_for() {
 
 #[tokio::test]
 async fn what_is_added_is_shown_and_whom_it_shuts_out_is_told() {
-    let broker = Broker::serving(RULES).await;
+    let broker = FakeBroker::serving(ACL_APIS).await;
     let line = [
         "acl",
         "add",
@@ -273,7 +273,7 @@ async fn what_is_added_is_shown_and_whom_it_shuts_out_is_told() {
 
 #[tokio::test]
 async fn no_more_is_removed_than_was_named() {
-    let broker = Broker::serving(RULES).await;
+    let broker = FakeBroker::serving(ACL_APIS).await;
     let line = [
         "acl",
         "remove",
@@ -304,14 +304,14 @@ async fn no_more_is_removed_than_was_named() {
     assert_eq!(forgiven.status.code(), Some(0));
 
     let line = ["acl", "remove", "--all", "--allow", "User:bob", "--validate-only"];
-    let asked = broker.command(&line).await;
+    let request = broker.command(&line).await;
     assert_eq!(
-        out(&asked),
+        out(&request),
         "would be removed: allow User:bob read on topic ord*\nwould be removed: allow User:bob read on group billing\n"
     );
     assert_eq!(
         broker
-            .asked()
+            .requests()
             .iter()
             .filter(|one| one.starts_with("DeleteAcls"))
             .count(),
@@ -321,12 +321,12 @@ async fn no_more_is_removed_than_was_named() {
 
 #[tokio::test]
 async fn a_no_ends_with_three_and_the_command_that_makes_it_a_yes() {
-    let broker = Broker::serving(RULES).await;
+    let broker = FakeBroker::serving(ACL_APIS).await;
     let explain = async |line: &str| -> Output {
-        let words: Vec<&str> = ["acl", "explain"].into_iter().chain(line.split(' ')).collect();
-        broker.command(&words).await
+        let args: Vec<&str> = ["acl", "explain"].into_iter().chain(line.split(' ')).collect();
+        broker.command(&args).await
     };
-    for (line, code, told) in [
+    for (line, code, stderr_text) in [
         (
             "User:bob read --topic orders",
             0,
@@ -356,13 +356,13 @@ async fn a_no_ends_with_three_and_the_command_that_makes_it_a_yes() {
              millrace acl remove --deny 'User:*' --to delete --topic '*' --from 10.0.0.0/8\n",
         ),
     ] {
-        let told_now = explain(line).await;
+        let new_output = explain(line).await;
         assert_eq!(
-            (told_now.status.code(), out(&told_now).as_str()),
-            (Some(code), told),
+            (new_output.status.code(), out(&new_output).as_str()),
+            (Some(code), stderr_text),
             "{line}"
         );
-        assert_eq!(err(&told_now), "", "{line}");
+        assert_eq!(err(&new_output), "", "{line}");
     }
     let open = explain("User:alice delete --topic orders").await;
     assert_eq!(open.status.code(), Some(2));
@@ -370,7 +370,7 @@ async fn a_no_ends_with_three_and_the_command_that_makes_it_a_yes() {
 }
 
 /// A `topic list` by somebody who logs in with this line of a JAAS configuration.
-async fn listed(broker: &Broker, mechanism: &str, variables: &[(&str, &str)]) -> Output {
+async fn list_topics(broker: &FakeBroker, mechanism: &str, variables: &[(&str, &str)]) -> Output {
     let dir = tempfile::tempdir().unwrap();
     let text = format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\n");
     std::fs::write(dir.path().join("client.properties"), text).unwrap();
@@ -393,16 +393,16 @@ fn jaas(module: &str, password: &str) -> String {
 /// The secret comes from the environment, and the login is over before the first question.
 #[tokio::test]
 async fn who_logs_in_is_let_in_and_does_so_again_in_time() {
-    let broker = Broker::serving(LOGINS).await;
+    let broker = FakeBroker::serving(SASL_APIS).await;
     let line = jaas("plain.PlainLoginModule", "wonder");
-    let listed = listed(&broker, "PLAIN", &[(VARIABLE, &line)]).await;
+    let listed = list_topics(&broker, "PLAIN", &[(VARIABLE, &line)]).await;
     assert_eq!(listed.status.code(), Some(0), "{}", err(&listed));
     assert!(out(&listed).contains("orders"), "{}", out(&listed));
 }
 
 #[tokio::test]
 async fn who_is_not_let_in_is_told_why_and_what_to_change() {
-    let broker = Broker::serving(LOGINS).await;
+    let broker = FakeBroker::serving(SASL_APIS).await;
     for (mechanism, module, part) in [
         (
             "PLAIN",
@@ -415,14 +415,14 @@ async fn who_is_not_let_in_is_told_why_and_what_to_change() {
             "does not take SCRAM-SHA-512 as sasl.mechanism, but PLAIN",
         ),
     ] {
-        let refused = listed(&broker, mechanism, &[(VARIABLE, &jaas(module, "geheim"))]).await;
-        let why = err(&refused);
-        assert_eq!(refused.status.code(), Some(1), "{why}");
+        let refused = list_topics(&broker, mechanism, &[(VARIABLE, &jaas(module, "geheim"))]).await;
+        let reason = err(&refused);
+        assert_eq!(refused.status.code(), Some(1), "{reason}");
         assert!(
-            why.contains("does not let this command in") && why.contains(part),
-            "{why}"
+            reason.contains("does not let this command in") && reason.contains(part),
+            "{reason}"
         );
-        assert!(!why.contains("geheim"), "{why}");
+        assert!(!reason.contains("geheim"), "{reason}");
     }
     let nobody = broker.command(&["topic", "list"]).await;
     assert_eq!(nobody.status.code(), Some(1));
@@ -432,7 +432,7 @@ async fn who_is_not_let_in_is_told_why_and_what_to_change() {
         err(&nobody)
     );
 
-    let wrong = listed(&broker, "PLAIN", &[(VARIABLE, "geheim")]).await;
+    let wrong = list_topics(&broker, "PLAIN", &[(VARIABLE, "geheim")]).await;
     assert_eq!(wrong.status.code(), Some(2), "{}", err(&wrong));
     assert!(
         err(&wrong).contains("sasl.jaas.config") && !err(&wrong).contains("geheim"),

@@ -39,31 +39,31 @@ use wire::{ApiKey, ErrorCode, Message, Reader, RequestHeader, frame};
 use crate::{access, records};
 
 /// A broker that serves these APIs and remembers what it was asked.
-pub struct Broker {
+pub struct FakeBroker {
     /// Where it listens.
     pub address: String,
-    asked: Arc<Mutex<Vec<String>>>,
+    requests: Arc<Mutex<Vec<String>>>,
 }
 
-impl Broker {
+impl FakeBroker {
     /// Begins.
     pub async fn serving(apis: &'static [ApiKey]) -> Self {
-        Self::begun(apis, None).await
+        Self::start(apis, None).await
     }
 
     /// Begins, and speaks TLS only.
-    pub async fn protected(apis: &'static [ApiKey], tls: Arc<Tls>) -> Self {
-        Self::begun(apis, Some(tls)).await
+    pub async fn serving_tls(apis: &'static [ApiKey], tls: Arc<Tls>) -> Self {
+        Self::start(apis, Some(tls)).await
     }
 
-    async fn begun(apis: &'static [ApiKey], tls: Option<Arc<Tls>>) -> Self {
+    async fn start(apis: &'static [ApiKey], tls: Option<Arc<Tls>>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let asked: Arc<Mutex<Vec<String>>> = Arc::default();
-        let kept = asked.clone();
+        let request: Arc<Mutex<Vec<String>>> = Arc::default();
+        let request_log = request.clone();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let (kept, tls) = (kept.clone(), tls.clone());
+                let (request_log, tls) = (request_log.clone(), tls.clone());
                 tokio::spawn(async move {
                     let stream = match tls {
                         None => Stream::Plain(stream),
@@ -72,11 +72,14 @@ impl Broker {
                             Err(_) => return,
                         },
                     };
-                    serve(stream, apis, kept).await;
+                    serve(stream, apis, request_log).await;
                 });
             }
         });
-        Self { address, asked }
+        Self {
+            address,
+            requests: request,
+        }
     }
 
     /// What comes of this command line.
@@ -92,27 +95,27 @@ impl Broker {
     }
 
     /// What it was asked.
-    pub fn asked(&self) -> Vec<String> {
-        self.asked.lock().unwrap().clone()
+    pub fn requests(&self) -> Vec<String> {
+        self.requests.lock().unwrap().clone()
     }
 }
 
-async fn serve(mut stream: Stream, apis: &'static [ApiKey], asked: Arc<Mutex<Vec<String>>>) {
+async fn serve(mut stream: Stream, apis: &'static [ApiKey], request: Arc<Mutex<Vec<String>>>) {
     let port = stream.socket().local_addr().unwrap().port();
     let mut prefix = [0; frame::PREFIX];
-    let mut is_in = !apis.contains(&ApiKey::SaslHandshake);
+    let mut is_authenticated = !apis.contains(&ApiKey::SaslHandshake);
     while stream.read_exact(&mut prefix).await.is_ok() {
         let mut body = vec![0; frame::length(prefix, 1 << 20).unwrap()];
         stream.read_exact(&mut body).await.unwrap();
         let mut reader = Reader::new(Bytes::from(body));
         let header = RequestHeader::decode(&mut reader).unwrap();
         // As Kafka does it with whoever has not logged in.
-        let is_greeting = [ApiKey::ApiVersions, ApiKey::SaslHandshake].contains(&header.api_key);
-        is_in |= header.api_key == ApiKey::SaslAuthenticate;
-        if !is_in && !is_greeting {
+        let is_pre_auth = [ApiKey::ApiVersions, ApiKey::SaslHandshake].contains(&header.api_key);
+        is_authenticated |= header.api_key == ApiKey::SaslAuthenticate;
+        if !is_authenticated && !is_pre_auth {
             return;
         }
-        let sent = answer(&header, &mut reader, (apis, port), &asked);
+        let sent = handle_request(&header, &mut reader, (apis, port), &request);
         if sent.is_empty() {
             // Never: what is asked next on this connection waits as well.
             std::future::pending::<()>().await;
@@ -123,19 +126,19 @@ async fn serve(mut stream: Stream, apis: &'static [ApiKey], asked: Arc<Mutex<Vec
 }
 
 /// Nothing where it does not answer.
-fn answer(
+fn handle_request(
     header: &RequestHeader,
     reader: &mut Reader,
     (apis, port): (&[ApiKey], u16),
-    asked: &Mutex<Vec<String>>,
+    request: &Mutex<Vec<String>>,
 ) -> Bytes {
     let version = header.api_version;
-    let note = |text: String| asked.lock().unwrap().push(format!("{} {text}", header.api_key));
+    let note = |text: String| request.lock().unwrap().push(format!("{} {text}", header.api_key));
     match header.api_key {
-        ApiKey::ApiVersions => reply(header, &versions(apis)),
+        ApiKey::ApiVersions => reply(header, &api_versions(apis)),
         ApiKey::CreateTopics => {
-            let asked = CreateTopicsRequest::decode(version, reader).unwrap();
-            let topic = &asked.topics[0];
+            let request = CreateTopicsRequest::decode(version, reader).unwrap();
+            let topic = &request.topics[0];
             note(format!(
                 "{} {} {} {:?}",
                 topic.name,
@@ -145,25 +148,29 @@ fn answer(
             ));
             match topic.name.as_str() {
                 "stuck" => Bytes::new(),
-                name => reply(header, &created(name)),
+                name => reply(header, &create_topics(name)),
             }
         }
         ApiKey::DeleteTopics => {
-            let asked = DeleteTopicsRequest::decode(version, reader).unwrap();
-            let names: Vec<String> = asked.topics.into_iter().filter_map(|topic| topic.name).collect();
+            let request = DeleteTopicsRequest::decode(version, reader).unwrap();
+            let names: Vec<String> = request
+                .topics
+                .into_iter()
+                .filter_map(|topic| topic.name)
+                .collect();
             note(names.join(" "));
-            reply(header, &deleted(&names))
+            reply(header, &delete_topics(&names))
         }
-        ApiKey::Metadata => reply(header, &topics(apis, port)),
+        ApiKey::Metadata => reply(header, &metadata_response(apis, port)),
         ApiKey::DescribeTopicPartitions => {
-            let asked = DescribeTopicPartitionsRequest::decode(version, reader).unwrap();
+            let request = DescribeTopicPartitionsRequest::decode(version, reader).unwrap();
             note(format!(
                 "from {:?}",
-                asked.cursor.as_ref().map(|cursor| cursor.partition_index)
+                request.cursor.as_ref().map(|cursor| cursor.partition_index)
             ));
-            reply(header, &page(asked.cursor.is_some()))
+            reply(header, &partitions_page(request.cursor.is_some()))
         }
-        ApiKey::DescribeCluster => reply(header, &cluster(port)),
+        ApiKey::DescribeCluster => reply(header, &describe_cluster(port)),
         ApiKey::DescribeLogDirs => reply(header, &log_dirs()),
         ApiKey::DescribeQuorum => {
             let refused = DescribeQuorumResponse {
@@ -173,31 +180,31 @@ fn answer(
             reply(header, &refused)
         }
         ApiKey::DescribeConfigs => {
-            let asked = DescribeConfigsRequest::decode(version, reader).unwrap();
-            reply(header, &configs(&asked))
+            let request = DescribeConfigsRequest::decode(version, reader).unwrap();
+            reply(header, &describe_configs(&request))
         }
-        ApiKey::IncrementalAlterConfigs => about_a_change(header, reader),
-        ApiKey::FindCoordinator => reply(header, &coordinator(apis, port)),
+        ApiKey::IncrementalAlterConfigs => handle_alter_configs(header, reader),
+        ApiKey::FindCoordinator => reply(header, &find_coordinator(apis, port)),
         ApiKey::DescribeGroups => {
-            let is_ready = !asked.lock().unwrap().is_empty();
+            let is_ready = !request.lock().unwrap().is_empty();
             note(String::new());
-            reply(header, &no_group(is_ready))
+            reply(header, &group_not_found(is_ready))
         }
         ApiKey::DeleteAcls => {
             note(String::new());
-            about_access(header, reader)
+            handle_security_request(header, reader)
         }
-        _ if apis.contains(&ApiKey::OffsetCommit) => of_a_member(header, reader, note),
-        _ => about_records(header, reader),
+        _ if apis.contains(&ApiKey::OffsetCommit) => handle_group_request(header, reader, note),
+        _ => handle_data_request(header, reader),
     }
 }
 
 /// A group that gives partition 0 to whoever comes, and answers no commit.
-fn of_a_member(header: &RequestHeader, reader: &mut Reader, note: impl Fn(String)) -> Bytes {
+fn handle_group_request(header: &RequestHeader, reader: &mut Reader, note: impl Fn(String)) -> Bytes {
     use wire::messages::{HeartbeatResponse, JoinGroupResponse, OffsetFetchResponse, SyncGroupResponse};
 
     let member_id = "m".to_owned();
-    let assignment = protocol::assignment(&[("orders".to_owned(), vec![0])].into()).into();
+    let assignment = protocol::encode_assignment(&[("orders".to_owned(), vec![0])].into()).into();
     match header.api_key {
         ApiKey::JoinGroup => reply(
             header,
@@ -219,64 +226,64 @@ fn of_a_member(header: &RequestHeader, reader: &mut Reader, note: impl Fn(String
             note(String::new());
             Bytes::new()
         }
-        _ => about_records(header, reader),
+        _ => handle_data_request(header, reader),
     }
 }
 
-fn about_a_change(header: &RequestHeader, reader: &mut Reader) -> Bytes {
-    let asked = IncrementalAlterConfigsRequest::decode(header.api_version, reader).unwrap();
-    match asked.resources[0].resource_name.as_str() {
+fn handle_alter_configs(header: &RequestHeader, reader: &mut Reader) -> Bytes {
+    let request = IncrementalAlterConfigsRequest::decode(header.api_version, reader).unwrap();
+    match request.resources[0].resource_name.as_str() {
         // A frame without an answer in it.
         "lost" => Bytes::from_static(&[0; 4]),
-        _ => reply(header, &altered(&asked)),
+        _ => reply(header, &alter_configs(&request)),
     }
 }
 
-fn about_records(header: &RequestHeader, reader: &mut Reader) -> Bytes {
+fn handle_data_request(header: &RequestHeader, reader: &mut Reader) -> Bytes {
     let version = header.api_version;
     match header.api_key {
-        ApiKey::JoinGroup => reply(header, &records::not_joined()),
+        ApiKey::JoinGroup => reply(header, &records::join_failure()),
         ApiKey::Produce => {
-            let asked = ProduceRequest::decode(version, reader).unwrap();
-            match asked.acks {
+            let request = ProduceRequest::decode(version, reader).unwrap();
+            match request.acks {
                 1 => Bytes::new(),
-                _ => reply(header, &records::not_written(&asked)),
+                _ => reply(header, &records::produce_failure(&request)),
             }
         }
         ApiKey::ListOffsets => {
-            let asked = ListOffsetsRequest::decode(version, reader).unwrap();
-            reply(header, &records::offsets(&asked))
+            let request = ListOffsetsRequest::decode(version, reader).unwrap();
+            reply(header, &records::list_offsets(&request))
         }
         ApiKey::Fetch => {
-            let asked = FetchRequest::decode(version, reader).unwrap();
-            reply(header, &records::fetched(&asked))
+            let request = FetchRequest::decode(version, reader).unwrap();
+            reply(header, &records::fetch(&request))
         }
-        _ => about_access(header, reader),
+        _ => handle_security_request(header, reader),
     }
 }
 
-fn about_access(header: &RequestHeader, reader: &mut Reader) -> Bytes {
+fn handle_security_request(header: &RequestHeader, reader: &mut Reader) -> Bytes {
     let version = header.api_version;
     match header.api_key {
         ApiKey::DescribeAcls => {
-            let asked = DescribeAclsRequest::decode(version, reader).unwrap();
-            reply(header, &access::described(asked))
+            let request = DescribeAclsRequest::decode(version, reader).unwrap();
+            reply(header, &access::describe_acls(request))
         }
         ApiKey::CreateAcls => {
-            let asked = CreateAclsRequest::decode(version, reader).unwrap();
-            reply(header, &access::created(&asked))
+            let request = CreateAclsRequest::decode(version, reader).unwrap();
+            reply(header, &access::create_acls(&request))
         }
         ApiKey::DeleteAcls => {
-            let asked = DeleteAclsRequest::decode(version, reader).unwrap();
-            reply(header, &access::deleted(asked))
+            let request = DeleteAclsRequest::decode(version, reader).unwrap();
+            reply(header, &access::delete_acls(request))
         }
         ApiKey::SaslHandshake => {
-            let asked = SaslHandshakeRequest::decode(version, reader).unwrap();
-            reply(header, &access::shaken(&asked))
+            let request = SaslHandshakeRequest::decode(version, reader).unwrap();
+            reply(header, &access::sasl_handshake(&request))
         }
         ApiKey::SaslAuthenticate => {
-            let asked = SaslAuthenticateRequest::decode(version, reader).unwrap();
-            reply(header, &access::authenticated(&asked))
+            let request = SaslAuthenticateRequest::decode(version, reader).unwrap();
+            reply(header, &access::sasl_authenticate(&request))
         }
         other => panic!("nobody said that {other} is served"),
     }
@@ -288,7 +295,7 @@ fn reply<M: Message>(header: &RequestHeader, body: &M) -> Bytes {
         .into_bytes()
 }
 
-fn versions(apis: &[ApiKey]) -> ApiVersionsResponse {
+fn api_versions(apis: &[ApiKey]) -> ApiVersionsResponse {
     let range = |api: &ApiKey| ApiVersionRange {
         api_key: api.code(),
         min_version: api.versions().start().0,
@@ -300,7 +307,7 @@ fn versions(apis: &[ApiKey]) -> ApiVersionsResponse {
     }
 }
 
-fn created(name: &str) -> CreateTopicsResponse {
+fn create_topics(name: &str) -> CreateTopicsResponse {
     let (code, message) = match name {
         "taken" => (ErrorCode::TOPIC_ALREADY_EXISTS, Some("it is there".to_owned())),
         "misspelt" => (
@@ -327,7 +334,7 @@ fn created(name: &str) -> CreateTopicsResponse {
     }
 }
 
-fn deleted(names: &[String]) -> DeleteTopicsResponse {
+fn delete_topics(names: &[String]) -> DeleteTopicsResponse {
     let result = |name: &String| DeletableTopicResult {
         name: Some(name.clone()),
         error_code: if name == "gone" {
@@ -345,7 +352,7 @@ fn deleted(names: &[String]) -> DeleteTopicsResponse {
 
 /// Broker 2 leads partition 0, and is the one that is asked where it keeps records. Where there are groups, their partition
 /// has lost broker 1.
-fn topics(apis: &[ApiKey], port: u16) -> MetadataResponse {
+fn metadata_response(apis: &[ApiKey], port: u16) -> MetadataResponse {
     let partition = |index, leader| MetadataResponsePartition {
         partition_index: index,
         leader_id: leader,
@@ -383,7 +390,7 @@ fn topics(apis: &[ApiKey], port: u16) -> MetadataResponse {
 }
 
 /// Two partitions on two pages.
-fn page(second: bool) -> DescribeTopicPartitionsResponse {
+fn partitions_page(second: bool) -> DescribeTopicPartitionsResponse {
     let partition = DescribeTopicPartitionsResponsePartition {
         partition_index: i32::from(second),
         leader_id: 1,
@@ -408,7 +415,7 @@ fn page(second: bool) -> DescribeTopicPartitionsResponse {
 }
 
 /// Whoever serves groups keeps them; else nobody does.
-fn coordinator(apis: &[ApiKey], port: u16) -> FindCoordinatorResponse {
+fn find_coordinator(apis: &[ApiKey], port: u16) -> FindCoordinatorResponse {
     let keeps = [ApiKey::DescribeGroups, ApiKey::JoinGroup];
     let found = match keeps.iter().any(|api| apis.contains(api)) {
         true => Coordinator {
@@ -428,7 +435,7 @@ fn coordinator(apis: &[ApiKey], port: u16) -> FindCoordinatorResponse {
 }
 
 /// There is none, which is known once the log is read.
-fn no_group(is_ready: bool) -> DescribeGroupsResponse {
+fn group_not_found(is_ready: bool) -> DescribeGroupsResponse {
     let error_code = match is_ready {
         true => ErrorCode::GROUP_ID_NOT_FOUND,
         false => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
@@ -442,14 +449,14 @@ fn no_group(is_ready: bool) -> DescribeGroupsResponse {
     }
 }
 
-fn altered(asked: &IncrementalAlterConfigsRequest) -> IncrementalAlterConfigsResponse {
+fn alter_configs(request: &IncrementalAlterConfigsRequest) -> IncrementalAlterConfigsResponse {
     let result = |resource: &AlterConfigsResource| AlterConfigsResourceResponse {
         resource_type: resource.resource_type,
         resource_name: resource.resource_name.clone(),
         ..Default::default()
     };
     IncrementalAlterConfigsResponse {
-        responses: asked.resources.iter().map(result).collect(),
+        responses: request.resources.iter().map(result).collect(),
         ..Default::default()
     }
 }
@@ -474,7 +481,7 @@ fn log_dirs() -> DescribeLogDirsResponse {
 }
 
 /// Broker 1, which is the one that is asked, and broker 2, which is fenced.
-fn cluster(port: u16) -> DescribeClusterResponse {
+fn describe_cluster(port: u16) -> DescribeClusterResponse {
     let broker = |id, fenced| DescribeClusterBroker {
         broker_id: id,
         host: "127.0.0.1".to_owned(),
@@ -490,20 +497,20 @@ fn cluster(port: u16) -> DescribeClusterResponse {
 }
 
 /// The key that is asked for, where it is one of those that may do nothing.
-fn documented(resource: &DescribeConfigsResource) -> Option<&str> {
+fn documented_key(resource: &DescribeConfigsResource) -> Option<&str> {
     match resource.configuration_keys.as_deref() {
         Some([key]) if ["preallocate", "cleanup.policy"].contains(&key.as_str()) => Some(key),
         _ => None,
     }
 }
 
-fn asks_for(resource: &DescribeConfigsResource, key: &str) -> bool {
+fn requests_key(resource: &DescribeConfigsResource, key: &str) -> bool {
     let keys = resource.configuration_keys.iter().flatten();
-    keys.into_iter().any(|asked| asked == key)
+    keys.into_iter().any(|request| request == key)
 }
 
 /// Broker 1, which describes itself only and names a controller that is gone; topics want two in sync.
-fn configs(asked: &DescribeConfigsRequest) -> DescribeConfigsResponse {
+fn describe_configs(request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
     let config = |name: &str, value: &str| DescribeConfigsResourceResult {
         name: name.to_owned(),
         value: Some(value.to_owned()),
@@ -515,18 +522,20 @@ fn configs(asked: &DescribeConfigsRequest) -> DescribeConfigsResponse {
                 ErrorCode::NONE,
                 vec![config("controller.quorum.voters", "101@127.0.0.1:1")],
             ),
-            (4, "2") if asks_for(resource, "super.users") => (ErrorCode::NONE, access::policy()),
+            (4, "2") if requests_key(resource, "super.users") => {
+                (ErrorCode::NONE, access::authorizer_configs())
+            }
             (4, _) => (ErrorCode::INVALID_REQUEST, vec![]),
-            (2, name) if documented(resource).is_some() => {
+            (2, name) if documented_key(resource).is_some() => {
                 // A topic of ours, and one of a cluster that acts on the key.
-                let key = documented(resource).unwrap();
+                let key = documented_key(resource).unwrap();
                 let known = catalogue().find(Scope::Topic, key).unwrap();
-                let says = match name {
+                let message = match name {
                     "ours" => known.documentation(),
                     _ => "It is acted on.",
                 };
                 let described = DescribeConfigsResourceResult {
-                    documentation: Some(says.to_owned()),
+                    documentation: Some(message.to_owned()),
                     ..config(key, "true")
                 };
                 (ErrorCode::NONE, vec![described])
@@ -542,7 +551,7 @@ fn configs(asked: &DescribeConfigsRequest) -> DescribeConfigsResponse {
         }
     };
     DescribeConfigsResponse {
-        results: asked.resources.iter().map(result).collect(),
+        results: request.resources.iter().map(result).collect(),
         ..Default::default()
     }
 }

@@ -16,7 +16,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 use wire::ApiKey;
 
-use made_up::Broker;
+use made_up::FakeBroker;
 
 fn out(output: &Output) -> String {
     String::from_utf8(output.stdout.clone()).unwrap()
@@ -39,7 +39,7 @@ const TOPICS: &[ApiKey] = &[
 
 #[tokio::test]
 async fn a_topic_is_created_with_what_was_said_and_nothing_else() {
-    let broker = Broker::serving(TOPICS).await;
+    let broker = FakeBroker::serving(TOPICS).await;
 
     let plain = broker.command(&["topic", "create", "orders"]).await;
     let full = [
@@ -64,14 +64,14 @@ async fn a_topic_is_created_with_what_was_said_and_nothing_else() {
     );
     assert_eq!(json(&full)["partitions"], 4);
     assert_eq!(
-        broker.asked(),
+        broker.requests(),
         ["CreateTopics orders -1 -1 0", "CreateTopics orders 4 2 1"]
     );
 }
 
 #[tokio::test]
 async fn a_refusal_is_told_in_the_brokers_words_and_ends_with_one() {
-    let broker = Broker::serving(TOPICS).await;
+    let broker = FakeBroker::serving(TOPICS).await;
 
     let refused = broker.command(&["topic", "create", "taken"]).await;
     let allowed = broker
@@ -91,7 +91,7 @@ async fn a_refusal_is_told_in_the_brokers_words_and_ends_with_one() {
 
 #[tokio::test]
 async fn of_several_deletions_each_is_told_and_one_refusal_ends_with_one() {
-    let broker = Broker::serving(TOPICS).await;
+    let broker = FakeBroker::serving(TOPICS).await;
 
     let mixed = broker.command(&["topic", "delete", "orders", "gone"]).await;
     let lenient = broker
@@ -111,7 +111,7 @@ async fn of_several_deletions_each_is_told_and_one_refusal_ends_with_one() {
         (lenient.status.code(), out(&lenient)),
         (Some(0), "there is no gone\ndeleted orders\n".to_owned())
     );
-    assert_eq!(broker.asked()[0], "DeleteTopics orders gone");
+    assert_eq!(broker.requests()[0], "DeleteTopics orders gone");
 }
 
 #[tokio::test]
@@ -122,7 +122,7 @@ async fn a_key_that_this_cluster_does_not_act_on_is_kept_with_a_warning() {
         ApiKey::DescribeConfigs,
         ApiKey::IncrementalAlterConfigs,
     ];
-    let broker = Broker::serving(APIS).await;
+    let broker = FakeBroker::serving(APIS).await;
     let set = |topic: &'static str, pair: &'static str| {
         let broker = &broker;
         async move { broker.command(&["config", "set", topic, pair]).await }
@@ -145,7 +145,7 @@ async fn a_key_that_this_cluster_does_not_act_on_is_kept_with_a_warning() {
 
 #[tokio::test]
 async fn topics_are_listed() {
-    let broker = Broker::serving(TOPICS).await;
+    let broker = FakeBroker::serving(TOPICS).await;
     let listed = broker.command(&["topic", "list"]).await;
     let lines: Vec<String> = out(&listed).lines().map(str::to_owned).collect();
     assert_eq!(
@@ -160,7 +160,7 @@ async fn topics_are_listed() {
 
 #[tokio::test]
 async fn a_description_is_put_together_from_its_pages() {
-    let broker = Broker::serving(&[ApiKey::ApiVersions, ApiKey::DescribeTopicPartitions]).await;
+    let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::DescribeTopicPartitions]).await;
     let described = broker.command(&["topic", "describe", "orders", "--json"]).await;
     let topics = json(&described);
     assert_eq!(topics.as_array().unwrap().len(), 1);
@@ -171,7 +171,7 @@ async fn a_description_is_put_together_from_its_pages() {
         "this broker serves no DescribeConfigs"
     );
     assert_eq!(
-        broker.asked(),
+        broker.requests(),
         [
             "DescribeTopicPartitions from None",
             "DescribeTopicPartitions from Some(1)"
@@ -181,7 +181,7 @@ async fn a_description_is_put_together_from_its_pages() {
 
 #[tokio::test]
 async fn a_broker_that_cannot_page_is_asked_for_metadata() {
-    let broker = Broker::serving(TOPICS).await;
+    let broker = FakeBroker::serving(TOPICS).await;
     let described = broker.command(&["topic", "describe", "orders"]).await;
     assert_eq!(described.status.code(), Some(0), "{}", err(&described));
     assert!(out(&described).contains("1          none"), "{}", out(&described));
@@ -189,13 +189,13 @@ async fn a_broker_that_cannot_page_is_asked_for_metadata() {
 
 #[tokio::test]
 async fn a_status_says_what_it_could_not_ask() {
-    let broker = Broker::serving(&[ApiKey::ApiVersions, ApiKey::DescribeCluster, ApiKey::Metadata]).await;
+    let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::DescribeCluster, ApiKey::Metadata]).await;
 
-    let shown = broker.command(&["status"]).await;
+    let output = broker.command(&["status"]).await;
     let checked = broker.command(&["status", "--check", "--json"]).await;
 
-    assert_eq!(shown.status.code(), Some(0), "{}", err(&shown));
-    let text = out(&shown);
+    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+    let text = out(&output);
     for part in [
         "cluster c1",
         "quorum: unknown",
@@ -227,9 +227,9 @@ async fn a_status_finds_the_controllers_by_the_broker_that_knows_them() {
         ApiKey::Metadata,
         ApiKey::DescribeConfigs,
     ];
-    let broker = Broker::serving(apis).await;
-    let shown = broker.command(&["status"]).await;
-    let text = out(&shown);
+    let broker = FakeBroker::serving(apis).await;
+    let output = broker.command(&["status"]).await;
+    let text = out(&output);
     for part in [
         "quorum: no controller answers",
         "127.0.0.1:1",
@@ -248,20 +248,23 @@ async fn a_full_disk_and_a_dead_one_are_trouble_with_their_broker_and_directory(
         ApiKey::DescribeCluster,
         ApiKey::DescribeLogDirs,
     ];
-    let broker = Broker::serving(apis).await;
+    let broker = FakeBroker::serving(apis).await;
 
     let checked = broker.command(&["status", "--check", "--json"]).await;
 
     assert_eq!(checked.status.code(), Some(1));
     assert_eq!(json(&checked)["log_dirs"][1]["usable_bytes"], 10_u64 << 30);
-    let why = err(&checked);
+    let reason = err(&checked);
     for part in [
         "broker 1: the disk of /full is full: 4.0 KiB of 20.0 GiB can be written",
         "broker 1: /dead is offline: KAFKA_STORAGE_ERROR",
     ] {
-        assert!(why.contains(part), "{part} in {why}");
+        assert!(reason.contains(part), "{part} in {reason}");
     }
-    assert!(!why.contains("/roomy") && !why.contains("the disks of"), "{why}");
+    assert!(
+        !reason.contains("/roomy") && !reason.contains("the disks of"),
+        "{reason}"
+    );
 }
 
 /// Without a quorum a broker cannot describe it, and nothing at all was shown.
@@ -274,13 +277,13 @@ async fn a_status_without_a_quorum_shows_what_the_broker_knows() {
         ApiKey::Metadata,
         ApiKey::DescribeConfigs,
     ];
-    let broker = Broker::serving(apis).await;
+    let broker = FakeBroker::serving(apis).await;
 
-    let shown = broker.command(&["status"]).await;
+    let output = broker.command(&["status"]).await;
     let checked = broker.command(&["status", "--check"]).await;
 
-    assert_eq!(shown.status.code(), Some(0), "{}", err(&shown));
-    let text = out(&shown);
+    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+    let text = out(&output);
     for part in [
         "cluster c1",
         "quorum: no controller answers",
@@ -324,7 +327,7 @@ async fn a_status_without_brokers_or_controllers_fails_but_shows_who_was_asked()
 #[tokio::test]
 async fn a_broker_that_never_answers_is_not_waited_for() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let broker = Broker::serving(TOPICS).await;
+    let broker = FakeBroker::serving(TOPICS).await;
     let both = format!("{},{}", silent.local_addr().unwrap(), broker.address);
 
     let listed = Command::new(env!("CARGO_BIN_EXE_millrace"))
@@ -338,7 +341,7 @@ async fn a_broker_that_never_answers_is_not_waited_for() {
 
 #[tokio::test]
 async fn an_api_that_is_not_served_is_said_to_be_so() {
-    let broker = Broker::serving(&[ApiKey::ApiVersions]).await;
+    let broker = FakeBroker::serving(&[ApiKey::ApiVersions]).await;
     let refused = broker.command(&["topic", "create", "orders"]).await;
     assert_eq!(refused.status.code(), Some(1));
     let line = format!(
@@ -444,7 +447,7 @@ async fn a_damaged_segment_is_shown_and_ends_with_one() {
 #[tokio::test]
 async fn a_command_whose_reader_has_gone_away_ends_quietly() {
     let apis = &[ApiKey::ApiVersions, ApiKey::DescribeCluster, ApiKey::Metadata];
-    let broker = Broker::serving(apis).await;
+    let broker = FakeBroker::serving(apis).await;
     let dir = tempfile::tempdir().unwrap();
     let segment = dir.path().join("00000000000000000000.log");
     let mut builder = wire::batch::BatchBuilder::new(wire::codec::Codec::None);
@@ -466,7 +469,7 @@ async fn a_command_whose_reader_has_gone_away_ends_quietly() {
     ] {
         let (reader, writer) = std::io::pipe().unwrap();
         drop(reader);
-        let output = told_to(&broker, line, writer.into()).await;
+        let output = run_with_stdout(&broker, line, writer.into()).await;
         assert_eq!(
             (output.status.code(), err(&output).as_str()),
             (Some(141), ""),
@@ -478,30 +481,33 @@ async fn a_command_whose_reader_has_gone_away_ends_quietly() {
 /// It ended with 0, and what was asked for was nowhere.
 #[tokio::test]
 async fn an_answer_that_cannot_be_written_is_a_failure() {
-    let broker = Broker::serving(TOPICS).await;
+    let broker = FakeBroker::serving(TOPICS).await;
     for line in [&["keys"][..], &["topic", "list"]] {
         let full = std::fs::OpenOptions::new().write(true).open("/dev/full").unwrap();
-        let output = told_to(&broker, line, full.into()).await;
+        let output = run_with_stdout(&broker, line, full.into()).await;
         assert_eq!(output.status.code(), Some(1), "{line:?}");
-        let why = err(&output);
-        assert!(why.starts_with("millrace: standard output: "), "{line:?}: {why}");
+        let reason = err(&output);
+        assert!(
+            reason.starts_with("millrace: standard output: "),
+            "{line:?}: {reason}"
+        );
     }
 }
 
 /// What comes of a command line whose answer goes there.
-async fn told_to(broker: &Broker, line: &[&str], answer: Stdio) -> Output {
+async fn run_with_stdout(broker: &FakeBroker, line: &[&str], response: Stdio) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_millrace"));
     let child = command
         .args(line)
         .env_clear()
         .env("MILLRACE_BOOTSTRAP", &broker.address)
-        .stdout(answer)
+        .stdout(response)
         .stderr(Stdio::piped())
         .kill_on_drop(true)
         .spawn()
         .unwrap();
-    let ended = timeout(Duration::from_secs(20), child.wait_with_output()).await;
-    ended.unwrap_or_else(|_| panic!("{line:?} goes on")).unwrap()
+    let exited = timeout(Duration::from_secs(20), child.wait_with_output()).await;
+    exited.unwrap_or_else(|_| panic!("{line:?} goes on")).unwrap()
 }
 
 #[tokio::test]
@@ -530,7 +536,7 @@ async fn what_is_no_segment_by_its_name_is_not_dumped() {
 /// A lone broker that keeps the default never gets its offsets topic; the reader was silent for half a minute.
 #[tokio::test]
 async fn a_reader_that_waits_for_a_coordinator_says_what_is_probably_missing() {
-    let broker = Broker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::FindCoordinator]).await;
+    let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::FindCoordinator]).await;
     let mut reader = Command::new(env!("CARGO_BIN_EXE_millrace"))
         .args([
             "consume",
@@ -544,8 +550,8 @@ async fn a_reader_that_waits_for_a_coordinator_says_what_is_probably_missing() {
         .kill_on_drop(true)
         .spawn()
         .unwrap();
-    let mut told = BufReader::new(reader.stderr.take().unwrap()).lines();
-    let line = told.next_line().await.unwrap().unwrap();
+    let mut stderr_text = BufReader::new(reader.stderr.take().unwrap()).lines();
+    let line = stderr_text.next_line().await.unwrap().unwrap();
     assert!(line.contains("no coordinator of g yet"), "{line}");
     assert!(line.contains("offsets.topic.replication.factor"), "{line}");
 }
@@ -558,12 +564,12 @@ async fn a_coordinator_that_still_reads_its_log_is_asked_again() {
         ApiKey::FindCoordinator,
         ApiKey::DescribeGroups,
     ];
-    let broker = Broker::serving(apis).await;
+    let broker = FakeBroker::serving(apis).await;
     let described = broker.command(&["group", "describe", "nope"]).await;
     assert_eq!(described.status.code(), Some(1));
     let line = "millrace: nope: GROUP_ID_NOT_FOUND: there is no such group; `millrace group list` shows what there is\n";
     assert_eq!(err(&described), line);
-    assert_eq!(broker.asked(), ["DescribeGroups ", "DescribeGroups "]);
+    assert_eq!(broker.requests(), ["DescribeGroups ", "DescribeGroups "]);
 }
 
 /// It began to count when records were asked for, and what comes before that may take half a minute: a coordinator, or a
@@ -576,13 +582,13 @@ async fn a_reader_with_a_timeout_waits_no_longer_for_whatever_it_is() {
         ApiKey::FindCoordinator,
         ApiKey::ListOffsets,
     ];
-    let broker = Broker::serving(apis).await;
+    let broker = FakeBroker::serving(apis).await;
     let read = |more: &'static [&'static str]| {
         let line = [&["consume", "orders", "--timeout", "3"], more].concat();
         let broker = &broker;
         async move {
-            let ended = timeout(Duration::from_secs(20), broker.command(&line)).await;
-            let output = ended.expect("it ends long before a coordinator or a leader is given up");
+            let exited = timeout(Duration::from_secs(20), broker.command(&line)).await;
+            let output = exited.expect("it ends long before a coordinator or a leader is given up");
             (output.status.code(), err(&output))
         }
     };
@@ -591,8 +597,8 @@ async fn a_reader_with_a_timeout_waits_no_longer_for_whatever_it_is() {
     // Partition 1 has no leader.
     let alone = read(&["--from-beginning", "--partition", "1"]).await;
 
-    let expected = |why: &str| {
-        let text = format!("millrace: no record for 3 s; 0 records read; it waited: {why}\n");
+    let expected = |reason: &str| {
+        let text = format!("millrace: no record for 3 s; 0 records read; it waited: {reason}\n");
         (Some(1), text)
     };
     let joining = "joining g: a new group gives others the time of group.initial.rebalance.delay.ms to come, \
@@ -608,7 +614,7 @@ async fn a_reader_with_a_timeout_waits_no_longer_for_whatever_it_is() {
 #[tokio::test]
 async fn a_reader_of_a_partition_without_a_leader_says_so_and_waits() {
     let apis = &[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::ListOffsets];
-    let broker = Broker::serving(apis).await;
+    let broker = FakeBroker::serving(apis).await;
     for start in [&["--from-beginning", "--exit-at-end"][..], &["--offset", "7"]] {
         let mut reader = Command::new(env!("CARGO_BIN_EXE_millrace"))
             .args(["consume", "orders", "--partition", "1"])
@@ -619,8 +625,8 @@ async fn a_reader_of_a_partition_without_a_leader_says_so_and_waits() {
             .kill_on_drop(true)
             .spawn()
             .unwrap();
-        let mut told = BufReader::new(reader.stderr.take().unwrap()).lines();
-        let line = told.next_line().await.unwrap().unwrap();
+        let mut stderr_text = BufReader::new(reader.stderr.take().unwrap()).lines();
+        let line = stderr_text.next_line().await.unwrap().unwrap();
         assert_eq!(
             line,
             "waiting: orders-1 has no leader; `millrace explain partition orders-1` says why"
@@ -634,10 +640,10 @@ async fn up_without_its_programs_begins_nothing() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let alone = dir.path().join("millrace");
     std::fs::hard_link(env!("CARGO_BIN_EXE_millrace"), &alone).unwrap();
-    let place = dir.path().join("cluster");
+    let fixture = dir.path().join("cluster");
     let output = Command::new(&alone)
         .args(["up", "--dir"])
-        .arg(&place)
+        .arg(&fixture)
         .output()
         .await
         .unwrap();
@@ -647,7 +653,7 @@ async fn up_without_its_programs_begins_nothing() {
         "{}",
         err(&output)
     );
-    assert!(!place.exists(), "a mistake leaves nothing behind");
+    assert!(!fixture.exists(), "a mistake leaves nothing behind");
 }
 
 /// "Connection reset by peer" was all that was said at a controller's address.
@@ -663,10 +669,10 @@ async fn who_closes_at_the_first_question_is_perhaps_a_controller() {
         .await
         .unwrap();
     assert_eq!(output.status.code(), Some(1));
-    let why = err(&output);
+    let reason = err(&output);
     assert!(
-        why.contains("perhaps this is the address of a controller"),
-        "{why}"
+        reason.contains("perhaps this is the address of a controller"),
+        "{reason}"
     );
 }
 

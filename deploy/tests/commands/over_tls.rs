@@ -13,7 +13,7 @@ use tokio::process::Command;
 use wire::ApiKey;
 use x509_parser::time::ASN1Time;
 
-use crate::made_up::Broker;
+use crate::made_up::FakeBroker;
 use crate::{err, json, out};
 
 const APIS: &[ApiKey] = &[
@@ -25,18 +25,18 @@ const APIS: &[ApiKey] = &[
 ];
 
 /// Somebody who makes certificates.
-struct Authority {
+struct TestCa {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
 }
 
 /// A key and its certificate, as PEM.
-struct Pair {
+struct KeyAndChain {
     key: String,
     chain: String,
 }
 
-impl Authority {
+impl TestCa {
     fn new(name: &str) -> Self {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -48,23 +48,26 @@ impl Authority {
     }
 
     /// For somebody at this address, for so many days from now on.
-    fn pair(&self, name: &str, address: &str, days: u64) -> Pair {
+    fn issue(&self, name: &str, address: &str, days: u64) -> KeyAndChain {
         let mut params = CertificateParams::new([address.to_owned()]).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
         params.not_after = ASN1Time::now().to_datetime() + Duration::from_secs(days * 24 * 60 * 60);
         let key = KeyPair::generate().unwrap();
         let certificate = params.signed_by(&key, &self.issuer).unwrap();
-        Pair {
+        KeyAndChain {
             key: key.serialize_pem(),
             chain: certificate.pem(),
         }
     }
 }
 
-fn server(own: &Pair, trusted: Option<&Authority>) -> Arc<Tls> {
+fn server(base: &KeyAndChain, trusted: Option<&TestCa>) -> Arc<Tls> {
     let settings = TlsSettings {
         prefix: String::new(),
-        key_store: Some(Store::Inline(Secret::new(format!("{}\n{}", own.key, own.chain)))),
+        key_store: Some(Store::Inline(Secret::new(format!(
+            "{}\n{}",
+            base.key, base.chain
+        )))),
         key_password: None,
         trust_store: trusted.map(|one| Store::Inline(Secret::new(one.pem.clone()))),
         client_auth: trusted.map_or(ClientAuth::None, |_| ClientAuth::Required),
@@ -82,7 +85,7 @@ fn server(own: &Pair, trusted: Option<&Authority>) -> Arc<Tls> {
 struct Client(TempDir);
 
 impl Client {
-    fn told(files: &[(&str, &str)]) -> Self {
+    fn with_files(files: &[(&str, &str)]) -> Self {
         let dir = tempfile::tempdir().unwrap();
         for (name, text) in files {
             std::fs::write(dir.path().join(name), text).unwrap();
@@ -107,43 +110,43 @@ impl Client {
 
     /// Runs another program there.
     async fn run(&self, line: &str) {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        let ended = Command::new(words[0])
-            .args(&words[1..])
+        let args: Vec<&str> = line.split_whitespace().collect();
+        let exited = Command::new(args[0])
+            .args(&args[1..])
             .current_dir(self.dir())
             .output()
             .await;
-        let ended = ended.unwrap();
-        assert!(ended.status.success(), "{line}: {ended:?}");
+        let exited = exited.unwrap();
+        assert!(exited.status.success(), "{line}: {exited:?}");
     }
 
     /// What is complained of, and the exit code.
-    async fn refused(&self, line: &[&str]) -> (Option<i32>, String) {
+    async fn run_failing(&self, line: &[&str]) -> (Option<i32>, String) {
         let refused = self.command(line).await;
         (refused.status.code(), err(&refused))
     }
 }
 
 /// A text as one value of a properties file.
-fn value(pem: &str) -> String {
+fn property_value(pem: &str) -> String {
     pem.trim().replace('\n', "\\n")
 }
 
-fn tls_of(text: &str) -> String {
+fn tls_properties(text: &str) -> String {
     format!("security.protocol=SSL\n{text}")
 }
 
 #[tokio::test]
 async fn a_broker_is_trusted_by_a_file_or_by_what_stands_in_the_configuration() {
-    let ca = Authority::new("ca");
-    let broker = Broker::protected(APIS, server(&ca.pair("broker", "127.0.0.1", 4000), None)).await;
-    let by_file = tls_of("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
+    let ca = TestCa::new("ca");
+    let broker = FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), None)).await;
+    let by_file = tls_properties("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
     let inline = format!(
         "ssl.truststore.type=PEM\nssl.truststore.certificates={}\n",
-        value(&ca.pem)
+        property_value(&ca.pem)
     );
-    for text in [by_file, tls_of(&inline)] {
-        let client = Client::told(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
+    for text in [by_file, tls_properties(&inline)] {
+        let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
         let listed = client
             .command(&["topic", "list", "--bootstrap", &broker.address])
             .await;
@@ -155,37 +158,39 @@ async fn a_broker_is_trusted_by_a_file_or_by_what_stands_in_the_configuration() 
 /// The file's `bootstrap.servers` count, and every connection is made in the same way: here to the group's coordinator.
 #[tokio::test]
 async fn a_file_names_the_brokers_and_every_one_of_them_is_reached_by_tls() {
-    let ca = Authority::new("ca");
-    let own = ca.pair("alice", "localhost", 4000);
-    let broker = Broker::protected(APIS, server(&ca.pair("broker", "127.0.0.1", 4000), Some(&ca))).await;
-    let text = tls_of(&format!(
+    let ca = TestCa::new("ca");
+    let base = ca.issue("alice", "localhost", 4000);
+    let broker =
+        FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), Some(&ca))).await;
+    let text = tls_properties(&format!(
         "bootstrap.servers={}\nssl.truststore.type=PEM\nssl.truststore.location=ca.pem\nssl.keystore.type=PEM\n\
          ssl.keystore.key={}\nssl.keystore.certificate.chain={}\n",
         broker.address,
-        value(&own.key),
-        value(&own.chain)
+        property_value(&base.key),
+        property_value(&base.chain)
     ));
-    let client = Client::told(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
-    let (code, why) = client.refused(&["group", "describe", "g"]).await;
+    let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
+    let (code, reason) = client.run_failing(&["group", "describe", "g"]).await;
     assert_eq!(code, Some(1));
-    assert!(why.contains("there is no such group"), "{why}");
+    assert!(reason.contains("there is no such group"), "{reason}");
 }
 
 /// As people have them who use Kafka's own tools: made with keytool and openssl.
 #[tokio::test]
 async fn stores_of_java_are_taken_with_their_passwords() {
-    let ca = Authority::new("ca");
-    let own = ca.pair("alice", "localhost", 4000);
-    let broker = Broker::protected(APIS, server(&ca.pair("broker", "127.0.0.1", 4000), Some(&ca))).await;
-    let both = format!("{}{}", own.key, own.chain);
+    let ca = TestCa::new("ca");
+    let base = ca.issue("alice", "localhost", 4000);
+    let broker =
+        FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), Some(&ca))).await;
+    let both = format!("{}{}", base.key, base.chain);
     for kind in ["PKCS12", "JKS"] {
-        let text = tls_of(&format!(
+        let text = tls_properties(&format!(
             "bootstrap.servers={}\nssl.truststore.type={kind}\nssl.truststore.location=trusted\n\
              ssl.truststore.password=geheim\nssl.keystore.type={kind}\nssl.keystore.location=own\n\
              ssl.keystore.password=geheim\nssl.key.password=geheim\n",
             broker.address
         ));
-        let client = Client::told(&[
+        let client = Client::with_files(&[
             ("ca.pem", &ca.pem),
             ("own.pem", &both),
             ("client.properties", &text),
@@ -210,47 +215,51 @@ async fn stores_of_java_are_taken_with_their_passwords() {
             text.replace("geheim", "falsch"),
         )
         .unwrap();
-        let (code, why) = client.refused(&["topic", "list"]).await;
-        assert_eq!(code, Some(2), "{why}");
-        assert!(why.contains("store.password") && !why.contains("falsch"), "{why}");
+        let (code, reason) = client.run_failing(&["topic", "list"]).await;
+        assert_eq!(code, Some(2), "{reason}");
+        assert!(
+            reason.contains("store.password") && !reason.contains("falsch"),
+            "{reason}"
+        );
     }
 }
 
 #[tokio::test]
 async fn who_has_no_certificate_where_one_is_wanted_is_told_so() {
-    let ca = Authority::new("ca");
-    let broker = Broker::protected(APIS, server(&ca.pair("broker", "127.0.0.1", 4000), Some(&ca))).await;
-    let text = tls_of("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
-    let client = Client::told(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
-    let (code, why) = client
-        .refused(&["topic", "list", "--bootstrap", &broker.address])
+    let ca = TestCa::new("ca");
+    let broker =
+        FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), Some(&ca))).await;
+    let text = tls_properties("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
+    let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
+    let (code, reason) = client
+        .run_failing(&["topic", "list", "--bootstrap", &broker.address])
         .await;
     assert_eq!(code, Some(1));
-    assert!(why.contains("ssl.keystore"), "{why}");
+    assert!(reason.contains("ssl.keystore"), "{reason}");
 }
 
 #[tokio::test]
 async fn who_shows_the_wrong_certificate_is_not_spoken_to() {
-    let (ca, other) = (Authority::new("ca"), Authority::new("other"));
-    let text = tls_of("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
+    let (ca, other) = (TestCa::new("ca"), TestCa::new("other"));
+    let text = tls_properties("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
     let unchecked = format!("{text}ssl.endpoint.identification.algorithm=\n");
-    let client = Client::told(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
+    let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
     for (pair, part) in [
-        (other.pair("broker", "127.0.0.1", 4000), "ssl.truststore"),
+        (other.issue("broker", "127.0.0.1", 4000), "ssl.truststore"),
         (
-            ca.pair("broker", "10.0.0.1", 4000),
+            ca.issue("broker", "10.0.0.1", 4000),
             "ssl.endpoint.identification.algorithm",
         ),
     ] {
-        let broker = Broker::protected(APIS, server(&pair, None)).await;
-        let (code, why) = client
-            .refused(&["topic", "list", "--bootstrap", &broker.address])
+        let broker = FakeBroker::serving_tls(APIS, server(&pair, None)).await;
+        let (code, reason) = client
+            .run_failing(&["topic", "list", "--bootstrap", &broker.address])
             .await;
         assert_eq!(code, Some(1));
-        assert!(why.contains("no TLS: ") && why.contains(part), "{why}");
+        assert!(reason.contains("no TLS: ") && reason.contains(part), "{reason}");
     }
-    let elsewhere = Broker::protected(APIS, server(&ca.pair("broker", "10.0.0.1", 4000), None)).await;
-    let client = Client::told(&[("ca.pem", &ca.pem), ("client.properties", &unchecked)]);
+    let elsewhere = FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "10.0.0.1", 4000), None)).await;
+    let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &unchecked)]);
     let listed = client
         .command(&["topic", "list", "--bootstrap", &elsewhere.address])
         .await;
@@ -259,8 +268,8 @@ async fn who_shows_the_wrong_certificate_is_not_spoken_to() {
 
 #[tokio::test]
 async fn who_speaks_another_protocol_than_the_listener_is_told_what_to_change() {
-    let ca = Authority::new("ca");
-    let protected = Broker::protected(APIS, server(&ca.pair("broker", "127.0.0.1", 4000), None)).await;
+    let ca = TestCa::new("ca");
+    let protected = FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), None)).await;
     let refused = protected.command(&["topic", "list"]).await;
     assert_eq!(refused.status.code(), Some(1));
     assert!(
@@ -269,14 +278,14 @@ async fn who_speaks_another_protocol_than_the_listener_is_told_what_to_change() 
         err(&refused)
     );
 
-    let plain = Broker::serving(APIS).await;
-    let text = tls_of("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
-    let client = Client::told(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
-    let (code, why) = client
-        .refused(&["topic", "list", "--bootstrap", &plain.address])
+    let plain = FakeBroker::serving(APIS).await;
+    let text = tls_properties("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
+    let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
+    let (code, reason) = client
+        .run_failing(&["topic", "list", "--bootstrap", &plain.address])
         .await;
     assert_eq!(code, Some(1));
-    assert!(why.contains("security.protocol=PLAINTEXT"), "{why}");
+    assert!(reason.contains("security.protocol=PLAINTEXT"), "{reason}");
 }
 
 #[tokio::test]
@@ -296,43 +305,45 @@ async fn a_file_that_is_wrong_ends_with_two_and_names_the_key() {
             "ssl.keystore.certificate.chain: ",
         ),
     ] {
-        let client = Client::told(&[("client.properties", text)]);
-        let (code, why) = client
-            .refused(&["topic", "list", "--bootstrap", "127.0.0.1:1"])
+        let client = Client::with_files(&[("client.properties", text)]);
+        let (code, reason) = client
+            .run_failing(&["topic", "list", "--bootstrap", "127.0.0.1:1"])
             .await;
-        assert_eq!(code, Some(2), "{why}");
+        assert_eq!(code, Some(2), "{reason}");
         assert!(
-            why.starts_with("millrace: client.properties: ") && why.contains(part),
-            "{why}"
+            reason.starts_with("millrace: client.properties: ") && reason.contains(part),
+            "{reason}"
         );
-        assert!(!why.contains("geheim"), "{why}");
+        assert!(!reason.contains("geheim"), "{reason}");
     }
-    let (code, why) = Client::told(&[]).refused(&["topic", "list"]).await;
-    assert_eq!(code, Some(2), "{why}");
-    assert!(why.starts_with("millrace: client.properties: "), "{why}");
+    let (code, reason) = Client::with_files(&[]).run_failing(&["topic", "list"]).await;
+    assert_eq!(code, Some(2), "{reason}");
+    assert!(reason.starts_with("millrace: client.properties: "), "{reason}");
 }
 
 #[tokio::test]
 async fn a_status_shows_when_certificates_end_and_a_check_complains_in_time() {
-    let ca = Authority::new("ca");
-    let text = tls_of("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
-    let client = Client::told(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
-    let broker = Broker::protected(APIS, server(&ca.pair("broker", "127.0.0.1", 4000), None)).await;
+    let ca = TestCa::new("ca");
+    let text = tls_properties("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
+    let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
+    let broker = FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), None)).await;
     let checked = client
         .command(&["status", "--check", "--json", "--bootstrap", &broker.address])
         .await;
     let certificates = json(&checked)["certificates"].clone();
-    let shown = certificates.as_array().unwrap().iter();
-    let shown = shown.filter(|one| one["of"][0] == "broker 1").collect::<Vec<_>>();
-    assert_eq!(shown.len(), 1, "{certificates}");
-    assert_eq!(shown[0]["subject"], "CN=broker");
-    assert_eq!(shown[0]["days_left"], 3_999, "a moment has passed");
+    let output = certificates.as_array().unwrap().iter();
+    let output = output
+        .filter(|one| one["of"][0] == "broker 1")
+        .collect::<Vec<_>>();
+    assert_eq!(output.len(), 1, "{certificates}");
+    assert_eq!(output[0]["subject"], "CN=broker");
+    assert_eq!(output[0]["days_left"], 3_999, "a moment has passed");
     assert!(!err(&checked).contains("certificate"), "{}", err(&checked));
 
-    let late = Broker::protected(APIS, server(&ca.pair("late", "127.0.0.1", 12), None)).await;
+    let late = FakeBroker::serving_tls(APIS, server(&ca.issue("late", "127.0.0.1", 12), None)).await;
     let line = ["status", "--check", "--bootstrap", &late.address];
-    let (code, why) = client.refused(&line).await;
+    let (code, reason) = client.run_failing(&line).await;
     assert_eq!(code, Some(1));
-    let told = "the certificate of CN=late (broker 1) ends in 11 days: replace it";
-    assert!(why.contains(told), "{why}");
+    let stderr_text = "the certificate of CN=late (broker 1) ends in 11 days: replace it";
+    assert!(reason.contains(stderr_text), "{reason}");
 }

@@ -14,7 +14,7 @@ use wire::messages::{
 use wire::{ErrorCode, Records};
 
 /// Nobody may join, as where the coordinator cannot write.
-pub fn not_joined() -> JoinGroupResponse {
+pub fn join_failure() -> JoinGroupResponse {
     JoinGroupResponse {
         error_code: ErrorCode::COORDINATOR_NOT_AVAILABLE,
         ..Default::default()
@@ -22,14 +22,14 @@ pub fn not_joined() -> JoinGroupResponse {
 }
 
 /// Too few replicas are in sync.
-pub fn not_written(asked: &ProduceRequest) -> ProduceResponse {
+pub fn produce_failure(request: &ProduceRequest) -> ProduceResponse {
     let partition = |partition: &PartitionProduceData| PartitionProduceResponse {
         index: partition.index,
         error_code: ErrorCode::NOT_ENOUGH_REPLICAS,
         base_offset: -1,
         ..Default::default()
     };
-    let responses = asked.topic_data.iter().map(|topic| TopicProduceResponse {
+    let responses = request.topic_data.iter().map(|topic| TopicProduceResponse {
         name: topic.name.clone(),
         topic_id: topic.topic_id,
         partition_responses: topic.partition_data.iter().map(partition).collect(),
@@ -41,8 +41,8 @@ pub fn not_written(asked: &ProduceRequest) -> ProduceResponse {
 }
 
 /// Each partition begins at 0 and ends at 1.
-pub fn offsets(asked: &ListOffsetsRequest) -> ListOffsetsResponse {
-    let topics = asked.topics.iter().map(|topic| ListOffsetsTopicResponse {
+pub fn list_offsets(request: &ListOffsetsRequest) -> ListOffsetsResponse {
+    let topics = request.topics.iter().map(|topic| ListOffsetsTopicResponse {
         name: topic.name.clone(),
         partitions: topic
             .partitions
@@ -61,7 +61,7 @@ pub fn offsets(asked: &ListOffsetsRequest) -> ListOffsetsResponse {
 }
 
 /// The one record, whose value is `v`, from offset 0; nothing from behind it. At offset 7 the disk fails.
-pub fn fetched(asked: &FetchRequest) -> FetchResponse {
+pub fn fetch(request: &FetchRequest) -> FetchResponse {
     let partition = |partition: &FetchPartition| {
         let mut batch = BatchBuilder::new(Codec::None);
         batch.append(1000, None, Some(b"v"), &[]);
@@ -88,7 +88,7 @@ pub fn fetched(asked: &FetchRequest) -> FetchResponse {
         partitions: topic.partitions.iter().map(partition).collect(),
     };
     FetchResponse {
-        responses: asked.topics.iter().map(topic).collect(),
+        responses: request.topics.iter().map(topic).collect(),
         ..Default::default()
     }
 }

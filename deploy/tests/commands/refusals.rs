@@ -3,7 +3,7 @@
 use wire::ApiKey;
 
 use crate::err;
-use crate::made_up::Broker;
+use crate::made_up::FakeBroker;
 
 /// They ended with what was wrong, and not with what to do.
 #[tokio::test]
@@ -14,8 +14,8 @@ async fn who_names_what_does_not_exist_is_told_what_does() {
         ApiKey::CreateTopics,
         ApiKey::DescribeConfigs,
     ];
-    let broker = Broker::serving(APIS).await;
-    for (line, told) in [
+    let broker = FakeBroker::serving(APIS).await;
+    for (line, stderr_text) in [
         (
             &["topic", "create", "misspelt", "--config", "retention.mss=5"][..],
             "misspelt: INVALID_CONFIG: unknown topic configuration: retention.mss; `millrace keys` says what there is to \
@@ -41,7 +41,7 @@ async fn who_names_what_does_not_exist_is_told_what_does() {
     ] {
         let refused = broker.command(line).await;
         assert_eq!(refused.status.code(), Some(1), "{line:?}");
-        assert_eq!(err(&refused), format!("millrace: {told}\n"), "{line:?}");
+        assert_eq!(err(&refused), format!("millrace: {stderr_text}\n"), "{line:?}");
     }
 }
 
@@ -52,7 +52,7 @@ async fn a_brokers_key_that_nobody_knows_is_kept_with_a_warning() {
         ApiKey::Metadata,
         ApiKey::IncrementalAlterConfigs,
     ];
-    let broker = Broker::serving(APIS).await;
+    let broker = FakeBroker::serving(APIS).await;
     let kept = broker
         .command(&["config", "set", "brokers", "log.retention.mss=5"])
         .await;
@@ -70,7 +70,7 @@ async fn who_asks_for_compaction_is_not_warned() {
         ApiKey::DescribeConfigs,
         ApiKey::IncrementalAlterConfigs,
     ];
-    let broker = Broker::serving(APIS).await;
+    let broker = FakeBroker::serving(APIS).await;
     for line in [
         &["config", "set", "topic:ours", "cleanup.policy=delete,compact"][..],
         &["topic", "create", "ours", "--config", "cleanup.policy=compact"],

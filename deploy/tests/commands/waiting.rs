@@ -6,18 +6,18 @@ use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStderr, ChildStdout, Command};
 use wire::ApiKey;
 
-use crate::made_up::Broker;
+use crate::made_up::FakeBroker;
 use crate::{err, out};
 
 /// A command that goes on, and the lines of its answer and of its complaints.
 struct Running {
     child: Child,
-    answer: Lines<BufReader<ChildStdout>>,
-    told: Lines<BufReader<ChildStderr>>,
+    stdout: Lines<BufReader<ChildStdout>>,
+    stderr: Lines<BufReader<ChildStderr>>,
 }
 
 impl Running {
-    fn begin(broker: &Broker, line: &[&str]) -> Self {
+    fn spawn(broker: &FakeBroker, line: &[&str]) -> Self {
         let mut child = Command::new(env!("CARGO_BIN_EXE_millrace"))
             .args(line)
             .args(["--bootstrap", &broker.address])
@@ -28,14 +28,14 @@ impl Running {
             .spawn()
             .unwrap();
         Self {
-            answer: BufReader::new(child.stdout.take().unwrap()).lines(),
-            told: BufReader::new(child.stderr.take().unwrap()).lines(),
+            stdout: BufReader::new(child.stdout.take().unwrap()).lines(),
+            stderr: BufReader::new(child.stderr.take().unwrap()).lines(),
             child,
         }
     }
 
-    async fn told(&mut self) -> String {
-        self.told.next_line().await.unwrap().unwrap()
+    async fn stderr(&mut self) -> String {
+        self.stderr.next_line().await.unwrap().unwrap()
     }
 }
 
@@ -49,11 +49,11 @@ async fn a_member_that_may_not_join_says_which_partition_takes_no_writes_and_goe
         ApiKey::FindCoordinator,
         ApiKey::JoinGroup,
     ];
-    let broker = Broker::serving(APIS).await;
-    let mut member = Running::begin(&broker, &["consume", "orders", "--group", "g"]);
+    let broker = FakeBroker::serving(APIS).await;
+    let mut member = Running::spawn(&broker, &["consume", "orders", "--group", "g"]);
 
     assert_eq!(
-        member.told().await,
+        member.stderr().await,
         "waiting: joining g: COORDINATOR_NOT_AVAILABLE: __consumer_offsets-0 takes no writes: 1 replica in sync (2), \
          min.insync.replicas is 2; bring back broker 1; `millrace status` shows more"
     );
@@ -70,21 +70,21 @@ async fn a_member_that_gives_up_says_what_kept_it_from_joining() {
         ApiKey::FindCoordinator,
         ApiKey::JoinGroup,
     ];
-    let broker = Broker::serving(APIS).await;
+    let broker = FakeBroker::serving(APIS).await;
     let line = ["consume", "orders", "--group", "g", "--timeout", "5"];
-    let given_up = broker.command(&line).await;
-    assert_eq!(given_up.status.code(), Some(1));
-    let told = err(&given_up);
-    let why = told.lines().last().unwrap();
+    let fenced = broker.command(&line).await;
+    assert_eq!(fenced.status.code(), Some(1));
+    let stderr_text = err(&fenced);
+    let reason = stderr_text.lines().last().unwrap();
     assert!(
-        why.starts_with(
+        reason.starts_with(
             "millrace: no record for 5 s; 0 records read; it waited: joining g: COORDINATOR_NOT_AVAILABLE: "
         ),
-        "{told}"
+        "{stderr_text}"
     );
     assert!(
-        why.contains("__consumer_offsets-0 takes no writes: 1 replica in sync (2)"),
-        "{told}"
+        reason.contains("__consumer_offsets-0 takes no writes: 1 replica in sync (2)"),
+        "{stderr_text}"
     );
 }
 
@@ -97,13 +97,13 @@ async fn a_reader_shows_what_has_a_leader_and_says_what_has_none() {
         ApiKey::ListOffsets,
         ApiKey::Fetch,
     ];
-    let broker = Broker::serving(APIS).await;
+    let broker = FakeBroker::serving(APIS).await;
     let line = ["consume", "orders", "--from-beginning", "--exit-at-end"];
-    let mut reader = Running::begin(&broker, &line);
+    let mut reader = Running::spawn(&broker, &line);
 
-    assert_eq!(reader.answer.next_line().await.unwrap().unwrap(), "v");
+    assert_eq!(reader.stdout.next_line().await.unwrap().unwrap(), "v");
     assert_eq!(
-        reader.told().await,
+        reader.stderr().await,
         "waiting: orders-1 has no leader; `millrace explain partition orders-1` says why"
     );
     assert_eq!(reader.child.try_wait().unwrap(), None, "it waits");
@@ -124,11 +124,11 @@ async fn a_reader_shows_what_has_a_leader_and_says_what_has_none() {
 #[tokio::test]
 async fn a_reader_that_is_refused_for_long_says_by_what() {
     const APIS: &[ApiKey] = &[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::Fetch];
-    let broker = Broker::serving(APIS).await;
+    let broker = FakeBroker::serving(APIS).await;
     let line = ["consume", "orders", "--partition", "0", "--offset", "7"];
-    let mut reader = Running::begin(&broker, &line);
+    let mut reader = Running::spawn(&broker, &line);
     assert_eq!(
-        reader.told().await,
+        reader.stderr().await,
         "waiting: orders-0: KAFKA_STORAGE_ERROR; `millrace status` shows more"
     );
     assert_eq!(reader.child.try_wait().unwrap(), None, "it waits");
@@ -137,10 +137,10 @@ async fn a_reader_that_is_refused_for_long_says_by_what() {
 /// Without controllers it was silent for half a minute.
 #[tokio::test]
 async fn a_question_that_is_not_answered_for_long_is_named_with_whom_it_waits_for() {
-    let broker = Broker::serving(&[ApiKey::ApiVersions, ApiKey::CreateTopics]).await;
-    let mut command = Running::begin(&broker, &["topic", "create", "stuck"]);
+    let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::CreateTopics]).await;
+    let mut command = Running::spawn(&broker, &["topic", "create", "stuck"]);
     assert_eq!(
-        command.told().await,
+        command.stderr().await,
         format!(
             "waiting: {} has not answered CreateTopics yet; the controllers have to do with it: `millrace status` shows \
              whether one leads",
@@ -153,7 +153,7 @@ async fn a_question_that_is_not_answered_for_long_is_named_with_whom_it_waits_fo
 /// The broker's own words took the place of what to do.
 #[tokio::test]
 async fn a_change_that_is_not_done_in_time_ends_with_the_next_step() {
-    let broker = Broker::serving(&[ApiKey::ApiVersions, ApiKey::CreateTopics]).await;
+    let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::CreateTopics]).await;
     let late = broker.command(&["topic", "create", "late"]).await;
     assert_eq!(late.status.code(), Some(1));
     assert_eq!(
@@ -172,7 +172,7 @@ async fn records_that_too_few_replicas_take_are_given_up_with_who_is_missing() {
         ApiKey::DescribeConfigs,
         ApiKey::Produce,
     ];
-    let broker = Broker::serving(APIS).await;
+    let broker = FakeBroker::serving(APIS).await;
     let line = [
         "produce",
         "orders",
@@ -188,10 +188,10 @@ async fn records_that_too_few_replicas_take_are_given_up_with_who_is_missing() {
         .args(["--bootstrap", &broker.address])
         .env_clear()
         .stdin(one_line());
-    let given_up = producer.output().await.unwrap();
-    assert_eq!(given_up.status.code(), Some(1));
+    let fenced = producer.output().await.unwrap();
+    assert_eq!(fenced.status.code(), Some(1));
     assert_eq!(
-        err(&given_up),
+        err(&fenced),
         "millrace: not written within 0 s: orders-0: NOT_ENOUGH_REPLICAS: orders-0 takes no writes: 1 replica in sync (2), \
          min.insync.replicas is 2; broker 1 is there and not in sync yet; `millrace status` shows more\n"
     );
@@ -200,42 +200,43 @@ async fn records_that_too_few_replicas_take_are_given_up_with_who_is_missing() {
 /// The time was looked at between attempts only, and the connection's own limit ended the first.
 #[tokio::test]
 async fn a_leader_that_never_answers_is_given_up_when_the_time_is_over() {
-    let broker = Broker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::Produce]).await;
+    let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::Produce]).await;
     let mut producer = Command::new(env!("CARGO_BIN_EXE_millrace"));
     producer
         .args("produce orders --partition 0 --acks 1 --timeout 5 --bootstrap".split(' '))
         .arg(&broker.address);
-    let given_up = producer.env_clear().stdin(one_line()).output().await.unwrap();
-    assert_eq!(given_up.status.code(), Some(1));
-    let told = err(&given_up);
+    let fenced = producer.env_clear().stdin(one_line()).output().await.unwrap();
+    assert_eq!(fenced.status.code(), Some(1));
+    let stderr_text = err(&fenced);
     assert!(
-        told.contains("not written within 5 s: the leader of orders-0 has not answered, and may still"),
-        "{told}"
+        stderr_text
+            .contains("not written within 5 s: the leader of orders-0 has not answered, and may still"),
+        "{stderr_text}"
     );
 }
 
 /// It was called failed, and carried out when the controllers came back.
 #[tokio::test]
 async fn a_change_without_an_answer_is_said_to_be_open() {
-    let broker = Broker::serving(&[
+    let broker = FakeBroker::serving(&[
         ApiKey::ApiVersions,
         ApiKey::Metadata,
         ApiKey::IncrementalAlterConfigs,
     ])
     .await;
-    let told = err(&broker
+    let stderr_text = err(&broker
         .command(&["config", "set", "topic:lost", "retention.ms=1"])
         .await);
     assert!(
-        told.contains("did not answer") && told.contains("may be made all the same"),
-        "{told}"
+        stderr_text.contains("did not answer") && stderr_text.contains("may be made all the same"),
+        "{stderr_text}"
     );
 }
 
 #[tokio::test]
 async fn a_name_that_cannot_be_sent_is_not_taken_for_a_broker_that_is_away() {
-    let broker = Broker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::FindCoordinator]).await;
-    let told = err(&broker
+    let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::FindCoordinator]).await;
+    let stderr_text = err(&broker
         .command(&[
             "consume",
             "orders",
@@ -245,14 +246,17 @@ async fn a_name_that_cannot_be_sent_is_not_taken_for_a_broker_that_is_away() {
             &"g".repeat(40_000),
         ])
         .await);
-    assert!(told.starts_with("millrace: this cannot be sent: "), "{told:.200}");
+    assert!(
+        stderr_text.starts_with("millrace: this cannot be sent: "),
+        "{stderr_text:.200}"
+    );
 }
 
 /// The last commit went by another connection, and an older one that was still on its way took the group back.
 #[tokio::test]
 async fn no_commit_overtakes_one_that_is_not_answered() {
     use ApiKey::*;
-    let broker = Broker::serving(&[
+    let broker = FakeBroker::serving(&[
         ApiVersions,
         Metadata,
         FindCoordinator,
@@ -264,7 +268,7 @@ async fn no_commit_overtakes_one_that_is_not_answered() {
         Fetch,
     ])
     .await;
-    let ended = broker
+    let exited = broker
         .command(&[
             "consume",
             "orders",
@@ -276,8 +280,8 @@ async fn no_commit_overtakes_one_that_is_not_answered() {
             "6",
         ])
         .await;
-    assert!(err(&ended).contains("may not be committed"), "{ended:?}");
-    assert_eq!(broker.asked(), ["OffsetCommit "]);
+    assert!(err(&exited).contains("may not be committed"), "{exited:?}");
+    assert_eq!(broker.requests(), ["OffsetCommit "]);
 }
 
 /// Standard input of one line.

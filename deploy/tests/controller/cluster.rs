@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use crate::support::{Controllers, Session, cut, eventually, follow, registration};
+use crate::support::{Controllers, Session, eventually, follow, registration, truncate};
 use millrace_proto::v1;
 use millrace_proto::v1::admin_client::AdminClient;
 use millrace_proto::v1::controller_says::Says;
@@ -18,8 +18,8 @@ fn batches(events: &[v1::FollowEvent]) -> Vec<bytes::Bytes> {
 }
 
 /// Follows everything below `end`.
-async fn log_below(controllers: &Controllers, at: usize, end: i64) -> Vec<bytes::Bytes> {
-    let events = follow(controllers.channel(at), 0, 0, |event| match &event.event {
+async fn log_below(controllers: &Controllers, index: usize, end: i64) -> Vec<bytes::Bytes> {
+    let events = follow(controllers.channel(index), 0, 0, |event| match &event.event {
         Some(Event::Progress(progress)) => end <= progress.committed_end,
         _ => false,
     })
@@ -37,8 +37,8 @@ async fn three_controllers_agree_on_one_log_and_every_one_serves_it() {
     let end = controllers.committed_end(active).await;
 
     let mut logs = Vec::new();
-    for at in 0..3 {
-        let mut log = log_below(&controllers, at, end).await;
+    for index in 0..3 {
+        let mut log = log_below(&controllers, index, end).await;
         let below = |bytes: &bytes::Bytes| {
             metadata::batch::MetadataBatch::decode(bytes)
                 .unwrap()
@@ -96,13 +96,13 @@ async fn a_leader_that_is_asked_to_stop_hands_over_first() {
     for round in 0..3 {
         let active = controllers.active().await;
         let term = controllers.status(active).await.unwrap().term;
-        let asked = Instant::now();
+        let request = Instant::now();
         controllers.terminate(active);
-        let left = asked.elapsed().as_millis();
+        let left = request.elapsed().as_millis();
         controllers.register(30 + round).await;
         println!(
             "SIGTERM of the active controller: gone after {left} ms, next commit after {} ms",
-            asked.elapsed().as_millis()
+            request.elapsed().as_millis()
         );
         let next = controllers.active().await;
         let now = controllers.status(next).await.unwrap().term;
@@ -119,11 +119,11 @@ async fn controllers_that_stop_together_warn_of_nothing() {
     controllers.active().await;
     controllers.register(1).await;
 
-    (0..3).for_each(|at| controllers.signal(at, "TERM"));
-    (0..3).for_each(|at| controllers.terminate(at));
+    (0..3).for_each(|index| controllers.signal(index, "TERM"));
+    (0..3).for_each(|index| controllers.terminate(index));
 
-    for at in 0..3 {
-        let log = std::fs::read_to_string(controllers.dir.path().join(format!("{at}.log"))).unwrap();
+    for index in 0..3 {
+        let log = std::fs::read_to_string(controllers.dir.path().join(format!("{index}.log"))).unwrap();
         let (_, end) = log.split_once("stopping").expect("it stops in order");
         assert!(!end.contains(" WARN ") && !end.contains("ERROR"), "{log}");
     }
@@ -134,8 +134,8 @@ async fn a_whole_quorum_that_was_killed_comes_back_with_its_log() {
     let mut controllers = Controllers::start(3);
     controllers.active().await;
     let epoch = controllers.register(1).await;
-    (0..3).for_each(|at| controllers.kill(at));
-    (0..3).for_each(|at| controllers.run(at));
+    (0..3).for_each(|index| controllers.kill(index));
+    (0..3).for_each(|index| controllers.run(index));
 
     let later = controllers.register(2).await;
 
@@ -146,8 +146,8 @@ async fn a_whole_quorum_that_was_killed_comes_back_with_its_log() {
 async fn one_of_three_alone_is_not_active() {
     let mut controllers = Controllers::start(3);
     let active = controllers.active().await;
-    let others: Vec<usize> = (0..3).filter(|at| *at != active).collect();
-    others.iter().for_each(|at| controllers.kill(*at));
+    let others: Vec<usize> = (0..3).filter(|index| *index != active).collect();
+    others.iter().for_each(|index| controllers.kill(*index));
 
     eventually("it steps down", async || {
         controllers.status(active).await.filter(|status| !status.active)
@@ -187,12 +187,12 @@ async fn a_session_on_the_active_controller_moves_when_it_steps_down() {
     let mut controllers = Controllers::start(3);
     let active = controllers.active().await;
     let mut session = Session::open(controllers.channel(active)).await.unwrap();
-    session.say(registration(1)).await;
-    assert!(matches!(session.hear().await, Some(Says::Registered(_))));
+    session.send(registration(1)).await;
+    assert!(matches!(session.receive().await, Some(Says::Registered(_))));
 
     controllers.terminate(active);
 
-    assert!(matches!(session.hear().await, Some(Says::Moved(_))));
+    assert!(matches!(session.receive().await, Some(Says::Moved(_))));
 }
 
 #[tokio::test]
@@ -224,7 +224,7 @@ async fn a_controller_that_lost_its_disk_comes_back_as_a_new_incarnation() {
     let id = 101 + i32::try_from(lost).unwrap();
     let before = directory_of(&controllers, active, id).await;
     controllers.kill(lost);
-    std::fs::remove_dir_all(controllers.data(lost)).unwrap();
+    std::fs::remove_dir_all(controllers.data_dir(lost)).unwrap();
     controllers.run(lost);
 
     eventually("it has its vote again", async || {
@@ -246,8 +246,8 @@ async fn a_damaged_store_is_set_aside_while_the_others_lead() {
     controllers.register(1).await;
     let damaged = (active + 1) % 3;
     controllers.kill(damaged);
-    cut(
-        &controllers.data(damaged).join("__cluster_metadata-0/raft/db"),
+    truncate(
+        &controllers.data_dir(damaged).join("__cluster_metadata-0/raft/db"),
         300,
     );
     controllers.run(damaged);
@@ -260,14 +260,14 @@ async fn a_damaged_store_is_set_aside_while_the_others_lead() {
     .await;
 
     let kept = controllers
-        .data(damaged)
+        .data_dir(damaged)
         .join("damaged-1/__cluster_metadata-0/raft/db");
     assert!(kept.exists(), "what was damaged is kept");
 }
 
-async fn directory_of(controllers: &Controllers, at: usize, id: i32) -> String {
+async fn directory_of(controllers: &Controllers, index: usize, id: i32) -> String {
     eventually("the voter is known", async || {
-        let voters = controllers.status(at).await?.voters;
+        let voters = controllers.status(index).await?.voters;
         Some(voters.into_iter().find(|voter| voter.id == id)?.directory)
     })
     .await
@@ -290,25 +290,25 @@ async fn a_follower_resumes_where_it_was_and_another_lineage_gets_a_snapshot() {
 
     assert_eq!(batches(&resumed)[0], log[1]);
     assert!(matches!(&other[0].event, Some(Event::Hello(hello)) if hello.lineage_differs));
-    assert!(matches!(&other[1].event, Some(Event::Snapshot(piece)) if end <= piece.next_offset));
+    assert!(matches!(&other[1].event, Some(Event::Snapshot(chunk)) if end <= chunk.next_offset));
 }
 
 /// Registers broker 1 and brings it into service, with this incarnation; returns its session and where it stands.
-async fn serving(controllers: &Controllers, at: usize, incarnation: u128) -> (Session, i64) {
+async fn register_unfenced(controllers: &Controllers, index: usize, incarnation: u128) -> (Session, i64) {
     eventually("the broker is in service", async || {
-        let mut session = Session::open(controllers.channel(at)).await?;
+        let mut session = Session::open(controllers.channel(index)).await?;
         let mut registration = registration(1);
         if let v1::broker_says::Says::Register(message) = &mut registration {
             message.incarnation = ids::Uuid::from_random_bits(incarnation).to_string();
         }
-        session.say(registration).await;
-        let Some(Says::Registered(registered)) = session.hear().await else {
+        session.send(registration).await;
+        let Some(Says::Registered(registered)) = session.receive().await else {
             return None;
         };
         let applied_end = registered.epoch + 1;
-        session.say(heartbeat(registered.epoch, applied_end)).await;
-        match session.hear().await? {
-            Says::Heartbeat(standing) if !standing.is_fenced => Some((session, applied_end)),
+        session.send(heartbeat(registered.epoch, applied_end)).await;
+        match session.receive().await? {
+            Says::Heartbeat(status) if !status.is_fenced => Some((session, applied_end)),
             _ => None,
         }
     })
@@ -328,7 +328,7 @@ fn heartbeat(epoch: i64, applied_end: i64) -> v1::broker_says::Says {
 async fn the_active_controller_says_who_has_caught_up_and_who_observes() {
     let controllers = Controllers::start(3);
     let active = controllers.active().await;
-    let (_session, applied_end) = serving(&controllers, active, 1 << 90).await;
+    let (_session, applied_end) = register_unfenced(&controllers, active, 1 << 90).await;
 
     let status = eventually("all voters have caught up", async || {
         let status = controllers.status(active).await?;
@@ -340,8 +340,8 @@ async fn the_active_controller_says_who_has_caught_up_and_who_observes() {
     })
     .await;
 
-    let own = status.voters.iter().find(|voter| voter.id == status.id).unwrap();
-    assert_eq!((own.last_fetch_ms, own.last_caught_up_ms), (Some(0), Some(0)));
+    let base = status.voters.iter().find(|voter| voter.id == status.id).unwrap();
+    assert_eq!((base.last_fetch_ms, base.last_caught_up_ms), (Some(0), Some(0)));
     assert!(status.voters.iter().all(|voter| voter.log_end.is_some()));
     let observer = &status.observers[0];
     assert_eq!((observer.id, observer.log_end), (1, applied_end));
@@ -352,16 +352,16 @@ async fn the_active_controller_says_who_has_caught_up_and_who_observes() {
 async fn after_a_kill_of_everything_a_restarted_broker_does_not_wait_for_its_old_session() {
     let mut controllers = Controllers::start(1);
     controllers.active().await;
-    let (session, _) = serving(&controllers, 0, 1 << 90).await;
+    let (session, _) = register_unfenced(&controllers, 0, 1 << 90).await;
     controllers.kill(0);
     drop(session);
     controllers.run(0);
     controllers.active().await;
-    let began = Instant::now();
+    let started = Instant::now();
 
-    serving(&controllers, 0, 1 << 91).await;
+    register_unfenced(&controllers, 0, 1 << 91).await;
 
-    let took = began.elapsed();
+    let took = started.elapsed();
     println!(
         "in service again {} ms after a controller was active",
         took.as_millis()

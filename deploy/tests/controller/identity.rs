@@ -11,8 +11,8 @@ use millrace_proto::v1::follow_event::Event;
 use crate::support::{Controllers, Session, eventually, follow, registration};
 
 /// Waits until every controller has a vote, and this one under another directory than before.
-async fn votes_anew(controllers: &Controllers, at: usize, before: &str) {
-    let id = 101 + i32::try_from(at).unwrap();
+async fn wait_for_new_voter(controllers: &Controllers, index: usize, before: &str) {
+    let id = 101 + i32::try_from(index).unwrap();
     eventually("it has its vote again", async || {
         let status = controllers.status(controllers.active().await).await?;
         let voter = status.voters.iter().find(|voter| voter.id == id)?;
@@ -21,16 +21,16 @@ async fn votes_anew(controllers: &Controllers, at: usize, before: &str) {
     .await;
 }
 
-async fn directory_of(controllers: &Controllers, at: usize) -> String {
-    let id = 101 + i32::try_from(at).unwrap();
+async fn directory_of(controllers: &Controllers, index: usize) -> String {
+    let id = 101 + i32::try_from(index).unwrap();
     eventually("the voter is known", async || {
-        let voters = controllers.status(at).await?.voters;
+        let voters = controllers.status(index).await?.voters;
         Some(voters.into_iter().find(|voter| voter.id == id)?.directory)
     })
     .await
 }
 
-fn cut_in_half(path: &Path) {
+fn truncate_to_half(path: &Path) {
     let file = File::options().write(true).open(path).unwrap();
     file.set_len(file.metadata().unwrap().len() / 2).unwrap();
 }
@@ -39,14 +39,14 @@ fn cut_in_half(path: &Path) {
 async fn a_controller_whose_meta_properties_was_cut_votes_again() {
     let mut controllers = Controllers::start(3);
     let active = controllers.active().await;
-    let at = (active + 1) % 3;
-    let before = directory_of(&controllers, at).await;
-    controllers.terminate(at);
-    cut_in_half(&controllers.data(at).join("meta.properties"));
+    let index = (active + 1) % 3;
+    let before = directory_of(&controllers, index).await;
+    controllers.terminate(index);
+    truncate_to_half(&controllers.data_dir(index).join("meta.properties"));
 
-    controllers.run(at);
+    controllers.run(index);
 
-    votes_anew(&controllers, at, &before).await;
+    wait_for_new_voter(&controllers, index, &before).await;
     controllers.kill((active + 2) % 3);
     controllers.register(1).await;
 }
@@ -58,8 +58,8 @@ async fn a_damaged_controller_waits_for_the_others_to_lead() {
     controllers.active().await;
     controllers.register(1).await;
     let before = directory_of(&controllers, 2).await;
-    (0..3).for_each(|at| controllers.kill(at));
-    File::create(controllers.data(2).join("metadata.floor")).unwrap();
+    (0..3).for_each(|index| controllers.kill(index));
+    File::create(controllers.data_dir(2).join("metadata.floor")).unwrap();
 
     controllers.run(2);
     eventually("it found the damage", async || {
@@ -70,18 +70,18 @@ async fn a_damaged_controller_waits_for_the_others_to_lead() {
     controllers.run(0);
     controllers.run(1);
 
-    votes_anew(&controllers, 2, &before).await;
+    wait_for_new_voter(&controllers, 2, &before).await;
 }
 
 /// What the controller answers to a broker that followed this.
-async fn answer(controllers: &Controllers, broker: i32, followed: v1::Followed) -> Says {
+async fn register_response(controllers: &Controllers, broker: i32, followed: v1::Followed) -> Says {
     let mut session = Session::open(controllers.channel(0)).await.unwrap();
     let mut registration = registration(broker);
     if let Said::Register(message) = &mut registration {
         message.followed = Some(followed);
     }
-    session.say(registration).await;
-    session.hear().await.unwrap()
+    session.send(registration).await;
+    session.receive().await.unwrap()
 }
 
 /// The only controller of a cluster may lose its disk, and found another one under the same id; or it may be put back to an
@@ -102,14 +102,14 @@ async fn a_broker_that_followed_another_history_is_refused_with_the_next_step() 
         last_term,
     };
     let ours = hello.founding.clone().expect("it was founded by this release");
-    let strangers = [
+    let outsiders = [
         (2, followed("another", 0, 0)),
         (3, followed(&ours, end + 1_000_000, 1)),
         (4, followed(&ours, end, 77)),
     ];
-    for (broker, stranger) in strangers {
-        let Says::Refused(refusal) = answer(&controllers, broker, stranger.clone()).await else {
-            panic!("taken: {stranger:?}");
+    for (broker, outsider) in outsiders {
+        let Says::Refused(refusal) = register_response(&controllers, broker, outsider.clone()).await else {
+            panic!("taken: {outsider:?}");
         };
         assert_eq!(refusal.kind(), v1::RefusalKind::Unavailable);
         assert!(
@@ -119,13 +119,13 @@ async fn a_broker_that_followed_another_history_is_refused_with_the_next_step() 
     }
 
     let term = controllers.status(0).await.unwrap().term;
-    let known = answer(&controllers, 5, followed(&ours, end, term)).await;
+    let known = register_response(&controllers, 5, followed(&ours, end, term)).await;
     assert!(matches!(known, Says::Registered(_)));
-    let grown = answer(&controllers, 3, followed(&ours, end, term)).await;
+    let grown = register_response(&controllers, 3, followed(&ours, end, term)).await;
     assert!(
         matches!(grown, Says::Refused(_)),
         "the log has grown, and is still another one"
     );
-    let without_a_past = answer(&controllers, 3, followed(&ours, 0, 0)).await;
-    assert!(matches!(without_a_past, Says::Registered(_)));
+    let without_lineage = register_response(&controllers, 3, followed(&ours, 0, 0)).await;
+    assert!(matches!(without_lineage, Says::Registered(_)));
 }

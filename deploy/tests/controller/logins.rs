@@ -17,43 +17,43 @@ use tls::Tls;
 use crate::support::{Controllers, eventually};
 
 /// What one way to log in takes.
-struct Way {
+struct SaslSetup {
     mechanism: &'static str,
     module: &'static str,
     /// What controllers know of users, beside what they log in with themselves.
     users: &'static str,
-    more: &'static [&'static str],
+    extra_settings: &'static [&'static str],
 }
 
-const PLAIN: Way = Way {
+const PLAIN: SaslSetup = SaslSetup {
     mechanism: "PLAIN",
     module: "org.apache.kafka.common.security.plain.PlainLoginModule",
     users: " user_controller=\"one\" user_broker=\"two\" user_shop=\"three\"",
-    more: &[],
+    extra_settings: &[],
 };
 
-const SCRAM: Way = Way {
+const SCRAM: SaslSetup = SaslSetup {
     mechanism: "SCRAM-SHA-512",
     module: "org.apache.kafka.common.security.scram.ScramLoginModule",
     users: "",
-    more: &[
+    extra_settings: &[
         "initial.scram.credentials=SCRAM-SHA-512=[name=controller,password=one];\
              SCRAM-SHA-512=[name=broker,password=two];SCRAM-SHA-512=[name=shop,password=three]",
     ],
 };
 
-impl Way {
+impl SaslSetup {
     /// What a node is told that logs in so.
     fn settings(&self, dir: &Path, user: &str, password: &str, users: &str) -> Vec<String> {
-        let Way {
+        let SaslSetup {
             mechanism, module, ..
         } = self;
-        let small = mechanism.to_lowercase();
+        let lowercase = mechanism.to_lowercase();
         vec![
             "listener.security.protocol.map=CONTROLLER:SASL_SSL,PLAINTEXT:PLAINTEXT".to_owned(),
             format!("sasl.mechanism.controller.protocol={mechanism}"),
             format!(
-                "listener.name.controller.{small}.sasl.jaas.config={module} required username=\"{user}\" \
+                "listener.name.controller.{lowercase}.sasl.jaas.config={module} required username=\"{user}\" \
                  password=\"{password}\"{users};"
             ),
             "ssl.truststore.type=PEM".to_owned(),
@@ -72,11 +72,11 @@ impl Way {
             "ssl.keystore.type=PEM".to_owned(),
             format!("ssl.keystore.location={}", dir.join("controller.pem").display()),
         ]);
-        settings.extend(self.more.iter().map(|&pair| pair.to_owned()));
+        settings.extend(self.extra_settings.iter().map(|&pair| pair.to_owned()));
         let settings: Vec<&str> = settings.iter().map(String::as_str).collect();
         controllers.set(&settings);
-        controllers.nodes = Some(self.caller(&dir, "broker", "two"));
-        (0..3).for_each(|at| controllers.run(at));
+        controllers.security = Some(self.caller(&dir, "broker", "two"));
+        (0..3).for_each(|index| controllers.run(index));
         controllers
     }
 
@@ -93,14 +93,15 @@ impl Way {
         assert_eq!((config.role(), config.node_id()), (Role::Broker, NodeId(9)));
         let settings = BrokerSettings::from_config(&config).unwrap();
         let tls = Tls::open(&settings.controller_tls.unwrap()).unwrap();
-        let login: SaslClientSettings = settings.controller_sasl.unwrap();
+        let sasl_settings: SaslClientSettings = settings.controller_sasl.unwrap();
         let with = SaslCredentials::Password {
             user: user.to_owned(),
             password: Secret::new(password),
         };
-        assert_eq!(login.credentials, with);
+        assert_eq!(sasl_settings.credentials, with);
         let fetch: sasl::FetchFn = Arc::new(|_| Box::pin(async { Err("nothing is fetched".to_owned()) }));
-        NodeSecurity::new(Some(tls), &[Principal::user("controller")]).with_sasl_client(&login, &fetch)
+        NodeSecurity::new(Some(tls), &[Principal::user("controller")])
+            .with_sasl_client(&sasl_settings, &fetch)
     }
 
     fn broker(&self, controllers: &Controllers, password: &str) -> Broker {
@@ -142,11 +143,11 @@ fn certificates(dir: &Path) {
     let mut params = CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.distinguished_name.push(DnType::CommonName, "authority");
-    let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-    std::fs::write(dir.join("authority.pem"), authority.pem()).unwrap();
+    let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+    std::fs::write(dir.join("authority.pem"), ca.pem()).unwrap();
     let key = KeyPair::generate().unwrap();
     let params = CertificateParams::new(vec!["127.0.0.1".into()]).unwrap();
-    let certificate = params.signed_by(&key, &authority).unwrap();
+    let certificate = params.signed_by(&key, &ca).unwrap();
     std::fs::write(
         dir.join("controller.pem"),
         key.serialize_pem() + &certificate.pem(),
@@ -159,36 +160,36 @@ fn log(controllers: &Controllers, name: &str) -> String {
 }
 
 /// Why somebody does not come in, as he hears it.
-async fn refused(controllers: &mut Controllers, caller: NodeSecurity) -> String {
-    let usual = controllers.nodes.replace(caller);
+async fn rejection_reason(controllers: &mut Controllers, caller: NodeSecurity) -> String {
+    let usual = controllers.security.replace(caller);
     let mut client = MetadataClient::new(controllers.channel(0));
-    controllers.nodes = usual;
+    controllers.security = usual;
     let status = client.status(StatusRequest {}).await.unwrap_err();
     format!("{status:?}")
 }
 
-async fn nodes_form_a_cluster(way: &Way) {
-    let mut controllers = way.controllers();
+async fn nodes_form_a_cluster(sasl_setup: &SaslSetup) {
+    let mut controllers = sasl_setup.controllers();
     let dir = controllers.dir.path().to_owned();
     let active = controllers.active().await;
-    let _broker = way.broker(&controllers, "two");
+    let _broker = sasl_setup.broker(&controllers, "two");
     eventually("the broker follows", async || {
         let observers = controllers.status(active).await?.observers;
         observers.iter().any(|observer| observer.id == 1).then_some(())
     })
     .await;
 
-    let stranger = refused(&mut controllers, way.caller(&dir, "shop", "three")).await;
+    let outsider = rejection_reason(&mut controllers, sasl_setup.caller(&dir, "shop", "three")).await;
     assert!(
-        stranger.contains("User:shop is no node of this cluster"),
-        "{stranger}"
+        outsider.contains("User:shop is no node of this cluster"),
+        "{outsider}"
     );
-    let wrong = refused(&mut controllers, way.caller(&dir, "broker", "hunter2")).await;
+    let wrong = rejection_reason(&mut controllers, sasl_setup.caller(&dir, "broker", "hunter2")).await;
     assert!(wrong.contains("Authentication failed"), "{wrong}");
     eventually("the controller tells of both", async || {
         let log = log(&controllers, "0.log");
-        let tells = log.contains("User:shop is no node") && log.contains("the login of broker failed");
-        tells.then_some(())
+        let is_logged = log.contains("User:shop is no node") && log.contains("the login of broker failed");
+        is_logged.then_some(())
     })
     .await;
     assert!(!log(&controllers, "0.log").contains("hunter2"));
@@ -215,12 +216,12 @@ async fn controllers_with_two_passwords_say_so_at_both_ends() {
     controllers.set(&other.iter().map(String::as_str).collect::<Vec<_>>());
     controllers.run(2);
     eventually("each says so", async || {
-        let is_told = |name| {
+        let is_reported = |name| {
             let log = log(&controllers, name);
             log.contains("another controller does not let this one in")
                 && log.contains("the login of controller failed")
         };
-        (is_told("0.log") && is_told("2.log")).then_some(())
+        (is_reported("0.log") && is_reported("2.log")).then_some(())
     })
     .await;
 }

@@ -9,11 +9,11 @@ use rustix::pipe::fcntl_getpipe_size;
 use crate::support::Controllers;
 
 /// It leads, decides and stops; `lose` is what happens to its log meanwhile.
-async fn works_with(log: impl Into<Stdio>, lose: impl FnOnce()) {
+async fn run_with_log(log: impl Into<Stdio>, break_log: impl FnOnce()) {
     let mut controllers = Controllers::configured(1);
     controllers.run_logging_to(0, log);
     controllers.active().await;
-    lose();
+    break_log();
     for broker in 1..20 {
         controllers.register(broker).await;
     }
@@ -23,13 +23,13 @@ async fn works_with(log: impl Into<Stdio>, lose: impl FnOnce()) {
 #[tokio::test]
 async fn the_reader_of_its_pipe_has_gone() {
     let (reader, writer) = pipe().unwrap();
-    works_with(writer, || drop(reader)).await;
+    run_with_log(writer, || drop(reader)).await;
 }
 
 #[tokio::test]
 async fn the_disk_of_its_log_is_full() {
     let full = File::options().write(true).open("/dev/full").unwrap();
-    works_with(full, || ()).await;
+    run_with_log(full, || ()).await;
 }
 
 /// It waited for the reader, and nobody was served meanwhile.
@@ -38,11 +38,11 @@ async fn the_reader_of_its_pipe_sleeps() {
     let (mut reader, mut writer) = pipe().unwrap();
     let size = fcntl_getpipe_size(&writer).unwrap();
     writer.write_all(&vec![b'\n'; size]).unwrap();
-    works_with(writer, || ()).await;
-    let mut said = String::new();
-    reader.read_to_string(&mut said).unwrap();
+    run_with_log(writer, || ()).await;
+    let mut output_text = String::new();
+    reader.read_to_string(&mut output_text).unwrap();
     assert!(
-        said.ends_with("stopped\n"),
-        "whoever wakes up later sees how it ended: {said}"
+        output_text.ends_with("stopped\n"),
+        "whoever wakes up later sees how it ended: {output_text}"
     );
 }

@@ -3,7 +3,7 @@
 use crate::support::{Controllers, eventually};
 
 /// The body of the answer, once it has this status.
-async fn ask(port: u16, path: &str, status: u16) -> Option<String> {
+async fn http_get(port: u16, path: &str, status: u16) -> Option<String> {
     let response = net::http::get(("127.0.0.1", port), path, std::time::Duration::from_mins(1)).await;
     let (found, body) = response.ok()?;
     (found == status).then_some(body)
@@ -21,11 +21,11 @@ async fn one_controller_is_active_and_all_are_ready_while_there_is_a_quorum() {
     controllers.register(7).await;
 
     let mut sum = 0.0;
-    for at in 0..3 {
-        let port = controllers.metrics(at).await;
-        eventually("it is ready", async || ask(port, "/readyz", 200).await).await;
+    for index in 0..3 {
+        let port = controllers.metrics_port(index).await;
+        eventually("it is ready", async || http_get(port, "/readyz", 200).await).await;
         let text = eventually("it has seen the broker", async || {
-            let text = ask(port, "/metrics", 200).await?;
+            let text = http_get(port, "/metrics", 200).await?;
             let fenced = value(&text, "kafka_controller_kafkacontroller_fencedbrokercount");
             (fenced == Some(1.0)).then_some(text)
         })
@@ -43,17 +43,17 @@ async fn one_controller_is_active_and_all_are_ready_while_there_is_a_quorum() {
     assert!((0.9..1.1).contains(&sum), "one is active, not {sum}");
 
     // Without a majority nothing is committed, and the one that is left says so.
-    let left = (0..3).find(|at| *at != active).unwrap();
+    let left = (0..3).find(|index| *index != active).unwrap();
     (0..3)
-        .filter(|at| *at != left)
-        .for_each(|at| controllers.kill(at));
-    let port = controllers.metrics(left).await;
-    let why = eventually("it is not ready", async || ask(port, "/readyz", 503).await).await;
+        .filter(|index| *index != left)
+        .for_each(|index| controllers.kill(index));
+    let port = controllers.metrics_port(left).await;
+    let reason = eventually("it is not ready", async || http_get(port, "/readyz", 503).await).await;
     assert!(
-        why.contains("no leader is known")
-            || why.contains("nothing was committed")
-            || why.contains("not caught up"),
-        "{why}"
+        reason.contains("no leader is known")
+            || reason.contains("nothing was committed")
+            || reason.contains("not caught up"),
+        "{reason}"
     );
-    eventually("it is alive", async || ask(port, "/livez", 200).await).await;
+    eventually("it is alive", async || http_get(port, "/livez", 200).await).await;
 }

@@ -2,14 +2,14 @@
 
 use std::process::Command;
 
-use crate::support::{Controllers, cut, eventually};
+use crate::support::{Controllers, eventually, truncate};
 
 /// Runs a controller that must refuse to start, and returns what it said.
-fn refused(command: &mut Command) -> String {
+fn startup_failure(command: &mut Command) -> String {
     let output = command.env("RUST_LOG", "off").output().unwrap();
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    said.trim_end().to_owned()
+    let output_text = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(2), "{output_text}");
+    output_text.trim_end().to_owned()
 }
 
 #[test]
@@ -25,11 +25,11 @@ fn a_wrong_configuration_is_told_in_one_line_each_and_nothing_is_opened() {
         ("process.roles=broker", "process.roles=broker: "),
     ];
     for (set, begins) in cases {
-        let said = refused(controllers.command(0).args(["--set", set]));
+        let output_text = startup_failure(controllers.command(0).args(["--set", set]));
 
-        assert!(said.starts_with(begins), "{set}: {said}");
-        assert_eq!(said.lines().count(), 1, "{said}");
-        assert!(!controllers.data(0).exists());
+        assert!(output_text.starts_with(begins), "{set}: {output_text}");
+        assert_eq!(output_text.lines().count(), 1, "{output_text}");
+        assert!(!controllers.data_dir(0).exists());
     }
 }
 
@@ -38,22 +38,22 @@ fn a_listener_in_plain_text_that_others_can_reach_is_refused_with_what_to_do() {
     let controllers = Controllers::configured(1);
     for host in ["0.0.0.0", "[::]", ""] {
         let listener = format!("listeners=CONTROLLER://{host}:0");
-        let said = refused(controllers.command(0).args(["--set", &listener]));
+        let output_text = startup_failure(controllers.command(0).args(["--set", &listener]));
 
         assert!(
-            said.starts_with(&format!("{listener}: other machines can reach it")),
-            "{said}"
+            output_text.starts_with(&format!("{listener}: other machines can reach it")),
+            "{output_text}"
         );
         for key in [
             "ssl.keystore.location",
             "super.users",
             "controller.listener.trusted.network=true",
         ] {
-            assert!(said.contains(key), "{key}: {said}");
+            assert!(output_text.contains(key), "{key}: {output_text}");
         }
-        assert_eq!(said.lines().count(), 1, "{said}");
+        assert_eq!(output_text.lines().count(), 1, "{output_text}");
     }
-    assert!(!controllers.data(0).exists());
+    assert!(!controllers.data_dir(0).exists());
 }
 
 /// A password in plain text protects nothing from whoever listens on the way.
@@ -68,13 +68,16 @@ fn a_login_alone_does_not_open_a_listener_to_others() {
         "listener.name.controller.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \
          username=\"node\" password=\"geheim\" user_node=\"geheim\";",
     ];
-    let said = refused(
+    let output_text = startup_failure(
         controllers
             .command(0)
             .args(set.iter().flat_map(|pair| ["--set", pair])),
     );
-    assert!(said.contains("other machines can reach it"), "{said}");
-    assert!(!said.contains("geheim"), "{said}");
+    assert!(
+        output_text.contains("other machines can reach it"),
+        "{output_text}"
+    );
+    assert!(!output_text.contains("geheim"), "{output_text}");
 }
 
 #[tokio::test]
@@ -96,31 +99,34 @@ fn a_key_that_is_not_there_is_told_in_one_line() {
         format!("ssl.keystore.location={}", nowhere.display()),
     ];
     let set = set.iter().flat_map(|pair| ["--set", pair]);
-    let said = refused(controllers.command(0).args(set));
+    let output_text = startup_failure(controllers.command(0).args(set));
 
     assert!(
-        said.contains("ssl.keystore.location") && said.contains("nowhere.pem"),
-        "{said}"
+        output_text.contains("ssl.keystore.location") && output_text.contains("nowhere.pem"),
+        "{output_text}"
     );
-    assert_eq!(said.lines().count(), 1, "{said}");
-    assert!(!controllers.data(0).exists());
+    assert_eq!(output_text.lines().count(), 1, "{output_text}");
+    assert!(!controllers.data_dir(0).exists());
 }
 
 #[test]
 fn a_port_that_is_taken_is_told_with_its_key() {
     let controllers = Controllers::configured(1);
     let _taken = std::net::TcpListener::bind(("127.0.0.1", controllers.ports[0])).unwrap();
-    let said = refused(&mut controllers.command(0));
+    let output_text = startup_failure(&mut controllers.command(0));
 
     assert!(
-        said.starts_with(&format!(
+        output_text.starts_with(&format!(
             "listeners=CONTROLLER://127.0.0.1:{}: ",
             controllers.ports[0]
         )),
-        "{said}"
+        "{output_text}"
     );
-    assert!(said.contains("another process listens there: stop it"), "{said}");
-    assert!(!controllers.data(0).exists());
+    assert!(
+        output_text.contains("another process listens there: stop it"),
+        "{output_text}"
+    );
+    assert!(!controllers.data_dir(0).exists());
 }
 
 #[tokio::test]
@@ -128,7 +134,7 @@ async fn a_second_process_with_the_id_of_one_that_runs_is_refused() {
     let controllers = Controllers::start(1);
     controllers.active().await;
     let data = controllers.dir.path().join("second");
-    let said = refused(controllers.command(0).args([
+    let output_text = startup_failure(controllers.command(0).args([
         "--set",
         "listeners=CONTROLLER://127.0.0.1:0",
         "--set",
@@ -136,10 +142,10 @@ async fn a_second_process_with_the_id_of_one_that_runs_is_refused() {
     ]));
 
     assert!(
-        said.starts_with("node.id=101: another process is controller 101 at "),
-        "{said}"
+        output_text.starts_with("node.id=101: another process is controller 101 at "),
+        "{output_text}"
     );
-    assert_eq!(said.lines().count(), 1, "{said}");
+    assert_eq!(output_text.lines().count(), 1, "{output_text}");
     assert!(!data.exists());
 }
 
@@ -166,11 +172,14 @@ async fn a_second_process_that_was_there_first_ends_when_the_other_comes() {
 
     controllers.run(0);
 
-    let ended = tokio::task::spawn_blocking(move || second.wait_with_output()).await;
-    let output = ended.unwrap().unwrap();
-    let said = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("another process is controller 101"), "{said}");
+    let exited = tokio::task::spawn_blocking(move || second.wait_with_output()).await;
+    let output = exited.unwrap().unwrap();
+    let output_text = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(1), "{output_text}");
+    assert!(
+        output_text.contains("another process is controller 101"),
+        "{output_text}"
+    );
 }
 
 #[tokio::test]
@@ -179,12 +188,12 @@ async fn a_directory_of_another_node_is_refused() {
     controllers.active().await;
     controllers.terminate(0);
     let other = Controllers::configured(2);
-    let set = format!("log.dirs={}", controllers.data(0).display());
-    let said = refused(other.command(1).args(["--set", &set]));
+    let set = format!("log.dirs={}", controllers.data_dir(0).display());
+    let output_text = startup_failure(other.command(1).args(["--set", &set]));
 
     assert!(
-        said.ends_with("node.id=101, but this node is configured as node.id=102"),
-        "{said}"
+        output_text.ends_with("node.id=101, but this node is configured as node.id=102"),
+        "{output_text}"
     );
 }
 
@@ -194,19 +203,25 @@ async fn a_sole_controller_never_starts_on_a_damaged_log() {
     controllers.active().await;
     controllers.register(1).await;
     controllers.terminate(0);
-    let db = controllers.data(0).join("__cluster_metadata-0/raft/db");
-    cut(&db, 300);
+    let db = controllers.data_dir(0).join("__cluster_metadata-0/raft/db");
+    truncate(&db, 300);
     let before = std::fs::read(&db).unwrap();
-    let said = refused(&mut controllers.command(0));
+    let output_text = startup_failure(&mut controllers.command(0));
 
-    assert!(said.contains("the metadata log is damaged: "), "{said}");
-    assert!(said.contains("Start the other controllers first"), "{said}");
-    assert_eq!(said.lines().count(), 1, "{said}");
+    assert!(
+        output_text.contains("the metadata log is damaged: "),
+        "{output_text}"
+    );
+    assert!(
+        output_text.contains("Start the other controllers first"),
+        "{output_text}"
+    );
+    assert_eq!(output_text.lines().count(), 1, "{output_text}");
     assert!(
         before.len() <= std::fs::read(&db).unwrap().len(),
         "nothing is deleted"
     );
-    let floor = controllers.data(0).join("metadata.floor");
+    let floor = controllers.data_dir(0).join("metadata.floor");
     assert!(floor.exists(), "nothing is set aside");
 }
 
@@ -215,13 +230,13 @@ async fn a_floor_that_is_gone_is_damage() {
     let mut controllers = Controllers::start(1);
     controllers.active().await;
     controllers.terminate(0);
-    std::fs::remove_file(controllers.data(0).join("metadata.floor")).unwrap();
-    std::fs::remove_dir_all(controllers.data(0).join("__cluster_metadata-0")).unwrap();
-    let said = refused(&mut controllers.command(0));
+    std::fs::remove_file(controllers.data_dir(0).join("metadata.floor")).unwrap();
+    std::fs::remove_dir_all(controllers.data_dir(0).join("__cluster_metadata-0")).unwrap();
+    let output_text = startup_failure(&mut controllers.command(0));
 
     assert!(
-        said.contains("the metadata log is damaged: its floor file is gone"),
-        "{said}"
+        output_text.contains("the metadata log is damaged: its floor file is gone"),
+        "{output_text}"
     );
 }
 

@@ -16,7 +16,7 @@ use tonic::Streaming;
 use tonic::transport::{Channel, Endpoint};
 
 /// Far longer than anything takes, so that only a fault is ever cut off.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A quorum of processes below one folder.
 pub struct Controllers {
@@ -26,14 +26,14 @@ pub struct Controllers {
     settings: Vec<String>,
     processes: Vec<Option<Child>>,
     /// How they are called, where not in plain text.
-    pub nodes: Option<NodeSecurity>,
+    pub security: Option<NodeSecurity>,
 }
 
 impl Controllers {
     /// Starts `count` controllers on free ports.
     pub fn start(count: usize) -> Controllers {
         let mut controllers = Controllers::configured(count);
-        (0..count).for_each(|at| controllers.run(at));
+        (0..count).for_each(|index| controllers.run(index));
         controllers
     }
 
@@ -52,7 +52,7 @@ impl Controllers {
             ports,
             settings: Vec::new(),
             processes: (0..count).map(|_| None).collect(),
-            nodes: None,
+            security: None,
         }
     }
 
@@ -62,36 +62,36 @@ impl Controllers {
     }
 
     /// Starts one that does not run.
-    pub fn run(&mut self, at: usize) {
+    pub fn run(&mut self, index: usize) {
         let log = std::fs::File::options()
             .create(true)
             .append(true)
-            .open(self.dir.path().join(format!("{at}.log")))
+            .open(self.dir.path().join(format!("{index}.log")))
             .unwrap();
-        self.run_logging_to(at, log);
+        self.run_logging_to(index, log);
     }
 
     /// Starts one whose log goes elsewhere.
-    pub fn run_logging_to(&mut self, at: usize, log: impl Into<Stdio>) {
-        let mut command = self.command(at);
-        self.processes[at] = Some(command.stderr(log).spawn().unwrap());
+    pub fn run_logging_to(&mut self, index: usize, log: impl Into<Stdio>) {
+        let mut command = self.command(index);
+        self.processes[index] = Some(command.stderr(log).spawn().unwrap());
     }
 
     /// The command that starts one.
-    pub fn command(&self, at: usize) -> Command {
+    pub fn command(&self, index: usize) -> Command {
         let voters: Vec<String> = (self.ports.iter().enumerate())
-            .map(|(at, port)| format!("{}@127.0.0.1:{port}", 101 + at))
+            .map(|(index, port)| format!("{}@127.0.0.1:{port}", 101 + index))
             .collect();
         let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-controller"));
         let mut set = |pair: String| {
             command.args(["--set", &pair]);
         };
         set("process.roles=controller".into());
-        set(format!("node.id={}", 101 + at));
+        set(format!("node.id={}", 101 + index));
         set(format!("controller.quorum.voters={}", voters.join(",")));
         set("controller.listener.names=CONTROLLER".into());
-        set(format!("listeners=CONTROLLER://127.0.0.1:{}", self.ports[at]));
-        set(format!("log.dirs={}", self.data(at).display()));
+        set(format!("listeners=CONTROLLER://127.0.0.1:{}", self.ports[index]));
+        set(format!("log.dirs={}", self.data_dir(index).display()));
         set("metrics.listener=127.0.0.1:0".into());
         self.settings.iter().cloned().for_each(set);
         command.stdin(Stdio::null());
@@ -99,8 +99,8 @@ impl Controllers {
     }
 
     /// Where one is watched, as it says itself.
-    pub async fn metrics(&self, at: usize) -> u16 {
-        let log = self.dir.path().join(format!("{at}.log"));
+    pub async fn metrics_port(&self, index: usize) -> u16 {
+        let log = self.dir.path().join(format!("{index}.log"));
         eventually("it serves metrics", async || {
             let text = std::fs::read_to_string(&log).ok()?;
             let line = text
@@ -113,20 +113,20 @@ impl Controllers {
     }
 
     /// The data directory of one.
-    pub fn data(&self, at: usize) -> PathBuf {
-        self.dir.path().join(format!("data-{at}"))
+    pub fn data_dir(&self, index: usize) -> PathBuf {
+        self.dir.path().join(format!("data-{index}"))
     }
 
     /// SIGKILL.
-    pub fn kill(&mut self, at: usize) {
-        let mut process = self.processes[at].take().expect("it runs");
+    pub fn kill(&mut self, index: usize) {
+        let mut process = self.processes[index].take().expect("it runs");
         process.kill().unwrap();
         process.wait().unwrap();
     }
 
     /// SIGTERM, and waits for the end.
-    pub fn terminate(&mut self, at: usize) {
-        let mut process = self.processes[at].take().expect("it runs");
+    pub fn terminate(&mut self, index: usize) {
+        let mut process = self.processes[index].take().expect("it runs");
         let sent = Command::new("kill")
             .arg(process.id().to_string())
             .status()
@@ -136,8 +136,8 @@ impl Controllers {
     }
 
     /// Sends a signal by its name.
-    pub fn signal(&mut self, at: usize, name: &str) {
-        let id = self.processes[at].as_ref().expect("it runs").id().to_string();
+    pub fn signal(&mut self, index: usize, name: &str) {
+        let id = self.processes[index].as_ref().expect("it runs").id().to_string();
         assert!(
             Command::new("kill")
                 .args(["-s", name, &id])
@@ -150,38 +150,42 @@ impl Controllers {
     /// Which of them run.
     pub fn running(&self) -> Vec<usize> {
         (0..self.processes.len())
-            .filter(|at| self.processes[*at].is_some())
+            .filter(|index| self.processes[*index].is_some())
             .collect()
     }
 
-    pub fn address(&self, at: usize) -> String {
-        format!("http://127.0.0.1:{}", self.ports[at])
+    pub fn address(&self, index: usize) -> String {
+        format!("http://127.0.0.1:{}", self.ports[index])
     }
 
-    pub fn channel(&self, at: usize) -> Channel {
-        let patience = ChannelTimeouts {
-            connect: PATIENCE,
+    pub fn channel(&self, index: usize) -> Channel {
+        let timeouts = ChannelTimeouts {
+            connect: TEST_TIMEOUT,
             keep_alive: None,
         };
-        match &self.nodes {
-            None => Endpoint::from_shared(self.address(at)).unwrap().connect_lazy(),
-            nodes => net::channel(&format!("127.0.0.1:{}", self.ports[at]), patience, nodes.as_ref()),
+        match &self.security {
+            None => Endpoint::from_shared(self.address(index)).unwrap().connect_lazy(),
+            nodes => net::channel(
+                &format!("127.0.0.1:{}", self.ports[index]),
+                timeouts,
+                nodes.as_ref(),
+            ),
         }
     }
 
     /// What one says of itself, if it answers.
-    pub async fn status(&self, at: usize) -> Option<v1::StatusReply> {
-        let mut client = MetadataClient::new(self.channel(at));
-        let asked = tokio::time::timeout(Duration::from_secs(1), client.status(v1::StatusRequest {}));
-        Some(asked.await.ok()?.ok()?.into_inner())
+    pub async fn status(&self, index: usize) -> Option<v1::StatusReply> {
+        let mut client = MetadataClient::new(self.channel(index));
+        let request = tokio::time::timeout(Duration::from_secs(1), client.status(v1::StatusRequest {}));
+        Some(request.await.ok()?.ok()?.into_inner())
     }
 
     /// The active controller, as soon as there is one.
     pub async fn active(&self) -> usize {
         eventually("a controller is active", async || {
-            for at in self.running() {
-                if self.status(at).await.is_some_and(|status| status.active) {
-                    return Some(at);
+            for index in self.running() {
+                if self.status(index).await.is_some_and(|status| status.active) {
+                    return Some(index);
                 }
             }
             None
@@ -192,8 +196,8 @@ impl Controllers {
     /// Registers a broker with the active controller, whoever that becomes meanwhile: one metadata commit.
     pub async fn register(&self, broker: i32) -> i64 {
         eventually("a broker is registered", async || {
-            for at in self.running() {
-                if let Some(epoch) = self.try_register(at, broker).await {
+            for index in self.running() {
+                if let Some(epoch) = self.try_register(index, broker).await {
                     return Some(epoch);
                 }
             }
@@ -202,17 +206,17 @@ impl Controllers {
         .await
     }
 
-    async fn try_register(&self, at: usize, broker: i32) -> Option<i64> {
-        let asked = tokio::time::timeout(Duration::from_secs(1), self.ask_to_register(at, broker));
-        asked.await.ok()?
+    async fn try_register(&self, index: usize, broker: i32) -> Option<i64> {
+        let request = tokio::time::timeout(Duration::from_secs(1), self.send_register(index, broker));
+        request.await.ok()?
     }
 
-    async fn ask_to_register(&self, at: usize, broker: i32) -> Option<i64> {
-        let mut session = Session::open(self.channel(at)).await?;
-        session.say(registration(broker)).await;
-        match session.hear().await? {
+    async fn send_register(&self, index: usize, broker: i32) -> Option<i64> {
+        let mut session = Session::open(self.channel(index)).await?;
+        session.send(registration(broker)).await;
+        match session.receive().await? {
             v1::controller_says::Says::Registered(registered) => {
-                session.say(v1::broker_says::Says::Goodbye(v1::Goodbye {})).await;
+                session.send(v1::broker_says::Says::Goodbye(v1::Goodbye {})).await;
                 Some(registered.epoch)
             }
             _ => None,
@@ -220,8 +224,11 @@ impl Controllers {
     }
 
     /// The end of the committed metadata as one knows it.
-    pub async fn committed_end(&self, at: usize) -> i64 {
-        eventually("it answers", async || Some(self.status(at).await?.committed_end)).await
+    pub async fn committed_end(&self, index: usize) -> i64 {
+        eventually("it answers", async || {
+            Some(self.status(index).await?.committed_end)
+        })
+        .await
     }
 }
 
@@ -233,54 +240,54 @@ impl Drop for Controllers {
             let _ = process.wait();
         }
         if std::thread::panicking() {
-            for at in 0..self.processes.len() {
-                let log = std::fs::read_to_string(self.dir.path().join(format!("{at}.log")));
-                eprintln!("--- controller {}\n{}", 101 + at, log.unwrap_or_default());
+            for index in 0..self.processes.len() {
+                let log = std::fs::read_to_string(self.dir.path().join(format!("{index}.log")));
+                eprintln!("--- controller {}\n{}", 101 + index, log.unwrap_or_default());
             }
         }
     }
 }
 
 /// Asks until there is an answer.
-pub async fn eventually<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
-    let asking = async {
+pub async fn eventually<T>(what: &str, mut poll: impl AsyncFnMut() -> Option<T>) -> T {
+    let polling = async {
         let mut ticks = tokio::time::interval(Duration::from_millis(10));
         loop {
             ticks.tick().await;
-            if let Some(answer) = ask().await {
-                return answer;
+            if let Some(response) = poll().await {
+                return response;
             }
         }
     };
-    let answered = tokio::time::timeout(PATIENCE, asking).await;
-    answered.unwrap_or_else(|_| panic!("never: {what}"))
+    let responded = tokio::time::timeout(TEST_TIMEOUT, polling).await;
+    responded.unwrap_or_else(|_| panic!("never: {what}"))
 }
 
 /// A broker's session.
 pub struct Session {
-    says: mpsc::Sender<v1::BrokerSays>,
-    hears: Streaming<v1::ControllerSays>,
+    outbound: mpsc::Sender<v1::BrokerSays>,
+    inbound: Streaming<v1::ControllerSays>,
 }
 
 impl Session {
     pub async fn open(channel: Channel) -> Option<Session> {
-        let (says, outbound) = mpsc::channel(4);
+        let (message, outbound) = mpsc::channel(4);
         let opened = SessionClient::new(channel)
             .open(ReceiverStream::new(outbound))
             .await;
         Some(Session {
-            says,
-            hears: opened.ok()?.into_inner(),
+            outbound: message,
+            inbound: opened.ok()?.into_inner(),
         })
     }
 
-    pub async fn say(&mut self, says: v1::broker_says::Says) {
+    pub async fn send(&mut self, message: v1::broker_says::Says) {
         // A controller that has gone shows when it is heard.
-        let _ = self.says.send(v1::BrokerSays { says: Some(says) }).await;
+        let _ = self.outbound.send(v1::BrokerSays { says: Some(message) }).await;
     }
 
-    pub async fn hear(&mut self) -> Option<v1::controller_says::Says> {
-        self.hears.message().await.ok()??.says
+    pub async fn receive(&mut self) -> Option<v1::controller_says::Says> {
+        self.inbound.message().await.ok()??.says
     }
 }
 
@@ -318,7 +325,7 @@ pub async fn follow(
     channel: Channel,
     next_offset: i64,
     last_term: u64,
-    mut enough: impl FnMut(&v1::FollowEvent) -> bool,
+    mut is_done: impl FnMut(&v1::FollowEvent) -> bool,
 ) -> Vec<v1::FollowEvent> {
     let request = v1::FollowRequest {
         next_offset,
@@ -333,7 +340,7 @@ pub async fn follow(
             .unwrap()
             .into_inner();
         while let Some(event) = stream.message().await.unwrap() {
-            let done = enough(&event);
+            let done = is_done(&event);
             events.push(event);
             if done {
                 break;
@@ -341,13 +348,13 @@ pub async fn follow(
         }
         events
     };
-    tokio::time::timeout(PATIENCE, following)
+    tokio::time::timeout(TEST_TIMEOUT, following)
         .await
         .expect("the stream goes on")
 }
 
 /// Cuts a file to a part of its length.
-pub fn cut(path: &Path, len: u64) {
+pub fn truncate(path: &Path, len: u64) {
     let file = std::fs::File::options().write(true).open(path).unwrap();
     file.set_len(len).unwrap();
 }

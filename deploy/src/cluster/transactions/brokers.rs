@@ -6,80 +6,80 @@ use std::time::Duration;
 use futures::future::join_all;
 
 use crate::cluster::Cluster;
-use crate::cluster::access::Access;
+use crate::cluster::access::ConnectionConfig;
 use crate::cluster::client::Client;
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
 /// The brokers of a cluster, for one look at it.
 #[derive(Debug)]
-pub struct Brokers {
+pub struct BrokerFanOut {
     /// For what any of them can answer.
     pub cluster: Cluster,
-    patience: Duration,
+    timeout: Duration,
     /// Who did not answer, and why. A look takes several rounds, and waits for each of these once.
-    silent: BTreeMap<i32, String>,
+    unreachable: BTreeMap<i32, String>,
 }
 
-impl Brokers {
+impl BrokerFanOut {
     /// Connects, and asks who is there. Each answer may take as long as `patience`.
     ///
     /// # Errors
     /// When no broker answers.
-    pub async fn connect(access: &Access, patience: Duration) -> Result<Self, Failure> {
-        let mut cluster = Cluster::connect(access).await?;
-        cluster.any().wait_at_most(patience);
+    pub async fn connect(conn_config: &ConnectionConfig, timeout: Duration) -> Result<Self, CliError> {
+        let mut cluster = Cluster::connect(conn_config).await?;
+        cluster.any().set_request_timeout(timeout);
         cluster.metadata(&[]).await?;
         Ok(Self {
             cluster,
-            patience,
-            silent: BTreeMap::new(),
+            timeout,
+            unreachable: BTreeMap::new(),
         })
     }
 
     /// Their numbers.
-    pub fn all(&self) -> Vec<i32> {
+    pub fn broker_ids(&self) -> Vec<i32> {
         self.cluster.brokers().keys().copied().collect()
     }
 
     /// By broker: what it answers, or why it does not.
-    pub async fn each<T>(
+    pub async fn call_each<T>(
         &mut self,
         brokers: impl IntoIterator<Item = i32>,
-        ask: impl AsyncFn(i32, &mut Client) -> Result<T, Failure>,
+        send: impl AsyncFn(i32, &mut Client) -> Result<T, CliError>,
     ) -> BTreeMap<i32, Result<T, String>> {
-        let (mut told, mut turns) = (BTreeMap::new(), Vec::new());
-        let (ask, patience) = (&ask, self.patience);
+        let (mut results, mut tasks) = (BTreeMap::new(), Vec::new());
+        let (send, timeout) = (&send, self.timeout);
         for broker in brokers {
-            if let Some(why) = self.silent.get(&broker) {
-                told.insert(broker, Err(why.clone()));
+            if let Some(reason) = self.unreachable.get(&broker) {
+                results.insert(broker, Err(reason.clone()));
                 continue;
             }
-            let client = self.cluster.take(broker);
-            turns.push(async move {
-                let turn = async {
+            let client = self.cluster.checkout(broker);
+            tasks.push(async move {
+                let task = async {
                     let mut client = client.await?;
-                    client.wait_at_most(patience);
-                    Ok::<_, Failure>((ask(broker, &mut client).await?, client))
+                    client.set_request_timeout(timeout);
+                    Ok::<_, CliError>((send(broker, &mut client).await?, client))
                 };
-                (broker, turn.await)
+                (broker, task.await)
             });
         }
-        for (broker, turn) in join_all(turns).await {
-            let answer = match turn {
-                Ok((answer, client)) => {
-                    self.cluster.give_back(broker, client);
-                    Ok(answer)
+        for (broker, task) in join_all(tasks).await {
+            let response = match task {
+                Ok((response, client)) => {
+                    self.cluster.checkin(broker, client);
+                    Ok(response)
                 }
-                Err(failure) => {
-                    let why = format!("broker {broker}: {failure}");
-                    if failure.is_passing() {
-                        self.silent.insert(broker, why.clone());
+                Err(error) => {
+                    let reason = format!("broker {broker}: {error}");
+                    if error.is_transient() {
+                        self.unreachable.insert(broker, reason.clone());
                     }
-                    Err(why)
+                    Err(reason)
                 }
             };
-            told.insert(broker, answer);
+            results.insert(broker, response);
         }
-        told
+        results
     }
 }

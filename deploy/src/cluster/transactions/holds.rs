@@ -9,23 +9,23 @@ use wire::messages::describe_producers::{ProducerState, TopicRequest};
 use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::{DescribeProducersRequest, ListOffsetsRequest};
 
-use super::Brokers;
+use super::BrokerFanOut;
 use crate::cluster::ask::TopicView;
 use crate::cluster::client::Client;
-use crate::cluster::offsets::{Isolation, LATEST};
-use crate::cluster::refusal::refuse;
-use crate::outcome::Failure;
+use crate::cluster::offsets::{IsolationLevel, LATEST_TIMESTAMP};
+use crate::cluster::refusal::check_error;
+use crate::outcome::CliError;
 
 /// A partition of a topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub struct Partition {
+pub struct TopicPartition {
     /// Its topic.
     pub topic: String,
     /// Its number.
     pub partition: i32,
 }
 
-impl Partition {
+impl TopicPartition {
     /// This one of that topic.
     pub fn new(topic: &str, partition: i32) -> Self {
         let topic = topic.to_owned();
@@ -33,7 +33,7 @@ impl Partition {
     }
 }
 
-impl fmt::Display for Partition {
+impl fmt::Display for TopicPartition {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(out, "{}-{}", self.topic, self.partition)
     }
@@ -41,10 +41,10 @@ impl fmt::Display for Partition {
 
 /// A transaction that is open in a partition: readers of committed records get nothing from its first offset on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Hold {
+pub struct OpenTransaction {
     /// Where.
     #[serde(flatten)]
-    pub at: Partition,
+    pub at: TopicPartition,
     /// Who said so.
     pub leader: i32,
     /// Whose it is.
@@ -61,7 +61,7 @@ pub struct Hold {
     pub last_written_ms: Option<i64>,
 }
 
-impl Hold {
+impl OpenTransaction {
     /// Whether both are one transaction, seen at two moments.
     pub fn is_same(&self, other: &Self) -> bool {
         (&self.at, self.producer_id, self.start_offset) == (&other.at, other.producer_id, other.start_offset)
@@ -70,177 +70,187 @@ impl Hold {
 
 /// Why nothing can be said of who holds a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Gap {
+pub struct LookupFailure {
     /// In words.
-    pub why: String,
+    pub reason: String,
     /// From where on somebody holds it, where that much is known.
-    pub held_from: Option<i64>,
+    pub blocked_from: Option<i64>,
 }
 
 /// What was found.
 #[derive(Debug, Default)]
-pub struct Holds {
+pub struct OpenTransactions {
     /// By partition and offset.
-    pub found: Vec<Hold>,
+    pub found: Vec<OpenTransaction>,
     /// Where there may be more.
-    pub gaps: BTreeMap<Partition, Gap>,
+    pub failures: BTreeMap<TopicPartition, LookupFailure>,
 }
 
-impl Holds {
-    fn miss(&mut self, at: Partition, why: String, held_from: Option<i64>) {
-        self.gaps.insert(at, Gap { why, held_from });
+impl OpenTransactions {
+    fn record_failure(&mut self, tp: TopicPartition, reason: String, blocked_from: Option<i64>) {
+        self.failures.insert(tp, LookupFailure { reason, blocked_from });
     }
 }
 
 /// In which partitions producers are asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Depth {
+enum SearchScope {
     /// Where readers wait. A list of all producers of all partitions may be very long.
-    WhereHeld,
-    Everywhere,
+    BlockedOnly,
+    All,
 }
 
 /// All that readers wait for in these topics: two small questions to each leader, and a third where somebody waits.
-pub async fn search(brokers: &mut Brokers, topics: &[TopicView]) -> Holds {
+pub async fn find_blocking(brokers: &mut BrokerFanOut, topics: &[TopicView]) -> OpenTransactions {
     let led = topics.iter().flat_map(|topic| {
         let partitions = topic.partitions.iter();
-        partitions.map(|one| (Partition::new(&topic.name, one.partition), one.leader))
+        partitions.map(|item| (TopicPartition::new(&topic.name, item.partition), item.leader))
     });
-    at_leaders(brokers, led, Depth::WhereHeld).await
+    query_leaders(brokers, led, SearchScope::BlockedOnly).await
 }
 
 /// All that are open in these partitions, by those who lead them now.
-pub async fn of(brokers: &mut Brokers, partitions: &BTreeSet<Partition>) -> Holds {
-    let names: BTreeSet<&str> = partitions.iter().map(|at| at.topic.as_str()).collect();
-    let answer = brokers.cluster.metadata(&Vec::from_iter(names)).await;
-    let (mut leaders, mut refused) = (BTreeMap::new(), BTreeMap::new());
-    for topic in answer.iter().flat_map(|answer| &answer.topics) {
+pub async fn find_in_partitions(
+    brokers: &mut BrokerFanOut,
+    partitions: &BTreeSet<TopicPartition>,
+) -> OpenTransactions {
+    let names: BTreeSet<&str> = partitions.iter().map(|tp| tp.topic.as_str()).collect();
+    let response = brokers.cluster.metadata(&Vec::from_iter(names)).await;
+    let (mut leaders, mut rejected) = (BTreeMap::new(), BTreeMap::new());
+    for topic in response.iter().flat_map(|response| &response.topics) {
         let name = topic.name.as_deref().unwrap_or_default();
-        let led = topic.partitions.iter().filter(|one| 0 <= one.leader_id);
-        leaders.extend(led.map(|one| (Partition::new(name, one.partition_index), one.leader_id)));
-        refused.extend(refusal(topic.error_code, "Metadata").map(|why| (name, why)));
+        let led = topic.partitions.iter().filter(|item| 0 <= item.leader_id);
+        leaders.extend(led.map(|item| (TopicPartition::new(name, item.partition_index), item.leader_id)));
+        rejected.extend(error_message(topic.error_code, "Metadata").map(|reason| (name, reason)));
     }
-    let led = partitions.iter().map(|at| (at.clone(), leaders.get(at).copied()));
-    let mut holds = at_leaders(brokers, led, Depth::Everywhere).await;
+    let led = partitions.iter().map(|tp| (tp.clone(), leaders.get(tp).copied()));
+    let mut open_txns = query_leaders(brokers, led, SearchScope::All).await;
     // These do not lack a leader; they were not told of.
-    let unasked = answer.as_ref().err().map(ToString::to_string);
-    for (at, gap) in &mut holds.gaps {
-        if let Some(why) = refused.get(at.topic.as_str()).or(unasked.as_ref()) {
-            gap.why.clone_from(why);
+    let metadata_error = response.as_ref().err().map(ToString::to_string);
+    for (tp, failure) in &mut open_txns.failures {
+        if let Some(reason) = rejected.get(tp.topic.as_str()).or(metadata_error.as_ref()) {
+            failure.reason.clone_from(reason);
         }
     }
-    holds
+    open_txns
 }
 
-async fn at_leaders(
-    brokers: &mut Brokers,
-    partitions: impl Iterator<Item = (Partition, Option<i32>)>,
-    depth: Depth,
-) -> Holds {
-    let mut all = Holds::default();
-    let mut by_leader: BTreeMap<i32, Vec<Partition>> = BTreeMap::new();
-    for (at, leader) in partitions {
+async fn query_leaders(
+    brokers: &mut BrokerFanOut,
+    partitions: impl Iterator<Item = (TopicPartition, Option<i32>)>,
+    scope: SearchScope,
+) -> OpenTransactions {
+    let mut all = OpenTransactions::default();
+    let mut by_leader: BTreeMap<i32, Vec<TopicPartition>> = BTreeMap::new();
+    for (tp, leader) in partitions {
         match leader {
-            Some(leader) => by_leader.entry(leader).or_default().push(at),
-            None => all.miss(at, "no leader; `millrace status` shows more".to_owned(), None),
+            Some(leader) => by_leader.entry(leader).or_default().push(tp),
+            None => all.record_failure(tp, "no leader; `millrace status` shows more".to_owned(), None),
         }
     }
-    let ask = async |leader, client: &mut Client| at_leader(client, leader, &by_leader[&leader], depth).await;
-    for (leader, told) in brokers.each(by_leader.keys().copied(), ask).await {
-        match told {
-            Ok(holds) => {
-                all.found.extend(holds.found);
-                all.gaps.extend(holds.gaps);
+    let send =
+        async |leader, client: &mut Client| query_leader(client, leader, &by_leader[&leader], scope).await;
+    for (leader, reported) in brokers.call_each(by_leader.keys().copied(), send).await {
+        match reported {
+            Ok(open_txns) => {
+                all.found.extend(open_txns.found);
+                all.failures.extend(open_txns.failures);
             }
-            Err(why) => (by_leader[&leader].iter()).for_each(|at| all.miss(at.clone(), why.clone(), None)),
+            Err(reason) => (by_leader[&leader].iter())
+                .for_each(|tp| all.record_failure(tp.clone(), reason.clone(), None)),
         }
     }
     all.found
-        .sort_by(|one, other| (&one.at, one.start_offset).cmp(&(&other.at, other.start_offset)));
+        .sort_by(|item, other| (&item.at, item.start_offset).cmp(&(&other.at, other.start_offset)));
     all
 }
 
-async fn at_leader(
+async fn query_leader(
     client: &mut Client,
     leader: i32,
-    led: &[Partition],
-    depth: Depth,
-) -> Result<Holds, Failure> {
-    let mut holds = Holds::default();
+    led: &[TopicPartition],
+    scope: SearchScope,
+) -> Result<OpenTransactions, CliError> {
+    let mut open_txns = OpenTransactions::default();
     // Every replica tells of producers, also one that is behind; only the leader tells an end. That end comes first: what
     // is written between the two questions must not look as if it were held back.
-    let mut ends = ends_of(client, led, Isolation::ReadUncommitted, &mut holds).await?;
+    let mut ends = end_offsets(client, led, IsolationLevel::ReadUncommitted, &mut open_txns).await?;
     let mut stable = BTreeMap::new();
-    if depth == Depth::WhereHeld {
-        stable = ends_of(client, led, Isolation::ReadCommitted, &mut holds).await?;
-        ends.retain(|at, end| stable.get(at).is_some_and(|stable| stable < end));
+    if scope == SearchScope::BlockedOnly {
+        stable = end_offsets(client, led, IsolationLevel::ReadCommitted, &mut open_txns).await?;
+        ends.retain(|tp, end| stable.get(tp).is_some_and(|stable| stable < end));
     }
     if ends.is_empty() {
-        return Ok(holds);
+        return Ok(open_txns);
     }
-    let topics = by_topic(ends.keys()).map(|(name, partition_indexes)| TopicRequest {
+    let topics = group_by_topic(ends.keys()).map(|(name, partition_indexes)| TopicRequest {
         name,
         partition_indexes,
     });
-    let question = DescribeProducersRequest {
+    let request = DescribeProducersRequest {
         topics: topics.collect(),
     };
-    for topic in client.ask(0, &question).await?.1.topics {
-        for one in topic.partitions {
-            let at = Partition::new(&topic.name, one.partition_index);
-            let Some(end) = ends.get(&at) else { continue };
-            let open = one.active_producers.iter();
-            holds
+    for topic in client.call(0, &request).await?.1.topics {
+        for item in topic.partitions {
+            let tp = TopicPartition::new(&topic.name, item.partition_index);
+            let Some(end) = ends.get(&tp) else { continue };
+            let open = item.active_producers.iter();
+            open_txns
                 .found
-                .extend(open.filter_map(|open| hold(&at, leader, open, *end)));
-            if let Some(why) = refusal(one.error_code, "DescribeProducers") {
-                let held_from = stable.get(&at).copied();
-                holds.miss(at, why, held_from);
+                .extend(open.filter_map(|open| open_transaction(&tp, leader, open, *end)));
+            if let Some(reason) = error_message(item.error_code, "DescribeProducers") {
+                let blocked_from = stable.get(&tp).copied();
+                open_txns.record_failure(tp, reason, blocked_from);
             }
         }
     }
-    Ok(holds)
+    Ok(open_txns)
 }
 
 /// Where partitions end for such readers; those of which it is not told are noted in `holds`.
-async fn ends_of(
+async fn end_offsets(
     client: &mut Client,
-    partitions: &[Partition],
-    isolation: Isolation,
-    holds: &mut Holds,
-) -> Result<BTreeMap<Partition, i64>, Failure> {
+    partitions: &[TopicPartition],
+    isolation: IsolationLevel,
+    open_txns: &mut OpenTransactions,
+) -> Result<BTreeMap<TopicPartition, i64>, CliError> {
     let partition = |partition_index| ListOffsetsPartition {
         partition_index,
-        timestamp: LATEST,
+        timestamp: LATEST_TIMESTAMP,
         ..Default::default()
     };
-    let topics = by_topic(partitions.iter()).map(|(name, numbers)| ListOffsetsTopic {
+    let topics = group_by_topic(partitions.iter()).map(|(name, indexes)| ListOffsetsTopic {
         name,
-        partitions: numbers.into_iter().map(partition).collect(),
+        partitions: indexes.into_iter().map(partition).collect(),
     });
-    let question = ListOffsetsRequest {
+    let request = ListOffsetsRequest {
         replica_id: -1,
-        isolation_level: isolation.number(),
+        isolation_level: isolation.id(),
         topics: topics.collect(),
         ..Default::default()
     };
     let mut ends = BTreeMap::new();
-    for topic in client.ask(9, &question).await?.1.topics {
-        for one in topic.partitions {
-            let at = Partition::new(&topic.name, one.partition_index);
-            match refusal(one.error_code, "ListOffsets") {
-                None => drop(ends.insert(at, one.offset)),
-                Some(why) => holds.miss(at, why, None),
+    for topic in client.call(9, &request).await?.1.topics {
+        for item in topic.partitions {
+            let tp = TopicPartition::new(&topic.name, item.partition_index);
+            match error_message(item.error_code, "ListOffsets") {
+                None => drop(ends.insert(tp, item.offset)),
+                Some(reason) => open_txns.record_failure(tp, reason, None),
             }
         }
     }
     Ok(ends)
 }
 
-fn hold(at: &Partition, leader: i32, producer: &ProducerState, end: i64) -> Option<Hold> {
+fn open_transaction(
+    tp: &TopicPartition,
+    leader: i32,
+    producer: &ProducerState,
+    end: i64,
+) -> Option<OpenTransaction> {
     let start_offset = producer.current_txn_start_offset;
-    (0 <= start_offset).then(|| Hold {
-        at: at.clone(),
+    (0 <= start_offset).then(|| OpenTransaction {
+        at: tp.clone(),
         leader,
         producer_id: producer.producer_id,
         producer_epoch: producer.producer_epoch,
@@ -251,16 +261,20 @@ fn hold(at: &Partition, leader: i32, producer: &ProducerState, end: i64) -> Opti
     })
 }
 
-fn refusal(code: ErrorCode, what: &str) -> Option<String> {
-    refuse(code, None, what).err().map(|refused| refused.to_string())
+fn error_message(code: ErrorCode, what: &str) -> Option<String> {
+    check_error(code, None, what)
+        .err()
+        .map(|rejected| rejected.to_string())
 }
 
-fn by_topic<'a>(partitions: impl Iterator<Item = &'a Partition>) -> impl Iterator<Item = (String, Vec<i32>)> {
+fn group_by_topic<'a>(
+    partitions: impl Iterator<Item = &'a TopicPartition>,
+) -> impl Iterator<Item = (String, Vec<i32>)> {
     let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-    for at in partitions {
-        topics.entry(&at.topic).or_default().push(at.partition);
+    for tp in partitions {
+        topics.entry(&tp.topic).or_default().push(tp.partition);
     }
     topics
         .into_iter()
-        .map(|(name, numbers)| (name.to_owned(), numbers))
+        .map(|(name, indexes)| (name.to_owned(), indexes))
 }

@@ -6,24 +6,25 @@ use wire::ErrorCode;
 use wire::messages::describe_transactions::TransactionState;
 use wire::messages::{DescribeTransactionsRequest, DescribeTransactionsResponse, ListTransactionsRequest};
 
-use super::holds::Partition;
+use super::holds::TopicPartition;
 use crate::cluster::Cluster;
-use crate::cluster::again::Again;
+use crate::cluster::again::Retry;
 use crate::cluster::client::Client;
-use crate::cluster::coordinator::{self, Key, TRANSACTIONS};
-use crate::cluster::refusal::refuse;
-use crate::outcome::Failure;
-use crate::terminal::printable;
+use crate::cluster::coordinator::{self, CoordinatorKey, TXN_STATE_TOPIC};
+use crate::cluster::refusal::check_error;
+use crate::outcome::CliError;
+use crate::terminal::escape_control;
 
 /// So many ids are asked about at once, so that no answer is very large.
-const IDS_AT_ONCE: usize = 1000;
+const IDS_PER_REQUEST: usize = 1000;
 
 /// A transactional id, and its last transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Transaction {
+#[doc(alias = "TransactionDescription")]
+pub struct TxnDescription {
     /// The id.
     pub id: String,
-    /// As Kafka calls it; a later one may know more than [`Stage`].
+    /// As Kafka calls it; a later one may know more than [`TxnPhase`].
     pub state: String,
     /// Of the producer that has the id now.
     pub producer_id: i64,
@@ -34,14 +35,14 @@ pub struct Transaction {
     /// When it began, in ms since 1970; it stays when it has ended.
     pub started_ms: Option<i64>,
     /// Those that will get a marker, as far as whoever asks may know of them.
-    pub partitions: BTreeSet<Partition>,
+    pub partitions: BTreeSet<TopicPartition>,
 }
 
 /// What a state means.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Stage {
+pub enum TxnPhase {
     /// Nothing is decided.
-    Open,
+    Ongoing,
     /// Decided; markers are being written.
     Committing,
     /// Decided; markers are being written.
@@ -54,22 +55,25 @@ pub enum Stage {
     Idle,
 }
 
-impl Transaction {
+impl TxnDescription {
     /// How far it is.
-    pub fn stage(&self) -> Stage {
+    pub fn phase(&self) -> TxnPhase {
         match self.state.as_str() {
-            "Ongoing" => Stage::Open,
-            "PrepareCommit" => Stage::Committing,
-            "PrepareAbort" | "PrepareEpochFence" => Stage::Aborting,
-            "CompleteCommit" => Stage::Committed,
-            "CompleteAbort" => Stage::Aborted,
-            _ => Stage::Idle,
+            "Ongoing" => TxnPhase::Ongoing,
+            "PrepareCommit" => TxnPhase::Committing,
+            "PrepareAbort" | "PrepareEpochFence" => TxnPhase::Aborting,
+            "CompleteCommit" => TxnPhase::Committed,
+            "CompleteAbort" => TxnPhase::Aborted,
+            _ => TxnPhase::Idle,
         }
     }
 
     /// When it began, as long as it has not ended.
     pub fn open_since_ms(&self) -> Option<i64> {
-        let is_open = matches!(self.stage(), Stage::Open | Stage::Committing | Stage::Aborting);
+        let is_open = matches!(
+            self.phase(),
+            TxnPhase::Ongoing | TxnPhase::Committing | TxnPhase::Aborting
+        );
         self.started_ms.filter(|_| is_open)
     }
 
@@ -83,44 +87,47 @@ impl Transaction {
 ///
 /// # Errors
 /// When it does not answer or refuses.
-pub async fn of_broker(
+pub async fn list_on_broker(
     client: &mut Client,
-    question: &ListTransactionsRequest,
-    mut again: Again,
-) -> Result<Vec<Transaction>, Failure> {
+    request: &ListTransactionsRequest,
+    mut retry: Retry,
+) -> Result<Vec<TxnDescription>, CliError> {
     let listed = loop {
-        let (_, listed) = client.ask(2, question).await?;
+        let (_, listed) = client.call(2, request).await?;
         let code = listed.error_code;
-        if !coordinator::is_moving(code) || again.is_over() {
+        if !coordinator::is_unavailable(code) || retry.is_exhausted() {
             break listed;
         }
-        again
-            .after(async || format!("{}: {code}", client.address()))
+        retry
+            .backoff_with_reason(async || format!("{}: {code}", client.address()))
             .await;
     };
-    refuse_of_coordinator(listed.error_code, "ListTransactions")?;
+    check_coordinator_error(listed.error_code, "ListTransactions")?;
     let ids = listed
         .transaction_states
         .into_iter()
-        .map(|one| one.transactional_id);
+        .map(|item| item.transactional_id);
     let mut found = Vec::new();
-    for state in states(client, &Vec::from_iter(ids)).await? {
+    for state in describe_states(client, &Vec::from_iter(ids)).await? {
         // It has expired since it was listed.
         if state.error_code != ErrorCode::TRANSACTIONAL_ID_NOT_FOUND {
-            found.push(transaction(state)?);
+            found.push(parse_description(state)?);
         }
     }
     Ok(found)
 }
 
 /// What one broker says of these ids, refusals too.
-pub(super) async fn states(client: &mut Client, ids: &[String]) -> Result<Vec<TransactionState>, Failure> {
+pub(super) async fn describe_states(
+    client: &mut Client,
+    ids: &[String],
+) -> Result<Vec<TransactionState>, CliError> {
     let mut states = Vec::new();
-    for some in ids.chunks(IDS_AT_ONCE) {
-        let question = DescribeTransactionsRequest {
-            transactional_ids: some.to_vec(),
+    for chunk in ids.chunks(IDS_PER_REQUEST) {
+        let request = DescribeTransactionsRequest {
+            transactional_ids: chunk.to_vec(),
         };
-        states.extend(client.ask(0, &question).await?.1.transaction_states);
+        states.extend(client.call(0, &request).await?.1.transaction_states);
     }
     Ok(states)
 }
@@ -129,46 +136,47 @@ pub(super) async fn states(client: &mut Client, ids: &[String]) -> Result<Vec<Tr
 ///
 /// # Errors
 /// When there is no such id, or its coordinator cannot be asked or refuses.
-pub async fn by_id(cluster: &mut Cluster, id: &str) -> Result<(Transaction, String), Failure> {
+pub async fn describe(cluster: &mut Cluster, id: &str) -> Result<(TxnDescription, String), CliError> {
     // Asking for a coordinator would make the topic.
-    let topics = cluster.metadata(&[TRANSACTIONS]).await?.topics;
+    let topics = cluster.metadata(&[TXN_STATE_TOPIC]).await?.topics;
     if (topics.iter()).any(|topic| topic.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) {
-        refuse(ErrorCode::TRANSACTIONAL_ID_NOT_FOUND, None, &printable(id))?;
+        check_error(ErrorCode::TRANSACTIONAL_ID_NOT_FOUND, None, &escape_control(id))?;
     }
-    let question = DescribeTransactionsRequest {
+    let request = DescribeTransactionsRequest {
         transactional_ids: vec![id.to_owned()],
     };
-    let code = |_, answer: &DescribeTransactionsResponse| {
-        let state = answer.transaction_states.first();
+    let code = |_, response: &DescribeTransactionsResponse| {
+        let state = response.transaction_states.first();
         state.map_or(ErrorCode::NONE, |state| state.error_code)
     };
-    let asked = coordinator::ask(cluster, Key::Transaction(id), 0, &question, code).await?;
-    let state = asked.answer.transaction_states.into_iter().next();
-    let state = state.ok_or_else(|| Failure::Refused(format!("{}: the answer is empty", printable(id))))?;
-    Ok((transaction(state)?, asked.coordinator.to_string()))
+    let reply = coordinator::call(cluster, CoordinatorKey::Transaction(id), 0, &request, code).await?;
+    let state = reply.response.transaction_states.into_iter().next();
+    let state =
+        state.ok_or_else(|| CliError::Failed(format!("{}: the answer is empty", escape_control(id))))?;
+    Ok((parse_description(state)?, reply.coordinator.to_string()))
 }
 
-/// As [`refuse`], whose advice on coordinators is for those of groups.
+/// As [`check_error`], whose advice on coordinators is for those of groups.
 ///
 /// # Errors
 /// When `code` is an error.
-pub fn refuse_of_coordinator(code: ErrorCode, what: &str) -> Result<(), Failure> {
-    match coordinator::is_moving(code) {
-        true => Err(Failure::Refused(format!(
+pub fn check_coordinator_error(code: ErrorCode, what: &str) -> Result<(), CliError> {
+    match coordinator::is_unavailable(code) {
+        true => Err(CliError::Failed(format!(
             "{what}: {code}: a coordinator of transactions is moving or missing; try again, and if it stays so \
-             `millrace status` shows whether partitions of {TRANSACTIONS} lack brokers"
+             `millrace status` shows whether partitions of {TXN_STATE_TOPIC} lack brokers"
         ))),
-        false => refuse(code, None, what),
+        false => check_error(code, None, what),
     }
 }
 
-fn transaction(state: TransactionState) -> Result<Transaction, Failure> {
-    refuse_of_coordinator(state.error_code, &printable(&state.transactional_id))?;
+fn parse_description(state: TransactionState) -> Result<TxnDescription, CliError> {
+    check_coordinator_error(state.error_code, &escape_control(&state.transactional_id))?;
     let partitions = state.topics.iter().flat_map(|topic| {
         let numbers = topic.partitions.iter();
-        numbers.map(|number| Partition::new(&topic.topic, *number))
+        numbers.map(|number| TopicPartition::new(&topic.topic, *number))
     });
-    Ok(Transaction {
+    Ok(TxnDescription {
         partitions: partitions.collect(),
         id: state.transactional_id,
         state: state.transaction_state,

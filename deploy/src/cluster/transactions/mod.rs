@@ -10,4 +10,4 @@ pub mod known;
 mod roll_call;
 pub mod verdict;
 
-pub use brokers::Brokers;
+pub use brokers::BrokerFanOut;

@@ -10,103 +10,113 @@ use metadata::access::{Acl, AclFilter, PatternType, ResourceType};
 use wire::ErrorCode;
 use wire::messages::ListTransactionsRequest;
 
-use super::Brokers;
-use super::known::{self, Transaction};
+use super::BrokerFanOut;
+use super::known::{self, TxnDescription};
 use crate::cluster::acls;
-use crate::cluster::again::{Again, PAUSE};
+use crate::cluster::again::{RETRY_BACKOFF, Retry};
 use crate::cluster::client::Client;
-use crate::cluster::coordinator::{TRANSACTIONS, partition_of};
-use crate::cluster::refusal::refuse;
-use crate::outcome::Failure;
+use crate::cluster::coordinator::{TXN_STATE_TOPIC, partition_for};
+use crate::cluster::refusal::check_error;
+use crate::outcome::CliError;
 
 /// How the ids begin that are asked about; operators meet them in the log of refusals.
-const PROBE: &str = "~millrace-probe-";
+const PROBE_ID_PREFIX: &str = "~millrace-probe-";
 
-const HIDDEN: &str = "whoever asks may not describe every transactional id; `millrace acl explain` says to an \
+const HIDDEN_IDS_MESSAGE: &str = "whoever asks may not describe every transactional id; `millrace acl explain` says to an \
     operator which rule is missing";
 
 /// What coordinators said.
 #[derive(Debug, Default)]
-pub struct Roll {
+pub struct CoordinatorProbe {
     /// The transactions of those producers.
-    pub known: Vec<Transaction>,
+    pub transactions: Vec<TxnDescription>,
     /// Why there may be more.
-    pub doubt: Option<String>,
+    pub incomplete_reason: Option<String>,
 }
 
 /// What coordinators list of these producers. It may be less than they know.
-pub async fn glance(brokers: &mut Brokers, producers: &[i64]) -> Vec<Transaction> {
-    let ask = async |_, client: &mut Client| listed(client, producers).await;
-    let told = brokers.each(brokers.all(), ask).await;
-    told.into_values().flatten().flatten().collect()
+pub async fn list_best_effort(brokers: &mut BrokerFanOut, producers: &[i64]) -> Vec<TxnDescription> {
+    let send = async |_, client: &mut Client| list_for_producers(client, producers).await;
+    let reported = brokers.call_each(brokers.broker_ids(), send).await;
+    reported.into_values().flatten().flatten().collect()
 }
 
 /// All that coordinators know of these producers, or a doubt.
-pub async fn call(brokers: &mut Brokers, producers: &[i64]) -> Roll {
-    let count = match coordinators(brokers).await {
+pub async fn probe_coordinators(brokers: &mut BrokerFanOut, producers: &[i64]) -> CoordinatorProbe {
+    let count = match txn_partition_count(brokers).await {
         Ok(count) => count,
-        Err(failure) => {
-            let (known, doubt) = (Vec::new(), Some(failure.to_string()));
-            return Roll { known, doubt };
+        Err(error) => {
+            let (transactions, incomplete_reason) = (Vec::new(), Some(error.to_string()));
+            return CoordinatorProbe {
+                transactions,
+                incomplete_reason,
+            };
         }
     };
-    let probes = probes(count);
-    let ask = async |_, client: &mut Client| {
-        let before = served(client, &probes, count).await?;
-        let known = listed(client, producers).await?;
-        Ok((known, &before & &served(client, &probes, count).await?))
+    let probes = probe_ids(count);
+    let send = async |_, client: &mut Client| {
+        let before = served_partitions(client, &probes, count).await?;
+        let transactions = list_for_producers(client, producers).await?;
+        Ok((
+            transactions,
+            &before & &served_partitions(client, &probes, count).await?,
+        ))
     };
-    let (mut roll, mut heard) = (Roll::default(), BTreeSet::new());
-    for told in brokers.each(brokers.all(), ask).await.into_values() {
-        match told {
-            Ok((known, served)) => {
-                roll.known.extend(known);
-                heard.extend(served);
+    let (mut probe, mut covered) = (CoordinatorProbe::default(), BTreeSet::new());
+    for reported in brokers.call_each(brokers.broker_ids(), send).await.into_values() {
+        match reported {
+            Ok((transactions, served)) => {
+                probe.transactions.extend(transactions);
+                covered.extend(served);
             }
-            Err(why) => roll.doubt = Some(why),
+            Err(reason) => probe.incomplete_reason = Some(reason),
         }
     }
-    if let Some(missing) = (0..count).find(|partition| !heard.contains(partition)) {
-        roll.doubt.get_or_insert(format!(
-            "no coordinator answers for {TRANSACTIONS}-{missing}; `millrace status` shows whether it has a leader"
+    if let Some(missing) = (0..count).find(|partition| !covered.contains(partition)) {
+        probe.incomplete_reason.get_or_insert(format!(
+            "no coordinator answers for {TXN_STATE_TOPIC}-{missing}; `millrace status` shows whether it has a leader"
         ));
     }
-    if roll.doubt.is_none() && 0 < count {
-        let seen = expect_no_hidden_ids(brokers.cluster.any()).await;
-        roll.doubt = seen.err().map(|failure| failure.to_string());
+    if probe.incomplete_reason.is_none() && 0 < count {
+        let checked = check_no_hidden_ids(brokers.cluster.any()).await;
+        probe.incomplete_reason = checked.err().map(|error| error.to_string());
     }
-    roll
+    probe
 }
 
-async fn listed(client: &mut Client, producers: &[i64]) -> Result<Vec<Transaction>, Failure> {
-    let question = ListTransactionsRequest {
+async fn list_for_producers(client: &mut Client, producers: &[i64]) -> Result<Vec<TxnDescription>, CliError> {
+    let request = ListTransactionsRequest {
         producer_id_filters: producers.to_vec(),
         ..Default::default()
     };
-    known::of_broker(client, &question, Again::every(PAUSE).times(0)).await
+    known::list_on_broker(client, &request, Retry::every(RETRY_BACKOFF).max_retries(0)).await
 }
 
 /// How many partitions `__transaction_state` has; none before the first transactional id.
-async fn coordinators(brokers: &mut Brokers) -> Result<i32, Failure> {
-    let answer = brokers.cluster.metadata(&[TRANSACTIONS]).await?;
-    let empty = || Failure::Refused(format!("{TRANSACTIONS}: the answer is empty"));
-    let topic = answer.topics.first().ok_or_else(empty)?;
+async fn txn_partition_count(brokers: &mut BrokerFanOut) -> Result<i32, CliError> {
+    let response = brokers.cluster.metadata(&[TXN_STATE_TOPIC]).await?;
+    let empty = || CliError::Failed(format!("{TXN_STATE_TOPIC}: the answer is empty"));
+    let topic = response.topics.first().ok_or_else(empty)?;
     if topic.error_code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION {
-        refuse(topic.error_code, None, TRANSACTIONS)?;
+        check_error(topic.error_code, None, TXN_STATE_TOPIC)?;
     }
     Ok(i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX))
 }
 
 /// For which partitions of `__transaction_state` a broker answers now.
-async fn served(client: &mut Client, probes: &[String], count: i32) -> Result<BTreeSet<i32>, Failure> {
+async fn served_partitions(
+    client: &mut Client,
+    probes: &[String],
+    count: i32,
+) -> Result<BTreeSet<i32>, CliError> {
     let mut served = BTreeSet::new();
-    for state in known::states(client, probes).await? {
+    for state in known::describe_states(client, probes).await? {
         match state.error_code {
             ErrorCode::NONE | ErrorCode::TRANSACTIONAL_ID_NOT_FOUND => {
-                served.insert(partition_of(&state.transactional_id, count));
+                served.insert(partition_for(&state.transactional_id, count));
             }
             ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED => {
-                return Err(Failure::Refused(HIDDEN.to_owned()));
+                return Err(CliError::Failed(HIDDEN_IDS_MESSAGE.to_owned()));
             }
             _ => {}
         }
@@ -115,37 +125,37 @@ async fn served(client: &mut Client, probes: &[String], count: i32) -> Result<BT
 }
 
 /// An id for each of so many partitions. Endings that count in base 31 have hashes that follow one another.
-fn probes(count: i32) -> Vec<String> {
+fn probe_ids(count: i32) -> Vec<String> {
     let id = |number: u32| {
-        let digit = |place| char::from(b'A' + (number / 31_u32.pow(place) % 31) as u8);
-        format!("{PROBE}{}", String::from_iter([3, 2, 1, 0].map(digit)))
+        let digit = |index| char::from(b'A' + (number / 31_u32.pow(index) % 31) as u8);
+        format!("{PROBE_ID_PREFIX}{}", String::from_iter([3, 2, 1, 0].map(digit)))
     };
     let ids = (0..count.unsigned_abs().saturating_mul(2)).map(id);
-    let by_partition: BTreeMap<i32, String> = ids.map(|id| (partition_of(&id, count), id)).collect();
+    let by_partition: BTreeMap<i32, String> = ids.map(|id| (partition_for(&id, count), id)).collect();
     by_partition.into_values().collect()
 }
 
-async fn expect_no_hidden_ids(client: &mut Client) -> Result<(), Failure> {
+async fn check_no_hidden_ids(client: &mut Client) -> Result<(), CliError> {
     let filter = AclFilter {
         resource_type: Some(ResourceType::TransactionalId),
         ..Default::default()
     };
-    let Some(rules) = acls::where_they_count(client, &filter).await? else {
+    let Some(matched) = acls::describe_if_enabled(client, &filter).await? else {
         return Ok(());
     };
-    let ids: BTreeSet<String> = rules.acls.iter().map(ruled_by).collect();
-    let states = known::states(client, &Vec::from_iter(ids)).await?;
+    let ids: BTreeSet<String> = matched.acls.iter().map(id_matching_acl).collect();
+    let states = known::describe_states(client, &Vec::from_iter(ids)).await?;
     match (states.iter()).any(|state| state.error_code == ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED) {
-        true => Err(Failure::Refused(HIDDEN.to_owned())),
+        true => Err(CliError::Failed(HIDDEN_IDS_MESSAGE.to_owned())),
         false => Ok(()),
     }
 }
 
 /// An id for which this rule holds, and no narrower one.
-fn ruled_by(rule: &Acl) -> String {
-    match rule.pattern_type {
-        PatternType::Prefixed => format!("{}{PROBE}", rule.name),
-        PatternType::Literal => rule.name.clone(),
+fn id_matching_acl(acl: &Acl) -> String {
+    match acl.pattern_type {
+        PatternType::Prefixed => format!("{}{PROBE_ID_PREFIX}", acl.name),
+        PatternType::Literal => acl.name.clone(),
     }
 }
 
@@ -156,7 +166,10 @@ mod tests {
     #[test]
     fn every_coordinator_is_asked_however_many_there_are() {
         for count in [0, 1, 31, 50, 961, 1000] {
-            let asked: Vec<i32> = probes(count).iter().map(|id| partition_of(id, count)).collect();
+            let asked: Vec<i32> = probe_ids(count)
+                .iter()
+                .map(|id| partition_for(id, count))
+                .collect();
             assert_eq!(asked, Vec::from_iter(0..count));
         }
     }

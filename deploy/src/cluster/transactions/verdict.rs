@@ -6,81 +6,97 @@
 
 use std::collections::BTreeSet;
 
-use super::Brokers;
-use super::holds::{self, Hold, Holds};
-use super::known::Transaction;
-use super::roll_call::{self, Roll};
+use super::BrokerFanOut;
+use super::holds::{self, OpenTransaction, OpenTransactions};
+use super::known::TxnDescription;
+use super::roll_call::{self, CoordinatorProbe};
 
 /// Who ends a transaction that holds a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Verdict {
+pub enum HangingStatus {
     /// Its coordinator will write a marker there.
-    Known(Transaction),
+    Tracked(TxnDescription),
     /// Nobody. With the transactional id of its producer, where that still has one.
     Hanging(Option<String>),
     /// It cannot be told, for this reason.
-    Unsure(String),
+    Undetermined(String),
 }
 
 /// A verdict on each; those that have ended meanwhile are left out.
-pub async fn on(brokers: &mut Brokers, holds: Vec<Hold>) -> Vec<(Hold, Verdict)> {
-    if holds.is_empty() {
+pub async fn classify(
+    brokers: &mut BrokerFanOut,
+    open_txns: Vec<OpenTransaction>,
+) -> Vec<(OpenTransaction, HangingStatus)> {
+    if open_txns.is_empty() {
         return Vec::new();
     }
-    let listed = roll_call::glance(brokers, &producers(&holds)).await;
-    let (mut judged, mut suspects) = (Vec::new(), Vec::new());
-    for hold in holds {
-        match keeper(&hold, &listed) {
-            Some(known) => judged.push((hold, Verdict::Known(known.clone()))),
-            None => suspects.push(hold),
+    let listed = roll_call::list_best_effort(brokers, &producer_ids(&open_txns)).await;
+    let (mut classified, mut suspects) = (Vec::new(), Vec::new());
+    for txn in open_txns {
+        match find_tracking_txn(&txn, &listed) {
+            Some(tracked) => classified.push((txn, HangingStatus::Tracked(tracked.clone()))),
+            None => suspects.push(txn),
         }
     }
     // Most have just ended, and are not worth a roll call.
     if !suspects.is_empty() {
-        let later = look_again(brokers, &suspects).await;
-        suspects.retain(|hold| !has_ended(hold, &later));
+        let later = requery(brokers, &suspects).await;
+        suspects.retain(|txn| !has_ended(txn, &later));
     }
     if !suspects.is_empty() {
-        let roll = roll_call::call(brokers, &producers(&suspects)).await;
-        let later = look_again(brokers, &suspects).await;
-        let with_verdict = |hold| verdict(&hold, &roll, &later).map(|verdict| (hold, verdict));
-        judged.extend(suspects.into_iter().filter_map(with_verdict));
+        let probe = roll_call::probe_coordinators(brokers, &producer_ids(&suspects)).await;
+        let later = requery(brokers, &suspects).await;
+        let with_status = |txn| classify_one(&txn, &probe, &later).map(|status| (txn, status));
+        classified.extend(suspects.into_iter().filter_map(with_status));
     }
-    judged.sort_by(|(one, _), (other, _)| (&one.at, one.start_offset).cmp(&(&other.at, other.start_offset)));
-    judged
+    classified
+        .sort_by(|(item, _), (other, _)| (&item.at, item.start_offset).cmp(&(&other.at, other.start_offset)));
+    classified
 }
 
-fn producers(holds: &[Hold]) -> Vec<i64> {
-    Vec::from_iter(holds.iter().map(|hold| hold.producer_id).collect::<BTreeSet<_>>())
+fn producer_ids(open_txns: &[OpenTransaction]) -> Vec<i64> {
+    Vec::from_iter(
+        open_txns
+            .iter()
+            .map(|txn| txn.producer_id)
+            .collect::<BTreeSet<_>>(),
+    )
 }
 
-async fn look_again(brokers: &mut Brokers, holds: &[Hold]) -> Holds {
-    holds::of(brokers, &holds.iter().map(|hold| hold.at.clone()).collect()).await
+async fn requery(brokers: &mut BrokerFanOut, open_txns: &[OpenTransaction]) -> OpenTransactions {
+    holds::find_in_partitions(brokers, &open_txns.iter().map(|txn| txn.at.clone()).collect()).await
 }
 
 /// Epochs do not count: the marker of a later transaction ends all that its producer has open in that partition.
-fn keeper<'a>(hold: &Hold, known: &'a [Transaction]) -> Option<&'a Transaction> {
-    (known.iter()).find(|one| one.producer_id == hold.producer_id && one.partitions.contains(&hold.at))
+fn find_tracking_txn<'a>(txn: &OpenTransaction, tracked: &'a [TxnDescription]) -> Option<&'a TxnDescription> {
+    (tracked.iter()).find(|item| item.producer_id == txn.producer_id && item.partitions.contains(&txn.at))
 }
 
-fn has_ended(hold: &Hold, later: &Holds) -> bool {
-    !later.gaps.contains_key(&hold.at) && !later.found.iter().any(|other| other.is_same(hold))
+fn has_ended(txn: &OpenTransaction, later: &OpenTransactions) -> bool {
+    !later.failures.contains_key(&txn.at) && !later.found.iter().any(|other| other.is_same(txn))
 }
 
 /// `hold` was seen before `roll` was called, and `later` after it.
-fn verdict(hold: &Hold, roll: &Roll, later: &Holds) -> Option<Verdict> {
-    if has_ended(hold, later) {
+fn classify_one(
+    txn: &OpenTransaction,
+    probe: &CoordinatorProbe,
+    later: &OpenTransactions,
+) -> Option<HangingStatus> {
+    if has_ended(txn, later) {
         return None;
     }
-    if let Some(known) = keeper(hold, &roll.known) {
-        return Some(Verdict::Known(known.clone()));
+    if let Some(tracked) = find_tracking_txn(txn, &probe.transactions) {
+        return Some(HangingStatus::Tracked(tracked.clone()));
     }
-    let unseen = later.gaps.get(&hold.at).map(|gap| &gap.why);
-    Some(match roll.doubt.as_ref().or(unseen) {
-        Some(why) => Verdict::Unsure(why.clone()),
+    let lookup_error = later.failures.get(&txn.at).map(|failure| &failure.reason);
+    Some(match probe.incomplete_reason.as_ref().or(lookup_error) {
+        Some(reason) => HangingStatus::Undetermined(reason.clone()),
         None => {
-            let own = roll.known.iter().find(|one| one.producer_id == hold.producer_id);
-            Verdict::Hanging(own.map(|own| own.id.clone()))
+            let own = probe
+                .transactions
+                .iter()
+                .find(|item| item.producer_id == txn.producer_id);
+            HangingStatus::Hanging(own.map(|own| own.id.clone()))
         }
     })
 }
@@ -88,13 +104,13 @@ fn verdict(hold: &Hold, roll: &Roll, later: &Holds) -> Option<Verdict> {
 /// What the tests of all commands about transactions begin with.
 #[cfg(test)]
 pub mod examples {
-    use super::holds::Partition;
-    use super::{Hold, Transaction};
+    use super::holds::TopicPartition;
+    use super::{OpenTransaction, TxnDescription};
 
     /// Producer 7 holds `orders-0` from this offset on, and wrote last at 2 s.
-    pub fn hold(start_offset: i64) -> Hold {
-        Hold {
-            at: Partition::new("orders", 0),
+    pub fn open_txn(start_offset: i64) -> OpenTransaction {
+        OpenTransaction {
+            at: TopicPartition::new("orders", 0),
             leader: 1,
             producer_id: 7,
             producer_epoch: 0,
@@ -106,8 +122,8 @@ pub mod examples {
     }
 
     /// Producer 7 began at 1 s, as `billing`, in these partitions of `orders`.
-    pub fn billing(state: &str, partitions: &[i32]) -> Transaction {
-        Transaction {
+    pub fn billing(state: &str, partitions: &[i32]) -> TxnDescription {
+        TxnDescription {
             id: "billing".to_owned(),
             state: state.to_owned(),
             producer_id: 7,
@@ -116,7 +132,7 @@ pub mod examples {
             started_ms: Some(1000),
             partitions: partitions
                 .iter()
-                .map(|one| Partition::new("orders", *one))
+                .map(|item| TopicPartition::new("orders", *item))
                 .collect(),
         }
     }
@@ -124,17 +140,20 @@ pub mod examples {
 
 #[cfg(test)]
 mod tests {
-    use super::examples::{billing, hold};
-    use super::holds::Gap;
+    use super::examples::{billing, open_txn};
+    use super::holds::LookupFailure;
     use super::*;
 
-    fn roll(known: &[Transaction]) -> Roll {
-        let known = known.to_vec();
-        Roll { known, doubt: None }
+    fn probe_result(tracked: &[TxnDescription]) -> CoordinatorProbe {
+        let tracked = tracked.to_vec();
+        CoordinatorProbe {
+            transactions: tracked,
+            incomplete_reason: None,
+        }
     }
 
-    fn showing(found: &[Hold]) -> Holds {
-        Holds {
+    fn open_txns_of(found: &[OpenTransaction]) -> OpenTransactions {
+        OpenTransactions {
             found: found.to_vec(),
             ..Default::default()
         }
@@ -142,53 +161,65 @@ mod tests {
 
     #[test]
     fn what_no_coordinator_has_and_is_still_there_hangs() {
-        let judged = verdict(&hold(5), &roll(&[]), &showing(&[hold(5)]));
-        assert_eq!(judged, Some(Verdict::Hanging(None)));
+        let classified = classify_one(&open_txn(5), &probe_result(&[]), &open_txns_of(&[open_txn(5)]));
+        assert_eq!(classified, Some(HangingStatus::Hanging(None)));
     }
 
     #[test]
     fn a_partition_that_its_coordinator_does_not_list_hangs() {
-        let judged = verdict(&hold(5), &roll(&[billing("Ongoing", &[1])]), &showing(&[hold(5)]));
-        assert_eq!(judged, Some(Verdict::Hanging(Some("billing".to_owned()))));
+        let classified = classify_one(
+            &open_txn(5),
+            &probe_result(&[billing("Ongoing", &[1])]),
+            &open_txns_of(&[open_txn(5)]),
+        );
+        assert_eq!(
+            classified,
+            Some(HangingStatus::Hanging(Some("billing".to_owned())))
+        );
     }
 
     #[test]
     fn what_waits_for_its_marker_does_not_hang() {
-        let known = Transaction {
+        let tracked = TxnDescription {
             producer_epoch: 1,
             ..billing("PrepareCommit", &[0])
         };
-        let judged = verdict(
-            &hold(5),
-            &roll(std::slice::from_ref(&known)),
-            &showing(&[hold(5)]),
+        let classified = classify_one(
+            &open_txn(5),
+            &probe_result(std::slice::from_ref(&tracked)),
+            &open_txns_of(&[open_txn(5)]),
         );
-        assert_eq!(judged, Some(Verdict::Known(known)));
+        assert_eq!(classified, Some(HangingStatus::Tracked(tracked)));
     }
 
     #[test]
     fn what_ended_between_the_questions_does_not_hang_though_the_next_is_open() {
-        let roll = roll(&[billing("CompleteCommit", &[])]);
-        assert_eq!(verdict(&hold(5), &roll, &showing(&[])), None);
-        assert_eq!(verdict(&hold(5), &roll, &showing(&[hold(9)])), None);
+        let probe = probe_result(&[billing("CompleteCommit", &[])]);
+        assert_eq!(classify_one(&open_txn(5), &probe, &open_txns_of(&[])), None);
+        assert_eq!(
+            classify_one(&open_txn(5), &probe, &open_txns_of(&[open_txn(9)])),
+            None
+        );
     }
 
     #[test]
     fn nothing_hangs_while_a_coordinator_is_not_heard() {
-        let roll = Roll {
-            known: Vec::new(),
-            doubt: Some("moving".to_owned()),
+        let probe = CoordinatorProbe {
+            transactions: Vec::new(),
+            incomplete_reason: Some("moving".to_owned()),
         };
-        let judged = verdict(&hold(5), &roll, &showing(&[hold(5)]));
-        assert_eq!(judged, Some(Verdict::Unsure("moving".to_owned())));
+        let classified = classify_one(&open_txn(5), &probe, &open_txns_of(&[open_txn(5)]));
+        assert_eq!(classified, Some(HangingStatus::Undetermined("moving".to_owned())));
     }
 
     #[test]
     fn nothing_hangs_or_has_ended_while_its_leader_is_not_heard() {
-        let (why, held_from) = ("silent".to_owned(), None);
-        let mut later = showing(&[]);
-        later.gaps.insert(hold(5).at, Gap { why, held_from });
-        let judged = verdict(&hold(5), &roll(&[]), &later);
-        assert_eq!(judged, Some(Verdict::Unsure("silent".to_owned())));
+        let (reason, blocked_from) = ("silent".to_owned(), None);
+        let mut later = open_txns_of(&[]);
+        later
+            .failures
+            .insert(open_txn(5).at, LookupFailure { reason, blocked_from });
+        let classified = classify_one(&open_txn(5), &probe_result(&[]), &later);
+        assert_eq!(classified, Some(HangingStatus::Undetermined("silent".to_owned())));
     }
 }

@@ -9,78 +9,83 @@ use metadata::access::{
 use metadata::principal::Principal;
 use serde::Serialize;
 
-use super::pattern::{Pattern, Resources};
-use super::policy::{self, Policy};
+use super::pattern::{ResourceArgs, ResourcePattern};
+use super::policy::{self, AuthorizerConfig};
 use super::show::{self, AclView};
-use super::words::{self, unfit, word};
+use super::words::{self, operation_name, unsupported_operation};
 use crate::cluster::{Cluster, acls};
-use crate::outcome::Failure;
-use crate::terminal::{Style, say, say_json, tell};
+use crate::outcome::CliError;
+use crate::terminal::{Style, eprint, print, print_json};
 
 /// Whom a rule for everybody names.
-const EVERYBODY: &str = "User:*";
+const WILDCARD_PRINCIPAL: &str = "User:*";
 
 /// What is asked.
 #[derive(Debug, Args)]
-pub struct Question {
+pub struct ExplainAclArgs {
     /// Who: User:alice, User:CN=orders for a certificate.
-    #[arg(value_parser = words::principal)]
+    #[arg(value_parser = words::parse_principal)]
     pub principal: Principal,
     /// What he wants to do: read, write, create, delete, alter, describe and others.
-    #[arg(value_parser = words::operation)]
+    #[arg(value_parser = words::parse_operation)]
     pub operation: Operation,
     /// With which resource.
     #[command(flatten)]
-    pub on: Resources,
+    pub on: ResourceArgs,
     /// From where; needed only where a rule is about addresses.
     #[arg(long, value_name = "ADDRESS")]
     pub from: Option<IpAddr>,
 }
 
-impl Question {
+impl ExplainAclArgs {
     /// One question that can be answered.
     ///
     /// # Errors
     /// With exit code 2, where it cannot.
-    pub fn judged(&self) -> Result<Judged, Failure> {
-        let wrong = |line: String| Err(Failure::Usage(vec![line]));
+    pub fn validate(&self) -> Result<AuthorizationQuery, CliError> {
+        let invalid = |line: String| Err(CliError::Usage(vec![line]));
         let patterns = self.on.patterns();
-        let [on] = patterns.as_slice() else {
-            return wrong("name one resource: --topic, --group, --transactional-id or --cluster".to_owned());
+        let [resource] = patterns.as_slice() else {
+            return invalid(
+                "name one resource: --topic, --group, --transactional-id or --cluster".to_owned(),
+            );
         };
-        if !on.is_one() {
-            return wrong(format!("{on}: name one resource, not several by a star"));
+        if !resource.is_single() {
+            return invalid(format!("{resource}: name one resource, not several by a star"));
         }
-        if let Some(line) = on.mistake().or_else(|| unfit(self.operation, on)) {
-            return wrong(line);
+        if let Some(line) = resource
+            .validation_error()
+            .or_else(|| unsupported_operation(self.operation, resource))
+        {
+            return invalid(line);
         }
         if self.operation == Operation::All {
-            return wrong("all: ask about one operation".to_owned());
+            return invalid("all: ask about one operation".to_owned());
         }
         if self.principal.name == WILDCARD {
-            return wrong(format!("{}: ask about one user", self.principal));
+            return invalid(format!("{}: ask about one user", self.principal));
         }
-        Ok(Judged {
+        Ok(AuthorizationQuery {
             principal: self.principal.clone(),
             operation: self.operation,
-            on: on.clone(),
-            from: self.from,
+            resource: resource.clone(),
+            host: self.from,
         })
     }
 }
 
 /// A question that can be answered.
 #[derive(Debug)]
-pub struct Judged {
+pub struct AuthorizationQuery {
     principal: Principal,
     operation: Operation,
-    on: Pattern,
-    from: Option<IpAddr>,
+    resource: ResourcePattern,
+    host: Option<IpAddr>,
 }
 
 /// The answer.
 #[derive(Debug, PartialEq, Eq, Serialize)]
-struct Answer {
+struct AuthorizationView {
     allowed: bool,
     because: String,
     /// The rule that decides, where one does.
@@ -94,54 +99,55 @@ struct Answer {
 /// Answers.
 ///
 /// # Errors
-/// [`Failure::No`] where he may not; else when the cluster refuses or cannot be asked.
-pub async fn run(cluster: &mut Cluster, question: &Judged, style: Style) -> Result<(), Failure> {
-    let answer = match rules(cluster, question).await? {
-        None => Answer {
+/// [`CliError::Negative`] where he may not; else when the cluster refuses or cannot be asked.
+pub async fn run(cluster: &mut Cluster, query: &AuthorizationQuery, style: Style) -> Result<(), CliError> {
+    let view = match fetch_acls(cluster, query).await? {
+        None => AuthorizationView {
             allowed: true,
             because: "the cluster has no authorizer, and everybody may do everything".to_owned(),
             rule: None,
             command: None,
             unseen: None,
         },
-        Some(acls) => answer(question, &acls, policy::of(cluster).await)?,
+        Some(acls) => evaluate(query, &acls, policy::fetch(cluster).await)?,
     };
     match style {
-        Style::Json => say_json(&answer),
+        Style::Json => print_json(&view),
         Style::Text => {
-            let (principal, operation, on) = (&question.principal, word(question.operation), &question.on);
-            let (yes, may) = if answer.allowed {
+            let (principal, operation, resource) =
+                (&query.principal, operation_name(query.operation), &query.resource);
+            let (yes, may) = if view.allowed {
                 ("yes", "may")
             } else {
                 ("no", "may not")
             };
-            say(&format!(
-                "{yes}: {principal} {may} {operation} {on}: {}",
-                answer.because
+            print(&format!(
+                "{yes}: {principal} {may} {operation} {resource}: {}",
+                view.because
             ));
-            if let Some(command) = &answer.command {
-                say(&format!("  {command}"));
+            if let Some(command) = &view.command {
+                print(&format!("  {command}"));
             }
-            if let Some(unseen) = &answer.unseen {
-                tell(unseen);
+            if let Some(unseen) = &view.unseen {
+                eprint(unseen);
             }
         }
     }
-    match answer.allowed {
+    match view.allowed {
         true => Ok(()),
-        false => Err(Failure::No),
+        false => Err(CliError::Negative),
     }
 }
 
 /// Every rule that holds for the resource; `None` where rules do not count.
-async fn rules(cluster: &mut Cluster, question: &Judged) -> Result<Option<Acls>, Failure> {
+async fn fetch_acls(cluster: &mut Cluster, query: &AuthorizationQuery) -> Result<Option<Acls>, CliError> {
     let filter = AclFilter {
-        resource_type: Some(question.on.resource_type),
+        resource_type: Some(query.resource.resource_type),
         pattern: PatternFilter::Match,
-        name: Some(question.on.name.clone()),
+        name: Some(query.resource.name.clone()),
         ..AclFilter::default()
     };
-    let found = acls::where_they_count(cluster.any(), &filter).await?;
+    let found = acls::describe_if_enabled(cluster.any(), &filter).await?;
     Ok(found.map(|found| {
         let mut acls = Acls::default();
         for acl in found.acls {
@@ -151,73 +157,86 @@ async fn rules(cluster: &mut Cluster, question: &Judged) -> Result<Option<Acls>,
     }))
 }
 
-fn answer(question: &Judged, acls: &Acls, policy: Policy) -> Result<Answer, Failure> {
-    let asker = AuthContext {
-        principal: &question.principal,
-        host: question.address(acls)?,
+fn evaluate(
+    query: &AuthorizationQuery,
+    acls: &Acls,
+    config: AuthorizerConfig,
+) -> Result<AuthorizationView, CliError> {
+    let context = AuthContext {
+        principal: &query.principal,
+        host: query.client_address(acls)?,
     };
-    let on = &question.on;
-    let ruling = policy
-        .authorizer
-        .authorize(acls, asker, question.operation, on.resource_type, &on.name);
-    let said = |acl: &Acl| format!("by the rule \"{}\"", show::sentences([acl]).concat());
-    let (because, rule, command) = match ruling {
+    let resource = &query.resource;
+    let result = config.authorizer.authorize(
+        acls,
+        context,
+        query.operation,
+        resource.resource_type,
+        &resource.name,
+    );
+    let describe = |acl: &Acl| format!("by the rule \"{}\"", show::summaries([acl]).concat());
+    let (because, deciding_acl, command) = match result {
         AuthorizationResult::SuperUser => ("he is one of super.users".to_owned(), None, None),
-        AuthorizationResult::AllowedBy(acl) => (said(acl), Some(acl), None),
+        AuthorizationResult::AllowedBy(acl) => (describe(acl), Some(acl), None),
         AuthorizationResult::NoAclFound => (
             "no rule names it, and allow.everyone.if.no.acl.found is on".to_owned(),
             None,
             None,
         ),
         AuthorizationResult::DeniedBy(acl) => (
-            format!("{}; this removes it, for whomever it is about:", said(acl)),
+            format!("{}; this removes it, for whomever it is about:", describe(acl)),
             Some(acl),
-            Some(format!("millrace acl remove {}", show::options(acl))),
+            Some(format!("millrace acl remove {}", show::cli_args(acl))),
         ),
         AuthorizationResult::DefaultDeny => (
             "no rule allows it; this adds one:".to_owned(),
             None,
-            Some(format!("millrace acl add {}", show::options(&question.wish()))),
+            Some(format!(
+                "millrace acl add {}",
+                show::cli_args(&query.missing_acl())
+            )),
         ),
     };
-    let allowed = ruling.is_allowed();
-    Ok(Answer {
+    let allowed = result.is_allowed();
+    Ok(AuthorizationView {
         allowed,
         because,
-        rule: rule.map(show::view),
+        rule: deciding_acl.map(show::view),
         command,
         // A yes stays one, whatever else is configured.
-        unseen: policy.unseen.filter(|_| !allowed),
+        unseen: config.unknown_reason.filter(|_| !allowed),
     })
 }
 
-impl Judged {
+impl AuthorizationQuery {
     /// From where he comes. Any address is as good as another where no rule that counts for him is about one.
-    fn address(&self, acls: &Acls) -> Result<IpAddr, Failure> {
-        if let Some(from) = self.from {
+    fn client_address(&self, acls: &Acls) -> Result<IpAddr, CliError> {
+        if let Some(from) = self.host {
             return Ok(from);
         }
         let own = self.principal.to_string();
-        let counts = |acl: &&Acl| {
-            let is_his = acl.principal == own || acl.principal == EVERYBODY;
-            let is_such = [self.operation, Operation::All].contains(&acl.operation);
-            is_his && (is_such || acl.operation.implies(self.operation)) && acl.host != WILDCARD
+        let applies = |acl: &&Acl| {
+            let is_for_principal = acl.principal == own || acl.principal == WILDCARD_PRINCIPAL;
+            let is_for_operation = [self.operation, Operation::All].contains(&acl.operation);
+            is_for_principal
+                && (is_for_operation || acl.operation.implies(self.operation))
+                && acl.host != WILDCARD
         };
-        match acls.iter().find(counts) {
+        match acls.iter().find(applies) {
             None => Ok(IpAddr::V4(Ipv4Addr::LOCALHOST)),
-            Some(acl) => Err(Failure::Usage(vec![format!(
+            Some(acl) => Err(CliError::Usage(vec![format!(
                 "it depends on where he comes from, by the rule \"{}\": give --from ADDRESS",
-                show::sentences([acl]).concat()
+                show::summaries([acl]).concat()
             )])),
         }
     }
 
     /// The rule that would allow it.
-    fn wish(&self) -> Acl {
+    fn missing_acl(&self) -> Acl {
         Acl {
-            resource_type: self.on.resource_type,
-            pattern_type: self.on.pattern_type,
-            name: self.on.name.clone(),
+            resource_type: self.resource.resource_type,
+            pattern_type: self.resource.pattern_type,
+            name: self.resource.name.clone(),
             principal: self.principal.to_string(),
             host: WILDCARD.to_owned(),
             operation: self.operation,
@@ -231,96 +250,96 @@ mod tests {
     use super::*;
     use metadata::access::{Authorizer, PatternType, ResourceType};
 
-    fn question(from: Option<&str>) -> Judged {
-        Judged {
+    fn test_query(from: Option<&str>) -> AuthorizationQuery {
+        AuthorizationQuery {
             principal: Principal::user("alice"),
             operation: Operation::Read,
-            on: Pattern {
+            resource: ResourcePattern {
                 resource_type: ResourceType::Topic,
                 pattern_type: PatternType::Literal,
                 name: "orders".to_owned(),
             },
-            from: from.map(|from| from.parse().unwrap()),
+            host: from.map(|from| from.parse().unwrap()),
         }
     }
 
-    fn acls(rules: &[Acl]) -> Acls {
+    fn acls(entries: &[Acl]) -> Acls {
         let mut acls = Acls::default();
-        for acl in rules {
+        for acl in entries {
             acls.insert(acl.clone());
         }
         acls
     }
 
-    fn policy(super_users: &[&str], is_open: bool, unseen: Option<&str>) -> Policy {
-        Policy {
+    fn policy(super_users: &[&str], is_open: bool, unseen: Option<&str>) -> AuthorizerConfig {
+        AuthorizerConfig {
             authorizer: Authorizer {
                 super_users: super_users.iter().map(|user| user.parse().unwrap()).collect(),
                 allow_if_no_acl_found: is_open,
             },
-            unseen: unseen.map(str::to_owned),
+            unknown_reason: unseen.map(str::to_owned),
         }
     }
 
     #[test]
     fn what_is_missing_is_told_with_the_command_that_adds_it() {
-        let told = answer(
-            &question(None),
+        let view = evaluate(
+            &test_query(None),
             &Acls::default(),
             policy(&[], false, Some("hidden")),
         )
         .unwrap();
-        assert!(!told.allowed);
+        assert!(!view.allowed);
         assert_eq!(
-            told.command.as_deref(),
+            view.command.as_deref(),
             Some("millrace acl add --allow User:alice --to read --topic orders")
         );
-        assert_eq!(told.unseen.as_deref(), Some("hidden"), "he may be a super user");
+        assert_eq!(view.unseen.as_deref(), Some("hidden"), "he may be a super user");
 
-        let added = acls(&[question(None).wish()]);
-        let told = answer(&question(None), &added, policy(&[], false, Some("hidden"))).unwrap();
-        assert!(told.allowed && told.unseen.is_none(), "{told:?}");
+        let added = acls(&[test_query(None).missing_acl()]);
+        let view = evaluate(&test_query(None), &added, policy(&[], false, Some("hidden"))).unwrap();
+        assert!(view.allowed && view.unseen.is_none(), "{view:?}");
         assert!(
-            told.because.contains("allow User:alice read on topic orders"),
-            "{told:?}"
+            view.because.contains("allow User:alice read on topic orders"),
+            "{view:?}"
         );
     }
 
     #[test]
     fn what_is_configured_decides_beside_the_rules() {
         let nothing = Acls::default();
-        for (policy, part) in [
+        for (config, part) in [
             (policy(&["User:alice"], false, None), "super.users"),
             (policy(&[], true, None), "allow.everyone.if.no.acl.found"),
         ] {
-            let told = answer(&question(None), &nothing, policy).unwrap();
-            assert!(told.allowed && told.because.contains(part), "{told:?}");
+            let view = evaluate(&test_query(None), &nothing, config).unwrap();
+            assert!(view.allowed && view.because.contains(part), "{view:?}");
         }
     }
 
     #[test]
     fn where_it_depends_on_the_address_one_is_wanted() {
         let denied = Acl {
-            principal: EVERYBODY.to_owned(),
+            principal: WILDCARD_PRINCIPAL.to_owned(),
             host: "10.0.0.0/8".to_owned(),
             permission: Permission::Deny,
-            ..question(None).wish()
+            ..test_query(None).missing_acl()
         };
-        let rules = acls(&[question(None).wish(), denied]);
+        let entries = acls(&[test_query(None).missing_acl(), denied]);
         let open = || policy(&[], false, None);
-        let refused = answer(&question(None), &rules, open()).unwrap_err();
+        let rejected = evaluate(&test_query(None), &entries, open()).unwrap_err();
         assert!(
-            refused.code() == 2 && refused.to_string().contains("--from ADDRESS"),
-            "{refused}"
+            rejected.exit_code() == 2 && rejected.to_string().contains("--from ADDRESS"),
+            "{rejected}"
         );
         assert!(
-            answer(&question(Some("11.0.0.1")), &rules, open())
+            evaluate(&test_query(Some("11.0.0.1")), &entries, open())
                 .unwrap()
                 .allowed
         );
-        let told = answer(&question(Some("10.0.0.1")), &rules, open()).unwrap();
+        let view = evaluate(&test_query(Some("10.0.0.1")), &entries, open()).unwrap();
         assert_eq!(
-            told.command.as_deref(),
+            view.command.as_deref(),
             Some("millrace acl remove --deny 'User:*' --to read --topic orders --from 10.0.0.0/8")
         );
     }

@@ -6,68 +6,68 @@ use clap::Args;
 use metadata::access::{Acl, AclFilter, PatternFilter};
 use metadata::principal::Principal;
 
-use super::pattern::Resources;
+use super::pattern::ResourceArgs;
 use super::show;
-use super::words::principal;
+use super::words::parse_principal;
 use crate::cluster::{Cluster, acls};
-use crate::outcome::Failure;
-use crate::terminal::table::counted;
-use crate::terminal::{Style, say, say_json, tell};
+use crate::outcome::CliError;
+use crate::terminal::table::pluralize;
+use crate::terminal::{Style, eprint, print, print_json};
 
 /// Which rules to list.
 #[derive(Debug, Args)]
-pub struct Wanted {
+pub struct ListFilter {
     /// Only those that name him; rules for everybody name User:*.
-    #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
+    #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
     pub principal: Option<Principal>,
     /// Only those that hold for these resources, also by how their names begin.
     #[command(flatten)]
-    pub on: Resources,
+    pub on: ResourceArgs,
 }
 
 /// Lists them.
 ///
 /// # Errors
 /// When the cluster refuses or cannot be asked.
-pub async fn run(cluster: &mut Cluster, wanted: &Wanted, style: Style) -> Result<(), Failure> {
+pub async fn run(cluster: &mut Cluster, list_filter: &ListFilter, style: Style) -> Result<(), CliError> {
     let mut found: BTreeSet<Acl> = BTreeSet::new();
-    let mut strange = 0;
-    for filter in filters(wanted) {
-        let part = acls::matching(cluster.any(), &filter).await?;
+    let mut unrecognized = 0;
+    for filter in filters(list_filter) {
+        let part = acls::describe(cluster.any(), &filter).await?;
         found.extend(part.acls);
-        strange += part.strange;
+        unrecognized += part.unrecognized;
     }
-    if 0 < strange {
-        tell(&format!(
+    if 0 < unrecognized {
+        eprint(&format!(
             "{} not shown: this command does not know their words",
-            counted(strange, "rule")
+            pluralize(unrecognized, "rule")
         ));
     }
     match style {
-        Style::Json => say_json(&show::views(&found)),
-        Style::Text if found.is_empty() => say("no rules"),
-        Style::Text => show::rows(&found).iter().for_each(|line| say(line)),
+        Style::Json => print_json(&show::views(&found)),
+        Style::Text if found.is_empty() => print("no rules"),
+        Style::Text => show::table_lines(&found).iter().for_each(|line| print(line)),
     }
     Ok(())
 }
 
-fn filters(wanted: &Wanted) -> Vec<AclFilter> {
+fn filters(list_filter: &ListFilter) -> Vec<AclFilter> {
     let all = AclFilter {
-        principal: wanted.principal.as_ref().map(ToString::to_string),
+        principal: list_filter.principal.as_ref().map(ToString::to_string),
         ..AclFilter::default()
     };
-    let patterns = wanted.on.patterns();
+    let patterns = list_filter.on.patterns();
     if patterns.is_empty() {
         return vec![all];
     }
-    let about = patterns.into_iter().map(|pattern| AclFilter {
+    let by_resource = patterns.into_iter().map(|pattern| AclFilter {
         resource_type: Some(pattern.resource_type),
-        pattern: match pattern.is_one() {
+        pattern: match pattern.is_single() {
             true => PatternFilter::Match,
             false => PatternFilter::Only(pattern.pattern_type),
         },
         name: Some(pattern.name),
         ..all.clone()
     });
-    about.collect()
+    by_resource.collect()
 }

@@ -15,13 +15,13 @@ mod words;
 use clap::Subcommand;
 
 use crate::cluster::Cluster;
-use crate::commands::options::Bootstrap;
-use crate::outcome::Failure;
+use crate::commands::options::BootstrapArgs;
+use crate::outcome::CliError;
 use crate::terminal::Style;
 
-use explain::Question;
-use list::Wanted;
-use words::Rules;
+use explain::ExplainAclArgs;
+use list::ListFilter;
+use words::AclArgs;
 
 const ADD_EXAMPLES: &str = "\
 Examples:
@@ -49,30 +49,30 @@ pub enum AclCommand {
     List {
         /// Where the cluster is.
         #[command(flatten)]
-        at: Bootstrap,
+        at: BootstrapArgs,
         /// Which.
         #[command(flatten)]
-        wanted: Wanted,
+        wanted: ListFilter,
     },
     /// Allow or deny somebody something.
     #[command(after_help = ADD_EXAMPLES)]
     Add {
         /// Where the cluster is.
         #[command(flatten)]
-        at: Bootstrap,
+        at: BootstrapArgs,
         /// What.
         #[command(flatten)]
-        rules: Rules,
+        rules: AclArgs,
     },
     /// Remove rules: exactly those that `acl add` adds with the same words, or with --all whatever fits.
     #[command(after_help = REMOVE_EXAMPLES)]
     Remove {
         /// Where the cluster is.
         #[command(flatten)]
-        at: Bootstrap,
+        at: BootstrapArgs,
         /// What.
         #[command(flatten)]
-        rules: Rules,
+        rules: AclArgs,
         /// Every rule that says this, whatever it says besides: of somebody, or on a resource.
         #[arg(long, conflicts_with = "if_exists")]
         all: bool,
@@ -88,46 +88,52 @@ pub enum AclCommand {
     Explain {
         /// Where the cluster is.
         #[command(flatten)]
-        at: Bootstrap,
+        at: BootstrapArgs,
         /// What is asked.
         #[command(flatten)]
-        question: Question,
+        question: ExplainAclArgs,
     },
 }
 
 /// Carries out a command on rules.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked; [`Failure::No`] where somebody may not do what was asked about.
-pub async fn run(command: &AclCommand, style: Style) -> Result<(), Failure> {
+/// When the cluster refuses or cannot be asked; [`CliError::Negative`] where somebody may not do what was asked about.
+pub async fn run(command: &AclCommand, style: Style) -> Result<(), CliError> {
     match command {
-        AclCommand::List { at, wanted } => {
-            let mut cluster = Cluster::connect(&at.access()?).await?;
-            list::run(&mut cluster, wanted, style).await
+        AclCommand::List {
+            at,
+            wanted: list_filter,
+        } => {
+            let mut cluster = Cluster::connect(&at.conn_config()?).await?;
+            list::run(&mut cluster, list_filter, style).await
         }
-        AclCommand::Add { at, rules } => {
-            let acls = add::judged(rules)?;
-            let mut cluster = Cluster::connect(&at.access()?).await?;
+        AclCommand::Add { at, rules: acl_args } => {
+            let acls = add::validated_acls(acl_args)?;
+            let mut cluster = Cluster::connect(&at.conn_config()?).await?;
             add::run(&mut cluster, acls, style).await
         }
         AclCommand::Remove {
             at,
-            rules,
+            rules: acl_args,
             all,
             if_exists,
             validate_only,
         } => {
-            let removal = remove::Removal::read(rules, *all, *if_exists)?;
-            let mut cluster = Cluster::connect(&at.access()?).await?;
+            let removal = remove::AclRemoval::from_args(acl_args, *all, *if_exists)?;
+            let mut cluster = Cluster::connect(&at.conn_config()?).await?;
             match validate_only {
-                true => removal.shown(&mut cluster, style).await,
-                false => removal.done(&mut cluster, style).await,
+                true => removal.dry_run(&mut cluster, style).await,
+                false => removal.execute(&mut cluster, style).await,
             }
         }
-        AclCommand::Explain { at, question } => {
-            let question = question.judged()?;
-            let mut cluster = Cluster::connect(&at.access()?).await?;
-            explain::run(&mut cluster, &question, style).await
+        AclCommand::Explain {
+            at,
+            question: explain_args,
+        } => {
+            let explain_args = explain_args.validate()?;
+            let mut cluster = Cluster::connect(&at.conn_config()?).await?;
+            explain::run(&mut cluster, &explain_args, style).await
         }
     }
 }

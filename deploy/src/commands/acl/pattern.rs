@@ -7,14 +7,14 @@ use std::fmt;
 use clap::Args;
 use metadata::access::{Acl, CLUSTER_NAME, PatternType, ResourceType, WILDCARD};
 
-use crate::terminal::quoted;
+use crate::terminal::shell_quote;
 
 /// The longest name that a topic can have.
 const TOPIC_BYTES_MAX: usize = 249;
 
 /// What rules are about.
 #[derive(Debug, Clone, Default, Args)]
-pub struct Resources {
+pub struct ResourceArgs {
     /// A topic; 'orders-*' is every topic whose name begins so, '*' every topic. May be repeated.
     #[arg(long = "topic", value_name = "NAME")]
     pub topics: Vec<String>,
@@ -32,21 +32,21 @@ pub struct Resources {
     pub literal: bool,
 }
 
-impl Resources {
+impl ResourceArgs {
     /// All of them.
-    pub fn patterns(&self) -> Vec<Pattern> {
+    pub fn patterns(&self) -> Vec<ResourcePattern> {
         let named = [
             (ResourceType::Topic, &self.topics),
             (ResourceType::Group, &self.groups),
             (ResourceType::TransactionalId, &self.transactional_ids),
         ];
-        let read = |(of, names): (ResourceType, &Vec<String>)| -> Vec<Pattern> {
-            let read = |name: &String| Pattern::read(of, name, self.literal);
+        let read = |(resource_type, names): (ResourceType, &Vec<String>)| -> Vec<ResourcePattern> {
+            let read = |name: &String| ResourcePattern::parse(resource_type, name, self.literal);
             names.iter().map(read).collect()
         };
-        let mut all: Vec<Pattern> = named.into_iter().flat_map(read).collect();
+        let mut all: Vec<ResourcePattern> = named.into_iter().flat_map(read).collect();
         if self.cluster {
-            all.push(Pattern::cluster());
+            all.push(ResourcePattern::cluster());
         }
         all.dedup();
         all
@@ -55,7 +55,7 @@ impl Resources {
 
 /// One resource, or several by how their names begin.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Pattern {
+pub struct ResourcePattern {
     /// What kind.
     pub resource_type: ResourceType,
     /// How it is named.
@@ -64,8 +64,8 @@ pub struct Pattern {
     pub name: String,
 }
 
-impl Pattern {
-    fn read(resource_type: ResourceType, text: &str, is_literal: bool) -> Self {
+impl ResourcePattern {
+    fn parse(resource_type: ResourceType, text: &str, is_literal: bool) -> Self {
         let prefix = text.strip_suffix(WILDCARD).filter(|prefix| !prefix.is_empty());
         let (pattern_type, name) = match prefix {
             Some(prefix) if !is_literal => (PatternType::Prefixed, prefix),
@@ -87,7 +87,7 @@ impl Pattern {
     }
 
     /// That of a rule.
-    pub fn of(acl: &Acl) -> Self {
+    pub fn from_acl(acl: &Acl) -> Self {
         Self {
             resource_type: acl.resource_type,
             pattern_type: acl.pattern_type,
@@ -96,17 +96,17 @@ impl Pattern {
     }
 
     /// Whether it is one resource, and not several.
-    pub fn is_one(&self) -> bool {
+    pub fn is_single(&self) -> bool {
         self.pattern_type == PatternType::Literal && self.name != WILDCARD
     }
 
     /// Why a rule about it would never hold, or hold for something else than is meant.
-    pub fn mistake(&self) -> Option<String> {
+    pub fn validation_error(&self) -> Option<String> {
         let name = &self.name;
         if name.is_empty() {
-            return Some(format!("--{} \"\": a name is missing", self.option()));
+            return Some(format!("--{} \"\": a name is missing", self.flag_name()));
         }
-        let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
+        let is_plain = |ch: char| ch.is_ascii_alphanumeric() || "._-".contains(ch);
         let is_all = self.pattern_type == PatternType::Literal && name == WILDCARD;
         let is_topic = self.resource_type == ResourceType::Topic;
         if is_topic && !is_all && (!name.chars().all(is_plain) || TOPIC_BYTES_MAX < name.len()) {
@@ -116,8 +116,8 @@ impl Pattern {
             ));
         }
         // Groups and transactional ids may be called anything, so that it can only be asked.
-        let is_unclear = self.pattern_type == PatternType::Prefixed && name.contains(WILDCARD);
-        is_unclear.then(|| {
+        let is_ambiguous = self.pattern_type == PatternType::Prefixed && name.contains(WILDCARD);
+        is_ambiguous.then(|| {
             format!(
                 "{self}: a star stands for something only at the end; if it is part of the name, add --literal"
             )
@@ -125,7 +125,7 @@ impl Pattern {
     }
 
     /// What names it on a command line.
-    pub fn options(&self) -> String {
+    pub fn cli_args(&self) -> String {
         if self.resource_type == ResourceType::Cluster {
             return "--cluster".to_owned();
         }
@@ -134,10 +134,10 @@ impl Pattern {
         } else {
             ""
         };
-        format!("--{} {}{literal}", self.option(), quoted(&self.text()))
+        format!("--{} {}{literal}", self.flag_name(), shell_quote(&self.text()))
     }
 
-    fn option(&self) -> String {
+    fn flag_name(&self) -> String {
         self.resource_type.name().to_lowercase().replace('_', "-")
     }
 
@@ -154,7 +154,7 @@ impl Pattern {
     }
 }
 
-impl fmt::Display for Pattern {
+impl fmt::Display for ResourcePattern {
     /// `topic orders-*`. A name with a star of its own is marked: such a rule is often a mistake.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.resource_type == ResourceType::Cluster {
@@ -174,13 +174,13 @@ impl fmt::Display for Pattern {
 mod tests {
     use super::*;
 
-    fn topic(text: &str, is_literal: bool) -> Pattern {
-        Pattern::read(ResourceType::Topic, text, is_literal)
+    fn topic(text: &str, is_literal: bool) -> ResourcePattern {
+        ResourcePattern::parse(ResourceType::Topic, text, is_literal)
     }
 
     #[test]
     fn a_star_at_the_end_is_how_names_begin() {
-        for (text, is_literal, pattern_type, name, shown, options) in [
+        for (text, is_literal, pattern_type, name, displayed, options) in [
             (
                 "orders",
                 false,
@@ -214,15 +214,15 @@ mod tests {
                 (pattern_type, name)
             );
             assert_eq!(
-                (pattern.to_string().as_str(), pattern.options().as_str()),
-                (shown, options)
+                (pattern.to_string().as_str(), pattern.cli_args().as_str()),
+                (displayed, options)
             );
         }
     }
 
     #[test]
     fn a_rule_that_could_never_hold_is_a_mistake() {
-        let group = |text| Pattern::read(ResourceType::Group, text, false);
+        let group = |text| ResourcePattern::parse(ResourceType::Group, text, false);
         for good in [
             topic("orders", false),
             topic("o*", false),
@@ -230,7 +230,7 @@ mod tests {
             group("a b*"),
             group("a*b"),
         ] {
-            assert_eq!(good.mistake(), None, "{good}");
+            assert_eq!(good.validation_error(), None, "{good}");
         }
         for (bad, part) in [
             (topic("", false), "a name is missing"),
@@ -241,9 +241,9 @@ mod tests {
             (group("a*b*"), "--literal"),
         ] {
             assert!(
-                bad.mistake().is_some_and(|why| why.contains(part)),
+                bad.validation_error().is_some_and(|reason| reason.contains(part)),
                 "{bad}: {:?}",
-                bad.mistake()
+                bad.validation_error()
             );
         }
     }

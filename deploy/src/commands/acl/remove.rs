@@ -5,33 +5,33 @@ use std::collections::BTreeSet;
 use metadata::access::{Acl, AclFilter};
 
 use super::show;
-use super::words::{Rules, only};
+use super::words::{AclArgs, exact_filter};
 use crate::cluster::{Cluster, acls};
-use crate::outcome::Failure;
-use crate::terminal::{Style, say, say_json};
+use crate::outcome::CliError;
+use crate::terminal::{Style, print, print_json};
 
 /// What is to be removed.
 #[derive(Debug)]
-pub struct Removal {
+pub struct AclRemoval {
     filters: Vec<AclFilter>,
     /// Rules that must be there.
     expected: BTreeSet<Acl>,
 }
 
-impl Removal {
+impl AclRemoval {
     /// Exactly the rules that are named, or with `all` whatever says at least this.
     ///
     /// # Errors
     /// With exit code 2, where too little is named.
-    pub fn read(rules: &Rules, all: bool, if_exists: bool) -> Result<Self, Failure> {
+    pub fn from_args(acl_args: &AclArgs, all: bool, if_exists: bool) -> Result<Self, CliError> {
         if all {
-            let filters = rules.at_least()?;
+            let filters = acl_args.to_filters()?;
             let expected = BTreeSet::new();
             return Ok(Self { filters, expected });
         }
-        let named = rules.exactly()?;
+        let named = acl_args.to_acls()?;
         Ok(Self {
-            filters: named.iter().map(only).collect(),
+            filters: named.iter().map(exact_filter).collect(),
             expected: if if_exists { BTreeSet::new() } else { named },
         })
     }
@@ -40,57 +40,57 @@ impl Removal {
     ///
     /// # Errors
     /// When the cluster refuses, or a rule is not there that should be.
-    pub async fn done(&self, cluster: &mut Cluster, style: Style) -> Result<(), Failure> {
+    pub async fn execute(&self, cluster: &mut Cluster, style: Style) -> Result<(), CliError> {
         let mut removed = BTreeSet::new();
-        let mut refused = BTreeSet::new();
+        let mut rejected = BTreeSet::new();
         for result in acls::delete(cluster.any(), &self.filters).await? {
             match result {
                 Ok(acls) => removed.extend(acls),
-                Err(failure) => drop(refused.insert(failure.to_string())),
+                Err(error) => drop(rejected.insert(error.to_string())),
             }
         }
-        say_all("removed", &removed, style);
-        if refused.is_empty() {
-            return self.expect(&removed);
+        print_acls("removed", &removed, style);
+        if rejected.is_empty() {
+            return self.check_all_found(&removed);
         }
-        Err(Failure::Refused(
-            refused.into_iter().collect::<Vec<_>>().join("\n"),
+        Err(CliError::Failed(
+            rejected.into_iter().collect::<Vec<_>>().join("\n"),
         ))
     }
 
     /// Shows what would be removed.
     ///
     /// # Errors
-    /// As [`Self::done`].
-    pub async fn shown(&self, cluster: &mut Cluster, style: Style) -> Result<(), Failure> {
+    /// As [`Self::execute`].
+    pub async fn dry_run(&self, cluster: &mut Cluster, style: Style) -> Result<(), CliError> {
         let mut found = BTreeSet::new();
         for filter in &self.filters {
-            found.extend(acls::matching(cluster.any(), filter).await?.acls);
+            found.extend(acls::describe(cluster.any(), filter).await?.acls);
         }
-        say_all("would be removed", &found, style);
-        self.expect(&found)
+        print_acls("would be removed", &found, style);
+        self.check_all_found(&found)
     }
 
-    fn expect(&self, found: &BTreeSet<Acl>) -> Result<(), Failure> {
+    fn check_all_found(&self, found: &BTreeSet<Acl>) -> Result<(), CliError> {
         let missing: Vec<&Acl> = self.expected.difference(found).collect();
         if missing.is_empty() {
             return Ok(());
         }
-        let lines = show::sentences(missing);
+        let lines = show::summaries(missing);
         let lines = lines.iter().map(|line| format!("there is no such rule: {line}"));
         let mut lines: Vec<String> = lines.collect();
         lines.push("`millrace acl list` shows what there is".to_owned());
-        Err(Failure::Refused(lines.join("\n")))
+        Err(CliError::Failed(lines.join("\n")))
     }
 }
 
-fn say_all(what: &str, acls: &BTreeSet<Acl>, style: Style) {
+fn print_acls(what: &str, acls: &BTreeSet<Acl>, style: Style) {
     match style {
-        Style::Json => say_json(&show::views(acls)),
-        Style::Text if acls.is_empty() => say(&format!("{what}: no rule")),
+        Style::Json => print_json(&show::views(acls)),
+        Style::Text if acls.is_empty() => print(&format!("{what}: no rule")),
         Style::Text => {
-            let lines = show::sentences(acls);
-            lines.iter().for_each(|line| say(&format!("{what}: {line}")));
+            let lines = show::summaries(acls);
+            lines.iter().for_each(|line| print(&format!("{what}: {line}")));
         }
     }
 }

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use metadata::access::{Acl, Operation, Permission, WILDCARD};
 use serde::Serialize;
 
-use super::pattern::Pattern;
-use super::words::list;
-use crate::terminal::quoted;
+use super::pattern::ResourcePattern;
+use super::words::format_operations;
+use crate::terminal::shell_quote;
 use crate::terminal::table::table;
 
 /// A rule in Kafka's words.
@@ -42,73 +42,79 @@ pub fn view(acl: &Acl) -> AclView {
 
 /// Rules that differ in their operation alone.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Alike {
-    on: Pattern,
+pub struct AclGroupKey {
+    resource: ResourcePattern,
     principal: String,
     permission: Permission,
     host: String,
 }
 
 /// Rules, those that are alike together.
-pub fn together<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> BTreeMap<Alike, BTreeSet<Operation>> {
-    let mut all: BTreeMap<Alike, BTreeSet<Operation>> = BTreeMap::new();
+pub fn group_operations<'a>(
+    acls: impl IntoIterator<Item = &'a Acl>,
+) -> BTreeMap<AclGroupKey, BTreeSet<Operation>> {
+    let mut all: BTreeMap<AclGroupKey, BTreeSet<Operation>> = BTreeMap::new();
     for acl in acls {
-        let alike = Alike {
-            on: Pattern::of(acl),
+        let key = AclGroupKey {
+            resource: ResourcePattern::from_acl(acl),
             principal: acl.principal.clone(),
             permission: acl.permission,
             host: acl.host.clone(),
         };
-        all.entry(alike).or_default().insert(acl.operation);
+        all.entry(key).or_default().insert(acl.operation);
     }
     all
 }
 
 /// Rules as a table.
-pub fn rows<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
-    let row = |(alike, operations): (Alike, BTreeSet<Operation>)| {
-        let rule = format!("{} {}", verb(alike.permission), words(&operations));
-        vec![alike.on.to_string(), alike.principal, rule, alike.host]
+pub fn table_lines<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
+    let row = |(key, operations): (AclGroupKey, BTreeSet<Operation>)| {
+        let grant = format!(
+            "{} {}",
+            permission_name(key.permission),
+            format_operation_set(&operations)
+        );
+        vec![key.resource.to_string(), key.principal, grant, key.host]
     };
-    let rows: Vec<_> = together(acls).into_iter().map(row).collect();
+    let rows: Vec<_> = group_operations(acls).into_iter().map(row).collect();
     table(&["resource", "principal", "rule", "from"], &rows)
 }
 
 /// Rules as sentences: `allow User:alice read,write on topic orders`.
-pub fn sentences<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
-    let sentence = |(alike, operations): (Alike, BTreeSet<Operation>)| {
-        let from = match alike.host == WILDCARD {
+pub fn summaries<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
+    let summary = |(key, operations): (AclGroupKey, BTreeSet<Operation>)| {
+        let from = match key.host == WILDCARD {
             true => String::new(),
-            false => format!(" from {}", alike.host),
+            false => format!(" from {}", key.host),
         };
-        let (verb, what) = (verb(alike.permission), words(&operations));
-        format!("{verb} {} {what} on {}{from}", alike.principal, alike.on)
+        let (verb, what) = (permission_name(key.permission), format_operation_set(&operations));
+        format!("{verb} {} {what} on {}{from}", key.principal, key.resource)
     };
-    together(acls).into_iter().map(sentence).collect()
+    group_operations(acls).into_iter().map(summary).collect()
 }
 
 /// What is said to `millrace acl add` and `remove` of one rule.
-pub fn options(acl: &Acl) -> String {
+pub fn cli_args(acl: &Acl) -> String {
     let from = match acl.host == WILDCARD {
         true => String::new(),
-        false => format!(" --from {}", quoted(&acl.host)),
+        false => format!(" --from {}", shell_quote(&acl.host)),
     };
     format!(
         "--{} {} --to {} {}{from}",
-        verb(acl.permission),
-        quoted(&acl.principal),
-        list(&[acl.operation]),
-        Pattern::of(acl).options()
+        permission_name(acl.permission),
+        shell_quote(&acl.principal),
+        format_operations(&[acl.operation]),
+        ResourcePattern::from_acl(acl).cli_args()
     )
 }
 
-const fn verb(permission: Permission) -> &'static str {
+const fn permission_name(permission: Permission) -> &'static str {
     match permission {
         Permission::Allow => "allow",
         Permission::Deny => "deny",
     }
 }
 
-fn words(operations: &BTreeSet<Operation>) -> String {
-    list(&operations.iter().copied().collect::<Vec<_>>())
+fn format_operation_set(operations: &BTreeSet<Operation>) -> String {
+    format_operations(&operations.iter().copied().collect::<Vec<_>>())
 }

@@ -9,23 +9,23 @@ use clap::Args;
 use metadata::access::{Acl, AclFilter, Operation, PatternFilter, Permission, ResourceType, WILDCARD};
 use metadata::principal::Principal;
 
-use super::pattern::{Pattern, Resources};
-use crate::outcome::Failure;
+use super::pattern::{ResourceArgs, ResourcePattern};
+use crate::outcome::CliError;
 
 /// Everybody that logs in, and whoever does not.
-const USER: &str = "User";
+const USER_TYPE: &str = "User";
 
 /// One or more rules.
 #[derive(Debug, Clone, Default, Args)]
-pub struct Rules {
+pub struct AclArgs {
     /// Who may: User:alice, User:CN=orders for a certificate, 'User:*' for everybody. May be repeated.
-    #[arg(long, value_name = "PRINCIPAL", value_parser = principal, conflicts_with = "deny")]
+    #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal, conflicts_with = "deny")]
     pub allow: Vec<Principal>,
     /// Who may not, whatever other rules allow.
-    #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
+    #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
     pub deny: Vec<Principal>,
     /// What: read, write, create, delete, alter, describe, describe-configs, alter-configs and others, or all.
-    #[arg(long, value_name = "OPERATION,…", value_delimiter = ',', value_parser = operation,
+    #[arg(long, value_name = "OPERATION,…", value_delimiter = ',', value_parser = parse_operation,
         conflicts_with_all = ["producer", "consumer"])]
     pub to: Vec<Operation>,
     /// What a producer needs: to write, describe and create its topics, and its transactional ids where it has some.
@@ -36,27 +36,27 @@ pub struct Rules {
     pub consumer: bool,
     /// On which resources.
     #[command(flatten)]
-    pub on: Resources,
+    pub on: ResourceArgs,
     /// Only from this address, or from a range such as 10.0.0.0/8; from everywhere unless given. May be repeated.
     #[arg(long, value_name = "ADDRESS")]
     pub from: Vec<String>,
 }
 
-impl Rules {
+impl AclArgs {
     /// Every rule that is named, one for each operation.
     ///
     /// # Errors
     /// With exit code 2, where something is missing or does not fit together.
-    pub fn exactly(&self) -> Result<BTreeSet<Acl>, Failure> {
-        let missing = self.missing();
+    pub fn to_acls(&self) -> Result<BTreeSet<Acl>, CliError> {
+        let missing = self.missing_args();
         if !missing.is_empty() {
-            return Err(Failure::Usage(missing));
+            return Err(CliError::Usage(missing));
         }
         let mut all = BTreeSet::new();
-        let mut wrong = BTreeSet::new();
+        let mut errors = BTreeSet::new();
         for pattern in self.on.patterns() {
             for operation in self.operations(pattern.resource_type) {
-                wrong.extend(unfit(operation, &pattern));
+                errors.extend(unsupported_operation(operation, &pattern));
                 for (principal, permission) in self.principals() {
                     for host in self.hosts() {
                         all.insert(Acl {
@@ -72,9 +72,9 @@ impl Rules {
                 }
             }
         }
-        match wrong.is_empty() {
+        match errors.is_empty() {
             true => Ok(all),
-            false => Err(Failure::Usage(wrong.into_iter().collect())),
+            false => Err(CliError::Usage(errors.into_iter().collect())),
         }
     }
 
@@ -82,64 +82,64 @@ impl Rules {
     ///
     /// # Errors
     /// With exit code 2, where nothing is said of whom or what the rules are about.
-    pub fn at_least(&self) -> Result<Vec<AclFilter>, Failure> {
+    pub fn to_filters(&self) -> Result<Vec<AclFilter>, CliError> {
         if self.producer || self.consumer {
             let line = "--all takes rules whatever they allow; leave --producer and --consumer out";
-            return Err(Failure::Usage(vec![line.to_owned()]));
+            return Err(CliError::Usage(vec![line.to_owned()]));
         }
         let patterns = self.on.patterns();
         let principals = self.principals();
         if patterns.is_empty() && principals.is_empty() {
             let line = "--all needs somebody (--allow, --deny) or a resource, such as --topic: it does not remove every rule";
-            return Err(Failure::Usage(vec![line.to_owned()]));
+            return Err(CliError::Usage(vec![line.to_owned()]));
         }
         let mut filters = vec![AclFilter::default()];
-        filters = spread(&filters, &patterns, about);
-        filters = spread(&filters, &principals, |filter, (principal, permission)| {
+        filters = expand_filters(&filters, &patterns, restrict_to_resource);
+        filters = expand_filters(&filters, &principals, |filter, (principal, permission)| {
             filter.principal = Some(principal.to_string());
             filter.permission = Some(*permission);
         });
-        filters = spread(&filters, &self.to, |filter, operation| {
+        filters = expand_filters(&filters, &self.to, |filter, operation| {
             filter.operation = Some(*operation);
         });
-        filters = spread(&filters, &self.from, |filter, host| {
+        filters = expand_filters(&filters, &self.from, |filter, host| {
             filter.host = Some(host.clone());
         });
         Ok(filters)
     }
 
     /// Why rules like these would never hold, or for something else than is meant.
-    pub fn mistakes(&self) -> Vec<String> {
+    pub fn validation_errors(&self) -> Vec<String> {
         let patterns = self.on.patterns();
-        let patterns = patterns.iter().filter_map(Pattern::mistake);
-        let principals = self.allow.iter().chain(&self.deny).filter_map(stranger);
-        let hosts = self.from.iter().filter_map(|host| no_host(host));
+        let patterns = patterns.iter().filter_map(ResourcePattern::validation_error);
+        let principals = self.allow.iter().chain(&self.deny).filter_map(principal_error);
+        let hosts = self.from.iter().filter_map(|host| host_error(host));
         patterns.chain(principals).chain(hosts).collect()
     }
 
-    fn missing(&self) -> Vec<String> {
+    fn missing_args(&self) -> Vec<String> {
         let mut lines = Vec::new();
-        let mut expect = |is_there: bool, line: &str| {
-            if !is_there {
+        let mut expect = |is_present: bool, line: &str| {
+            if !is_present {
                 lines.push(line.to_owned());
             }
         };
-        let is_short = self.producer || self.consumer;
+        let is_shorthand = self.producer || self.consumer;
         expect(
             !self.principals().is_empty(),
             "who? --allow User:NAME, or --deny User:NAME",
         );
         expect(
-            !self.to.is_empty() || is_short,
+            !self.to.is_empty() || is_shorthand,
             "what? --to read,write for instance, --producer or --consumer",
         );
         let on = &self.on;
-        if is_short {
+        if is_shorthand {
             expect(!on.topics.is_empty(), "--producer and --consumer need a --topic");
-            let is_right = self.consumer != on.groups.is_empty();
-            expect(is_right, "--consumer needs a --group, and --producer has none");
-            let is_right = self.producer || on.transactional_ids.is_empty();
-            expect(is_right, "--transactional-id is for a --producer");
+            let is_valid = self.consumer != on.groups.is_empty();
+            expect(is_valid, "--consumer needs a --group, and --producer has none");
+            let is_valid = self.producer || on.transactional_ids.is_empty();
+            expect(is_valid, "--transactional-id is for a --producer");
             expect(
                 !on.cluster,
                 "--producer and --consumer need nothing of the --cluster",
@@ -154,8 +154,8 @@ impl Rules {
     }
 
     fn principals(&self) -> Vec<(&Principal, Permission)> {
-        let allowed = self.allow.iter().map(|one| (one, Permission::Allow));
-        let denied = self.deny.iter().map(|one| (one, Permission::Deny));
+        let allowed = self.allow.iter().map(|item| (item, Permission::Allow));
+        let denied = self.deny.iter().map(|item| (item, Permission::Deny));
         allowed.chain(denied).collect()
     }
 
@@ -189,29 +189,33 @@ impl Rules {
 }
 
 /// Each filter once for each of these; as it is where there are none.
-fn spread<T>(filters: &[AclFilter], over: &[T], narrow: impl Fn(&mut AclFilter, &T)) -> Vec<AclFilter> {
+fn expand_filters<T>(
+    filters: &[AclFilter],
+    over: &[T],
+    narrow: impl Fn(&mut AclFilter, &T),
+) -> Vec<AclFilter> {
     if over.is_empty() {
         return filters.to_vec();
     }
     let narrowed = |filter: &AclFilter| -> Vec<AclFilter> {
-        let one = |item: &T| {
+        let entry = |item: &T| {
             let mut filter = filter.clone();
             narrow(&mut filter, item);
             filter
         };
-        over.iter().map(one).collect()
+        over.iter().map(entry).collect()
     };
     filters.iter().flat_map(narrowed).collect()
 }
 
-fn about(filter: &mut AclFilter, pattern: &Pattern) {
+fn restrict_to_resource(filter: &mut AclFilter, pattern: &ResourcePattern) {
     filter.resource_type = Some(pattern.resource_type);
     filter.pattern = PatternFilter::Only(pattern.pattern_type);
     filter.name = Some(pattern.name.clone());
 }
 
 /// Only this rule.
-pub fn only(acl: &Acl) -> AclFilter {
+pub fn exact_filter(acl: &Acl) -> AclFilter {
     AclFilter {
         resource_type: Some(acl.resource_type),
         pattern: PatternFilter::Only(acl.pattern_type),
@@ -224,26 +228,26 @@ pub fn only(acl: &Acl) -> AclFilter {
 }
 
 /// Why an operation means nothing for a kind of resource.
-pub fn unfit(operation: Operation, on: &Pattern) -> Option<String> {
-    let fitting = on.resource_type.operations();
-    let is_fit = operation == Operation::All || fitting.contains(&operation);
-    (!is_fit).then(|| {
+pub fn unsupported_operation(operation: Operation, on: &ResourcePattern) -> Option<String> {
+    let supported = on.resource_type.operations();
+    let is_supported = operation == Operation::All || supported.contains(&operation);
+    (!is_supported).then(|| {
         format!(
             "{} means nothing for {on}; what does: {}",
-            word(operation),
-            list(fitting)
+            operation_name(operation),
+            format_operations(supported)
         )
     })
 }
 
 /// An operation, as it is written here: `describe-configs`.
-pub fn word(operation: Operation) -> String {
+pub fn operation_name(operation: Operation) -> String {
     operation.name().to_lowercase().replace('_', "-")
 }
 
 /// Several, as `--to` takes them.
-pub fn list(operations: &[Operation]) -> String {
-    let words: Vec<String> = operations.iter().map(|one| word(*one)).collect();
+pub fn format_operations(operations: &[Operation]) -> String {
+    let words: Vec<String> = operations.iter().map(|item| operation_name(*item)).collect();
     words.join(",")
 }
 
@@ -251,43 +255,44 @@ pub fn list(operations: &[Operation]) -> String {
 ///
 /// # Errors
 /// With all that there are.
-pub fn operation(text: &str) -> Result<Operation, String> {
-    let letters = |text: &str| -> String {
-        let plain = text.chars().filter(|letter| !"-_ ".contains(*letter));
+pub fn parse_operation(text: &str) -> Result<Operation, String> {
+    let normalize = |text: &str| -> String {
+        let plain = text.chars().filter(|ch| !"-_ ".contains(*ch));
         plain.flat_map(char::to_lowercase).collect()
     };
     let found = Operation::ALL
         .iter()
-        .find(|one| letters(one.name()) == letters(text));
+        .find(|item| normalize(item.name()) == normalize(text));
     found
         .copied()
-        .ok_or_else(|| format!("{text:?} is none of {}", list(Operation::ALL)))
+        .ok_or_else(|| format!("{text:?} is none of {}", format_operations(Operation::ALL)))
 }
 
 /// Reads who somebody is.
 ///
 /// # Errors
 /// With how it is written.
-pub fn principal(text: &str) -> Result<Principal, String> {
+pub fn parse_principal(text: &str) -> Result<Principal, String> {
     text.parse()
-        .map_err(|()| format!("{text:?} does not say who; is {USER}:{text} meant?"))
+        .map_err(|()| format!("{text:?} does not say who; is {USER_TYPE}:{text} meant?"))
 }
 
 /// Why nobody is ever called so.
-fn stranger(principal: &Principal) -> Option<String> {
-    if principal.kind != USER {
+fn principal_error(principal: &Principal) -> Option<String> {
+    if principal.kind != USER_TYPE {
         return Some(format!(
-            "{principal}: whoever connects is a {USER}; use {USER}:{}",
+            "{principal}: whoever connects is a {USER_TYPE}; use {USER_TYPE}:{}",
             principal.name
         ));
     }
     let is_pattern = principal.name != WILDCARD && principal.name.ends_with(WILDCARD);
-    is_pattern
-        .then(|| format!("{principal}: rules know users by their whole names, or all of them as {USER}:*"))
+    is_pattern.then(|| {
+        format!("{principal}: rules know users by their whole names, or all of them as {USER_TYPE}:*")
+    })
 }
 
 /// Why nobody ever comes from there.
-fn no_host(text: &str) -> Option<String> {
+fn host_error(text: &str) -> Option<String> {
     let is_range = || {
         let (base, bits) = text.split_once('/')?;
         let width = match base.parse().ok()? {
@@ -313,26 +318,26 @@ mod tests {
     use clap::Parser as _;
 
     /// The rules of a command line without the words in front.
-    fn rules(line: &str) -> Rules {
+    fn parse_args(line: &str) -> AclArgs {
         let words = ["millrace", "acl", "add"].into_iter().chain(line.split(' '));
         match Cli::try_parse_from(words).unwrap().command {
             Command::Acl {
-                command: AclCommand::Add { rules, .. },
-            } => rules,
+                command: AclCommand::Add { rules: acl_args, .. },
+            } => acl_args,
             other => panic!("{other:?} adds nothing"),
         }
     }
 
-    fn said(line: &str) -> Vec<String> {
-        show::sentences(&rules(line).exactly().unwrap())
+    fn summarize(line: &str) -> Vec<String> {
+        show::summaries(&parse_args(line).to_acls().unwrap())
     }
 
     #[test]
     fn each_operation_on_each_resource_is_a_rule() {
         let line = "--allow User:alice --allow User:CN=b,O=Shop --to read,Describe --topic orders --topic o* --from 10.0.0.0/8";
-        assert_eq!(rules(line).exactly().unwrap().len(), 8);
+        assert_eq!(parse_args(line).to_acls().unwrap().len(), 8);
         assert_eq!(
-            said("--deny User:* --to ALTER_CONFIGS,all --cluster"),
+            summarize("--deny User:* --to ALTER_CONFIGS,all --cluster"),
             ["deny User:* all,alter-configs on cluster"]
         );
     }
@@ -341,14 +346,14 @@ mod tests {
     #[test]
     fn clients_get_what_they_need() {
         assert_eq!(
-            said("--allow User:a --producer --topic t --transactional-id x*"),
+            summarize("--allow User:a --producer --topic t --transactional-id x*"),
             [
                 "allow User:a write,create,describe on topic t",
                 "allow User:a write,describe on transactional id x*"
             ]
         );
         assert_eq!(
-            said("--allow User:a --consumer --topic t --group g"),
+            summarize("--allow User:a --consumer --topic t --group g"),
             [
                 "allow User:a read,describe on topic t",
                 "allow User:a read on group g"
@@ -375,19 +380,19 @@ mod tests {
                 "write means nothing for group g",
             ),
         ] {
-            let refused = rules(line).exactly().unwrap_err();
+            let rejected = parse_args(line).to_acls().unwrap_err();
             assert!(
-                refused.code() == 2 && refused.to_string().contains(part),
-                "{line}: {refused}"
+                rejected.exit_code() == 2 && rejected.to_string().contains(part),
+                "{line}: {rejected}"
             );
         }
     }
 
     #[test]
     fn rules_that_could_never_hold_are_mistakes() {
-        let mistakes = |line: &str| rules(line).mistakes().join("\n");
+        let errors = |line: &str| parse_args(line).validation_errors().join("\n");
         assert_eq!(
-            mistakes("--allow User:a --to read --topic t --from ::1 --from 10.1.2.3 --from fe80::/10"),
+            errors("--allow User:a --to read --topic t --from ::1 --from 10.1.2.3 --from fe80::/10"),
             ""
         );
         for (line, part) in [
@@ -406,16 +411,16 @@ mod tests {
                 "no topic can be called so",
             ),
         ] {
-            assert!(mistakes(line).contains(part), "{line}: {}", mistakes(line));
+            assert!(errors(line).contains(part), "{line}: {}", errors(line));
         }
     }
 
     /// `kafka-acls` asks before it does so; here it cannot be said.
     #[test]
     fn no_words_remove_every_rule() {
-        assert!(Rules::default().at_least().is_err());
-        let filters = rules("--allow User:a --to read,write --from *")
-            .at_least()
+        assert!(AclArgs::default().to_filters().is_err());
+        let filters = parse_args("--allow User:a --to read,write --from *")
+            .to_filters()
             .unwrap();
         assert_eq!(filters.len(), 2);
         assert!(
@@ -432,9 +437,9 @@ mod tests {
             "--deny User:a --to describe-configs --cluster --from 10.0.0.0/8",
             "--allow User:a --to two-phase-commit --transactional-id x",
         ] {
-            let acls = rules(line).exactly().unwrap();
-            let shown: Vec<String> = acls.iter().map(show::options).collect();
-            assert_eq!(shown, [line]);
+            let acls = parse_args(line).to_acls().unwrap();
+            let displayed: Vec<String> = acls.iter().map(show::cli_args).collect();
+            assert_eq!(displayed, [line]);
         }
     }
 }

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
-use super::compare::cells::Cell;
-use crate::commands::options::{Acks, Bootstrap};
-use crate::typed::List;
+use super::compare::cells::Scenario;
+use crate::commands::options::{Acks, BootstrapArgs};
+use crate::typed::CommaList;
 
 /// Options of `bench`.
 #[derive(Debug, Args)]
@@ -37,7 +37,7 @@ pub enum BenchCommand {
 pub struct RunArgs {
     /// Where the cluster is.
     #[command(flatten)]
-    pub at: Bootstrap,
+    pub at: BootstrapArgs,
     /// A topic to use; left out, one is made and deleted again.
     #[arg(long, value_name = "NAME")]
     pub topic: Option<String>,
@@ -50,10 +50,10 @@ pub struct RunArgs {
     /// Processes whose CPU and memory count as the brokers'; left out, those on this machine that listen where the
     /// brokers are.
     #[arg(long = "pid", value_name = "PID")]
-    pub pids: Vec<List<u32>>,
+    pub pids: Vec<CommaList<u32>>,
     /// Where brokers elsewhere give their CPU, memory and stages, HOST:PORT of their metrics.
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "pids")]
-    pub metrics: Vec<List<crate::address::Address>>,
+    pub metrics: Vec<CommaList<crate::address::Address>>,
 }
 
 /// What is written, and where to.
@@ -67,7 +67,7 @@ pub struct LoadArgs {
     pub replication_factor: i16,
     /// How the load looks.
     #[command(flatten)]
-    pub shape: ShapeArgs,
+    pub shape: LoadShapeArgs,
     /// Records a second, whatever the cluster answers; left out, as many as it takes.
     #[arg(long, value_name = "RECORDS", value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
     pub rate: Option<u64>,
@@ -102,7 +102,7 @@ pub struct SinkArgs {
 
 /// How a load looks: what a stock Java producer of Kafka 4.4 does by default.
 #[derive(Debug, Clone, Args)]
-pub struct ShapeArgs {
+pub struct LoadShapeArgs {
     /// Seconds that are measured.
     #[arg(long, value_name = "SECONDS", default_value_t = 12, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub seconds: u64,
@@ -113,7 +113,7 @@ pub struct ShapeArgs {
     #[arg(long, value_name = "BYTES", default_value_t = 16_384, value_parser = clap::value_parser!(u32).range(200..=1_000_000))]
     pub batch_size: u32,
     /// How long a record waits for others in its batch, at a given rate.
-    #[arg(long, value_name = "MS", default_value_t = 5.0, value_parser = linger)]
+    #[arg(long, value_name = "MS", default_value_t = 5.0, value_parser = parse_linger)]
     pub linger_ms: f64,
     /// Requests to one broker that may be unanswered.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=5))]
@@ -126,7 +126,7 @@ pub struct ShapeArgs {
     pub no_idempotence: bool,
 }
 
-fn linger(text: &str) -> Result<f64, String> {
+fn parse_linger(text: &str) -> Result<f64, String> {
     let millis = text
         .parse()
         .ok()
@@ -138,11 +138,11 @@ fn linger(text: &str) -> Result<f64, String> {
 #[derive(Debug, Args)]
 pub struct CompareArgs {
     /// A cell, or the beginning of the names of several; may be repeated; left out, all.
-    #[arg(long = "cell", value_name = "NAME", value_delimiter = ',', value_parser = super::compare::cells::named)]
-    pub cells: Vec<&'static [Cell]>,
+    #[arg(long = "cell", value_name = "NAME", value_delimiter = ',', value_parser = super::compare::cells::by_prefix)]
+    pub cells: Vec<&'static [Scenario]>,
     /// How the loads look.
     #[command(flatten)]
-    pub shape: ShapeArgs,
+    pub shape: LoadShapeArgs,
     /// How often each cell is measured on each system; their order changes from round to round.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=30))]
     pub rounds: u8,

@@ -8,35 +8,35 @@ use wire::batch::{Batch, BatchBuilder, HEADER_SIZE, ProducerState, update_checks
 use wire::codec::Codec;
 
 /// What a stamp begins with, to be found again: no text.
-const MARK: [u8; 8] = [0xf1, 0x9a, 0x02, 0xc7, 0x5e, 0xb3, 0x88, 0x6d];
+const STAMP_MAGIC: [u8; 8] = [0xf1, 0x9a, 0x02, 0xc7, 0x5e, 0xb3, 0x88, 0x6d];
 
 /// When the records of a batch were due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Stamp {
+pub struct DueTimes {
     /// The first one, in ns on the generator's clock.
-    pub first: u64,
+    pub first_ns: u64,
     /// Between one and the next, in ns.
-    pub step: u64,
+    pub step_ns: u64,
 }
 
 /// The smallest value that has room for a stamp, in bytes.
-pub const VALUE_BYTES_MIN: usize = MARK.len() + 16;
+pub const VALUE_BYTES_MIN: usize = STAMP_MAGIC.len() + 16;
 
 /// A full batch and where each of its records ends.
 #[derive(Debug, Clone)]
-pub struct Template {
+pub struct BatchTemplate {
     bytes: Vec<u8>,
     /// The size of a batch with so many records, by count; the first is that of none.
     sizes: Vec<usize>,
     stamp_at: usize,
 }
 
-impl Template {
+impl BatchTemplate {
     /// Batches of at most `batch_size` bytes with values of `record_size` bytes; at least one record fits.
     pub fn new(record_size: usize, batch_size: usize) -> Self {
         assert!(VALUE_BYTES_MIN <= record_size, "a value has room for the stamp");
-        let mut value = letters(record_size);
-        value[..MARK.len()].copy_from_slice(&MARK);
+        let mut value = random_letters(record_size);
+        value[..STAMP_MAGIC.len()].copy_from_slice(&STAMP_MAGIC);
         let mut builder = BatchBuilder::new(Codec::None);
         let mut sizes = vec![HEADER_SIZE];
         loop {
@@ -48,11 +48,13 @@ impl Template {
             }
             builder = longer;
             sizes.push(size);
-            value = letters(record_size);
+            value = random_letters(record_size);
         }
         let bytes = builder.build().to_vec();
-        let stamp_at = bytes.windows(MARK.len()).position(|part| part == MARK);
-        let stamp_at = stamp_at.expect("the first value begins with the mark") + MARK.len();
+        let stamp_at = bytes
+            .windows(STAMP_MAGIC.len())
+            .position(|part| part == STAMP_MAGIC);
+        let stamp_at = stamp_at.expect("the first value begins with the mark") + STAMP_MAGIC.len();
         Self {
             bytes,
             sizes,
@@ -71,7 +73,13 @@ impl Template {
     }
 
     /// A batch of the first `count` records.
-    pub fn batch(&self, count: usize, time_ms: i64, producer: Option<ProducerState>, stamp: Stamp) -> Bytes {
+    pub fn build(
+        &self,
+        count: usize,
+        time_ms: i64,
+        producer: Option<ProducerState>,
+        stamp: DueTimes,
+    ) -> Bytes {
         let size = self.sizes[count];
         let mut bytes = self.bytes[..size].to_vec();
         let mut put = |at: usize, field: &[u8]| bytes[at..at + field.len()].copy_from_slice(field);
@@ -87,27 +95,27 @@ impl Template {
             put(53, &producer.base_sequence.to_be_bytes());
         }
         put(57, &count.to_be_bytes());
-        put(self.stamp_at, &stamp.first.to_be_bytes());
-        put(self.stamp_at + 8, &stamp.step.to_be_bytes());
+        put(self.stamp_at, &stamp.first_ns.to_be_bytes());
+        put(self.stamp_at + 8, &stamp.step_ns.to_be_bytes());
         update_checksum(&mut bytes);
         bytes.into()
     }
 }
 
 /// The stamp of a batch, where it is one of ours.
-pub fn stamp(batch: &Batch) -> Option<Stamp> {
+pub fn read_stamp(batch: &Batch) -> Option<DueTimes> {
     let body = batch.body(usize::MAX).ok()?;
     let value = batch.records(&body).next()?.ok()?.value?;
-    let (first, rest) = value.strip_prefix(&MARK)?.split_first_chunk::<8>()?;
+    let (first, rest) = value.strip_prefix(&STAMP_MAGIC)?.split_first_chunk::<8>()?;
     let step = rest.first_chunk::<8>()?;
-    Some(Stamp {
-        first: u64::from_be_bytes(*first),
-        step: u64::from_be_bytes(*step),
+    Some(DueTimes {
+        first_ns: u64::from_be_bytes(*first),
+        step_ns: u64::from_be_bytes(*step),
     })
 }
 
 /// Letters that do not repeat soon.
-fn letters(count: usize) -> Vec<u8> {
+fn random_letters(count: usize) -> Vec<u8> {
     let mut state = 0x2545_f491_4f6c_dd1d_u64;
     let mut next = || {
         state ^= state << 13;
@@ -124,7 +132,7 @@ mod tests {
 
     #[test]
     fn every_count_of_records_is_a_batch_that_a_broker_takes() {
-        let template = Template::new(100, 16_384);
+        let template = BatchTemplate::new(100, 16_384);
         assert!(
             140 < template.records_max() && template.records_max() < 160,
             "{}",
@@ -136,11 +144,11 @@ mod tests {
                 epoch: 2,
                 base_sequence: 40,
             };
-            let stamp_in = Stamp {
-                first: 1_000_000,
-                step: 250,
+            let stamp_in = DueTimes {
+                first_ns: 1_000_000,
+                step_ns: 250,
             };
-            let bytes = template.batch(count, 1_700_000_000_000, Some(producer), stamp_in);
+            let bytes = template.build(count, 1_700_000_000_000, Some(producer), stamp_in);
             assert!(bytes.len() <= 16_384);
             let batch = Batch::parse(&bytes).unwrap();
             assert_eq!(batch.bytes.len(), bytes.len());
@@ -152,12 +160,12 @@ mod tests {
             assert_eq!(records[count - 1].offset_delta, batch.header.last_offset_delta);
             assert_eq!(batch.header.base_timestamp, 1_700_000_000_000);
             assert_eq!((batch.header.producer_id, batch.header.base_sequence), (7, 40));
-            assert_eq!(stamp(&batch), Some(stamp_in));
+            assert_eq!(read_stamp(&batch), Some(stamp_in));
         }
     }
 
     #[test]
     fn a_record_above_the_size_of_a_batch_goes_alone() {
-        assert_eq!(Template::new(20_000, 16_384).records_max(), 1);
+        assert_eq!(BatchTemplate::new(20_000, 16_384).records_max(), 1);
     }
 }

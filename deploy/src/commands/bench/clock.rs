@@ -7,9 +7,9 @@ use ids::Moment;
 
 /// A clock that threads share.
 #[derive(Debug, Clone, Copy)]
-pub struct Clock(OsClock);
+pub struct BenchClock(OsClock);
 
-impl Clock {
+impl BenchClock {
     /// Begins at zero.
     pub fn new() -> Self {
         Self(OsClock::new())

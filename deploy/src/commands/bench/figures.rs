@@ -4,16 +4,16 @@ use hdrhistogram::Histogram;
 use serde::Serialize;
 
 /// The longest time that is told apart, and the exactness: three digits from a microsecond to a minute.
-const LONGEST_NS: u64 = 60_000_000_000;
+const LATENCY_MAX_NS: u64 = 60_000_000_000;
 
 /// Times in ns, each kept to three digits.
 #[derive(Debug, Clone)]
-pub struct Times(Histogram<u64>);
+pub struct LatencyHistogram(Histogram<u64>);
 
-impl Times {
+impl LatencyHistogram {
     /// None yet.
     pub fn new() -> Self {
-        Self(Histogram::new_with_bounds(1_000, LONGEST_NS, 3).expect("the bounds are in order"))
+        Self(Histogram::new_with_bounds(1_000, LATENCY_MAX_NS, 3).expect("the bounds are in order"))
     }
 
     /// Takes a time in ns; one beyond the longest counts as the longest.
@@ -57,12 +57,12 @@ mod tests {
 
     #[test]
     fn quantiles_are_of_all_that_was_taken() {
-        let (mut one, mut other) = (Times::new(), Times::new());
-        assert_eq!(one.quantiles(), None);
-        (1..=900).for_each(|ms| one.record(ms * 1_000_000));
+        let (mut item, mut other) = (LatencyHistogram::new(), LatencyHistogram::new());
+        assert_eq!(item.quantiles(), None);
+        (1..=900).for_each(|ms| item.record(ms * 1_000_000));
         (901..=1000).for_each(|ms| other.record(ms * 1_000_000));
-        one.merge(&other);
-        let quantiles = one.quantiles().unwrap();
+        item.merge(&other);
+        let quantiles = item.quantiles().unwrap();
         assert!((499.0..=502.0).contains(&quantiles.p50_ms), "{quantiles:?}");
         assert!((989.0..=992.0).contains(&quantiles.p99_ms), "{quantiles:?}");
         assert!((999.0..=1001.0).contains(&quantiles.max_ms), "{quantiles:?}");

@@ -6,26 +6,26 @@ use std::thread;
 use host::Process;
 use wire::ApiKey;
 
-use super::args::{LoadArgs, ShapeArgs};
-use super::batch::Template;
-use super::figures::{Quantiles, Times};
-use super::gauge::Gauge;
-use super::link::Links;
-use super::process::{self, Usage, Watched};
-use super::stages::Stages;
-use super::target::{Leader, Target};
+use super::args::{LoadArgs, LoadShapeArgs};
+use super::batch::BatchTemplate;
+use super::figures::{LatencyHistogram, Quantiles};
+use super::gauge::RunState;
+use super::link::Connector;
+use super::process::{self, Usage, UsageSource};
+use super::stages::ProduceStages;
+use super::target::{LeaderPartitions, LoadTarget};
 use super::{read, write};
 use crate::address::Address;
-use crate::cluster::access::Access;
-use crate::cluster::offsets::{self, Place};
-use crate::cluster::shortage::no_leader;
-use crate::cluster::{Cluster, Topic, producer_id};
+use crate::cluster::access::ConnectionConfig;
+use crate::cluster::offsets::{self, OffsetSpec};
+use crate::cluster::shortage::no_leader_message;
+use crate::cluster::{Cluster, TopicLeaders, producer_id};
 use crate::commands::options::Acks;
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
 /// What is done to a cluster.
 #[derive(Debug, Clone)]
-pub struct Load {
+pub struct LoadSpec {
     /// Bytes of a record's value.
     pub record_size: usize,
     /// Records a second, read as they come; none for as many as it takes, read afterwards.
@@ -33,13 +33,13 @@ pub struct Load {
     /// Whether anything is read.
     pub reads: bool,
     /// Everything else.
-    pub shape: ShapeArgs,
+    pub shape: LoadShapeArgs,
 }
 
-impl Load {
+impl LoadSpec {
     /// As a command line says.
-    pub fn of(args: &LoadArgs, reads: bool) -> Load {
-        Load {
+    pub fn from_args(args: &LoadArgs, reads: bool) -> LoadSpec {
+        LoadSpec {
             record_size: args.record_size as usize,
             rate: args.rate,
             reads,
@@ -50,18 +50,18 @@ impl Load {
 
 /// What is looked at during a load.
 #[derive(Debug, Clone)]
-pub struct Eyes {
+pub struct Monitors {
     /// Whose CPU and memory count as the brokers'.
-    pub brokers: Watched,
+    pub brokers: UsageSource,
     /// Where the brokers show their stage clocks, if they do.
-    pub pages: Vec<Address>,
+    pub metrics_endpoints: Vec<Address>,
     /// All processes of the cluster, where they are known.
-    pub everything: Vec<Process>,
+    pub all_processes: Vec<Process>,
 }
 
 /// What came out.
 #[derive(Debug, Clone)]
-pub struct Measured {
+pub struct LoadResult {
     /// Seconds that were measured.
     pub seconds: f64,
     /// Records acknowledged in them.
@@ -71,43 +71,43 @@ pub struct Measured {
     /// From when a record was due to when a reader had it.
     pub end_to_end: Option<Quantiles>,
     /// What writing, and reading where it went on beside it, cost.
-    pub cost: Cost,
+    pub cost: ResourceCost,
     /// Where the brokers' time went, if they tell.
-    pub stages: Option<Stages>,
+    pub stages: Option<ProduceStages>,
     /// Memory of all processes of the cluster together at the end of the writing, in bytes.
-    pub memory_together: Option<u64>,
+    pub total_memory: Option<u64>,
     /// Reading afterwards.
-    pub read: Option<ReadBack>,
+    pub read: Option<ReadBackResult>,
 }
 
 /// Reading what was written.
 #[derive(Debug, Clone)]
-pub struct ReadBack {
+pub struct ReadBackResult {
     /// Seconds that it took.
     pub seconds: f64,
     /// Records that came.
     pub records: u64,
     /// What it cost.
-    pub cost: Cost,
+    pub cost: ResourceCost,
 }
 
 /// What was used meanwhile.
 #[derive(Debug, Clone, Copy)]
-pub struct Cost {
+pub struct ResourceCost {
     /// CPU of the brokers in seconds, where it is known.
     pub brokers_cpu: Option<f64>,
     /// Memory of the brokers in bytes at the end.
     pub brokers_rss: Option<u64>,
     /// CPU of this process in seconds.
-    pub own_cpu: Option<f64>,
+    pub client_cpu: Option<f64>,
 }
 
 /// Where the brokers of a cluster are.
 ///
 /// # Errors
 /// When none answers.
-pub async fn brokers(access: &Access) -> Result<Vec<Address>, Failure> {
-    let mut cluster = Cluster::connect(access).await?;
+pub async fn broker_addresses(conn_config: &ConnectionConfig) -> Result<Vec<Address>, CliError> {
+    let mut cluster = Cluster::connect(conn_config).await?;
     cluster.metadata(&[]).await?;
     Ok(cluster.brokers().values().cloned().collect())
 }
@@ -116,37 +116,42 @@ pub async fn brokers(access: &Access) -> Result<Vec<Address>, Failure> {
 ///
 /// # Errors
 /// When the cluster cannot be asked, or a record is refused or lost.
-pub async fn run(access: &Access, topic: &str, load: &Load, eyes: &Eyes) -> Result<Measured, Failure> {
-    expect_answers(load)?;
-    let mut cluster = Cluster::connect(access).await?;
+pub async fn run(
+    conn_config: &ConnectionConfig,
+    topic: &str,
+    load: &LoadSpec,
+    monitors: &Monitors,
+) -> Result<LoadResult, CliError> {
+    require_acks(load)?;
+    let mut cluster = Cluster::connect(conn_config).await?;
     let topic = cluster.topic(topic).await?;
     let all: Vec<i32> = topic.leaders.keys().copied().collect();
-    let target = target(&mut cluster, &topic, &load.shape).await?;
-    let mut ends = async || -> Result<BTreeMap<i32, i64>, Failure> {
-        let spans = offsets::of(&mut cluster, &topic, &all, Place::End).await?;
-        Ok(spans
+    let target = resolve_target(&mut cluster, &topic, &load.shape).await?;
+    let mut ends = async || -> Result<BTreeMap<i32, i64>, CliError> {
+        let ranges = offsets::resolve(&mut cluster, &topic, &all, OffsetSpec::Latest).await?;
+        Ok(ranges
             .iter()
-            .map(|(partition, span)| (*partition, span.end))
+            .map(|(partition, range)| (*partition, range.end))
             .collect())
     };
     let starts = ends().await?;
-    let mut measured = write(&target, load, &starts, eyes).await?;
+    let mut result = write(&target, load, &starts, monitors).await?;
     if load.reads && load.rate.is_none() {
         let ends = ends().await?;
-        let (job, brokers) = (load.clone(), eyes.brokers.clone());
-        measured.read = Some(on_threads(move || read_back(&target, &job, &starts, &ends, &brokers)).await?);
+        let (job, brokers) = (load.clone(), monitors.brokers.clone());
+        result.read = Some(run_blocking(move || read_back(&target, &job, &starts, &ends, &brokers)).await?);
     }
-    Ok(measured)
+    Ok(result)
 }
 
 /// Whether the load can be measured.
 ///
 /// # Errors
 /// Where nothing is acknowledged.
-pub fn expect_answers(load: &Load) -> Result<(), Failure> {
+pub fn require_acks(load: &LoadSpec) -> Result<(), CliError> {
     let line = "--acks 0: there is no time to an acknowledgement that never comes";
     match load.shape.acks {
-        Acks::None => Err(Failure::Usage(vec![line.to_owned()])),
+        Acks::None => Err(CliError::Usage(vec![line.to_owned()])),
         _ => Ok(()),
     }
 }
@@ -156,32 +161,36 @@ pub fn expect_answers(load: &Load) -> Result<(), Failure> {
 /// # Errors
 /// When a record is refused or lost.
 pub async fn write(
-    target: &Target,
-    load: &Load,
+    target: &LoadTarget,
+    load: &LoadSpec,
     starts: &BTreeMap<i32, i64>,
-    eyes: &Eyes,
-) -> Result<Measured, Failure> {
-    let (target, load, starts, eyes) = (target.clone(), load.clone(), starts.clone(), eyes.clone());
-    on_threads(move || measure(&target, &load, &starts, &eyes)).await
+    monitors: &Monitors,
+) -> Result<LoadResult, CliError> {
+    let (target, load, starts, monitors) = (target.clone(), load.clone(), starts.clone(), monitors.clone());
+    run_blocking(move || measure(&target, &load, &starts, &monitors)).await
 }
 
-async fn on_threads<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
-) -> Result<T, Failure> {
+async fn run_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, CliError> + Send + 'static,
+) -> Result<T, CliError> {
     match tokio::task::spawn_blocking(work).await {
         Ok(done) => done,
         Err(error) => std::panic::resume_unwind(error.into_panic()),
     }
 }
 
-async fn target(cluster: &mut Cluster, topic: &Topic, shape: &ShapeArgs) -> Result<Target, Failure> {
+async fn resolve_target(
+    cluster: &mut Cluster,
+    topic: &TopicLeaders,
+    shape: &LoadShapeArgs,
+) -> Result<LoadTarget, CliError> {
     let producer = match shape.acks == Acks::All && !shape.no_idempotence {
         false => None,
-        true => Some(producer_id::new(cluster).await?),
+        true => Some(producer_id::init(cluster).await?),
     };
     let mut by_leader: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
     for (partition, leader) in &topic.leaders {
-        let leaderless = || Failure::Refused(no_leader(&topic.name, *partition));
+        let leaderless = || CliError::Failed(no_leader_message(&topic.name, *partition));
         by_leader
             .entry(leader.ok_or_else(leaderless)?)
             .or_default()
@@ -189,46 +198,46 @@ async fn target(cluster: &mut Cluster, topic: &Topic, shape: &ShapeArgs) -> Resu
     }
     let addresses = cluster.brokers().clone();
     let leaders = by_leader.into_iter().map(|(broker, partitions)| {
-        let unknown = || Failure::Refused(format!("broker {broker} is not known"));
+        let unknown = || CliError::Failed(format!("broker {broker} is not known"));
         let address = addresses.get(&broker).cloned().ok_or_else(unknown)?;
-        Ok(Leader { address, partitions })
+        Ok(LeaderPartitions { address, partitions })
     });
-    let leaders: Result<Vec<Leader>, Failure> = leaders.collect();
+    let leaders: Result<Vec<LeaderPartitions>, CliError> = leaders.collect();
     let leaders = leaders?;
-    let spoken = |cluster: &mut Cluster, api: ApiKey, newest: i16| {
-        let missing = || Failure::Refused(format!("the brokers do not serve {api}"));
-        cluster.any().version(api, newest).ok_or_else(missing)
+    let version_for = |cluster: &mut Cluster, api: ApiKey, max_version: i16| {
+        let missing = || CliError::Failed(format!("the brokers do not serve {api}"));
+        cluster.any().usable_version(api, max_version).ok_or_else(missing)
     };
-    Ok(Target {
-        links: Links::new(cluster.access().clone()),
+    Ok(LoadTarget {
+        connector: Connector::new(cluster.conn_config().clone()),
         topic: topic.name.clone(),
         topic_id: topic.id,
         leaders,
-        produce: spoken(cluster, ApiKey::Produce, 13)?,
-        fetch: spoken(cluster, ApiKey::Fetch, 17)?,
+        produce_version: version_for(cluster, ApiKey::Produce, 13)?,
+        fetch_version: version_for(cluster, ApiKey::Fetch, 17)?,
         producer,
     })
 }
 
 fn measure(
-    target: &Target,
-    load: &Load,
+    target: &LoadTarget,
+    load: &LoadSpec,
     starts: &BTreeMap<i32, i64>,
-    eyes: &Eyes,
-) -> Result<Measured, Failure> {
-    let template = Template::new(load.record_size, load.shape.batch_size as usize);
+    monitors: &Monitors,
+) -> Result<LoadResult, CliError> {
+    let template = BatchTemplate::new(load.record_size, load.shape.batch_size as usize);
     let partitions: usize = target.leaders.iter().map(|leader| leader.partitions.len()).sum();
-    let gauge = Gauge::new(&load.shape);
-    let gauge = &gauge;
-    let (mut acks, mut seen, mut records) = (Times::new(), Times::new(), 0);
-    let (cost, stages, memory_together) = thread::scope(|scope| {
+    let run_state = RunState::new(&load.shape);
+    let run_state = &run_state;
+    let (mut acks, mut end_to_end, mut records) = (LatencyHistogram::new(), LatencyHistogram::new(), 0);
+    let (cost, stages, total_memory) = thread::scope(|scope| {
         let mut writers = Vec::new();
         let mut readers = Vec::new();
         for leader in &target.leaders {
             let share = leader.partitions.len() as f64 / partitions as f64;
             let rate = load.rate.map(|rate| rate as f64 * share);
-            let writer = write::Writer {
-                gauge,
+            let writer = write::LoadWriter {
+                run_state,
                 target,
                 leader,
                 template: &template,
@@ -237,12 +246,12 @@ fn measure(
             };
             writers.push(scope.spawn(move || writer.run()));
             if load.reads && load.rate.is_some() {
-                let from = of_leader(starts, leader);
-                readers.push(scope.spawn(move || read::follow(gauge, target, leader, from)));
+                let from = offsets_for_leader(starts, leader);
+                readers.push(scope.spawn(move || read::tail(run_state, target, leader, from)));
             }
         }
-        let seen_meanwhile = watch(gauge, eyes);
-        gauge.end();
+        let sampled = sample_window(run_state, monitors);
+        run_state.stop_writing();
         for writer in writers {
             let written = writer
                 .join()
@@ -250,92 +259,101 @@ fn measure(
             acks.merge(&written.acks);
             records += written.records;
         }
-        gauge.end_reading();
+        run_state.mark_writes_done();
         for reader in readers {
             let read = reader
                 .join()
                 .unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-            seen.merge(&read.times);
+            end_to_end.merge(&read.latencies);
         }
-        seen_meanwhile
+        sampled
     });
-    gauge.outcome()?;
-    let seconds = (gauge.window.1 - gauge.window.0) as f64 / 1e9;
-    Ok(Measured {
+    run_state.outcome()?;
+    let seconds = (run_state.window.1 - run_state.window.0) as f64 / 1e9;
+    Ok(LoadResult {
         seconds,
         records,
         ack: acks.quantiles(),
-        end_to_end: seen.quantiles(),
+        end_to_end: end_to_end.quantiles(),
         cost,
         stages,
-        memory_together,
+        total_memory,
         read: None,
     })
 }
 
 /// Looks when it begins to count, and when it ends. What a look at the stages costs the brokers falls outside.
-fn watch(gauge: &Gauge, eyes: &Eyes) -> (Cost, Option<Stages>, Option<u64>) {
+fn sample_window(
+    run_state: &RunState,
+    monitors: &Monitors,
+) -> (ResourceCost, Option<ProduceStages>, Option<u64>) {
     const AHEAD_NS: u64 = 50_000_000;
-    gauge.clock.sleep_until(gauge.window.0.saturating_sub(AHEAD_NS));
-    let stages = Stages::read(&eyes.pages);
-    gauge.clock.sleep_until(gauge.window.0);
-    let before = (eyes.brokers.usage(), process::own());
-    gauge.clock.sleep_until(gauge.window.1);
-    let cost = cost_since(before, (eyes.brokers.usage(), process::own()));
-    let memory = process::memory_together(&eyes.everything);
-    let stages = stages.and_then(|before| Some(Stages::read(&eyes.pages)?.since(&before)));
+    run_state
+        .clock
+        .sleep_until(run_state.window.0.saturating_sub(AHEAD_NS));
+    let stages = ProduceStages::scrape(&monitors.metrics_endpoints);
+    run_state.clock.sleep_until(run_state.window.0);
+    let before = (monitors.brokers.usage(), process::own_usage());
+    run_state.clock.sleep_until(run_state.window.1);
+    let cost = cost_since(before, (monitors.brokers.usage(), process::own_usage()));
+    let memory = process::total_memory(&monitors.all_processes);
+    let stages =
+        stages.and_then(|before| Some(ProduceStages::scrape(&monitors.metrics_endpoints)?.since(&before)));
     (cost, stages, memory)
 }
 
 /// Reads everything that was written, from all leaders at once.
 fn read_back(
-    target: &Target,
-    load: &Load,
+    target: &LoadTarget,
+    load: &LoadSpec,
     starts: &BTreeMap<i32, i64>,
     ends: &BTreeMap<i32, i64>,
-    watched: &Watched,
-) -> Result<ReadBack, Failure> {
-    let gauge = Gauge::new(&load.shape);
-    let gauge = &gauge;
-    let began = gauge.clock.now();
-    let before = (watched.usage(), process::own());
-    let limit = began + load.shape.seconds * 1_000_000_000;
+    usage_source: &UsageSource,
+) -> Result<ReadBackResult, CliError> {
+    let run_state = RunState::new(&load.shape);
+    let run_state = &run_state;
+    let started = run_state.clock.now();
+    let before = (usage_source.usage(), process::own_usage());
+    let limit = started + load.shape.seconds * 1_000_000_000;
     let records = thread::scope(|scope| {
         let reading = target.leaders.iter().map(|leader| {
-            let (from, to) = (of_leader(starts, leader), of_leader(ends, leader));
-            scope.spawn(move || read::to_the_end(gauge, target, leader, from, &to, limit))
+            let (from, to) = (
+                offsets_for_leader(starts, leader),
+                offsets_for_leader(ends, leader),
+            );
+            scope.spawn(move || read::read_to_end(run_state, target, leader, from, &to, limit))
         });
         let reading: Vec<_> = reading.collect();
-        let joined = reading.into_iter().map(|one| {
-            one.join()
+        let joined = reading.into_iter().map(|item| {
+            item.join()
                 .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
         });
         joined.sum()
     });
-    let seconds = (gauge.clock.now() - began) as f64 / 1e9;
-    let cost = cost_since(before, (watched.usage(), process::own()));
-    gauge.outcome()?;
-    Ok(ReadBack {
+    let seconds = (run_state.clock.now() - started) as f64 / 1e9;
+    let cost = cost_since(before, (usage_source.usage(), process::own_usage()));
+    run_state.outcome()?;
+    Ok(ReadBackResult {
         seconds,
         records,
         cost,
     })
 }
 
-fn of_leader(offsets: &BTreeMap<i32, i64>, leader: &Leader) -> BTreeMap<i32, i64> {
+fn offsets_for_leader(offsets: &BTreeMap<i32, i64>, leader: &LeaderPartitions) -> BTreeMap<i32, i64> {
     let at = |partition: &i32| (*partition, offsets.get(partition).copied().unwrap_or(0));
     leader.partitions.iter().map(at).collect()
 }
 
-fn cost_since(before: (Option<Usage>, Option<Usage>), after: (Option<Usage>, Option<Usage>)) -> Cost {
-    let passed = |before: Option<Usage>, after: Option<Usage>| {
+fn cost_since(before: (Option<Usage>, Option<Usage>), after: (Option<Usage>, Option<Usage>)) -> ResourceCost {
+    let cpu_delta = |before: Option<Usage>, after: Option<Usage>| {
         before
             .zip(after)
             .map(|(before, after)| after.cpu_seconds - before.cpu_seconds)
     };
-    Cost {
-        brokers_cpu: passed(before.0, after.0),
+    ResourceCost {
+        brokers_cpu: cpu_delta(before.0, after.0),
         brokers_rss: after.0.map(|usage| usage.rss_bytes),
-        own_cpu: passed(before.1, after.1),
+        client_cpu: cpu_delta(before.1, after.1),
     }
 }

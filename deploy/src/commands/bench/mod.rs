@@ -24,40 +24,40 @@ mod write;
 use host::Process;
 
 use crate::cluster::scratch;
-use crate::outcome::Failure;
-use crate::terminal::{Style, say, say_json};
-use crate::typed::all;
+use crate::outcome::CliError;
+use crate::terminal::{Style, print, print_json};
+use crate::typed::flatten_lists;
 
 use args::{BenchArgs, BenchCommand, RunArgs};
-use load::{Eyes, Load, Measured};
-use process::Watched;
+use load::{LoadResult, LoadSpec, Monitors};
+use process::UsageSource;
 
 /// Measures and shows.
 ///
 /// # Errors
 /// When the cluster cannot be asked, or refuses or loses a record of the load.
-pub async fn run(args: &BenchArgs, style: Style) -> Result<(), Failure> {
+pub async fn run(args: &BenchArgs, style: Style) -> Result<(), CliError> {
     match &args.command {
-        None => one(&args.run, style).await,
+        None => run_single(&args.run, style).await,
         Some(BenchCommand::Compare(args)) => compare::run(args, style).await,
         Some(BenchCommand::Floor(args)) => {
-            let load = Load::of(&args.load, false);
+            let load = LoadSpec::from_args(&args.load, false);
             let files = (args.load.partitions, args.load.replication_factor);
-            show(&load, &floor::run(&args.dir, files, &load).await?, style);
+            print_report(&load, &floor::run(&args.dir, files, &load).await?, style);
             Ok(())
         }
         Some(BenchCommand::Sink(args)) => floor::sink::run(args),
     }
 }
 
-async fn one(args: &RunArgs, style: Style) -> Result<(), Failure> {
-    let load = Load::of(&args.load, !args.write_only);
-    let access = args.at.access()?;
+async fn run_single(args: &RunArgs, style: Style) -> Result<(), CliError> {
+    let load = LoadSpec::from_args(&args.load, !args.write_only);
+    let conn_config = args.at.conn_config()?;
     let name = match &args.topic {
         Some(name) => name.clone(),
         None => {
             scratch::create(
-                &access,
+                &conn_config,
                 "bench",
                 args.load.partitions,
                 args.load.replication_factor,
@@ -66,30 +66,35 @@ async fn one(args: &RunArgs, style: Style) -> Result<(), Failure> {
         }
     };
     let brokers = match (args.metrics.is_empty(), args.pids.is_empty()) {
-        (false, _) => Watched::Metrics(all(&args.metrics)),
-        (true, false) => Watched::Processes(all(&args.pids).into_iter().map(Process::from_pid).collect()),
-        (true, true) => Watched::listening(&load::brokers(&access).await?),
+        (false, _) => UsageSource::Metrics(flatten_lists(&args.metrics)),
+        (true, false) => UsageSource::Processes(
+            flatten_lists(&args.pids)
+                .into_iter()
+                .map(Process::from_pid)
+                .collect(),
+        ),
+        (true, true) => UsageSource::listening_on(&load::broker_addresses(&conn_config).await?),
     };
-    let pages = match &brokers {
-        Watched::Metrics(pages) => pages.clone(),
-        Watched::Processes(_) => stages::pages(&access).await,
+    let endpoints = match &brokers {
+        UsageSource::Metrics(endpoints) => endpoints.clone(),
+        UsageSource::Processes(_) => stages::metrics_endpoints(&conn_config).await,
     };
-    let eyes = Eyes {
+    let monitors = Monitors {
         brokers,
-        pages,
-        everything: Vec::new(),
+        metrics_endpoints: endpoints,
+        all_processes: Vec::new(),
     };
-    let measured = load::run(&access, &name, &load, &eyes).await;
+    let result = load::run(&conn_config, &name, &load, &monitors).await;
     if args.topic.is_none() {
-        scratch::delete(&access, &name).await?;
+        scratch::delete(&conn_config, &name).await?;
     }
-    show(&load, &measured?, style);
+    print_report(&load, &result?, style);
     Ok(())
 }
 
-fn show(load: &Load, measured: &Measured, style: Style) {
+fn print_report(load: &LoadSpec, result: &LoadResult, style: Style) {
     match style {
-        Style::Json => say_json(&report::json(load, measured)),
-        Style::Text => report::lines(load, measured).iter().for_each(|line| say(line)),
+        Style::Json => print_json(&report::json(load, result)),
+        Style::Text => report::lines(load, result).iter().for_each(|line| print(line)),
     }
 }

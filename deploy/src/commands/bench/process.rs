@@ -9,7 +9,7 @@ use net::http;
 use crate::address::Address;
 
 /// How long a metrics page may take.
-const PATIENCE: Duration = Duration::from_secs(5);
+const SCRAPE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What was used up to now, by all that is watched.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -22,20 +22,20 @@ pub struct Usage {
 
 /// Whose use is counted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Watched {
+pub enum UsageSource {
     /// Processes of this machine.
     Processes(Vec<Process>),
     /// Pages in the Prometheus format.
     Metrics(Vec<Address>),
 }
 
-impl Watched {
+impl UsageSource {
     /// The processes of this machine that listen at these addresses; none where they are elsewhere.
-    pub fn listening(brokers: &[Address]) -> Self {
+    pub fn listening_on(brokers: &[Address]) -> Self {
         let ports: Vec<u16> = brokers
             .iter()
-            .filter(|one| is_here(one))
-            .map(|one| one.port)
+            .filter(|item| is_local(item))
+            .map(|item| item.port)
             .collect();
         let sockets = listening_sockets(&ports);
         let mut found = Process::all();
@@ -45,40 +45,40 @@ impl Watched {
 
     /// What they have used; none where that cannot be known, or nobody is watched.
     pub fn usage(&self) -> Option<Usage> {
-        let each: Option<Vec<Usage>> = match self {
-            Self::Processes(processes) => processes.iter().map(|one| of_process(*one)).collect(),
-            Self::Metrics(pages) => pages.iter().map(of_page).collect(),
+        let usages: Option<Vec<Usage>> = match self {
+            Self::Processes(processes) => processes.iter().map(|item| process_usage(*item)).collect(),
+            Self::Metrics(endpoints) => endpoints.iter().map(scrape_usage).collect(),
         };
-        let each = each.filter(|each| !each.is_empty())?;
+        let usages = usages.filter(|usages| !usages.is_empty())?;
         Some(Usage {
-            cpu_seconds: each.iter().map(|one| one.cpu_seconds).sum(),
-            rss_bytes: each.iter().map(|one| one.rss_bytes).sum(),
+            cpu_seconds: usages.iter().map(|item| item.cpu_seconds).sum(),
+            rss_bytes: usages.iter().map(|item| item.rss_bytes).sum(),
         })
     }
 }
 
 /// What this process has used.
-pub fn own() -> Option<Usage> {
-    of_process(Process::from_pid(std::process::id()))
+pub fn own_usage() -> Option<Usage> {
+    process_usage(Process::from_pid(std::process::id()))
 }
 
 /// The memory of these processes together, in bytes: what they share is counted once.
-pub fn memory_together(processes: &[Process]) -> Option<u64> {
+pub fn total_memory(processes: &[Process]) -> Option<u64> {
     let shares = processes.iter().map(|process| process.pss_bytes());
     shares.sum::<Option<u64>>().filter(|bytes| 0 < *bytes)
 }
 
-fn is_here(address: &Address) -> bool {
+fn is_local(address: &Address) -> bool {
     let resolved = (address.host.as_str(), address.port).to_socket_addrs();
     // An address is this machine's if a socket can be bound to it.
-    let mine = |mut address: SocketAddr| {
+    let is_bindable = |mut address: SocketAddr| {
         address.set_port(0);
         UdpSocket::bind(address).is_ok()
     };
-    resolved.into_iter().flatten().any(mine)
+    resolved.into_iter().flatten().any(is_bindable)
 }
 
-fn of_process(process: Process) -> Option<Usage> {
+fn process_usage(process: Process) -> Option<Usage> {
     let (time, rss_bytes) = process.cpu_and_memory()?;
     Some(Usage {
         cpu_seconds: time.as_secs_f64(),
@@ -86,28 +86,32 @@ fn of_process(process: Process) -> Option<Usage> {
     })
 }
 
-fn of_page(address: &Address) -> Option<Usage> {
-    of_text(&page(address)?)
+fn scrape_usage(address: &Address) -> Option<Usage> {
+    parse_usage(&scrape(address)?)
 }
 
 /// The metrics that are served there.
-pub fn page(address: &Address) -> Option<String> {
-    let response = http::block_on(http::get((&address.host, address.port), "/metrics", PATIENCE));
+pub fn scrape(address: &Address) -> Option<String> {
+    let response = http::block_on(http::get(
+        (&address.host, address.port),
+        "/metrics",
+        SCRAPE_TIMEOUT,
+    ));
     Some(response.ok()?.1)
 }
 
 /// The value of a series, named with its labels, in a page in the Prometheus format.
-pub fn value(page: &str, series: &str) -> Option<f64> {
+pub fn metric_value(page: &str, series: &str) -> Option<f64> {
     let mut lines = page.lines();
     let line = lines.find_map(|line| line.strip_prefix(series)?.strip_prefix(' '))?;
     line.split_whitespace().next()?.parse().ok()
 }
 
 /// What a page in the Prometheus format says under the names that every client library uses.
-fn of_text(text: &str) -> Option<Usage> {
+fn parse_usage(text: &str) -> Option<Usage> {
     Some(Usage {
-        cpu_seconds: value(text, "process_cpu_seconds_total")?,
-        rss_bytes: value(text, "process_resident_memory_bytes")? as u64,
+        cpu_seconds: metric_value(text, "process_cpu_seconds_total")?,
+        rss_bytes: metric_value(text, "process_resident_memory_bytes")? as u64,
     })
 }
 
@@ -119,20 +123,20 @@ mod tests {
     fn a_process_is_found_by_where_it_listens() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
-        let watched = Watched::listening(&[Address {
+        let usage_source = UsageSource::listening_on(&[Address {
             host: "127.0.0.1".to_owned(),
             port,
         }]);
         assert_eq!(
-            watched,
-            Watched::Processes(vec![Process::from_pid(std::process::id())])
+            usage_source,
+            UsageSource::Processes(vec![Process::from_pid(std::process::id())])
         );
-        assert!(0 < watched.usage().unwrap().rss_bytes);
+        assert!(0 < usage_source.usage().unwrap().rss_bytes);
     }
 
     #[test]
     fn nobody_is_no_usage() {
-        assert_eq!(Watched::Processes(vec![]).usage(), None);
+        assert_eq!(UsageSource::Processes(vec![]).usage(), None);
     }
 
     #[test]
@@ -140,12 +144,12 @@ mod tests {
         let page = "# HELP process_cpu_seconds_total x\nprocess_cpu_seconds_total 12.5\n\
                     process_resident_memory_bytes 1.048576e6\n";
         assert_eq!(
-            of_text(page),
+            parse_usage(page),
             Some(Usage {
                 cpu_seconds: 12.5,
                 rss_bytes: 1 << 20
             })
         );
-        assert_eq!(of_text("up 1\n"), None);
+        assert_eq!(parse_usage("up 1\n"), None);
     }
 }

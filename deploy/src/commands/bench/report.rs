@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::figures::Quantiles;
-use super::load::{Cost, Load, Measured};
-use super::stages::Stages;
+use super::load::{LoadResult, LoadSpec, ResourceCost};
+use super::stages::ProduceStages;
 use crate::terminal::table::table;
 
 /// The figure that the floor is there for.
@@ -14,14 +14,14 @@ pub const BROKERS_CPU: &str = "brokers' CPU s per million records";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Better {
     /// The more the better.
-    More,
+    Higher,
     /// The less the better.
-    Less,
+    Lower,
 }
 
 /// One figure.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Figure {
+pub struct Measurement {
     /// What it is, with its unit.
     pub name: &'static str,
     /// How much.
@@ -31,11 +31,11 @@ pub struct Figure {
 }
 
 /// The figures of a load, those that people ask for first in front.
-pub fn figures(load: &Load, measured: &Measured) -> Vec<Figure> {
-    let mut all = vec![figure(
+pub fn measurements(load: &LoadSpec, result: &LoadResult) -> Vec<Measurement> {
+    let mut all = vec![measurement(
         "records/s acknowledged",
-        measured.records as f64 / measured.seconds,
-        Better::More,
+        result.records as f64 / result.seconds,
+        Better::Higher,
     )];
     let names = match load.rate {
         Some(_) => [
@@ -51,62 +51,69 @@ pub fn figures(load: &Load, measured: &Measured) -> Vec<Figure> {
             "ack max ms, from sent",
         ],
     };
-    all.extend(times(names, measured.ack));
+    all.extend(latency_measurements(names, result.ack));
     let names = [
         "end to end p50 ms",
         "end to end p99 ms",
         "end to end p99.9 ms",
         "end to end max ms",
     ];
-    all.extend(times(names, measured.end_to_end));
+    all.extend(latency_measurements(names, result.end_to_end));
     let names = [BROKERS_CPU, "this client's CPU s per million records"];
-    all.extend(cost(names, &measured.cost, measured.records));
-    all.extend(memory("brokers' memory MiB", measured.cost.brokers_rss));
-    all.extend(memory("all processes' memory MiB", measured.memory_together));
-    if let Some(read) = &measured.read {
-        all.push(figure(
+    all.extend(cpu_measurements(names, &result.cost, result.records));
+    all.extend(memory_measurement("brokers' memory MiB", result.cost.brokers_rss));
+    all.extend(memory_measurement(
+        "all processes' memory MiB",
+        result.total_memory,
+    ));
+    if let Some(read) = &result.read {
+        all.push(measurement(
             "records/s read",
             read.records as f64 / read.seconds,
-            Better::More,
+            Better::Higher,
         ));
         let names = [
             "brokers' CPU s per million read",
             "this client's CPU s per million read",
         ];
-        all.extend(cost(names, &read.cost, read.records));
+        all.extend(cpu_measurements(names, &read.cost, read.records));
     }
     all
 }
 
 /// One figure.
-pub const fn figure(name: &'static str, value: f64, better: Better) -> Figure {
-    Figure { name, value, better }
+pub const fn measurement(name: &'static str, value: f64, better: Better) -> Measurement {
+    Measurement { name, value, better }
 }
 
-fn times(names: [&'static str; 4], quantiles: Option<Quantiles>) -> Vec<Figure> {
-    let Some(one) = quantiles else { return Vec::new() };
-    let values = [one.p50_ms, one.p99_ms, one.p999_ms, one.max_ms];
+fn latency_measurements(names: [&'static str; 4], quantiles: Option<Quantiles>) -> Vec<Measurement> {
+    let Some(item) = quantiles else { return Vec::new() };
+    let values = [item.p50_ms, item.p99_ms, item.p999_ms, item.max_ms];
     names
         .into_iter()
         .zip(values)
-        .map(|(name, value)| figure(name, value, Better::Less))
+        .map(|(name, value)| measurement(name, value, Better::Lower))
         .collect()
 }
 
-fn cost(names: [&'static str; 2], cost: &Cost, records: u64) -> Vec<Figure> {
+fn cpu_measurements(names: [&'static str; 2], cost: &ResourceCost, records: u64) -> Vec<Measurement> {
     let millions = records as f64 / 1e6;
-    let each = names.into_iter().zip([cost.brokers_cpu, cost.own_cpu]);
-    each.filter_map(|(name, cpu)| Some(figure(name, cpu? / millions, Better::Less)))
+    let each = names.into_iter().zip([cost.brokers_cpu, cost.client_cpu]);
+    each.filter_map(|(name, cpu)| Some(measurement(name, cpu? / millions, Better::Lower)))
         .collect()
 }
 
 /// So many bytes, where they are known.
-pub fn memory(name: &'static str, bytes: Option<u64>) -> Option<Figure> {
-    Some(figure(name, bytes? as f64 / f64::from(1 << 20), Better::Less))
+pub fn memory_measurement(name: &'static str, bytes: Option<u64>) -> Option<Measurement> {
+    Some(measurement(
+        name,
+        bytes? as f64 / f64::from(1 << 20),
+        Better::Lower,
+    ))
 }
 
 /// What was done, in words.
-pub fn described(load: &Load) -> Vec<String> {
+pub fn describe_load(load: &LoadSpec) -> Vec<String> {
     let shape = &load.shape;
     let rate = load.rate.map_or_else(
         || {
@@ -133,7 +140,7 @@ pub fn described(load: &Load) -> Vec<String> {
         ),
         format!(
             "acks={}, {idempotent}{}; {} s measured after {} s of the same",
-            shape.acks.number(),
+            shape.acks.wire_value(),
             if load.reads { "" } else { ", nothing is read" },
             shape.seconds,
             shape.warm_up
@@ -142,15 +149,15 @@ pub fn described(load: &Load) -> Vec<String> {
 }
 
 /// As lines.
-pub fn lines(load: &Load, measured: &Measured) -> Vec<String> {
-    let mut lines = described(load);
-    let rows: Vec<Vec<String>> = figures(load, measured)
+pub fn lines(load: &LoadSpec, result: &LoadResult) -> Vec<String> {
+    let mut lines = describe_load(load);
+    let rows: Vec<Vec<String>> = measurements(load, result)
         .iter()
-        .map(|figure| vec![figure.name.to_owned(), number(figure.value)])
+        .map(|measurement| vec![measurement.name.to_owned(), format_number(measurement.value)])
         .collect();
     lines.extend(table(&["figure", ""], &rows));
-    lines.extend(measured.stages.iter().flat_map(Stages::lines));
-    if measured.cost.brokers_cpu.is_none() {
+    lines.extend(result.stages.iter().flat_map(ProduceStages::lines));
+    if result.cost.brokers_cpu.is_none() {
         lines.push(
             "the brokers' CPU is unknown: name their processes with --pid, or their pages with --metrics"
                 .into(),
@@ -160,27 +167,27 @@ pub fn lines(load: &Load, measured: &Measured) -> Vec<String> {
 }
 
 /// As JSON.
-pub fn json(load: &Load, measured: &Measured) -> Value {
-    let all = figures(load, measured);
+pub fn json(load: &LoadSpec, result: &LoadResult) -> Value {
+    let all = measurements(load, result);
     let figures: serde_json::Map<String, Value> = all
         .iter()
-        .map(|figure| (figure.name.to_owned(), figure.value.into()))
+        .map(|measurement| (measurement.name.to_owned(), measurement.value.into()))
         .collect();
     json!({
-        "load": described(load),
-        "seconds": measured.seconds,
-        "records": measured.records,
+        "load": describe_load(load),
+        "seconds": result.seconds,
+        "records": result.records,
         "figures": figures,
-        "stages": measured.stages.as_ref().map(Stages::json),
+        "stages": result.stages.as_ref().map(ProduceStages::json),
     })
 }
 
 /// Three digits that matter, and thousands told apart.
-pub fn number(value: f64) -> String {
+pub fn format_number(value: f64) -> String {
     match value.abs() {
         small if small < 0.1 => format!("{value:.4}"),
-        few if few < 10.0 => format!("{value:.2}"),
-        some if some < 1000.0 => format!("{value:.1}"),
+        small_value if small_value < 10.0 => format!("{value:.2}"),
+        medium if medium < 1000.0 => format!("{value:.1}"),
         _ => {
             let digits = format!("{value:.0}");
             let groups: Vec<&str> = digits
@@ -200,7 +207,7 @@ mod tests {
 
     #[test]
     fn numbers_show_what_matters_of_them() {
-        let shown = [0.012_34, 1.234, 56.78, 1_234_567.8].map(number);
-        assert_eq!(shown, ["0.0123", "1.23", "56.8", "1,234,568"]);
+        let displayed = [0.012_34, 1.234, 56.78, 1_234_567.8].map(format_number);
+        assert_eq!(displayed, ["0.0123", "1.23", "56.8", "1,234,568"]);
     }
 }

@@ -1,12 +1,12 @@
 //! When records are due, and which batches are ready: an open loop. What is late stays due when it was, so that a
 //! cluster that stalls is charged for every record that waited. Decides, and looks at no clock.
 
-use super::batch::Stamp;
+use super::batch::DueTimes;
 
 /// The records of one broker, one after the other.
 #[derive(Debug, Clone)]
 pub struct Schedule {
-    began: u64,
+    started: u64,
     /// Between two records, in ns.
     step: f64,
     /// How long a record waits for its batch to fill, in ns.
@@ -17,10 +17,10 @@ pub struct Schedule {
 
 impl Schedule {
     /// `rate` records a second from `began` on, in ns on the generator's clock.
-    pub fn new(began: u64, rate: f64, linger: u64, batch_records: usize) -> Self {
+    pub fn new(started: u64, rate: f64, linger: u64, batch_records: usize) -> Self {
         assert!(0.0 < rate, "a rate is more than nothing");
         Self {
-            began,
+            started,
             step: 1e9 / rate,
             linger,
             batch_records: batch_records as u64,
@@ -29,17 +29,17 @@ impl Schedule {
     }
 
     fn due(&self, record: u64) -> u64 {
-        self.began + (record as f64 * self.step) as u64
+        self.started + (record as f64 * self.step) as u64
     }
 
     /// Takes the next batch, if it is full or has waited long enough.
-    pub fn take(&mut self, now: u64) -> Option<(usize, Stamp)> {
+    pub fn take_batch(&mut self, now: u64) -> Option<(usize, DueTimes)> {
         let first = self.due(self.next);
         if now < first {
             return None;
         }
-        let came = ((now - self.began) as f64 / self.step) as u64 + 1;
-        let waiting = came.saturating_sub(self.next).max(1);
+        let arrived = ((now - self.started) as f64 / self.step) as u64 + 1;
+        let waiting = arrived.saturating_sub(self.next).max(1);
         if waiting < self.batch_records && now < first + self.linger {
             return None;
         }
@@ -47,9 +47,9 @@ impl Schedule {
         self.next += count;
         Some((
             count as usize,
-            Stamp {
-                first,
-                step: self.step as u64,
+            DueTimes {
+                first_ns: first,
+                step_ns: self.step as u64,
             },
         ))
     }
@@ -71,26 +71,53 @@ mod tests {
     fn a_batch_goes_when_it_is_full() {
         let mut schedule = Schedule::new(0, 1000.0, 50 * MS, 3);
         assert_eq!(schedule.ready_at(), 2 * MS);
-        assert_eq!(schedule.take(MS), None);
-        assert_eq!(schedule.take(2 * MS), Some((3, Stamp { first: 0, step: MS })));
-        assert_eq!(schedule.take(2 * MS), None);
+        assert_eq!(schedule.take_batch(MS), None);
+        assert_eq!(
+            schedule.take_batch(2 * MS),
+            Some((
+                3,
+                DueTimes {
+                    first_ns: 0,
+                    step_ns: MS
+                }
+            ))
+        );
+        assert_eq!(schedule.take_batch(2 * MS), None);
     }
 
     #[test]
     fn a_batch_that_does_not_fill_goes_when_its_first_record_has_waited() {
         let mut schedule = Schedule::new(0, 1000.0, 5 * MS, 100);
         assert_eq!(schedule.ready_at(), 5 * MS);
-        assert_eq!(schedule.take(5 * MS), Some((6, Stamp { first: 0, step: MS })));
+        assert_eq!(
+            schedule.take_batch(5 * MS),
+            Some((
+                6,
+                DueTimes {
+                    first_ns: 0,
+                    step_ns: MS
+                }
+            ))
+        );
         assert_eq!(schedule.ready_at(), 11 * MS);
     }
 
     #[test]
     fn what_a_stall_held_up_is_due_when_it_was() {
         let mut schedule = Schedule::new(0, 1000.0, 0, 10);
-        assert_eq!(schedule.take(0), Some((1, Stamp { first: 0, step: MS })));
+        assert_eq!(
+            schedule.take_batch(0),
+            Some((
+                1,
+                DueTimes {
+                    first_ns: 0,
+                    step_ns: MS
+                }
+            ))
+        );
         let mut taken = Vec::new();
-        while let Some((count, stamp)) = schedule.take(25 * MS) {
-            taken.push((count, stamp.first / MS));
+        while let Some((count, stamp)) = schedule.take_batch(25 * MS) {
+            taken.push((count, stamp.first_ns / MS));
         }
         assert_eq!(taken, [(10, 1), (10, 11), (5, 21)]);
     }

@@ -13,55 +13,55 @@ use rustls::pki_types::ServerName;
 use tls::Tls;
 
 /// How many bytes are sealed before they are sent.
-const SEALED_BYTES_MAX: usize = 256 << 10;
+const ENCRYPT_BYTES_MAX: usize = 256 << 10;
 /// How many bytes are received before they are opened.
 const RECEIVED_BYTES_MAX: usize = 256 << 10;
 
 /// What goes out. Every write is sent at once.
-pub struct Sealing {
+pub struct TlsWriter {
     stream: TcpStream,
     state: Arc<Mutex<ClientConnection>>,
     /// What is sealed and not sent.
-    sealed: Vec<u8>,
+    ciphertext: Vec<u8>,
 }
 
 /// What comes in.
-pub struct Opening {
+pub struct TlsReader {
     stream: TcpStream,
     state: Arc<Mutex<ClientConnection>>,
     received: Vec<u8>,
     /// What of it is not opened yet.
-    left: std::ops::Range<usize>,
+    pending: std::ops::Range<usize>,
 }
 
 /// Shakes hands with the broker of this name.
 ///
 /// # Errors
 /// Why it is not trusted, or does not trust this client.
-pub fn halves(mut stream: TcpStream, name: &str, tls: &Tls) -> io::Result<(Sealing, Opening)> {
+pub fn connect_split(mut stream: TcpStream, name: &str, tls: &Tls) -> io::Result<(TlsWriter, TlsReader)> {
     let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
     let mut state = ClientConnection::new(tls.client(), name).map_err(io::Error::other)?;
     while state.is_handshaking() {
-        let shaken = state.complete_io(&mut stream);
-        shaken.map_err(|error| io::Error::new(error.kind(), tls::describe_error(&error)))?;
+        let handshake = state.complete_io(&mut stream);
+        handshake.map_err(|error| io::Error::new(error.kind(), tls::describe_error(&error)))?;
     }
-    state.set_buffer_limit(Some(SEALED_BYTES_MAX));
+    state.set_buffer_limit(Some(ENCRYPT_BYTES_MAX));
     let state = Arc::new(Mutex::new(state));
-    let sealing = Sealing {
+    let writer = TlsWriter {
         stream: stream.try_clone()?,
         state: Arc::clone(&state),
-        sealed: Vec::new(),
+        ciphertext: Vec::new(),
     };
-    let opening = Opening {
+    let reader = TlsReader {
         stream,
         state,
         received: vec![0; RECEIVED_BYTES_MAX],
-        left: 0..0,
+        pending: 0..0,
     };
-    Ok((sealing, opening))
+    Ok((writer, reader))
 }
 
-impl Write for Sealing {
+impl Write for TlsWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.write_vectored(&[IoSlice::new(bytes)])
     }
@@ -70,11 +70,11 @@ impl Write for Sealing {
         let mut state = self.state.lock();
         let taken = state.writer().write_vectored(slices)?;
         while state.wants_write() {
-            state.write_tls(&mut self.sealed)?;
+            state.write_tls(&mut self.ciphertext)?;
         }
         drop(state);
-        self.stream.write_all(&self.sealed)?;
-        self.sealed.clear();
+        self.stream.write_all(&self.ciphertext)?;
+        self.ciphertext.clear();
         Ok(taken)
     }
 
@@ -83,7 +83,7 @@ impl Write for Sealing {
     }
 }
 
-impl Read for Opening {
+impl Read for TlsReader {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         loop {
             let mut state = self.state.lock();
@@ -91,19 +91,19 @@ impl Read for Opening {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 read => return read,
             }
-            if self.left.is_empty() {
+            if self.pending.is_empty() {
                 drop(state);
                 let count = self.stream.read(&mut self.received)?;
                 if count == 0 {
                     return Err(ErrorKind::UnexpectedEof.into());
                 }
-                self.left = 0..count;
+                self.pending = 0..count;
                 continue;
             }
-            let mut left = &self.received[self.left.clone()];
-            self.left.start += state.read_tls(&mut left)?;
-            let opened = state.process_new_packets();
-            opened.map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
+            let mut pending = &self.received[self.pending.clone()];
+            self.pending.start += state.read_tls(&mut pending)?;
+            let decrypted = state.process_new_packets();
+            decrypted.map_err(|error| io::Error::new(ErrorKind::InvalidData, error))?;
         }
     }
 }

@@ -5,10 +5,10 @@ use serde_json::{Value, json};
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs::DescribeConfigsResource;
 
-use super::process::{page, value};
+use super::process::{metric_value, scrape};
 use crate::address::Address;
 use crate::cluster::Cluster;
-use crate::cluster::access::Access;
+use crate::cluster::access::ConnectionConfig;
 use crate::terminal::table::table;
 
 const STAGES: [&str; 6] = [
@@ -24,10 +24,10 @@ const SLOW_MS: [u32; 3] = [1, 10, 100];
 
 /// What brokers have counted, by stage.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Stages([Stage; STAGES.len()]);
+pub struct ProduceStages([StageStats; STAGES.len()]);
 
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
-struct Stage {
+struct StageStats {
     requests: f64,
     sum_ms: f64,
     /// Acknowledgements slower than each of [`SLOW_MS`] for which this stage was the longest.
@@ -35,25 +35,25 @@ struct Stage {
 }
 
 /// Where the brokers serve their metrics, if all of them say so and can be reached there.
-pub async fn pages(access: &Access) -> Vec<Address> {
+pub async fn metrics_endpoints(conn_config: &ConnectionConfig) -> Vec<Address> {
     let found = async {
-        let mut cluster = Cluster::connect(access).await.ok()?;
+        let mut cluster = Cluster::connect(conn_config).await.ok()?;
         cluster.metadata(&[]).await.ok()?;
-        let mut pages = Vec::new();
+        let mut endpoints = Vec::new();
         for (id, broker) in cluster.brokers().clone() {
             // It may listen at all of its addresses.
-            let port = port_of_metrics(&mut cluster, id).await?;
-            pages.push(Address { port, ..broker });
+            let port = metrics_port(&mut cluster, id).await?;
+            endpoints.push(Address { port, ..broker });
         }
-        let tried = tokio::task::spawn_blocking(move || Stages::read(&pages).map(|_| pages));
+        let tried = tokio::task::spawn_blocking(move || ProduceStages::scrape(&endpoints).map(|_| endpoints));
         tried.await.ok()?
     };
     found.await.unwrap_or_default()
 }
 
-async fn port_of_metrics(cluster: &mut Cluster, broker: i32) -> Option<u16> {
+async fn metrics_port(cluster: &mut Cluster, broker: i32) -> Option<u16> {
     const BROKER: i8 = 4;
-    let question = DescribeConfigsRequest {
+    let request = DescribeConfigsRequest {
         resources: vec![DescribeConfigsResource {
             resource_type: BROKER,
             resource_name: broker.to_string(),
@@ -61,47 +61,56 @@ async fn port_of_metrics(cluster: &mut Cluster, broker: i32) -> Option<u16> {
         }],
         ..Default::default()
     };
-    let (_, answer) = cluster.take(broker).await.ok()?.ask(4, &question).await.ok()?;
-    let listener = answer.results.first()?.configs.first()?.value.as_ref()?;
+    let (_, response) = cluster
+        .checkout(broker)
+        .await
+        .ok()?
+        .call(4, &request)
+        .await
+        .ok()?;
+    let listener = response.results.first()?.configs.first()?.value.as_ref()?;
     Some(split_host_port(listener)?.1)
 }
 
-impl Stages {
+impl ProduceStages {
     /// Of all these brokers together; nothing unless each has a stage clock.
-    pub fn read(pages: &[Address]) -> Option<Stages> {
-        let each: Option<Vec<Stages>> = pages.iter().map(|one| Stages::of_text(&page(one)?)).collect();
-        each?.into_iter().reduce(|all, one| all.plus(&one, 1.0))
+    pub fn scrape(endpoints: &[Address]) -> Option<ProduceStages> {
+        let each: Option<Vec<ProduceStages>> = endpoints
+            .iter()
+            .map(|item| ProduceStages::parse(&scrape(item)?))
+            .collect();
+        each?.into_iter().reduce(|all, item| all.add_scaled(&item, 1.0))
     }
 
-    fn of_text(page: &str) -> Option<Stages> {
-        let mut stages = Stages::default();
+    fn parse(page: &str) -> Option<ProduceStages> {
+        let mut stages = ProduceStages::default();
         for (name, stage) in STAGES.into_iter().zip(&mut stages.0) {
-            let of = |series: &str, more: &str| {
-                value(
+            let series_value = |series: &str, more: &str| {
+                metric_value(
                     page,
                     &format!("millrace_produce_{series}{{stage=\"{name}\"{more}}}"),
                 )
             };
-            stage.requests = of("stage_ms_count", "")?;
-            stage.sum_ms = of("stage_ms_sum", "")?;
+            stage.requests = series_value("stage_ms_count", "")?;
+            stage.sum_ms = series_value("stage_ms_sum", "")?;
             for (ms, slow) in SLOW_MS.into_iter().zip(&mut stage.slow) {
-                *slow = of("slow_total", &format!(",over_ms=\"{ms}\""))?;
+                *slow = series_value("slow_total", &format!(",over_ms=\"{ms}\""))?;
             }
         }
         Some(stages)
     }
 
     /// What was counted since then.
-    pub fn since(self, before: &Stages) -> Stages {
-        self.plus(before, -1.0)
+    pub fn since(self, before: &ProduceStages) -> ProduceStages {
+        self.add_scaled(before, -1.0)
     }
 
     /// With what was counted at another time, or elsewhere.
-    pub fn and(self, other: &Stages) -> Stages {
-        self.plus(other, 1.0)
+    pub fn merge(self, other: &ProduceStages) -> ProduceStages {
+        self.add_scaled(other, 1.0)
     }
 
-    fn plus(mut self, other: &Stages, sign: f64) -> Stages {
+    fn add_scaled(mut self, other: &ProduceStages, sign: f64) -> ProduceStages {
         for (own, other) in self.0.iter_mut().zip(&other.0) {
             own.requests += sign * other.requests;
             own.sum_ms += sign * other.sum_ms;
@@ -114,7 +123,7 @@ impl Stages {
 
     /// As lines.
     pub fn lines(&self) -> Vec<String> {
-        let row = |(name, stage): (&str, &Stage)| {
+        let row = |(name, stage): (&str, &StageStats)| {
             let begin = [name.to_owned(), format!("{:.3}", stage.mean_ms())];
             let slow = stage.slow.iter().map(|count| format!("{count:.0}"));
             begin.into_iter().chain(slow).collect()
@@ -133,7 +142,7 @@ impl Stages {
 
     /// As JSON.
     pub fn json(&self) -> Value {
-        let one = |(name, stage): (&str, &Stage)| {
+        let item = |(name, stage): (&str, &StageStats)| {
             let [over_1, over_10, over_100] = stage.slow.map(|count| count as u64);
             json!({
                 "stage": name,
@@ -144,11 +153,11 @@ impl Stages {
                 "over_100_ms": over_100,
             })
         };
-        STAGES.into_iter().zip(&self.0).map(one).collect()
+        STAGES.into_iter().zip(&self.0).map(item).collect()
     }
 }
 
-impl Stage {
+impl StageStats {
     fn mean_ms(&self) -> f64 {
         self.sum_ms / self.requests.max(1.0)
     }

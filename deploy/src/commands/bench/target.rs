@@ -3,31 +3,31 @@
 use ids::Uuid;
 use wire::ApiVersion;
 
-use super::link::Links;
+use super::link::Connector;
 use crate::address::Address;
 
 /// Who is sent to and read from.
 #[derive(Debug, Clone)]
-pub struct Target {
+pub struct LoadTarget {
     /// Makes the connections.
-    pub links: Links,
+    pub connector: Connector,
     /// The topic's name.
     pub topic: String,
     /// The topic's id.
     pub topic_id: Uuid,
     /// The brokers and the partitions that each leads.
-    pub leaders: Vec<Leader>,
+    pub leaders: Vec<LeaderPartitions>,
     /// How Produce is spoken.
-    pub produce: ApiVersion,
+    pub produce_version: ApiVersion,
     /// How Fetch is spoken.
-    pub fetch: ApiVersion,
+    pub fetch_version: ApiVersion,
     /// The idempotent producer, id and epoch.
     pub producer: Option<(i64, i16)>,
 }
 
 /// A broker and the partitions that it leads.
 #[derive(Debug, Clone)]
-pub struct Leader {
+pub struct LeaderPartitions {
     /// Where it is.
     pub address: Address,
     /// What it leads.

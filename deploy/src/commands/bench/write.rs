@@ -9,59 +9,59 @@ use wire::batch::ProducerState;
 use wire::messages::ProduceRequest;
 use wire::messages::produce::{PartitionProduceData, TopicProduceData};
 
-use super::args::ShapeArgs;
-use super::batch::{Stamp, Template};
-use super::figures::Times;
-use super::gauge::Gauge;
-use super::link::{Answers, Requests};
+use super::args::LoadShapeArgs;
+use super::batch::{BatchTemplate, DueTimes};
+use super::figures::LatencyHistogram;
+use super::gauge::RunState;
+use super::link::{RequestWriter, ResponseReader};
 use super::schedule::Schedule;
-use super::target::{Leader, Target};
+use super::target::{LeaderPartitions, LoadTarget};
 
 /// What one request may hold: `max.request.size` of Kafka's producer.
 const REQUEST_BYTES_MAX: usize = 1 << 20;
 
 /// How long a broker may wait for replicas.
-const REPLICAS_TIMEOUT_MS: i32 = 30_000;
+const PRODUCE_TIMEOUT_MS: i32 = 30_000;
 
 /// How long a sender without work sleeps at most, so that it sees that there is enough.
-const GLANCE_NS: u64 = 20_000_000;
+const IDLE_SLEEP_NS: u64 = 20_000_000;
 
 /// Sends to one broker.
-pub struct Writer<'a> {
+pub struct LoadWriter<'a> {
     /// What all look at.
-    pub gauge: &'a Gauge,
+    pub run_state: &'a RunState,
     /// The topic.
-    pub target: &'a Target,
+    pub target: &'a LoadTarget,
     /// The broker.
-    pub leader: &'a Leader,
+    pub leader: &'a LeaderPartitions,
     /// The batches.
-    pub template: &'a Template,
+    pub template: &'a BatchTemplate,
     /// How the load looks.
-    pub shape: &'a ShapeArgs,
+    pub shape: &'a LoadShapeArgs,
     /// Records a second to this broker; none for as many as it takes.
     pub rate: Option<f64>,
 }
 
 /// What a broker acknowledged.
 #[derive(Debug)]
-pub struct Written {
+pub struct WriteStats {
     /// How long each record took.
-    pub acks: Times,
+    pub acks: LatencyHistogram,
     /// How many were acknowledged while it counted.
     pub records: u64,
 }
 
 /// One request that is not answered: its batches.
-type Sent = Vec<(usize, Stamp)>;
+type SentBatches = Vec<(usize, DueTimes)>;
 
 /// The requests of a connection that are not answered.
 #[derive(Default)]
-struct Flight {
-    state: Mutex<(VecDeque<Sent>, bool)>,
+struct InFlight {
+    state: Mutex<(VecDeque<SentBatches>, bool)>,
     changed: Condvar,
 }
 
-impl Flight {
+impl InFlight {
     /// Waits until there are fewer than so many; false where nobody answers any more.
     fn wait_below(&self, count: usize) -> bool {
         let mut state = self.state.lock();
@@ -71,11 +71,11 @@ impl Flight {
         !state.1
     }
 
-    fn push(&self, sent: Sent) {
+    fn push(&self, sent: SentBatches) {
         self.state.lock().0.push_back(sent);
     }
 
-    fn pop(&self) -> Option<Sent> {
+    fn pop(&self) -> Option<SentBatches> {
         let sent = self.state.lock().0.pop_front();
         self.changed.notify_one();
         sent
@@ -87,28 +87,28 @@ impl Flight {
     }
 }
 
-impl Writer<'_> {
+impl LoadWriter<'_> {
     /// Sends until there is enough, and waits for every acknowledgement.
-    pub fn run(&self) -> Written {
-        let (mut requests, answers) = match self.target.links.connect(&self.leader.address) {
-            Ok(link) => link,
+    pub fn run(&self) -> WriteStats {
+        let (mut requests, responses) = match self.target.connector.connect(&self.leader.address) {
+            Ok(connection) => connection,
             Err(error) => {
-                self.gauge.fail(format!("{}: {error}", self.leader.address));
-                return Written {
-                    acks: Times::new(),
+                self.run_state.fail(format!("{}: {error}", self.leader.address));
+                return WriteStats {
+                    acks: LatencyHistogram::new(),
                     records: 0,
                 };
             }
         };
-        let flight = Flight::default();
+        let in_flight = InFlight::default();
         thread::scope(|scope| {
-            let receiving = scope.spawn(|| self.receive(answers, &flight));
-            if let Err(error) = self.send(&mut requests, &flight) {
-                self.gauge.fail(format!("{}: {error}", self.leader.address));
+            let receiving = scope.spawn(|| self.receive(responses, &in_flight));
+            if let Err(error) = self.send(&mut requests, &in_flight) {
+                self.run_state.fail(format!("{}: {error}", self.leader.address));
             } else {
-                flight.wait_below(1);
+                in_flight.wait_below(1);
             }
-            flight.close();
+            in_flight.close();
             requests.close();
             receiving
                 .join()
@@ -116,9 +116,9 @@ impl Writer<'_> {
         })
     }
 
-    fn send(&self, requests: &mut Requests, flight: &Flight) -> io::Result<()> {
+    fn send(&self, requests: &mut RequestWriter, in_flight: &InFlight) -> io::Result<()> {
         let partitions = self.leader.partitions.len();
-        let most = partitions
+        let max_batches = partitions
             .min(REQUEST_BYTES_MAX / self.shape.batch_size as usize)
             .max(1);
         let mut sequences = vec![0_i32; partitions];
@@ -126,27 +126,27 @@ impl Writer<'_> {
         let records_max = self.template.records_max();
         let mut schedule = self
             .rate
-            .map(|rate| Schedule::new(self.gauge.began, rate, linger, records_max));
-        let (mut next, mut number) = (0, 0);
-        self.gauge.clock.sleep_until(self.gauge.began);
-        while flight.wait_below(usize::from(self.shape.in_flight)) && !self.gauge.enough() {
+            .map(|rate| Schedule::new(self.run_state.started, rate, linger, records_max));
+        let (mut next, mut correlation_id) = (0, 0);
+        self.run_state.clock.sleep_until(self.run_state.started);
+        while in_flight.wait_below(usize::from(self.shape.in_flight)) && !self.run_state.should_stop() {
             let sent = match &mut schedule {
                 None => vec![
                     (
                         records_max,
-                        Stamp {
-                            first: self.gauge.clock.now(),
-                            step: 0
+                        DueTimes {
+                            first_ns: self.run_state.clock.now(),
+                            step_ns: 0
                         }
                     );
-                    most
+                    max_batches
                 ],
-                Some(schedule) => self.due(schedule, most),
+                Some(schedule) => self.due_batches(schedule, max_batches),
             };
             if sent.is_empty() {
                 continue;
             }
-            let time = self.gauge.clock.wall_ms();
+            let time = self.run_state.clock.wall_ms();
             let batches = sent.iter().map(|(count, stamp)| {
                 let index = next % partitions;
                 next += 1;
@@ -162,33 +162,35 @@ impl Writer<'_> {
                 });
                 PartitionProduceData {
                     index: self.leader.partitions[index],
-                    records: Records::Bytes(self.template.batch(*count, time, producer, *stamp)),
+                    records: Records::Bytes(self.template.build(*count, time, producer, *stamp)),
                 }
             });
             let request = self.request(batches.collect());
-            flight.push(sent);
-            number += 1;
-            requests.send(self.target.produce, number, &request)?;
+            in_flight.push(sent);
+            correlation_id += 1;
+            requests.send(self.target.produce_version, correlation_id, &request)?;
         }
         Ok(())
     }
 
     /// The batches that are due; none after a while without any.
-    fn due(&self, schedule: &mut Schedule, most: usize) -> Sent {
-        let now = self.gauge.clock.now();
+    fn due_batches(&self, schedule: &mut Schedule, max_batches: usize) -> SentBatches {
+        let now = self.run_state.clock.now();
         let ready = schedule.ready_at();
         if now < ready {
-            self.gauge.clock.sleep_until(ready.min(now + GLANCE_NS));
+            self.run_state.clock.sleep_until(ready.min(now + IDLE_SLEEP_NS));
         }
-        let now = self.gauge.clock.now();
-        std::iter::from_fn(|| schedule.take(now)).take(most).collect()
+        let now = self.run_state.clock.now();
+        std::iter::from_fn(|| schedule.take_batch(now))
+            .take(max_batches)
+            .collect()
     }
 
     fn request(&self, partition_data: Vec<PartitionProduceData>) -> ProduceRequest {
         ProduceRequest {
             transactional_id: None,
-            acks: self.shape.acks.number(),
-            timeout_ms: REPLICAS_TIMEOUT_MS,
+            acks: self.shape.acks.wire_value(),
+            timeout_ms: PRODUCE_TIMEOUT_MS,
             topic_data: vec![TopicProduceData {
                 name: self.target.topic.clone(),
                 topic_id: self.target.topic_id,
@@ -197,52 +199,53 @@ impl Writer<'_> {
         }
     }
 
-    fn receive(&self, mut answers: Answers, flight: &Flight) -> Written {
-        let mut written = Written {
-            acks: Times::new(),
+    fn receive(&self, mut responses: ResponseReader, in_flight: &InFlight) -> WriteStats {
+        let mut stats = WriteStats {
+            acks: LatencyHistogram::new(),
             records: 0,
         };
         loop {
-            let (answer, frame) = match answers.next::<ProduceRequest>(self.target.produce) {
-                Ok(answer) => answer,
-                Err(error) => {
-                    if !flight.state.lock().1 {
-                        self.gauge
-                            .fail(format!("{} did not answer: {error}", self.leader.address));
-                        flight.close();
+            let (response, frame) =
+                match responses.read_response::<ProduceRequest>(self.target.produce_version) {
+                    Ok(response) => response,
+                    Err(error) => {
+                        if !in_flight.state.lock().1 {
+                            self.run_state
+                                .fail(format!("{} did not answer: {error}", self.leader.address));
+                            in_flight.close();
+                        }
+                        return stats;
                     }
-                    return written;
-                }
-            };
-            let now = self.gauge.clock.now();
-            for result in answer
+                };
+            let now = self.run_state.clock.now();
+            for result in response
                 .responses
                 .iter()
                 .flat_map(|topic| &topic.partition_responses)
             {
                 if result.error_code.is_error() {
-                    self.gauge.fail(format!(
+                    self.run_state.fail(format!(
                         "{}-{}: {}",
                         self.target.topic, result.index, result.error_code
                     ));
                 }
             }
-            for (count, stamp) in flight.pop().unwrap_or_default() {
-                self.count(&mut written, now, count as u64, stamp);
+            for (count, stamp) in in_flight.pop().unwrap_or_default() {
+                self.record_acks(&mut stats, now, count as u64, stamp);
             }
-            drop(answer);
-            answers.reuse(frame);
+            drop(response);
+            responses.recycle(frame);
         }
     }
 
-    fn count(&self, written: &mut Written, now: u64, count: u64, stamp: Stamp) {
-        if self.gauge.counts(now) {
-            written.records += count;
+    fn record_acks(&self, stats: &mut WriteStats, now: u64, count: u64, stamp: DueTimes) {
+        if self.run_state.in_window(now) {
+            stats.records += count;
         }
         for record in 0..count {
-            let due = stamp.first + record * stamp.step;
-            if self.gauge.counts(due) {
-                written.acks.record(now.saturating_sub(due));
+            let due = stamp.first_ns + record * stamp.step_ns;
+            if self.run_state.in_window(due) {
+                stats.acks.record(now.saturating_sub(due));
             }
         }
     }

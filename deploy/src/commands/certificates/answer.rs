@@ -2,16 +2,16 @@
 
 use serde::Serialize;
 
-use super::certificate::written;
-use super::folders::{Changed, Held};
-use super::holder::Holder;
-use crate::terminal::{Style, say, say_json};
+use super::certificate::format_timestamp;
+use super::folders::{IssuedCertificate, SyncChanges};
+use super::holder::Subject;
+use crate::terminal::{Style, print, print_json};
 
 /// The answer of a command that changes something.
 #[derive(Debug, Default, Serialize)]
-pub struct Answer {
+pub struct CommandOutput {
     /// New keys and certificates.
-    made: Vec<Made>,
+    made: Vec<CreatedView>,
     /// Those that were asked for and there already.
     kept: Vec<String>,
     /// The folders in which something is new.
@@ -21,34 +21,34 @@ pub struct Answer {
 }
 
 #[derive(Debug, Serialize)]
-struct Made {
+struct CreatedView {
     name: String,
     ends: String,
 }
 
-impl Answer {
+impl CommandOutput {
     /// A new key and certificate.
-    pub fn made(&mut self, held: &Held) {
-        self.made.push(Made {
-            name: held.holder.to_string(),
-            ends: written(held.certificate.ends),
+    pub fn record_created(&mut self, issued: &IssuedCertificate) {
+        self.made.push(CreatedView {
+            name: issued.subject.to_string(),
+            ends: format_timestamp(issued.certificate.not_after),
         });
-        self.changed(std::slice::from_ref(&held.holder));
+        self.record_changed(std::slice::from_ref(&issued.subject));
     }
 
     /// It was there already.
-    pub fn kept(&mut self, holder: &Holder) {
-        self.kept.push(holder.to_string());
+    pub fn record_kept(&mut self, subject: &Subject) {
+        self.kept.push(subject.to_string());
     }
 
     /// What followed.
-    pub fn settled(&mut self, changed: &Changed) {
-        self.changed(&changed.trust);
-        self.changed(&changed.lines);
+    pub fn record_synced(&mut self, changed: &SyncChanges) {
+        self.record_changed(&changed.truststores);
+        self.record_changed(&changed.properties);
     }
 
-    fn changed(&mut self, holders: &[Holder]) {
-        for name in holders.iter().map(ToString::to_string) {
+    fn record_changed(&mut self, subjects: &[Subject]) {
+        for name in subjects.iter().map(ToString::to_string) {
             if !self.changed.contains(&name) {
                 self.changed.push(name);
             }
@@ -56,40 +56,40 @@ impl Answer {
     }
 
     /// Something to do now.
-    pub fn then(&mut self, what: impl Into<String>) {
+    pub fn add_next_step(&mut self, what: impl Into<String>) {
         self.next.push(what.into());
     }
 
     /// Says it.
-    pub fn say(&self, style: Style) {
+    pub fn print(&self, style: Style) {
         if style == Style::Json {
-            return say_json(self);
+            return print_json(self);
         }
-        for one in &self.made {
-            let day = one.ends.split('T').next().unwrap_or_default();
-            say(&format!("{}: made, ends {day}", one.name));
+        for item in &self.made {
+            let day = item.ends.split('T').next().unwrap_or_default();
+            print(&format!("{}: made, ends {day}", item.name));
         }
         for name in &self.kept {
-            say(&format!("{name}: kept as it is"));
+            print(&format!("{name}: kept as it is"));
         }
         let others: Vec<&str> = (self.changed.iter())
-            .filter(|name| !self.made.iter().any(|made| made.name == **name))
+            .filter(|name| !self.made.iter().any(|created| created.name == **name))
             .map(String::as_str)
             .collect();
         if !others.is_empty() {
-            say(&format!("Also changed: {}", others.join(", ")));
+            print(&format!("Also changed: {}", others.join(", ")));
         }
         if !self.next.is_empty() {
-            say("Next:");
+            print("Next:");
         }
         for (number, line) in (1..).zip(&self.next) {
-            say(&format!("  {number}. {line}"));
+            print(&format!("  {number}. {line}"));
         }
     }
 }
 
 /// Names with commas between them.
-pub fn names<'a>(holders: impl IntoIterator<Item = &'a Holder>) -> String {
-    let names: Vec<&str> = holders.into_iter().map(Holder::name).collect();
+pub fn join_names<'a>(subjects: impl IntoIterator<Item = &'a Subject>) -> String {
+    let names: Vec<&str> = subjects.into_iter().map(Subject::name).collect();
     names.join(", ")
 }

@@ -6,18 +6,18 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::holder::Holder;
-use super::pattern::{self, Node};
-use crate::typed::validity;
+use super::holder::Subject;
+use super::pattern::{self, NodeSpec};
+use crate::typed::parse_validity;
 
 /// What to do with certificates.
 #[derive(Debug, Subcommand)]
 pub enum CertificatesCommand {
     /// Make keys and certificates of nodes and clients, and first the authority that signs them. Given again with others, it
     /// adds them.
-    Create(CreateArgs),
+    Create(CreateCertificatesArgs),
     /// Show whose certificate ends when, soonest first.
-    List(ListArgs),
+    List(ListCertificatesArgs),
     /// Make new keys and certificates, with the same names, for those that end soon.
     Renew(RenewArgs),
     /// Exchange the authority in three steps, without an interruption; without a step it shows which one is next.
@@ -26,25 +26,25 @@ pub enum CertificatesCommand {
 
 /// Options of `create`.
 #[derive(Debug, Args)]
-pub struct CreateArgs {
+pub struct CreateCertificatesArgs {
     /// Where they are kept, each in a folder of its own.
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
     /// A node with all names and addresses at which others dial it: broker-1=broker-1.example,10.0.0.5. In quotes, several at
     /// once: 'broker-{1..3}=broker-{0..2}.brokers.shop.svc'. `localhost` is also 127.0.0.1 and ::1.
     #[arg(value_name = "NODE=NAME,...", required_unless_present = "clients")]
-    pub nodes: Vec<Nodes>,
+    pub nodes: Vec<NodeSpecs>,
     /// A client; may be repeated.
-    #[arg(long = "client", value_name = "NAME", value_parser = client)]
-    pub clients: Vec<Holder>,
+    #[arg(long = "client", value_name = "NAME", value_parser = parse_client)]
+    pub clients: Vec<Subject>,
     /// Where each folder will lie on the machine that uses it, such as /etc/millrace/tls; without it, where it is made.
     #[arg(long, value_name = "PATH")]
     pub at: Option<PathBuf>,
     /// For how long the certificates hold: 365d, 12h.
-    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = validity)]
+    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = parse_validity)]
     pub valid: Duration,
     /// For how long a new authority holds.
-    #[arg(long, value_name = "TIME", default_value = "3650d", value_parser = validity)]
+    #[arg(long, value_name = "TIME", default_value = "3650d", value_parser = parse_validity)]
     pub authority_valid: Duration,
     /// Make new keys also for those who have one, as when a node gets other names.
     #[arg(long)]
@@ -53,7 +53,7 @@ pub struct CreateArgs {
 
 /// Options of `list`.
 #[derive(Debug, Args)]
-pub struct ListArgs {
+pub struct ListCertificatesArgs {
     /// Where they are kept.
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
@@ -61,7 +61,7 @@ pub struct ListArgs {
     #[arg(long)]
     pub check: bool,
     /// What is soon.
-    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = validity)]
+    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = parse_validity)]
     pub within: Duration,
 }
 
@@ -73,15 +73,15 @@ pub struct RenewArgs {
     pub dir: PathBuf,
     /// Nodes and clients, whenever their certificates end.
     #[arg(value_name = "NAME")]
-    pub names: Vec<Holder>,
+    pub names: Vec<Subject>,
     /// All nodes and clients.
     #[arg(long, conflicts_with = "names")]
     pub all: bool,
     /// What is soon.
-    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = validity)]
+    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = parse_validity)]
     pub within: Duration,
     /// For how long the new ones hold.
-    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = validity)]
+    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = parse_validity)]
     pub valid: Duration,
 }
 
@@ -92,18 +92,18 @@ pub struct ExchangeArgs {
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
     /// What to do.
-    pub step: Option<Step>,
+    pub step: Option<RotationStep>,
     /// For how long the new certificates hold.
-    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = validity)]
+    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = parse_validity)]
     pub valid: Duration,
     /// For how long the new authority holds.
-    #[arg(long, value_name = "TIME", default_value = "3650d", value_parser = validity)]
+    #[arg(long, value_name = "TIME", default_value = "3650d", value_parser = parse_validity)]
     pub authority_valid: Duration,
 }
 
 /// A step of an exchange.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Step {
+pub enum RotationStep {
     /// First: make a new authority, and let everybody trust both.
     TrustBoth,
     /// Second: make all certificates anew, signed by the new one.
@@ -114,20 +114,20 @@ pub enum Step {
 
 /// The nodes of one word.
 #[derive(Debug, Clone)]
-pub struct Nodes(pub Vec<Node>);
+pub struct NodeSpecs(pub Vec<NodeSpec>);
 
-impl FromStr for Nodes {
+impl FromStr for NodeSpecs {
     type Err = String;
 
     fn from_str(word: &str) -> Result<Self, String> {
-        pattern::nodes(word).map(Self)
+        pattern::parse_nodes(word).map(Self)
     }
 }
 
-fn client(text: &str) -> Result<Holder, String> {
-    let holder: Holder = text.parse()?;
-    match holder.role() {
-        None => Ok(holder),
+fn parse_client(text: &str) -> Result<Subject, String> {
+    let subject: Subject = text.parse()?;
+    match subject.role() {
+        None => Ok(subject),
         Some(_) => Err(format!("{text} is a node: give it as {text}=NAME,ADDRESS,…")),
     }
 }
@@ -138,7 +138,7 @@ mod tests {
 
     #[test]
     fn a_node_is_no_client() {
-        let error = client("broker-1").expect_err("a client could pass for a node");
+        let error = parse_client("broker-1").expect_err("a client could pass for a node");
         assert!(error.contains("broker-1=NAME"), "{error}");
     }
 }

@@ -10,68 +10,68 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::pem::Pem;
 use x509_parser::time::ASN1Time;
 
-use super::machine::Machine;
+use super::machine::SubjectAltName;
 
 /// The facts of a certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Certificate {
+pub struct CertificateInfo {
     /// Whose it is, such as `CN=broker-1`.
     pub subject: String,
     /// Who signed it.
     pub issuer: String,
     /// The names and addresses that it is for.
-    pub machines: Vec<Machine>,
+    pub sans: Vec<SubjectAltName>,
     /// From when on it holds.
-    pub begins: WallMs,
+    pub not_before: WallMs,
     /// Until when.
-    pub ends: WallMs,
+    pub not_after: WallMs,
 }
 
-impl Certificate {
+impl CertificateInfo {
     /// The first certificate of a text, and its bytes.
     ///
     /// # Errors
     /// What is wrong with the text.
-    pub fn read(pem: &str) -> Result<(Self, Vec<u8>), String> {
+    pub fn parse_pem(pem: &str) -> Result<(Self, Vec<u8>), String> {
         let blocks = Pem::iter_from_buffer(pem.as_bytes());
         let found = blocks
             .filter_map(Result::ok)
             .find(|block| block.label == "CERTIFICATE");
         let block = found.ok_or("there is no certificate in it")?;
-        let read = block
+        let parsed = block
             .parse_x509()
             .map_err(|error| format!("its certificate cannot be read: {error}"))?;
-        Ok((Self::of(&read), block.contents.clone()))
+        Ok((Self::from_x509(&parsed), block.contents.clone()))
     }
 
-    fn of(read: &X509Certificate<'_>) -> Self {
-        let names = read.subject_alternative_name().ok().flatten();
+    fn from_x509(parsed: &X509Certificate<'_>) -> Self {
+        let names = parsed.subject_alternative_name().ok().flatten();
         let names = names.map(|names| &names.value.general_names);
         let at = |time: ASN1Time| WallMs(time.timestamp().saturating_mul(1_000));
         Self {
-            subject: read.subject().to_string(),
-            issuer: read.issuer().to_string(),
-            machines: names.into_iter().flatten().filter_map(machine).collect(),
-            begins: at(read.validity().not_before),
-            ends: at(read.validity().not_after),
+            subject: parsed.subject().to_string(),
+            issuer: parsed.issuer().to_string(),
+            sans: names.into_iter().flatten().filter_map(parse_san).collect(),
+            not_before: at(parsed.validity().not_before),
+            not_after: at(parsed.validity().not_after),
         }
     }
 }
 
-fn machine(name: &GeneralName<'_>) -> Option<Machine> {
+fn parse_san(name: &GeneralName<'_>) -> Option<SubjectAltName> {
     match name {
         GeneralName::DNSName(name) => name.parse().ok(),
         GeneralName::IPAddress(bytes) => {
             let four = <[u8; 4]>::try_from(*bytes).map(IpAddr::from);
             let address = four.or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from));
-            address.ok().map(Machine::Address)
+            address.ok().map(SubjectAltName::Ip)
         }
         _ => None,
     }
 }
 
 /// A time as people and programs read it: `2027-12-24T10:30:00Z`.
-pub fn written(time: WallMs) -> String {
+pub fn format_timestamp(time: WallMs) -> String {
     let Ok(time) = ASN1Time::from_timestamp(time.0.div_euclid(1_000)) else {
         return "never".to_owned();
     };
@@ -81,9 +81,9 @@ pub fn written(time: WallMs) -> String {
 }
 
 /// Its day alone.
-pub fn day(time: WallMs) -> String {
-    let written = written(time);
-    written.split('T').next().unwrap_or_default().to_owned()
+pub fn format_date(time: WallMs) -> String {
+    let text = format_timestamp(time);
+    text.split('T').next().unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]
@@ -92,7 +92,10 @@ mod tests {
 
     #[test]
     fn times_are_written_as_others_read_them() {
-        assert_eq!(written(WallMs(1_830_335_400_999)), "2028-01-01T10:30:00Z");
-        assert_eq!(day(WallMs(0)), "1970-01-01");
+        assert_eq!(
+            format_timestamp(WallMs(1_830_335_400_999)),
+            "2028-01-01T10:30:00Z"
+        );
+        assert_eq!(format_date(WallMs(0)), "1970-01-01");
     }
 }

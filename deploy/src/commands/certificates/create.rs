@@ -5,139 +5,139 @@ use std::collections::BTreeMap;
 use host::{Clock as _, OsClock};
 use metadata::config::Role;
 
-use super::answer::{Answer, names};
-use super::args::CreateArgs;
-use super::folders::{Changed, Folders};
-use super::holder::Holder;
-use super::machine::Machine;
-use crate::outcome::Failure;
+use super::answer::{CommandOutput, join_names};
+use super::args::CreateCertificatesArgs;
+use super::folders::{PkiDir, SyncChanges};
+use super::holder::Subject;
+use super::machine::SubjectAltName;
+use crate::outcome::CliError;
 use crate::terminal::Style;
 
 /// Makes what is missing.
 ///
 /// # Errors
 /// When a key would have to be replaced, or nothing can be written.
-pub fn run(args: &CreateArgs, style: Style) -> Result<(), Failure> {
-    let wanted = wanted(args)?;
+pub fn run(args: &CreateCertificatesArgs, style: Style) -> Result<(), CliError> {
+    let requested = requested_subjects(args)?;
     let now = OsClock::new().wall();
-    if Folders::are_in(&args.dir)? && !args.replace {
-        refuse_other_names(&Folders::look(&args.dir)?, &wanted)?;
+    if PkiDir::has_ca(&args.dir)? && !args.replace {
+        check_sans_unchanged(&PkiDir::open_read_only(&args.dir)?, &requested)?;
     }
-    let mut folders = Folders::found(&args.dir, now, args.authority_valid)?;
-    let mut answer = Answer::default();
-    let mut made: Vec<Holder> = Vec::new();
-    for (holder, machines) in &wanted {
-        if folders.find(holder).is_some() && !args.replace {
-            answer.kept(holder);
+    let mut pki = PkiDir::open_or_create(&args.dir, now, args.authority_valid)?;
+    let mut output = CommandOutput::default();
+    let mut created: Vec<Subject> = Vec::new();
+    for (subject, sans) in &requested {
+        if pki.find(subject).is_some() && !args.replace {
+            output.record_kept(subject);
         } else {
-            folders.issue(holder, machines, now, args.valid)?;
-            answer.made(folders.find(holder).expect("it was just made"));
-            made.push(holder.clone());
+            pki.issue(subject, sans, now, args.valid)?;
+            output.record_created(pki.find(subject).expect("it was just made"));
+            created.push(subject.clone());
         }
     }
-    if let Some(place) = &args.at {
-        let given = folders
-            .held
+    if let Some(install_dir) = &args.at {
+        let provided = pki
+            .issued
             .iter_mut()
-            .filter(|held| wanted.contains_key(&held.holder));
-        given.for_each(|held| held.place.clone_from(place));
+            .filter(|issued| requested.contains_key(&issued.subject));
+        provided.for_each(|issued| issued.install_dir.clone_from(install_dir));
     }
-    let changed = folders.settle()?;
-    answer.settled(&changed);
-    advise(&folders, &made, &changed, &mut answer);
-    answer.say(style);
+    let changed = pki.sync_derived_files()?;
+    output.record_synced(&changed);
+    add_next_steps(&pki, &created, &changed, &mut output);
+    output.print(style);
     Ok(())
 }
 
 /// Everybody who is asked for, once.
-fn wanted(args: &CreateArgs) -> Result<BTreeMap<Holder, Vec<Machine>>, Failure> {
-    let mut wanted = BTreeMap::new();
+fn requested_subjects(
+    args: &CreateCertificatesArgs,
+) -> Result<BTreeMap<Subject, Vec<SubjectAltName>>, CliError> {
+    let mut requested = BTreeMap::new();
     for node in args.nodes.iter().flat_map(|nodes| &nodes.0) {
-        if wanted
-            .insert(node.holder.clone(), node.machines.clone())
+        if requested
+            .insert(node.subject.clone(), node.sans.clone())
             .is_some()
         {
             // What a shell makes of `broker-{1..3}=broker-{1..3}.example` is nine words.
             let line = format!(
                 "{0} is given more than once: give all its names in one word, and a pattern in quotes, as in \
                  '{0}=…' or 'broker-{{1..3}}=…'",
-                node.holder
+                node.subject
             );
-            return Err(Failure::Usage(vec![line]));
+            return Err(CliError::Usage(vec![line]));
         }
     }
-    wanted.extend(args.clients.iter().map(|client| (client.clone(), Vec::new())));
-    Ok(wanted)
+    requested.extend(args.clients.iter().map(|client| (client.clone(), Vec::new())));
+    Ok(requested)
 }
 
 /// Before anything is written: names stand in a certificate, and that goes with its key.
-fn refuse_other_names(folders: &Folders, wanted: &BTreeMap<Holder, Vec<Machine>>) -> Result<(), Failure> {
+fn check_sans_unchanged(
+    pki: &PkiDir,
+    requested: &BTreeMap<Subject, Vec<SubjectAltName>>,
+) -> Result<(), CliError> {
     let mut lines = Vec::new();
-    for (holder, machines) in wanted {
-        let Some(held) = folders.find(holder) else {
+    for (subject, sans) in requested {
+        let Some(issued) = pki.find(subject) else {
             continue;
         };
-        let sorted = |machines: &[Machine]| {
-            let mut machines = machines.to_vec();
-            machines.sort();
-            machines
+        let sorted = |sans: &[SubjectAltName]| {
+            let mut sans = sans.to_vec();
+            sans.sort();
+            sans
         };
-        if sorted(&held.certificate.machines) != sorted(machines) {
-            let there: Vec<String> = held
-                .certificate
-                .machines
-                .iter()
-                .map(ToString::to_string)
-                .collect();
+        if sorted(&issued.certificate.sans) != sorted(sans) {
+            let present: Vec<String> = issued.certificate.sans.iter().map(ToString::to_string).collect();
             lines.push(format!(
-                "{holder} has a certificate for {}; --replace makes a new key and a certificate for the names given",
-                there.join(",")
+                "{subject} has a certificate for {}; --replace makes a new key and a certificate for the names given",
+                present.join(",")
             ));
         }
     }
     if lines.is_empty() {
         Ok(())
     } else {
-        Err(Failure::Refused(lines.join("\n")))
+        Err(CliError::Failed(lines.join("\n")))
     }
 }
 
 /// What remains to be done with what was made.
-fn advise(folders: &Folders, made: &[Holder], changed: &Changed, answer: &mut Answer) {
-    let (nodes, clients): (Vec<&Holder>, Vec<&Holder>) =
-        made.iter().partition(|holder| holder.role().is_some());
-    let knows_others = |holder: &&Holder| holder.role().is_some() && !made.contains(holder);
-    let others: Vec<&Holder> = changed.lines.iter().filter(knows_others).collect();
+fn add_next_steps(pki: &PkiDir, created: &[Subject], changed: &SyncChanges, output: &mut CommandOutput) {
+    let (nodes, clients): (Vec<&Subject>, Vec<&Subject>) =
+        created.iter().partition(|subject| subject.role().is_some());
+    let is_existing_node = |subject: &&Subject| subject.role().is_some() && !created.contains(subject);
+    let others: Vec<&Subject> = changed.properties.iter().filter(is_existing_node).collect();
     if !others.is_empty() {
-        answer.then(format!(
+        output.add_next_step(format!(
             "Before new nodes start, put the new super.users of {} into their server.properties and restart them one \
              by one.",
-            names(others)
+            join_names(others)
         ));
     }
     if !nodes.is_empty() {
-        answer.then(format!(
+        output.add_next_step(format!(
             "Copy the folder of each node to its machine, where only the node can read it: {}.",
-            names(nodes.iter().copied())
+            join_names(nodes.iter().copied())
         ));
         let listeners = match nodes.iter().any(|node| node.role() == Some(Role::Broker)) {
             true => ", whose listeners begin with SSL://",
             false => "",
         };
-        answer.then(format!(
+        output.add_next_step(format!(
             "Put the lines of its tls.properties at the end of its server.properties{listeners}."
         ));
     }
     if !clients.is_empty() {
-        answer.then(format!(
+        output.add_next_step(format!(
             "Give each client its folder, and client.properties to its tools as --command-config: {}.",
-            names(clients)
+            join_names(clients)
         ));
     }
-    if !made.is_empty() {
-        answer.then(format!(
+    if !created.is_empty() {
+        output.add_next_step(format!(
             "Keep {} here and safe: whoever has it can be anybody, and no node needs it.",
-            folders.dir().join(super::holder::AUTHORITY).display()
+            pki.dir().join(super::holder::CA_DIR).display()
         ));
     }
 }

@@ -11,58 +11,58 @@
 
 use host::{Clock as _, OsClock};
 
-use super::answer::Answer;
-use super::args::{ExchangeArgs, Step};
-use super::folders::{Folders, Held};
-use super::renew::copy;
-use crate::outcome::Failure;
+use super::answer::CommandOutput;
+use super::args::{ExchangeArgs, RotationStep};
+use super::folders::{IssuedCertificate, PkiDir};
+use super::renew::copy_instructions;
+use crate::outcome::CliError;
 use crate::terminal::Style;
 
 /// How far an exchange is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stage {
+enum RotationStage {
     /// There is one authority.
-    None,
+    Idle,
     /// There are two, and the old one signs.
     BothTrusted,
     /// The new one has signed for some.
-    Moving,
+    Reissuing,
     /// Nobody has a certificate of the old one.
-    Moved,
+    Reissued,
 }
 
-impl Stage {
-    fn of(folders: &Folders) -> Self {
-        if folders.next.is_none() {
-            return Self::None;
+impl RotationStage {
+    fn from_dir(pki: &PkiDir) -> Self {
+        if pki.next_ca.is_none() {
+            return Self::Idle;
         }
-        let new = folders
-            .held
+        let new = pki
+            .issued
             .iter()
-            .filter(|held| folders.is_of_next(&held.certificate));
-        match (of_old(folders).len(), new.count()) {
-            (0, _) => Self::Moved,
+            .filter(|issued| pki.is_signed_by_next_ca(&issued.certificate));
+        match (issued_by_old_ca(pki).len(), new.count()) {
+            (0, _) => Self::Reissued,
             (_, 0) => Self::BothTrusted,
-            _ => Self::Moving,
+            _ => Self::Reissuing,
         }
     }
 
     /// The step that comes next.
-    const fn next(self) -> Step {
+    const fn next_step(self) -> RotationStep {
         match self {
-            Self::None => Step::TrustBoth,
-            Self::BothTrusted | Self::Moving => Step::UseNew,
-            Self::Moved => Step::ForgetOld,
+            Self::Idle => RotationStep::TrustBoth,
+            Self::BothTrusted | Self::Reissuing => RotationStep::UseNew,
+            Self::Reissued => RotationStep::ForgetOld,
         }
     }
 
     /// Why a step cannot be taken yet, if so.
-    const fn forbids(self, step: Step) -> Option<&'static str> {
+    const fn rejection_reason(self, step: RotationStep) -> Option<&'static str> {
         match (step, self) {
-            (Step::UseNew, Self::None) => {
+            (RotationStep::UseNew, Self::Idle) => {
                 Some("nobody would trust a new authority yet, and there is none: begin with trust-both")
             }
-            (Step::ForgetOld, Self::BothTrusted | Self::Moving) => Some(
+            (RotationStep::ForgetOld, Self::BothTrusted | Self::Reissuing) => Some(
                 "there are certificates of the old authority, and nobody would trust them: use-new comes first",
             ),
             _ => None,
@@ -71,52 +71,54 @@ impl Stage {
 }
 
 /// Those whose certificates end with the trust in the old authority.
-fn of_old(folders: &Folders) -> Vec<Held> {
-    let is_old = |held: &&Held| held.certificate.issuer == folders.authority.certificate.subject;
-    folders.held.iter().filter(is_old).cloned().collect()
+fn issued_by_old_ca(pki: &PkiDir) -> Vec<IssuedCertificate> {
+    let is_old = |issued: &&IssuedCertificate| issued.certificate.issuer == pki.ca.certificate.subject;
+    pki.issued.iter().filter(is_old).cloned().collect()
 }
 
 /// Takes a step, or shows which one is next.
 ///
 /// # Errors
 /// When it would break connections; nothing is changed then.
-pub fn run(args: &ExchangeArgs, style: Style) -> Result<(), Failure> {
-    let mut folders = Folders::open(&args.dir)?;
+pub fn run(args: &ExchangeArgs, style: Style) -> Result<(), CliError> {
+    let mut pki = PkiDir::open(&args.dir)?;
     let now = OsClock::new().wall();
-    let stage = Stage::of(&folders);
-    let mut answer = Answer::default();
-    if let Some(why) = args.step.and_then(|step| stage.forbids(step)) {
-        return Err(Failure::Refused(why.to_owned()));
+    let stage = RotationStage::from_dir(&pki);
+    let mut output = CommandOutput::default();
+    if let Some(reason) = args.step.and_then(|step| stage.rejection_reason(step)) {
+        return Err(CliError::Failed(reason.to_owned()));
     }
     match args.step {
-        Some(Step::TrustBoth) if stage == Stage::None => folders.add_next(now, args.authority_valid)?,
-        Some(Step::UseNew) => {
-            for held in of_old(&folders) {
-                folders.issue_by_next(&held, now, args.valid)?;
-                answer.made(folders.find(&held.holder).expect("it was just made"));
+        Some(RotationStep::TrustBoth) if stage == RotationStage::Idle => {
+            pki.create_next_ca(now, args.authority_valid)?
+        }
+        Some(RotationStep::UseNew) => {
+            for issued in issued_by_old_ca(&pki) {
+                pki.issue_by_next_ca(&issued, now, args.valid)?;
+                output.record_created(pki.find(&issued.subject).expect("it was just made"));
             }
         }
-        Some(Step::ForgetOld) => folders.forget_former()?,
-        Some(Step::TrustBoth) | None => {}
+        Some(RotationStep::ForgetOld) => pki.promote_next_ca()?,
+        Some(RotationStep::TrustBoth) | None => {}
     }
-    answer.settled(&folders.settle()?);
-    advise(args, &folders, &mut answer);
-    answer.say(style);
+    output.record_synced(&pki.sync_derived_files()?);
+    add_next_steps(args, &pki, &mut output);
+    output.print(style);
     Ok(())
 }
 
-fn advise(args: &ExchangeArgs, folders: &Folders, answer: &mut Answer) {
-    let stage = Stage::of(folders);
-    if stage != Stage::None || args.step == Some(Step::ForgetOld) {
-        answer.then(copy(folders.held.iter().map(|held| &held.holder)));
+fn add_next_steps(args: &ExchangeArgs, pki: &PkiDir, output: &mut CommandOutput) {
+    let stage = RotationStage::from_dir(pki);
+    if stage != RotationStage::Idle || args.step == Some(RotationStep::ForgetOld) {
+        output.add_next_step(copy_instructions(pki.issued.iter().map(|issued| &issued.subject)));
     }
-    let (when, step) = match (stage, stage.next()) {
-        (Stage::None, _) if args.step == Some(Step::ForgetOld) => return,
-        (Stage::None, _) => ("To begin", "trust-both"),
-        (_, Step::UseNew) => ("When everybody has the files, and not before", "use-new"),
+    let (when, step) = match (stage, stage.next_step()) {
+        (RotationStage::Idle, _) if args.step == Some(RotationStep::ForgetOld) => return,
+        (RotationStage::Idle, _) => ("To begin", "trust-both"),
+        (_, RotationStep::UseNew) => ("When everybody has the files, and not before", "use-new"),
         (..) => ("When everybody has the files, and not before", "forget-old"),
     };
-    answer.then(format!(
+    output.add_next_step(format!(
         "{when}: `millrace certificates exchange {} {step}`.",
         args.dir.display()
     ));
@@ -129,15 +131,35 @@ mod tests {
     /// Each row is a stage: which steps may be taken there, and which one is next.
     #[test]
     fn no_step_comes_before_the_one_that_makes_it_harmless() {
-        let steps = [Step::TrustBoth, Step::UseNew, Step::ForgetOld];
+        let steps = [
+            RotationStep::TrustBoth,
+            RotationStep::UseNew,
+            RotationStep::ForgetOld,
+        ];
         for (stage, may, next) in [
-            (Stage::None, [true, false, true], Step::TrustBoth),
-            (Stage::BothTrusted, [true, true, false], Step::UseNew),
-            (Stage::Moving, [true, true, false], Step::UseNew),
-            (Stage::Moved, [true, true, true], Step::ForgetOld),
+            (RotationStage::Idle, [true, false, true], RotationStep::TrustBoth),
+            (
+                RotationStage::BothTrusted,
+                [true, true, false],
+                RotationStep::UseNew,
+            ),
+            (
+                RotationStage::Reissuing,
+                [true, true, false],
+                RotationStep::UseNew,
+            ),
+            (
+                RotationStage::Reissued,
+                [true, true, true],
+                RotationStep::ForgetOld,
+            ),
         ] {
-            assert_eq!(steps.map(|step| stage.forbids(step).is_none()), may, "{stage:?}");
-            assert_eq!(stage.next(), next);
+            assert_eq!(
+                steps.map(|step| stage.rejection_reason(step).is_none()),
+                may,
+                "{stage:?}"
+            );
+            assert_eq!(stage.next_step(), next);
         }
     }
 }

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! What is in these files says where everything stands; there is no other record of it. Keys are made when they are asked
-//! for, and [`Folders::settle`] makes all else follow, so that a command that was interrupted is given again and goes on.
+//! for, and [`PkiDir::sync_derived_files`] makes all else follow, so that a command that was interrupted is given again and goes on.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -19,87 +19,90 @@ use host::{
 };
 use ids::properties::parse_properties;
 
-use super::authority::Authority;
-use super::certificate::{Certificate, day};
-use super::holder::{AUTHORITY, Holder};
-use super::machine::Machine;
+use super::authority::CertificateAuthority;
+use super::certificate::{CertificateInfo, format_date};
+use super::holder::{CA_DIR, Subject};
+use super::machine::SubjectAltName;
 use super::texts;
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
 /// Far above any chain of certificates.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
-const SIGNS: &str = "authority.pem";
-const FOLLOWS: &str = "next.pem";
+const CA_FILE: &str = "authority.pem";
+const NEXT_CA_FILE: &str = "next.pem";
 
 /// A node or a client with its certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Held {
+pub struct IssuedCertificate {
     /// Whose.
-    pub holder: Holder,
+    pub subject: Subject,
     /// What it says.
-    pub certificate: Certificate,
+    pub certificate: CertificateInfo,
     /// Where its folder lies for whoever uses it.
-    pub place: PathBuf,
+    pub install_dir: PathBuf,
 }
 
 /// What followed from a change.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Changed {
+pub struct SyncChanges {
     /// Whom others trust is new for these.
-    pub trust: Vec<Holder>,
+    pub truststores: Vec<Subject>,
     /// The lines of these are new.
-    pub lines: Vec<Holder>,
+    pub properties: Vec<Subject>,
 }
 
 /// All of it, for one command at a time.
 #[derive(Debug)]
-pub struct Folders {
+pub struct PkiDir {
     dir: PathBuf,
     /// What signs, until an exchange has begun to use the next one.
-    pub authority: Authority,
+    pub ca: CertificateAuthority,
     /// What follows it.
-    pub next: Option<Authority>,
+    pub next_ca: Option<CertificateAuthority>,
     /// Everybody, nodes before clients.
-    pub held: Vec<Held>,
+    pub issued: Vec<IssuedCertificate>,
     _lock: Option<LockGuard>,
 }
 
-impl Folders {
+impl PkiDir {
     /// Reads a directory without keeping others from changing it.
     ///
     /// # Errors
     /// When there is none, or what is wrong with it.
-    pub fn look(dir: &Path) -> Result<Self, Failure> {
+    pub fn open_read_only(dir: &Path) -> Result<Self, CliError> {
         let dir = absolute(dir)?;
-        let read = |name: &str| -> Result<Option<Authority>, Failure> {
-            let path = dir.join(AUTHORITY).join(name);
-            let Some(text) = read(&path)? else { return Ok(None) };
-            let authority = Authority::read(&text).map_err(|why| broken(&path, &why))?;
-            Ok(Some(authority))
+        let read = |name: &str| -> Result<Option<CertificateAuthority>, CliError> {
+            let path = dir.join(CA_DIR).join(name);
+            let Some(text) = read_optional(&path)? else {
+                return Ok(None);
+            };
+            let ca =
+                CertificateAuthority::from_pem(&text).map_err(|reason| corrupt_file_error(&path, &reason))?;
+            Ok(Some(ca))
         };
-        let Some(authority) = read(SIGNS)? else {
+        let Some(ca) = read(CA_FILE)? else {
             let line = format!(
                 "{}: no certificates are kept there; `millrace certificates create` begins",
                 dir.display()
             );
-            return Err(Failure::Usage(vec![line]));
+            return Err(CliError::Usage(vec![line]));
         };
-        let next = read(FOLLOWS)?;
-        let mut held = Vec::new();
-        let entries = OsDisk.list(&dir).map_err(|error| at(&dir, &error))?;
+        let next = read(NEXT_CA_FILE)?;
+        let mut issued = Vec::new();
+        let entries = OsDisk.list(&dir).map_err(|error| io_error(&dir, &error))?;
         for entry in entries.iter().filter(|entry| entry.kind == EntryKind::Directory) {
             // A folder of another name is somebody else's.
-            if let Ok(holder) = entry.name.parse::<Holder>() {
-                held.extend(one(&dir, holder)?);
+            if let Ok(subject) = entry.name.parse::<Subject>() {
+                issued.extend(read_issued(&dir, subject)?);
             }
         }
-        held.sort_by(|one, other| one.holder.cmp(&other.holder));
+        issued.sort_by(|item, other| item.subject.cmp(&other.subject));
         Ok(Self {
             dir,
-            authority,
-            next,
-            held,
+            ca,
+            next_ca: next,
+            issued,
             _lock: None,
         })
     }
@@ -107,37 +110,37 @@ impl Folders {
     /// Reads a directory, and keeps other commands from changing it meanwhile.
     ///
     /// # Errors
-    /// As [`Self::look`], and when another command is at it.
-    pub fn open(dir: &Path) -> Result<Self, Failure> {
+    /// As [`Self::open_read_only`], and when another command is at it.
+    pub fn open(dir: &Path) -> Result<Self, CliError> {
         // So that nothing is made where nothing is.
-        Self::look(dir)?;
-        let lock = lock(&absolute(dir)?)?;
-        let mut folders = Self::look(dir)?;
-        folders._lock = Some(lock);
-        Ok(folders)
+        Self::open_read_only(dir)?;
+        let lock = lock_dir(&absolute(dir)?)?;
+        let mut pki = Self::open_read_only(dir)?;
+        pki._lock = Some(lock);
+        Ok(pki)
     }
 
     /// Whether a directory has an authority.
     ///
     /// # Errors
     /// The disk's.
-    pub fn are_in(dir: &Path) -> Result<bool, Failure> {
-        let path = dir.join(AUTHORITY).join(SIGNS);
-        OsDisk.exists(&path).map_err(|error| at(&path, &error))
+    pub fn has_ca(dir: &Path) -> Result<bool, CliError> {
+        let path = dir.join(CA_DIR).join(CA_FILE);
+        OsDisk.exists(&path).map_err(|error| io_error(&path, &error))
     }
 
     /// Makes an authority where there is none, then as [`Self::open`].
     ///
     /// # Errors
     /// As [`Self::open`], and when nothing can be made there.
-    pub fn found(dir: &Path, now: WallMs, valid: Duration) -> Result<Self, Failure> {
+    pub fn open_or_create(dir: &Path, now: WallMs, validity: Duration) -> Result<Self, CliError> {
         let dir = absolute(dir)?;
-        if !Self::are_in(&dir)? {
-            make_dir(&dir.join(AUTHORITY))?;
-            let _lock = lock(&dir)?;
+        if !Self::has_ca(&dir)? {
+            make_dir(&dir.join(CA_DIR))?;
+            let _lock = lock_dir(&dir)?;
             // Another command may have been quicker.
-            if !Self::are_in(&dir)? {
-                write_authority(&dir, SIGNS, now, valid)?;
+            if !Self::has_ca(&dir)? {
+                create_ca(&dir, CA_FILE, now, validity)?;
             }
         }
         Self::open(&dir)
@@ -149,25 +152,28 @@ impl Folders {
     }
 
     /// What is known of somebody.
-    pub fn find(&self, holder: &Holder) -> Option<&Held> {
-        self.held.iter().find(|held| held.holder == *holder)
+    pub fn find(&self, subject: &Subject) -> Option<&IssuedCertificate> {
+        self.issued.iter().find(|issued| issued.subject == *subject)
     }
 
     /// Whether the next authority has signed this.
-    pub fn is_of_next(&self, certificate: &Certificate) -> bool {
-        let next = self.next.as_ref();
+    pub fn is_signed_by_next_ca(&self, certificate: &CertificateInfo) -> bool {
+        let next = self.next_ca.as_ref();
         next.is_some_and(|next| next.certificate.subject == certificate.issuer)
     }
 
     /// Whether it was signed here.
-    pub fn has_signed(&self, certificate: &Certificate) -> bool {
-        certificate.issuer == self.authority.certificate.subject || self.is_of_next(certificate)
+    pub fn has_signed(&self, certificate: &CertificateInfo) -> bool {
+        certificate.issuer == self.ca.certificate.subject || self.is_signed_by_next_ca(certificate)
     }
 
     /// What signs now: the next authority as soon as it has signed anything, for that was not done before everybody trusted it.
-    pub fn signer(&self) -> &Authority {
-        let begun = self.held.iter().any(|held| self.is_of_next(&held.certificate));
-        self.next.as_ref().filter(|_| begun).unwrap_or(&self.authority)
+    pub fn signer(&self) -> &CertificateAuthority {
+        let started = self
+            .issued
+            .iter()
+            .any(|issued| self.is_signed_by_next_ca(&issued.certificate));
+        self.next_ca.as_ref().filter(|_| started).unwrap_or(&self.ca)
     }
 
     /// Makes a key and its certificate by what signs now, instead of those that there are.
@@ -176,46 +182,52 @@ impl Folders {
     /// When it cannot be made or written.
     pub fn issue(
         &mut self,
-        holder: &Holder,
-        machines: &[Machine],
+        subject: &Subject,
+        sans: &[SubjectAltName],
         now: WallMs,
-        valid: Duration,
-    ) -> Result<(), Failure> {
+        validity: Duration,
+    ) -> Result<(), CliError> {
         let signer = self.signer();
-        let ended = signer.certificate.ends;
-        if ended <= now {
-            return Err(Failure::Refused(format!(
+        let not_after = signer.certificate.not_after;
+        if not_after <= now {
+            return Err(CliError::Failed(format!(
                 "the authority ended on {}, and no certificate outlives it; `millrace certificates exchange {}` shows the \
                  way to another one",
-                day(ended),
+                format_date(not_after),
                 self.dir.display()
             )));
         }
-        let pem = signer.issue(holder, machines, now, valid);
-        self.keep(holder, &pem)
+        let pem = signer.issue(subject, sans, now, validity);
+        self.store(subject, &pem)
     }
 
     /// As [`Self::issue`], by the next authority.
     ///
     /// # Errors
     /// As [`Self::issue`], and when there is none.
-    pub fn issue_by_next(&mut self, held: &Held, now: WallMs, valid: Duration) -> Result<(), Failure> {
-        let next = self.next.as_ref().ok_or("no authority follows".to_owned());
-        let pem = next.and_then(|next| next.issue(&held.holder, &held.certificate.machines, now, valid));
-        self.keep(&held.holder, &pem)
+    pub fn issue_by_next_ca(
+        &mut self,
+        issued: &IssuedCertificate,
+        now: WallMs,
+        validity: Duration,
+    ) -> Result<(), CliError> {
+        let next = self.next_ca.as_ref().ok_or("no authority follows".to_owned());
+        let pem = next.and_then(|next| next.issue(&issued.subject, &issued.certificate.sans, now, validity));
+        self.store(&issued.subject, &pem)
     }
 
-    fn keep(&mut self, holder: &Holder, pem: &Result<String, String>) -> Result<(), Failure> {
+    fn store(&mut self, subject: &Subject, pem: &Result<String, String>) -> Result<(), CliError> {
         let pem = pem
             .as_ref()
-            .map_err(|why| Failure::Refused(format!("{holder}: {why}")))?;
-        let folder = self.dir.join(holder.name());
+            .map_err(|reason| CliError::Failed(format!("{subject}: {reason}")))?;
+        let folder = self.dir.join(subject.name());
         make_dir(&folder)?;
         let path = folder.join(texts::KEYSTORE);
-        replace_private_file(&path, pem.as_bytes()).map_err(|error| at(&path, &error))?;
-        self.held.retain(|held| held.holder != *holder);
-        self.held.extend(one(&self.dir, holder.clone())?);
-        self.held.sort_by(|one, other| one.holder.cmp(&other.holder));
+        replace_private_file(&path, pem.as_bytes()).map_err(|error| io_error(&path, &error))?;
+        self.issued.retain(|issued| issued.subject != *subject);
+        self.issued.extend(read_issued(&self.dir, subject.clone())?);
+        self.issued
+            .sort_by(|item, other| item.subject.cmp(&other.subject));
         Ok(())
     }
 
@@ -223,8 +235,8 @@ impl Folders {
     ///
     /// # Errors
     /// When it cannot be made or written.
-    pub fn add_next(&mut self, now: WallMs, valid: Duration) -> Result<(), Failure> {
-        self.next = Some(write_authority(&self.dir, FOLLOWS, now, valid)?);
+    pub fn create_next_ca(&mut self, now: WallMs, validity: Duration) -> Result<(), CliError> {
+        self.next_ca = Some(create_ca(&self.dir, NEXT_CA_FILE, now, validity)?);
         Ok(())
     }
 
@@ -232,16 +244,16 @@ impl Folders {
     ///
     /// # Errors
     /// The disk's.
-    pub fn forget_former(&mut self) -> Result<(), Failure> {
-        let Some(next) = self.next.take() else {
+    pub fn promote_next_ca(&mut self) -> Result<(), CliError> {
+        let Some(next) = self.next_ca.take() else {
             return Ok(());
         };
-        let folder = self.dir.join(AUTHORITY);
-        let renamed = OsDisk.rename(&folder.join(FOLLOWS), &folder.join(SIGNS));
+        let folder = self.dir.join(CA_DIR);
+        let renamed = OsDisk.rename(&folder.join(NEXT_CA_FILE), &folder.join(CA_FILE));
         renamed
             .and_then(|()| OsDisk.sync_dir(&folder))
-            .map_err(|error| at(&folder, &error))?;
-        self.authority = next;
+            .map_err(|error| io_error(&folder, &error))?;
+        self.ca = next;
         Ok(())
     }
 
@@ -249,23 +261,23 @@ impl Folders {
     ///
     /// # Errors
     /// The disk's.
-    pub fn settle(&self) -> Result<Changed, Failure> {
-        let authorities = std::iter::once(&self.authority).chain(&self.next);
-        let trust: String = authorities.map(Authority::certificate_pem).collect();
-        let holders = self.held.iter().map(|held| &held.holder);
-        let nodes: Vec<Holder> = holders
-            .filter(|holder| holder.role().is_some())
+    pub fn sync_derived_files(&self) -> Result<SyncChanges, CliError> {
+        let cas = std::iter::once(&self.ca).chain(&self.next_ca);
+        let trust: String = cas.map(CertificateAuthority::certificate_pem).collect();
+        let subjects = self.issued.iter().map(|issued| &issued.subject);
+        let nodes: Vec<Subject> = subjects
+            .filter(|subject| subject.role().is_some())
             .cloned()
             .collect();
-        let mut changed = Changed::default();
-        for held in &self.held {
-            let folder = self.dir.join(held.holder.name());
-            if written(&folder.join(texts::TRUSTSTORE), &trust)? {
-                changed.trust.push(held.holder.clone());
+        let mut changed = SyncChanges::default();
+        for issued in &self.issued {
+            let folder = self.dir.join(issued.subject.name());
+            if write_if_changed(&folder.join(texts::TRUSTSTORE), &trust)? {
+                changed.truststores.push(issued.subject.clone());
             }
-            let lines = texts::file(&held.holder, &held.place, &nodes);
-            if written(&folder.join(texts::file_name(&held.holder)), &lines)? {
-                changed.lines.push(held.holder.clone());
+            let lines = texts::render_file(&issued.subject, &issued.install_dir, &nodes);
+            if write_if_changed(&folder.join(texts::file_name(&issued.subject)), &lines)? {
+                changed.properties.push(issued.subject.clone());
             }
         }
         Ok(changed)
@@ -273,80 +285,92 @@ impl Folders {
 }
 
 /// What a folder holds; nothing, where there is no key in it.
-fn one(dir: &Path, holder: Holder) -> Result<Option<Held>, Failure> {
-    let folder = dir.join(holder.name());
+fn read_issued(dir: &Path, subject: Subject) -> Result<Option<IssuedCertificate>, CliError> {
+    let folder = dir.join(subject.name());
     let path = folder.join(texts::KEYSTORE);
-    let Some(text) = read(&path)? else { return Ok(None) };
-    let (certificate, _) = Certificate::read(&text).map_err(|why| broken(&path, &why))?;
-    let lines = read(&folder.join(texts::file_name(&holder)))?.unwrap_or_default();
+    let Some(text) = read_optional(&path)? else {
+        return Ok(None);
+    };
+    let (certificate, _) =
+        CertificateInfo::parse_pem(&text).map_err(|reason| corrupt_file_error(&path, &reason))?;
+    let lines = read_optional(&folder.join(texts::file_name(&subject)))?.unwrap_or_default();
     let pairs = parse_properties(&lines).unwrap_or_default();
-    let location = pairs.into_iter().rev().find(|(key, _)| key == texts::LOCATION);
-    let place = location.and_then(|(_, path)| Path::new(&path).parent().map(Path::to_owned));
-    Ok(Some(Held {
-        holder,
+    let location = pairs
+        .into_iter()
+        .rev()
+        .find(|(key, _)| key == texts::KEYSTORE_LOCATION_KEY);
+    let install_dir = location.and_then(|(_, path)| Path::new(&path).parent().map(Path::to_owned));
+    Ok(Some(IssuedCertificate {
+        subject,
         certificate,
-        place: place.unwrap_or(folder),
+        install_dir: install_dir.unwrap_or(folder),
     }))
 }
 
-fn write_authority(dir: &Path, name: &str, now: WallMs, valid: Duration) -> Result<Authority, Failure> {
-    let mut mark = [0; 4];
-    OsEntropy.fill(&mut mark);
-    let authority = Authority::new(u32::from_be_bytes(mark), now, valid).map_err(Failure::Refused)?;
-    let path = dir.join(AUTHORITY).join(name);
-    replace_private_file(&path, authority.pem().as_bytes()).map_err(|error| at(&path, &error))?;
-    Ok(authority)
+fn create_ca(
+    dir: &Path,
+    name: &str,
+    now: WallMs,
+    validity: Duration,
+) -> Result<CertificateAuthority, CliError> {
+    let mut suffix = [0; 4];
+    OsEntropy.fill(&mut suffix);
+    let ca =
+        CertificateAuthority::new(u32::from_be_bytes(suffix), now, validity).map_err(CliError::Failed)?;
+    let path = dir.join(CA_DIR).join(name);
+    replace_private_file(&path, ca.pem().as_bytes()).map_err(|error| io_error(&path, &error))?;
+    Ok(ca)
 }
 
-fn lock(dir: &Path) -> Result<LockGuard, Failure> {
-    let path = dir.join(AUTHORITY).join("lock");
+fn lock_dir(dir: &Path) -> Result<LockGuard, CliError> {
+    let path = dir.join(CA_DIR).join("lock");
     OsDisk.lock(&path).map_err(|error| match error.kind() {
-        ErrorKind::WouldBlock => Failure::Refused(format!(
+        ErrorKind::WouldBlock => CliError::Failed(format!(
             "{}: another command changes certificates there; try again when it has ended",
             dir.display()
         )),
-        _ => at(&path, &error),
+        _ => io_error(&path, &error),
     })
 }
 
 /// Makes a folder that survives a loss of power.
-fn make_dir(dir: &Path) -> Result<(), Failure> {
-    let made = OsDisk.create_dir_all(dir).and_then(|()| match dir.parent() {
+fn make_dir(dir: &Path) -> Result<(), CliError> {
+    let created = OsDisk.create_dir_all(dir).and_then(|()| match dir.parent() {
         Some(parent) => OsDisk.sync_dir(parent),
         None => Ok(()),
     });
-    made.map_err(|error| at(dir, &error))
+    created.map_err(|error| io_error(dir, &error))
 }
 
 /// Whether a file did not say this yet.
-fn written(path: &Path, text: &str) -> Result<bool, Failure> {
-    let is_new = read(path)?.as_deref() != Some(text);
+fn write_if_changed(path: &Path, text: &str) -> Result<bool, CliError> {
+    let is_new = read_optional(path)?.as_deref() != Some(text);
     if is_new {
-        replace_file(&OsDisk, path, text.as_bytes()).map_err(|error| at(path, &error))?;
+        replace_file(&OsDisk, path, text.as_bytes()).map_err(|error| io_error(path, &error))?;
     }
     Ok(is_new)
 }
 
-fn read(path: &Path) -> Result<Option<String>, Failure> {
+fn read_optional(path: &Path) -> Result<Option<String>, CliError> {
     match OsDisk.read_file(path, FILE_BYTES_MAX) {
         Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(at(path, &error)),
+        Err(error) => Err(io_error(path, &error)),
     }
 }
 
-fn absolute(dir: &Path) -> Result<PathBuf, Failure> {
-    let here = std::env::current_dir().map_err(|error| Failure::machine("the current directory", &error))?;
+fn absolute(dir: &Path) -> Result<PathBuf, CliError> {
+    let here = std::env::current_dir().map_err(|error| CliError::io("the current directory", &error))?;
     Ok(here.join(dir).components().collect())
 }
 
-fn at(path: &Path, error: &io::Error) -> Failure {
-    Failure::Refused(format!("{}: {error}", path.display()))
+fn io_error(path: &Path, error: &io::Error) -> CliError {
+    CliError::Failed(format!("{}: {error}", path.display()))
 }
 
-fn broken(path: &Path, why: &str) -> Failure {
-    Failure::Refused(format!(
-        "{}: {why}; put a copy back, or move its folder away and create it again",
+fn corrupt_file_error(path: &Path, reason: &str) -> CliError {
+    CliError::Failed(format!(
+        "{}: {reason}; put a copy back, or move its folder away and create it again",
         path.display()
     ))
 }
@@ -365,32 +389,32 @@ mod tests {
     #[test]
     fn no_certificate_outlives_its_authority() {
         let dir = tempfile::tempdir().unwrap();
-        let mut folders = Folders::found(dir.path(), days(0), DAY * 100).unwrap();
-        let orders: Holder = "orders".parse().unwrap();
-        folders.issue(&orders, &[], days(90), DAY * 365).unwrap();
-        assert_eq!(folders.find(&orders).unwrap().certificate.ends, days(100));
+        let mut pki = PkiDir::open_or_create(dir.path(), days(0), DAY * 100).unwrap();
+        let orders: Subject = "orders".parse().unwrap();
+        pki.issue(&orders, &[], days(90), DAY * 365).unwrap();
+        assert_eq!(pki.find(&orders).unwrap().certificate.not_after, days(100));
 
-        let refused = folders.issue(&orders, &[], days(100), DAY).unwrap_err();
-        assert!(refused.to_string().contains("exchange"), "{refused}");
+        let rejected = pki.issue(&orders, &[], days(100), DAY).unwrap_err();
+        assert!(rejected.to_string().contains("exchange"), "{rejected}");
     }
 
     #[test]
     fn a_clock_that_is_hours_behind_takes_a_new_certificate() {
         let dir = tempfile::tempdir().unwrap();
-        let mut folders = Folders::found(dir.path(), days(0), DAY * 100).unwrap();
-        let orders: Holder = "orders".parse().unwrap();
-        folders.issue(&orders, &[], days(0), DAY).unwrap();
-        let begins = [&folders.authority.certificate, &folders.held[0].certificate].map(|one| one.begins);
+        let mut pki = PkiDir::open_or_create(dir.path(), days(0), DAY * 100).unwrap();
+        let orders: Subject = "orders".parse().unwrap();
+        pki.issue(&orders, &[], days(0), DAY).unwrap();
+        let begins = [&pki.ca.certificate, &pki.issued[0].certificate].map(|item| item.not_before);
         assert_eq!(begins, [days(-1), days(-1)]);
     }
 
     #[test]
     fn one_command_at_a_time_changes_certificates() {
         let dir = tempfile::tempdir().unwrap();
-        let first = Folders::found(dir.path(), days(0), DAY).unwrap();
-        let second = Folders::open(dir.path()).unwrap_err();
+        let first = PkiDir::open_or_create(dir.path(), days(0), DAY).unwrap();
+        let second = PkiDir::open(dir.path()).unwrap_err();
         assert!(second.to_string().contains("another command"), "{second}");
         drop(first);
-        assert!(Folders::open(dir.path()).is_ok());
+        assert!(PkiDir::open(dir.path()).is_ok());
     }
 }

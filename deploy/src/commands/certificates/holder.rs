@@ -9,27 +9,27 @@ use metadata::config::{NodeId, Role};
 use metadata::principal::Principal;
 
 /// The longest name that a subject can carry.
-const LETTERS_MAX: usize = 64;
+const NAME_LEN_MAX: usize = 64;
 
 /// Where the authority is kept: nobody else can be called so.
-pub const AUTHORITY: &str = "authority";
+pub const CA_DIR: &str = "authority";
 
 /// A node or a client.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Holder {
-    kind: Kind,
+pub struct Subject {
+    kind: SubjectKind,
     name: String,
 }
 
 /// Nodes stand before clients wherever both are listed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Kind {
+enum SubjectKind {
     Node(Role, NodeId),
     AnyNode(Role),
     Client,
 }
 
-impl Holder {
+impl Subject {
     /// A node: `broker-1`, `controller-101`.
     pub fn node(role: Role, id: NodeId) -> Self {
         let word = match role {
@@ -37,7 +37,7 @@ impl Holder {
             Role::Controller => "controller",
         };
         Self {
-            kind: Kind::Node(role, id),
+            kind: SubjectKind::Node(role, id),
             name: format!("{word}-{id}"),
         }
     }
@@ -45,7 +45,7 @@ impl Holder {
     /// All nodes of a role together, as the pods of a StatefulSet, which mount one Secret.
     pub const fn any_node(role: Role, name: String) -> Self {
         Self {
-            kind: Kind::AnyNode(role),
+            kind: SubjectKind::AnyNode(role),
             name,
         }
     }
@@ -58,14 +58,15 @@ impl Holder {
     /// Whether it is a node, and which part of a cluster.
     pub const fn role(&self) -> Option<Role> {
         match self.kind {
-            Kind::Node(role, _) | Kind::AnyNode(role) => Some(role),
-            Kind::Client => None,
+            SubjectKind::Node(role, _) | SubjectKind::AnyNode(role) => Some(role),
+            SubjectKind::Client => None,
         }
     }
 
     /// What its certificate says besides the names of machines: a node may claim to be no other.
     pub fn uri(&self) -> Option<String> {
-        matches!(self.kind, Kind::Node(..)).then(|| format!("millrace:{}", self.name.replace('-', ":")))
+        matches!(self.kind, SubjectKind::Node(..))
+            .then(|| format!("millrace:{}", self.name.replace('-', ":")))
     }
 
     /// Whom it is for others.
@@ -74,13 +75,13 @@ impl Holder {
     }
 }
 
-impl fmt::Display for Holder {
+impl fmt::Display for Subject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.name)
     }
 }
 
-impl FromStr for Holder {
+impl FromStr for Subject {
     type Err = String;
 
     /// `broker-1` and `controller-101` are nodes, everybody else is a client.
@@ -98,18 +99,18 @@ impl FromStr for Holder {
                 };
             }
         }
-        let plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
-        let begins_well = text.starts_with(|letter: char| letter.is_ascii_alphanumeric());
-        if !begins_well || !text.chars().all(plain) || LETTERS_MAX < text.len() {
+        let plain = |ch: char| ch.is_ascii_alphanumeric() || "-_.".contains(ch);
+        let has_valid_start = text.starts_with(|ch: char| ch.is_ascii_alphanumeric());
+        if !has_valid_start || !text.chars().all(plain) || NAME_LEN_MAX < text.len() {
             return Err(format!(
-                "{text:?}: up to {LETTERS_MAX} letters, digits, '-', '_' and '.' are allowed, and a letter or digit first"
+                "{text:?}: up to {NAME_LEN_MAX} letters, digits, '-', '_' and '.' are allowed, and a letter or digit first"
             ));
         }
-        if text == AUTHORITY {
+        if text == CA_DIR {
             return Err(format!("{text:?} is what signs; choose another name"));
         }
         Ok(Self {
-            kind: Kind::Client,
+            kind: SubjectKind::Client,
             name: text.to_owned(),
         })
     }
@@ -121,21 +122,21 @@ mod tests {
 
     #[test]
     fn a_node_is_known_by_its_name_and_everybody_else_is_a_client() {
-        let told = |text: &str| {
-            let holder: Holder = text.parse().unwrap();
-            assert_eq!(holder.name(), text);
-            (holder.role(), holder.uri())
+        let reported = |text: &str| {
+            let subject: Subject = text.parse().unwrap();
+            assert_eq!(subject.name(), text);
+            (subject.role(), subject.uri())
         };
         assert_eq!(
-            told("broker-1"),
+            reported("broker-1"),
             (Some(Role::Broker), Some("millrace:broker:1".to_owned()))
         );
         assert_eq!(
-            told("controller-101"),
+            reported("controller-101"),
             (Some(Role::Controller), Some("millrace:controller:101".to_owned()))
         );
-        assert_eq!(told("orders"), (None, None));
-        let orders: Holder = "orders".parse().unwrap();
+        assert_eq!(reported("orders"), (None, None));
+        let orders: Subject = "orders".parse().unwrap();
         assert_eq!(orders.principal().to_string(), "User:CN=orders");
     }
 
@@ -160,8 +161,8 @@ mod tests {
             "controller--1",
             "authority",
         ] {
-            assert!(text.parse::<Holder>().is_err(), "{text:?}");
+            assert!(text.parse::<Subject>().is_err(), "{text:?}");
         }
-        assert!("x".repeat(65).parse::<Holder>().is_err());
+        assert!("x".repeat(65).parse::<Subject>().is_err());
     }
 }

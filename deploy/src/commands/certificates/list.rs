@@ -5,14 +5,14 @@ use std::time::Duration;
 use host::{Clock as _, OsClock, WallMs};
 use serde::Serialize;
 
-use super::args::ListArgs;
-use super::authority::Authority;
-use super::certificate::{Certificate, day, written};
-use super::folders::Folders;
-use super::holder::AUTHORITY;
-use crate::outcome::Failure;
+use super::args::ListCertificatesArgs;
+use super::authority::CertificateAuthority;
+use super::certificate::{CertificateInfo, format_date, format_timestamp};
+use super::folders::PkiDir;
+use super::holder::CA_DIR;
+use crate::outcome::CliError;
 use crate::terminal::table::table;
-use crate::terminal::{Style, say, say_json};
+use crate::terminal::{Style, print, print_json};
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1_000;
 
@@ -32,12 +32,12 @@ struct Row {
 ///
 /// # Errors
 /// When they cannot be read, and with `--check` when one ends soon.
-pub fn run(args: &ListArgs, style: Style) -> Result<(), Failure> {
-    let folders = Folders::look(&args.dir)?;
+pub fn run(args: &ListCertificatesArgs, style: Style) -> Result<(), CliError> {
+    let pki = PkiDir::open_read_only(&args.dir)?;
     let now = OsClock::new().wall();
-    let rows = rows(&folders, now);
+    let rows = rows(&pki, now);
     match style {
-        Style::Json => say_json(&rows),
+        Style::Json => print_json(&rows),
         Style::Text => {
             let cells = |row: &Row| {
                 let left = if row.at <= now {
@@ -45,25 +45,25 @@ pub fn run(args: &ListArgs, style: Style) -> Result<(), Failure> {
                 } else {
                     format!("{} days", row.days_left)
                 };
-                vec![row.name.clone(), day(row.at), left, row.names.join(",")]
+                vec![row.name.clone(), format_date(row.at), left, row.names.join(",")]
             };
             let cells: Vec<_> = rows.iter().map(cells).collect();
             let lines = table(&["name", "ends", "left", "names"], &cells);
-            lines.iter().for_each(|line| say(line));
+            lines.iter().for_each(|line| print(line));
         }
     }
-    let soon: Vec<&str> = (rows.iter())
-        .filter(|row| is_soon(row.at, now, args.within))
+    let expiring: Vec<&str> = (rows.iter())
+        .filter(|row| expires_within(row.at, now, args.within))
         .map(|row| row.name.as_str())
         .collect();
-    if args.check && !soon.is_empty() {
-        let command = match soon.iter().any(|name| name.starts_with(AUTHORITY)) {
+    if args.check && !expiring.is_empty() {
+        let command = match expiring.iter().any(|name| name.starts_with(CA_DIR)) {
             true => "exchange",
             false => "renew",
         };
-        return Err(Failure::Refused(format!(
+        return Err(CliError::Failed(format!(
             "ends soon: {}; `millrace certificates {command} {}` is next",
-            soon.join(", "),
+            expiring.join(", "),
             args.dir.display()
         )));
     }
@@ -71,29 +71,28 @@ pub fn run(args: &ListArgs, style: Style) -> Result<(), Failure> {
 }
 
 /// Whether something ends within a time from now, or has ended.
-pub fn is_soon(ends: WallMs, now: WallMs, within: Duration) -> bool {
+pub fn expires_within(not_after: WallMs, now: WallMs, within: Duration) -> bool {
     let within = i64::try_from(within.as_millis()).unwrap_or(i64::MAX);
-    ends.0 <= now.0.saturating_add(within)
+    not_after.0 <= now.0.saturating_add(within)
 }
 
-fn rows(folders: &Folders, now: WallMs) -> Vec<Row> {
-    let row = |name: &str, certificate: &Certificate| Row {
+fn rows(pki: &PkiDir, now: WallMs) -> Vec<Row> {
+    let row = |name: &str, certificate: &CertificateInfo| Row {
         name: name.to_owned(),
         subject: certificate.subject.clone(),
-        names: certificate.machines.iter().map(ToString::to_string).collect(),
+        names: certificate.sans.iter().map(ToString::to_string).collect(),
         signed_by: certificate.issuer.clone(),
-        ends: written(certificate.ends),
-        days_left: (certificate.ends.0 - now.0).div_euclid(DAY_MS),
-        at: certificate.ends,
+        ends: format_timestamp(certificate.not_after),
+        days_left: (certificate.not_after.0 - now.0).div_euclid(DAY_MS),
+        at: certificate.not_after,
     };
-    let of = |name: &str, authority: &Authority| row(name, &authority.certificate);
-    let mut rows = vec![of(AUTHORITY, &folders.authority)];
-    rows.extend(folders.next.as_ref().map(|next| of("authority (next)", next)));
+    let ca_row = |name: &str, ca: &CertificateAuthority| row(name, &ca.certificate);
+    let mut rows = vec![ca_row(CA_DIR, &pki.ca)];
+    rows.extend(pki.next_ca.as_ref().map(|next| ca_row("authority (next)", next)));
     rows.extend(
-        folders
-            .held
+        pki.issued
             .iter()
-            .map(|held| row(held.holder.name(), &held.certificate)),
+            .map(|issued| row(issued.subject.name(), &issued.certificate)),
     );
     rows.sort_by_key(|row| row.at);
     rows

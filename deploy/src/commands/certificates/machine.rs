@@ -8,56 +8,56 @@ use std::str::FromStr;
 
 /// A name or an address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Machine {
+pub enum SubjectAltName {
     /// A name, in small letters; `*` may stand for its first part.
-    Name(String),
+    Dns(String),
     /// An address.
-    Address(IpAddr),
+    Ip(IpAddr),
 }
 
-impl Machine {
+impl SubjectAltName {
     /// All that is meant by one word: `localhost` is also what it stands for.
     ///
     /// # Errors
     /// A sentence, where it is neither a name nor an address.
-    pub fn read(text: &str) -> Result<Vec<Self>, String> {
-        let one: Self = text.parse()?;
-        let is_local = one == Self::Name("localhost".to_owned());
-        let also = [IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()].map(Self::Address);
+    pub fn expand(text: &str) -> Result<Vec<Self>, String> {
+        let item: Self = text.parse()?;
+        let is_local = item == Self::Dns("localhost".to_owned());
+        let also = [IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()].map(Self::Ip);
         let also = also.into_iter().filter(|_| is_local);
-        Ok(std::iter::once(one).chain(also).collect())
+        Ok(std::iter::once(item).chain(also).collect())
     }
 }
 
-impl fmt::Display for Machine {
+impl fmt::Display for SubjectAltName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Name(name) => f.write_str(name),
-            Self::Address(address) => address.fmt(f),
+            Self::Dns(name) => f.write_str(name),
+            Self::Ip(address) => address.fmt(f),
         }
     }
 }
 
-impl FromStr for Machine {
+impl FromStr for SubjectAltName {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
         if let Ok(address) = bare.unwrap_or(text).parse::<IpAddr>() {
-            return Ok(Self::Address(address));
+            return Ok(Self::Ip(address));
         }
         let name = text.strip_suffix('.').unwrap_or(text).to_ascii_lowercase();
         let parts = name.strip_prefix("*.").unwrap_or(&name);
-        let is_part = |part: &str| {
+        let is_label = |part: &str| {
             let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
             let edge = part.starts_with('-') || part.ends_with('-');
             !part.is_empty() && part.len() <= 63 && !edge && part.bytes().all(plain)
         };
         // A name that ends in a number is an address that was mistyped: nothing resolves it.
         let is_number = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
-        let ends_well = parts.rsplit('.').next().is_some_and(|last| !is_number(last));
-        if name.len() <= 253 && parts.split('.').all(is_part) && ends_well {
-            return Ok(Self::Name(name));
+        let has_valid_end = parts.rsplit('.').next().is_some_and(|last| !is_number(last));
+        if name.len() <= 253 && parts.split('.').all(is_label) && has_valid_end {
+            return Ok(Self::Dns(name));
         }
         Err(format!(
             "{text:?} is no host name and no address (without a port; other alphabets as xn--…)"
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     fn read(text: &str) -> Vec<String> {
-        let all = Machine::read(text).unwrap();
+        let all = SubjectAltName::expand(text).unwrap();
         all.iter().map(ToString::to_string).collect()
     }
 
@@ -103,8 +103,8 @@ mod tests {
             "fe80::1%eth0",
             "SSL://a",
         ] {
-            assert!(Machine::read(text).is_err(), "{text:?}");
+            assert!(SubjectAltName::expand(text).is_err(), "{text:?}");
         }
-        assert!(Machine::read(&"x".repeat(64)).is_err());
+        assert!(SubjectAltName::expand(&"x".repeat(64)).is_err());
     }
 }

@@ -17,7 +17,7 @@ mod pattern;
 mod renew;
 pub(crate) mod texts;
 
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 use crate::terminal::Style;
 
 use args::CertificatesCommand;
@@ -26,7 +26,7 @@ use args::CertificatesCommand;
 ///
 /// # Errors
 /// When files cannot be read or written, or something would be lost or broken.
-pub fn run(command: &CertificatesCommand, style: Style) -> Result<(), Failure> {
+pub fn run(command: &CertificatesCommand, style: Style) -> Result<(), CliError> {
     match command {
         CertificatesCommand::Create(args) => create::run(args, style),
         CertificatesCommand::List(args) => list::run(args, style),

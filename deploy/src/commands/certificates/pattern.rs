@@ -3,54 +3,54 @@
 //!
 //! Must not: know which nodes there are already.
 
-use super::holder::Holder;
-use super::machine::Machine;
+use super::holder::Subject;
+use super::machine::SubjectAltName;
 
 /// More than any cluster has, and soon written.
 const NODES_MAX: u32 = 1_000;
 
 /// A node and how it is dialled.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Node {
+pub struct NodeSpec {
     /// Which.
-    pub holder: Holder,
+    pub subject: Subject,
     /// Its names and addresses; never empty.
-    pub machines: Vec<Machine>,
+    pub sans: Vec<SubjectAltName>,
 }
 
 /// The nodes of one word, `NODE=NAME,ADDRESS,…`.
 ///
 /// # Errors
 /// A sentence that says what is wrong with it.
-pub fn nodes(word: &str) -> Result<Vec<Node>, String> {
-    let (who, machines) = word.split_once('=').ok_or_else(|| {
+pub fn parse_nodes(word: &str) -> Result<Vec<NodeSpec>, String> {
+    let (node_pattern, sans) = word.split_once('=').ok_or_else(|| {
         format!("{word:?}: names and addresses must follow, as in broker-1=broker-1.example,10.0.0.5")
     })?;
-    let holders = spread(who)?;
+    let subjects = expand_braces(node_pattern)?;
     let mut nodes = Vec::new();
-    for name in &holders {
-        let holder: Holder = name.parse()?;
-        if holder.role().is_none() {
+    for name in &subjects {
+        let subject: Subject = name.parse()?;
+        if subject.role().is_none() {
             return Err(format!(
                 "{name:?} is no node: nodes are called broker-ID and controller-ID; for a client use --client {name}"
             ));
         }
-        let machines = Vec::new();
-        nodes.push(Node { holder, machines });
+        let sans = Vec::new();
+        nodes.push(NodeSpec { subject, sans });
     }
-    for machine in machines.split(',') {
-        let each = spread(machine.trim())?;
+    for san in sans.split(',') {
+        let each = expand_braces(san.trim())?;
         if each.len() != 1 && each.len() != nodes.len() {
             return Err(format!(
-                "{machine:?} stands for {} names, and {who} for {}",
+                "{san:?} stands for {} names, and {node_pattern} for {}",
                 each.len(),
                 nodes.len()
             ));
         }
         for (node, text) in nodes.iter_mut().zip(each.iter().cycle()) {
-            for machine in Machine::read(text)? {
-                if !node.machines.contains(&machine) {
-                    node.machines.push(machine);
+            for san in SubjectAltName::expand(text)? {
+                if !node.sans.contains(&san) {
+                    node.sans.push(san);
                 }
             }
         }
@@ -59,17 +59,17 @@ pub fn nodes(word: &str) -> Result<Vec<Node>, String> {
 }
 
 /// The words that `a{1..3}b` stands for; a word without braces stands for itself.
-fn spread(text: &str) -> Result<Vec<String>, String> {
+fn expand_braces(text: &str) -> Result<Vec<String>, String> {
     let Some((before, rest)) = text.split_once('{') else {
         return Ok(vec![text.to_owned()]);
     };
-    let wrong = || format!("{text:?}: one pair of braces may hold numbers, as in broker-{{1..3}}");
-    let (range, after) = rest.split_once('}').ok_or_else(wrong)?;
-    let (first, last) = range.split_once("..").ok_or_else(wrong)?;
-    let number = |digits: &str| digits.parse::<u32>().map_err(|_| wrong());
+    let invalid = || format!("{text:?}: one pair of braces may hold numbers, as in broker-{{1..3}}");
+    let (range, after) = rest.split_once('}').ok_or_else(invalid)?;
+    let (first, last) = range.split_once("..").ok_or_else(invalid)?;
+    let number = |digits: &str| digits.parse::<u32>().map_err(|_| invalid());
     let (low, high) = (number(first)?, number(last)?);
     if high < low || after.contains(['{', '}']) {
-        return Err(wrong());
+        return Err(invalid());
     }
     if NODES_MAX <= high - low {
         return Err(format!("{text:?}: at most {NODES_MAX} at a time"));
@@ -85,11 +85,11 @@ mod tests {
     use super::*;
 
     fn read(word: &str) -> Vec<String> {
-        let line = |node: &Node| {
-            let machines: Vec<_> = node.machines.iter().map(ToString::to_string).collect();
-            format!("{} {}", node.holder, machines.join(" "))
+        let line = |node: &NodeSpec| {
+            let sans: Vec<_> = node.sans.iter().map(ToString::to_string).collect();
+            format!("{} {}", node.subject, sans.join(" "))
         };
-        nodes(word).unwrap().iter().map(line).collect()
+        parse_nodes(word).unwrap().iter().map(line).collect()
     }
 
     #[test]
@@ -114,7 +114,7 @@ mod tests {
 
     #[test]
     fn what_is_wrong_is_said_with_an_example() {
-        for (word, said) in [
+        for (word, text) in [
             ("broker-1", "must follow, as in"),
             ("broker-1=", "is no host name"),
             ("orders=a", "use --client orders"),
@@ -128,8 +128,8 @@ mod tests {
             ("broker-{1..2=a", "as in broker-{1..3}"),
             ("broker-{1..4000000000}=a", "at most 1000"),
         ] {
-            let error = nodes(word).unwrap_err();
-            assert!(error.contains(said), "{word}: {error}");
+            let error = parse_nodes(word).unwrap_err();
+            assert!(error.contains(text), "{word}: {error}");
         }
     }
 }

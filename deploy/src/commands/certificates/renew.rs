@@ -2,80 +2,92 @@
 
 use host::{Clock as _, OsClock, WallMs};
 
-use super::answer::{Answer, names};
+use super::answer::{CommandOutput, join_names};
 use super::args::RenewArgs;
-use super::certificate::day;
-use super::folders::{Folders, Held};
-use super::holder::Holder;
-use super::list::is_soon;
-use crate::outcome::Failure;
-use crate::terminal::{Style, say};
+use super::certificate::format_date;
+use super::folders::{IssuedCertificate, PkiDir};
+use super::holder::Subject;
+use super::list::expires_within;
+use crate::outcome::CliError;
+use crate::terminal::{Style, print};
 
 /// Renews those that are named, all, or those that end soon.
 ///
 /// # Errors
 /// When somebody has no certificate, or one of another authority; then nothing is renewed.
-pub fn run(args: &RenewArgs, style: Style) -> Result<(), Failure> {
-    let mut folders = Folders::open(&args.dir)?;
+pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
+    let mut pki = PkiDir::open(&args.dir)?;
     let now = OsClock::new().wall();
-    let chosen = chosen(&folders, args, now)?;
-    let mut answer = Answer::default();
-    for held in &chosen {
-        folders.issue(&held.holder, &held.certificate.machines, now, args.valid)?;
-        answer.made(folders.find(&held.holder).expect("it was just made"));
+    let chosen = select_for_renewal(&pki, args, now)?;
+    let mut output = CommandOutput::default();
+    for issued in &chosen {
+        pki.issue(&issued.subject, &issued.certificate.sans, now, args.valid)?;
+        output.record_created(pki.find(&issued.subject).expect("it was just made"));
     }
-    answer.settled(&folders.settle()?);
+    output.record_synced(&pki.sync_derived_files()?);
     if chosen.is_empty() && style == Style::Text {
-        let first = folders.held.iter().min_by_key(|held| held.certificate.ends);
-        let first =
-            first.map(|held| format!("; the first is {}, {}", held.holder, day(held.certificate.ends)));
-        say(&format!("None ends so soon{}.", first.unwrap_or_default()));
+        let first = pki
+            .issued
+            .iter()
+            .min_by_key(|issued| issued.certificate.not_after);
+        let first = first.map(|issued| {
+            format!(
+                "; the first is {}, {}",
+                issued.subject,
+                format_date(issued.certificate.not_after)
+            )
+        });
+        print(&format!("None ends so soon{}.", first.unwrap_or_default()));
     }
     if !chosen.is_empty() {
-        answer.then(copy(chosen.iter().map(|held| &held.holder)));
+        output.add_next_step(copy_instructions(chosen.iter().map(|issued| &issued.subject)));
     }
-    if is_soon(
-        folders.signer().certificate.ends,
+    if expires_within(
+        pki.signer().certificate.not_after,
         now,
         args.within.max(args.valid),
     ) {
-        answer.then(format!(
+        output.add_next_step(format!(
             "The authority itself ends soon, and no certificate outlives it: `millrace certificates exchange {}` shows \
              the way.",
             args.dir.display()
         ));
     }
-    answer.say(style);
+    output.print(style);
     Ok(())
 }
 
 /// What to do with folders in which a key is new.
-pub fn copy<'a>(holders: impl Iterator<Item = &'a Holder>) -> String {
+pub fn copy_instructions<'a>(subjects: impl Iterator<Item = &'a Subject>) -> String {
     format!(
         "Copy these folders again to where they are used: {}. Nodes take the files within seconds, without a restart; \
          start clients in Java again, which read them only then.",
-        names(holders)
+        join_names(subjects)
     )
 }
 
-fn chosen(folders: &Folders, args: &RenewArgs, now: WallMs) -> Result<Vec<Held>, Failure> {
-    if let Some(unknown) = args.names.iter().find(|name| folders.find(name).is_none()) {
-        return Err(Failure::Refused(format!(
+fn select_for_renewal(
+    pki: &PkiDir,
+    args: &RenewArgs,
+    now: WallMs,
+) -> Result<Vec<IssuedCertificate>, CliError> {
+    if let Some(unknown) = args.names.iter().find(|name| pki.find(name).is_none()) {
+        return Err(CliError::Failed(format!(
             "{unknown} has no certificate in {}; `millrace certificates create` makes one",
             args.dir.display()
         )));
     }
-    let is_chosen = |held: &&Held| match args.names.is_empty() {
-        true => args.all || is_soon(held.certificate.ends, now, args.within),
-        false => args.names.contains(&held.holder),
+    let is_chosen = |issued: &&IssuedCertificate| match args.names.is_empty() {
+        true => args.all || expires_within(issued.certificate.not_after, now, args.within),
+        false => args.names.contains(&issued.subject),
     };
-    let chosen: Vec<Held> = folders.held.iter().filter(is_chosen).cloned().collect();
-    match chosen.iter().find(|held| !folders.has_signed(&held.certificate)) {
+    let chosen: Vec<IssuedCertificate> = pki.issued.iter().filter(is_chosen).cloned().collect();
+    match chosen.iter().find(|issued| !pki.has_signed(&issued.certificate)) {
         None => Ok(chosen),
-        Some(foreign) => Err(Failure::Refused(format!(
+        Some(foreign) => Err(CliError::Failed(format!(
             "the certificate of {} was signed by {}, not by the authority kept here; renew it there, or make one with \
              `millrace certificates create --replace`",
-            foreign.holder, foreign.certificate.issuer
+            foreign.subject, foreign.certificate.issuer
         ))),
     }
 }

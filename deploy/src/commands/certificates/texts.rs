@@ -8,7 +8,7 @@ use std::path::Path;
 use ids::properties::render_property;
 use metadata::config::Role;
 
-use super::holder::Holder;
+use super::holder::Subject;
 
 /// The key and the certificate of a folder, in one file: it is replaced in one step, and the two always fit.
 pub const KEYSTORE: &str = "keystore.pem";
@@ -17,50 +17,54 @@ pub const KEYSTORE: &str = "keystore.pem";
 pub const TRUSTSTORE: &str = "truststore.pem";
 
 /// The key that says where a folder lies.
-pub const LOCATION: &str = "ssl.keystore.location";
+pub const KEYSTORE_LOCATION_KEY: &str = "ssl.keystore.location";
 
 /// The name of the file with the lines.
-pub fn file_name(holder: &Holder) -> &'static str {
-    match holder.role() {
+pub fn file_name(subject: &Subject) -> &'static str {
+    match subject.role() {
         Some(_) => "tls.properties",
         None => "client.properties",
     }
 }
 
 /// What protects a node whose folder lies at `place`, and lets all these be nodes.
-pub fn of_node(holder: &Holder, place: &Path, nodes: &[Holder]) -> Vec<(&'static str, String)> {
-    let mut pairs = stores(place);
+pub fn node_properties(
+    subject: &Subject,
+    install_dir: &Path,
+    nodes: &[Subject],
+) -> Vec<(&'static str, String)> {
+    let mut pairs = store_properties(install_dir);
     let names: Vec<String> = nodes.iter().map(|node| node.principal().to_string()).collect();
     pairs.push(("super.users", names.join(";")));
     let protocols = "CONTROLLER:SSL,SSL:SSL,SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT";
     pairs.push(("listener.security.protocol.map", protocols.to_owned()));
-    if holder.role() == Some(Role::Broker) {
+    if subject.role() == Some(Role::Broker) {
         pairs.push(("inter.broker.listener.name", "SSL".to_owned()));
         pairs.push(("ssl.client.auth", "required".to_owned()));
     }
     pairs
 }
 
-fn stores(place: &Path) -> Vec<(&'static str, String)> {
-    let at = |name: &str| place.join(name).display().to_string();
+fn store_properties(install_dir: &Path) -> Vec<(&'static str, String)> {
+    let at = |name: &str| install_dir.join(name).display().to_string();
     vec![
         ("ssl.keystore.type", "PEM".to_owned()),
-        (LOCATION, at(KEYSTORE)),
+        (KEYSTORE_LOCATION_KEY, at(KEYSTORE)),
         ("ssl.truststore.type", "PEM".to_owned()),
         ("ssl.truststore.location", at(TRUSTSTORE)),
     ]
 }
 
 /// The whole file for a node or a client.
-pub fn file(holder: &Holder, place: &Path, nodes: &[Holder]) -> String {
+pub fn render_file(subject: &Subject, install_dir: &Path, nodes: &[Subject]) -> String {
     let mut text = String::new();
     let mut line = |line: &str| writeln!(text, "{line}").expect("writing to a string cannot fail");
-    let Some(role) = holder.role() else {
+    let Some(role) = subject.role() else {
         line(&format!(
-            "# {holder}, for --command-config of Kafka's tools and of `millrace`, and for any client in Java."
+            "# {subject}, for --command-config of Kafka's tools and of `millrace`, and for any client in Java."
         ));
         line("security.protocol=SSL");
-        stores(place)
+        store_properties(install_dir)
             .iter()
             .for_each(|(key, value)| line(&render_property(key, value)));
         line("# The same for kcat and whatever else uses librdkafka:");
@@ -70,12 +74,12 @@ pub fn file(holder: &Holder, place: &Path, nodes: &[Holder]) -> String {
             ("ssl.certificate.location", KEYSTORE),
             ("ssl.key.location", KEYSTORE),
         ] {
-            line(&format!("#   {key}={}", place.join(name).display()));
+            line(&format!("#   {key}={}", install_dir.join(name).display()));
         }
         return text;
     };
     line(&format!(
-        "# {holder}: these lines belong at the end of its server.properties. Written anew by `millrace certificates`."
+        "# {subject}: these lines belong at the end of its server.properties. Written anew by `millrace certificates`."
     ));
     match role {
         Role::Broker => {
@@ -83,7 +87,7 @@ pub fn file(holder: &Holder, place: &Path, nodes: &[Holder]) -> String {
         }
         Role::Controller => line("# Its listener is called CONTROLLER."),
     }
-    of_node(holder, place, nodes)
+    node_properties(subject, install_dir, nodes)
         .iter()
         .for_each(|(key, value)| line(&render_property(key, value)));
     text
@@ -94,18 +98,18 @@ mod tests {
     use super::*;
     use metadata::config::{BrokerSettings, ClientAuth, ControllerSettings, NodeConfig, Store, StoreType};
 
-    fn holders() -> [Holder; 3] {
+    fn test_subjects() -> [Subject; 3] {
         ["broker-1", "controller-101", "orders"].map(|name| name.parse().unwrap())
     }
 
     /// As an operator does it: the lines behind a configuration that was in plain text.
     #[test]
     fn a_broker_and_a_controller_take_the_lines_as_they_are() {
-        let [broker, controller, _] = holders();
+        let [broker, controller, _] = test_subjects();
         let nodes = [broker.clone(), controller.clone()];
         let own = "controller.quorum.voters=101@c:9093\ncontroller.listener.names=CONTROLLER\n\
                    listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\nlog.dirs=d\n";
-        let lines = |holder| file(holder, Path::new("/etc/a b"), &nodes);
+        let lines = |subject| render_file(subject, Path::new("/etc/a b"), &nodes);
 
         let text = format!(
             "process.roles=broker\nnode.id=1\nlisteners=SSL://:9092\n{own}{}",
@@ -136,8 +140,8 @@ mod tests {
 
     #[test]
     fn a_client_is_told_where_its_files_are_for_java_and_for_librdkafka() {
-        let [.., orders] = holders();
-        let text = file(&orders, Path::new("/c"), &[]);
+        let [.., orders] = test_subjects();
+        let text = render_file(&orders, Path::new("/c"), &[]);
         let pairs = ids::properties::parse_properties(&text).unwrap();
         let pairs: Vec<(&str, &str)> = pairs.iter().map(|(key, value)| (&**key, &**value)).collect();
         assert_eq!(

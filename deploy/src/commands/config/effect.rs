@@ -7,23 +7,23 @@ use serde::Serialize;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs::DescribeConfigsResource;
 
-use super::change::Change;
+use super::change::ConfigChangeArgs;
 use super::spelling::scope;
-use super::target::{Target, client_for, only, resource};
+use super::target::{ConfigTarget, client_for, single_result, wire_resource};
 use crate::cluster::ask::{self, TopicView};
-use crate::cluster::refusal::refuse;
+use crate::cluster::refusal::check_error;
 use crate::cluster::{Cluster, sizes};
-use crate::outcome::Failure;
-use crate::terminal::table::{counted, numbers, sized};
+use crate::outcome::CliError;
+use crate::terminal::table::{format_bytes, format_ids, pluralize};
 
 /// So many are named in a line.
-const NAMED: usize = 5;
+const LISTED_MAX: usize = 5;
 
-type Values = BTreeMap<String, String>;
+type ConfigValues = BTreeMap<String, String>;
 
 /// What would be different.
 #[derive(Debug, Default, Serialize)]
-pub struct Effect {
+pub struct ConfigImpact {
     /// Partitions that would refuse writes with acks=all, and do not now.
     under_min_in_sync: Vec<String>,
     /// Partitions without a leader that would get an unclean election.
@@ -36,104 +36,115 @@ pub struct Effect {
 
 /// What a broker goes by, below the overrides of a topic.
 #[derive(Clone, Default)]
-struct Levels {
-    own: Values,
-    all: Values,
-    file: Values,
+struct BrokerConfigLayers {
+    node_dynamic: ConfigValues,
+    cluster_default: ConfigValues,
+    static_config: ConfigValues,
 }
 
-impl Levels {
-    fn with(&self, topic: &Values) -> TopicSettings {
-        let cluster: Values = self
-            .file
+impl BrokerConfigLayers {
+    fn effective(&self, topic: &ConfigValues) -> TopicSettings {
+        let cluster: ConfigValues = self
+            .static_config
             .iter()
-            .chain(&self.all)
+            .chain(&self.cluster_default)
             .map(|(key, value)| (key.clone(), value.clone()))
             .collect();
         let node = &NodeConfig::with_defaults(Role::Broker, NodeId(0));
         TopicSettings::effective(&ConfigLayers {
             topic,
-            node_dynamic: &self.own,
+            node_dynamic: &self.node_dynamic,
             cluster: &cluster,
             node,
         })
     }
 }
 
-impl Effect {
+impl ConfigImpact {
     /// Of a change that the cluster would take.
     ///
     /// # Errors
     /// When the cluster cannot be asked.
-    pub async fn of(cluster: &mut Cluster, target: &Target, change: &Change) -> Result<Effect, Failure> {
+    pub async fn compute(
+        cluster: &mut Cluster,
+        target: &ConfigTarget,
+        change: &ConfigChangeArgs,
+    ) -> Result<ConfigImpact, CliError> {
         let (topics, broker) = match target {
-            Target::Topic(name) => (
-                ask::topics(cluster.any(), std::slice::from_ref(name)).await?,
+            ConfigTarget::Topic(name) => (
+                ask::describe_topics(cluster.any(), std::slice::from_ref(name)).await?,
                 None,
             ),
-            Target::Broker(id) => (ask::all_topics(cluster.any()).await?, Some(*id)),
-            Target::Brokers => (ask::all_topics(cluster.any()).await?, None),
-            Target::Group(_) | Target::ClientMetrics(_) => return Ok(Effect::default()),
+            ConfigTarget::Broker(id) => (ask::describe_all_topics(cluster.any()).await?, Some(*id)),
+            ConfigTarget::AllBrokers => (ask::describe_all_topics(cluster.any()).await?, None),
+            ConfigTarget::Group(_) | ConfigTarget::ClientMetrics(_) => return Ok(ConfigImpact::default()),
         };
         let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
         let mut configs = ask::topic_configs(cluster.any(), &names, None).await?;
-        let before = levels(cluster, broker).await?;
+        let before = fetch_layers(cluster, broker).await?;
         let mut after = before.clone();
         match target {
-            Target::Broker(_) => apply(change, target, &mut after.own),
-            Target::Brokers => apply(change, target, &mut after.all),
+            ConfigTarget::Broker(_) => apply(change, target, &mut after.node_dynamic),
+            ConfigTarget::AllBrokers => apply(change, target, &mut after.cluster_default),
             _ => {}
         }
-        let mut effect = Effect::default();
+        let mut impact = ConfigImpact::default();
         let mut by_limits: BTreeMap<[(i64, i64); 2], Vec<&TopicView>> = BTreeMap::new();
         for topic in &topics {
-            let own = configs.remove(&topic.name).unwrap_or_default().into_iter();
-            let mut own: Values = own
+            let overrides = configs.remove(&topic.name).unwrap_or_default().into_iter();
+            let mut overrides: ConfigValues = overrides
                 .filter_map(|(key, it)| Some((key, it.value.filter(|_| it.overridden)?)))
                 .collect();
-            let was = before.with(&own);
-            if matches!(target, Target::Topic(_)) {
-                apply(change, target, &mut own);
+            let old = before.effective(&overrides);
+            if matches!(target, ConfigTarget::Topic(_)) {
+                apply(change, target, &mut overrides);
             }
-            let is = after.with(&own);
-            effect.note_partitions(topic, &was, &is, broker);
-            by_limits.entry([&was, &is].map(limits)).or_default().push(topic);
+            let new = after.effective(&overrides);
+            impact.record_partitions(topic, &old, &new, broker);
+            by_limits
+                .entry([&old, &new].map(retention_limits))
+                .or_default()
+                .push(topic);
         }
-        for ([was, is], topics) in by_limits.into_iter().filter(|([was, is], _)| was != is) {
-            let anyway = sizes::of(cluster, &topics, Some(was), broker).await;
-            let then = sizes::of(cluster, &topics, Some(is), broker).await;
-            let more = then.by_topic.into_iter().map(|(topic, bytes)| {
+        for ([old, new], topics) in by_limits.into_iter().filter(|([old, new], _)| old != new) {
+            let baseline = sizes::query(cluster, &topics, Some(old), broker).await;
+            let projected = sizes::query(cluster, &topics, Some(new), broker).await;
+            let more = projected.by_topic.into_iter().map(|(topic, bytes)| {
                 (
-                    bytes.saturating_sub(anyway.by_topic.get(&topic).copied().unwrap_or(0)),
+                    bytes.saturating_sub(baseline.by_topic.get(&topic).copied().unwrap_or(0)),
                     topic,
                 )
             });
-            effect.deleted_bytes.extend(
+            impact.deleted_bytes.extend(
                 more.filter(|(bytes, _)| 0 < *bytes)
                     .map(|(bytes, topic)| (topic, bytes)),
             );
-            effect.uncounted_brokers.extend(then.untold);
+            impact.uncounted_brokers.extend(projected.unreported_brokers);
         }
-        Ok(effect)
+        Ok(impact)
     }
 
-    fn note_partitions(
+    fn record_partitions(
         &mut self,
         topic: &TopicView,
-        was: &TopicSettings,
-        is: &TopicSettings,
+        old: &TopicSettings,
+        new: &TopicSettings,
         broker: Option<i32>,
     ) {
-        for one in &topic.partitions {
-            let name = || format!("{}-{}", topic.name, one.partition);
-            let is_short =
-                |it: &TopicSettings| one.in_sync.len() < one.replicas.len().min(it.min_isr as usize);
-            match one.leader {
-                Some(leader) if broker.is_none_or(|id| id == leader) && is_short(is) && !is_short(was) => {
+        for item in &topic.partitions {
+            let name = || format!("{}-{}", topic.name, item.partition);
+            let is_under_min_isr =
+                |it: &TopicSettings| item.in_sync.len() < item.replicas.len().min(it.min_isr as usize);
+            match item.leader {
+                Some(leader)
+                    if broker.is_none_or(|id| id == leader)
+                        && is_under_min_isr(new)
+                        && !is_under_min_isr(old) =>
+                {
                     self.under_min_in_sync.push(name())
                 }
                 // What one broker says of elections is not asked (R4.21).
-                None if broker.is_none() && is.unclean_election && !was.unclean_election => {
+                None if broker.is_none() && new.unclean_election && !old.unclean_election => {
                     self.elected_uncleanly.push(name())
                 }
                 _ => {}
@@ -143,11 +154,11 @@ impl Effect {
 
     /// A line for each kind of effect.
     pub fn lines(&self) -> Vec<String> {
-        let some = |names: Vec<String>| {
-            let rest = (NAMED < names.len()).then(|| format!("and {} more", names.len() - NAMED));
+        let join_first = |names: Vec<String>| {
+            let rest = (LISTED_MAX < names.len()).then(|| format!("and {} more", names.len() - LISTED_MAX));
             names
                 .into_iter()
-                .take(NAMED)
+                .take(LISTED_MAX)
                 .chain(rest)
                 .collect::<Vec<_>>()
                 .join(", ")
@@ -156,8 +167,8 @@ impl Effect {
             (!names.is_empty()).then(|| {
                 format!(
                     "{} would {what}: {}",
-                    counted(names.len(), "partition"),
-                    some(names.to_vec())
+                    pluralize(names.len(), "partition"),
+                    join_first(names.to_vec())
                 )
             })
         };
@@ -174,19 +185,19 @@ impl Effect {
             let topics = self
                 .deleted_bytes
                 .iter()
-                .map(|(topic, bytes)| format!("{topic} {}", sized(*bytes)))
+                .map(|(topic, bytes)| format!("{topic} {}", format_bytes(*bytes)))
                 .collect();
             lines.push(format!(
                 "retention would delete {}, all replicas together: {}",
-                sized(self.deleted_bytes.values().sum()),
-                some(topics)
+                format_bytes(self.deleted_bytes.values().sum()),
+                join_first(topics)
             ));
         }
         if !self.uncounted_brokers.is_empty() {
             let ids: Vec<i32> = self.uncounted_brokers.iter().copied().collect();
             lines.push(format!(
                 "brokers {} do not say what retention would delete",
-                numbers(&ids)
+                format_ids(&ids)
             ));
         }
         if lines.is_empty() {
@@ -200,9 +211,9 @@ impl Effect {
 }
 
 /// `retention.ms` and `retention.bytes` as far as they count.
-fn limits(settings: &TopicSettings) -> (i64, i64) {
-    let limit = |given: Option<u128>| {
-        given
+fn retention_limits(settings: &TopicSettings) -> (i64, i64) {
+    let limit = |provided: Option<u128>| {
+        provided
             .filter(|_| settings.cleanup.delete)
             .and_then(|it| it.try_into().ok())
             .unwrap_or(-1)
@@ -214,7 +225,7 @@ fn limits(settings: &TopicSettings) -> (i64, i64) {
 }
 
 /// As the controller does it (R4.10).
-fn apply(change: &Change, target: &Target, values: &mut Values) {
+fn apply(change: &ConfigChangeArgs, target: &ConfigTarget, values: &mut ConfigValues) {
     values.extend(change.set.iter().cloned());
     values.retain(|key, _| !change.delete.contains(key));
     let lists = change
@@ -222,18 +233,18 @@ fn apply(change: &Change, target: &Target, values: &mut Values) {
         .iter()
         .map(|pair| (pair, true))
         .chain(change.subtract.iter().map(|pair| (pair, false)));
-    for ((key, given), is_added) in lists {
+    for ((key, provided), is_added) in lists {
         let default = || catalogue().find(scope(target), key)?.default_value().text();
-        let held = values.get(key).cloned().or_else(default).unwrap_or_default();
-        let given = || given.split(',').map(str::trim);
-        let others = held
+        let current = values.get(key).cloned().or_else(default).unwrap_or_default();
+        let provided = || provided.split(',').map(str::trim);
+        let others = current
             .split(',')
             .map(str::trim)
-            .filter(|item| !item.is_empty() && given().all(|it| it != *item));
+            .filter(|item| !item.is_empty() && provided().all(|it| it != *item));
         values.insert(
             key.clone(),
             others
-                .chain(given().filter(|_| is_added))
+                .chain(provided().filter(|_| is_added))
                 .collect::<Vec<_>>()
                 .join(","),
         );
@@ -241,11 +252,11 @@ fn apply(change: &Change, target: &Target, values: &mut Values) {
 }
 
 /// Of this broker; else of any, for all.
-async fn levels(cluster: &mut Cluster, broker: Option<i32>) -> Result<Levels, Failure> {
+async fn fetch_layers(cluster: &mut Cluster, broker: Option<i32>) -> Result<BrokerConfigLayers, CliError> {
     let any = cluster.brokers().keys().next().copied();
-    let target = Target::Broker(broker.or(any).unwrap_or_default());
-    let (resource_type, resource_name) = resource(&target);
-    let question = DescribeConfigsRequest {
+    let target = ConfigTarget::Broker(broker.or(any).unwrap_or_default());
+    let (resource_type, resource_name) = wire_resource(&target);
+    let request = DescribeConfigsRequest {
         resources: vec![DescribeConfigsResource {
             resource_type,
             resource_name,
@@ -254,25 +265,26 @@ async fn levels(cluster: &mut Cluster, broker: Option<i32>) -> Result<Levels, Fa
         include_synonyms: true,
         ..Default::default()
     };
-    let (_, answer) = client_for(cluster, &target).await?.ask(4, &question).await?;
-    let result = only(&target, &answer.results)?;
-    refuse(
+    let (_, response) = client_for(cluster, &target).await?.call(4, &request).await?;
+    let result = single_result(&target, &response.results)?;
+    check_error(
         result.error_code,
         result.error_message.as_deref(),
         &target.to_string(),
     )?;
     let from = |source: ConfigSource| {
-        let said = result
+        let entries = result
             .configs
             .iter()
             .flat_map(|it| &it.synonyms)
             .filter(|it| it.source == source.code());
-        said.filter_map(|it| Some((it.name.clone(), it.value.clone()?)))
+        entries
+            .filter_map(|it| Some((it.name.clone(), it.value.clone()?)))
             .collect()
     };
-    Ok(Levels {
-        own: broker.map_or_else(Values::new, |_| from(ConfigSource::Broker)),
-        all: from(ConfigSource::Cluster),
-        file: from(ConfigSource::Static),
+    Ok(BrokerConfigLayers {
+        node_dynamic: broker.map_or_else(ConfigValues::new, |_| from(ConfigSource::Broker)),
+        cluster_default: from(ConfigSource::Cluster),
+        static_config: from(ConfigSource::Static),
     })
 }

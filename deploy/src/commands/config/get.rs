@@ -6,16 +6,16 @@ use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs::{DescribeConfigsResource, DescribeConfigsResourceResult};
 
 use super::spelling;
-use super::target::{Target, client_for, only, resource};
+use super::target::{ConfigTarget, client_for, single_result, wire_resource};
 use crate::cluster::Cluster;
-use crate::cluster::refusal::refuse;
-use crate::outcome::Failure;
+use crate::cluster::refusal::check_error;
+use crate::outcome::CliError;
 use crate::terminal::table::table;
-use crate::terminal::{Style, say, say_json, tell};
+use crate::terminal::{Style, eprint, print, print_json};
 
 /// One key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-struct Value {
+struct ConfigEntryView {
     key: String,
     /// Absent where nothing holds, or where it is secret.
     value: Option<String>,
@@ -32,13 +32,13 @@ struct Value {
 /// When the cluster refuses, or a key does not exist.
 pub async fn run(
     cluster: &mut Cluster,
-    target: &Target,
+    target: &ConfigTarget,
     keys: &[String],
     all: bool,
     style: Style,
-) -> Result<(), Failure> {
-    let (resource_type, resource_name) = resource(target);
-    let question = DescribeConfigsRequest {
+) -> Result<(), CliError> {
+    let (resource_type, resource_name) = wire_resource(target);
+    let request = DescribeConfigsRequest {
         resources: vec![DescribeConfigsResource {
             resource_type,
             resource_name,
@@ -47,58 +47,58 @@ pub async fn run(
         ..Default::default()
     };
     let mut client = client_for(cluster, target).await?;
-    let (_, answer) = client.ask(4, &question).await?;
-    let result = only(target, &answer.results)?;
-    let why = result.error_message.as_deref();
-    refuse(result.error_code, why, &target.to_string())?;
-    let mut values: Vec<Value> = result.configs.iter().map(|one| view(target, one)).collect();
-    values.sort_by(|one, other| one.key.cmp(&other.key));
+    let (_, response) = client.call(4, &request).await?;
+    let result = single_result(target, &response.results)?;
+    let reason = result.error_message.as_deref();
+    check_error(result.error_code, reason, &target.to_string())?;
+    let mut values: Vec<ConfigEntryView> = result.configs.iter().map(|item| view(target, item)).collect();
+    values.sort_by(|item, other| item.key.cmp(&other.key));
     let unknown = keys
         .iter()
         .find(|key| !values.iter().any(|value| value.key == **key));
     if let Some(unknown) = unknown {
-        let near = spelling::suggestion(target, unknown).unwrap_or_default();
-        return Err(Failure::Refused(format!(
-            "{target} has no key {unknown}{near}; `millrace config get {target} --all` shows what there is"
+        let suggestion = spelling::suggestion(target, unknown).unwrap_or_default();
+        return Err(CliError::Failed(format!(
+            "{target} has no key {unknown}{suggestion}; `millrace config get {target} --all` shows what there is"
         )));
     }
-    if all && *target == Target::Brokers {
+    if all && *target == ConfigTarget::AllBrokers {
         // Brokers name no defaults here, as Kafka's do not: each may have been started with other values.
-        tell(
+        eprint(
             "brokers: only what is set for all of them is listed; config get broker:ID --all lists every key",
         );
     }
     values.retain(|value| all || !keys.is_empty() || value.own);
-    if let Some(note) = origin(target, &values) {
-        tell(note);
+    if let Some(note) = origin_note(target, &values) {
+        eprint(note);
     }
     match style {
-        Style::Json => say_json(&values),
+        Style::Json => print_json(&values),
         Style::Text if values.is_empty() => {
-            say(&nothing_set(target));
+            print(&nothing_set_message(target));
         }
-        Style::Text => lines(&values).iter().for_each(|line| say(line)),
+        Style::Text => lines(&values).iter().for_each(|line| print(line)),
     }
     Ok(())
 }
 
 /// Where a value comes from that perhaps nobody has set.
-fn origin(target: &Target, values: &[Value]) -> Option<&'static str> {
+fn origin_note(target: &ConfigTarget, values: &[ConfigEntryView]) -> Option<&'static str> {
     let is_shown = values.iter().any(|value| value.key == MIN_ISR_CONFIG);
-    (*target == Target::Brokers && is_shown).then_some(
+    (*target == ConfigTarget::AllBrokers && is_shown).then_some(
         "min.insync.replicas is always set for all brokers while eligible leader replicas are on, for they are counted by it: \
          the cluster writes it at its first start, with the value that its controllers have",
     )
 }
 
-fn nothing_set(target: &Target) -> String {
+fn nothing_set_message(target: &ConfigTarget) -> String {
     match target {
-        Target::Brokers => "nothing is set for all brokers".to_owned(),
+        ConfigTarget::AllBrokers => "nothing is set for all brokers".to_owned(),
         _ => format!("{target} sets nothing itself; --all shows what holds"),
     }
 }
 
-fn view(target: &Target, one: &DescribeConfigsResourceResult) -> Value {
+fn view(target: &ConfigTarget, item: &DescribeConfigsResourceResult) -> ConfigEntryView {
     const SOURCES: [(i8, &str); 8] = [
         (1, "topic"),
         (2, "broker"),
@@ -110,36 +110,36 @@ fn view(target: &Target, one: &DescribeConfigsResourceResult) -> Value {
         (7, "client metrics"),
         (8, "group"),
     ];
-    let source = SOURCES.iter().find(|(number, _)| *number == one.config_source);
+    let source = SOURCES.iter().find(|(number, _)| *number == item.config_source);
     let own = match target {
-        Target::Topic(_) => 1,
-        Target::Broker(_) => 2,
-        Target::Brokers => 3,
-        Target::ClientMetrics(_) => 7,
-        Target::Group(_) => 8,
+        ConfigTarget::Topic(_) => 1,
+        ConfigTarget::Broker(_) => 2,
+        ConfigTarget::AllBrokers => 3,
+        ConfigTarget::ClientMetrics(_) => 7,
+        ConfigTarget::Group(_) => 8,
     };
-    Value {
-        key: one.name.clone(),
-        value: one.value.clone(),
+    ConfigEntryView {
+        key: item.name.clone(),
+        value: item.value.clone(),
         source: source.map_or("unknown", |(_, name)| name),
-        own: one.config_source == own,
-        read_only: one.read_only,
-        sensitive: one.is_sensitive,
+        own: item.config_source == own,
+        read_only: item.read_only,
+        sensitive: item.is_sensitive,
     }
 }
 
-fn lines(values: &[Value]) -> Vec<String> {
-    let row = |one: &Value| {
-        let value = match (&one.value, one.sensitive) {
+fn lines(values: &[ConfigEntryView]) -> Vec<String> {
+    let row = |item: &ConfigEntryView| {
+        let value = match (&item.value, item.sensitive) {
             (Some(value), _) => value.clone(),
             (None, true) => "(secret)".to_owned(),
             (None, false) => "-".to_owned(),
         };
-        let read_only = if one.read_only { "read-only" } else { "" };
+        let read_only = if item.read_only { "read-only" } else { "" };
         vec![
-            one.key.clone(),
+            item.key.clone(),
             value,
-            one.source.to_owned(),
+            item.source.to_owned(),
             read_only.to_owned(),
         ]
     };
@@ -160,11 +160,11 @@ mod tests {
             is_sensitive: sensitive,
             ..Default::default()
         };
-        let topic = Target::Topic("t".to_owned());
+        let topic = ConfigTarget::Topic("t".to_owned());
         assert!(view(&topic, &of(1, false)).own);
         assert!(!view(&topic, &of(5, false)).own);
-        assert!(view(&Target::Brokers, &of(3, false)).own);
-        assert!(lines(&[view(&Target::Broker(1), &of(4, true))])[1].contains("(secret)  start"));
+        assert!(view(&ConfigTarget::AllBrokers, &of(3, false)).own);
+        assert!(lines(&[view(&ConfigTarget::Broker(1), &of(4, true))])[1].contains("(secret)  start"));
     }
 
     /// People asked who had set it.
@@ -175,9 +175,9 @@ mod tests {
             config_source: 3,
             ..Default::default()
         };
-        let shown = |target: Target| origin(&target, &[view(&target, &minimum)]);
-        assert!(shown(Target::Brokers).is_some_and(|note| note.contains("first start")));
-        assert_eq!(shown(Target::Topic("t".to_owned())), None);
-        assert_eq!(origin(&Target::Brokers, &[]), None);
+        let displayed = |target: ConfigTarget| origin_note(&target, &[view(&target, &minimum)]);
+        assert!(displayed(ConfigTarget::AllBrokers).is_some_and(|note| note.contains("first start")));
+        assert_eq!(displayed(ConfigTarget::Topic("t".to_owned())), None);
+        assert_eq!(origin_note(&ConfigTarget::AllBrokers, &[]), None);
     }
 }

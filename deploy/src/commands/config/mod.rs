@@ -11,13 +11,13 @@ pub mod warnings;
 use clap::Subcommand;
 
 use crate::cluster::Cluster;
-use crate::commands::options::Bootstrap;
-use crate::outcome::Failure;
+use crate::commands::options::BootstrapArgs;
+use crate::outcome::CliError;
 use crate::terminal::Style;
 
-use change::Change;
-use set::Trial;
-use target::Target;
+use change::ConfigChangeArgs;
+use set::ApplyMode;
+use target::ConfigTarget;
 
 /// What to do with configurations.
 #[derive(Debug, Subcommand)]
@@ -26,9 +26,9 @@ pub enum ConfigCommand {
     Get {
         /// Where the cluster is.
         #[command(flatten)]
-        at: Bootstrap,
+        at: BootstrapArgs,
         /// topic:NAME, broker:ID, brokers for all of them, group:NAME or client-metrics:NAME.
-        target: Target,
+        target: ConfigTarget,
         /// Keys; none means all.
         keys: Vec<String>,
         /// Also what the resource does not set itself: for a topic or a broker, every key and its default.
@@ -39,12 +39,12 @@ pub enum ConfigCommand {
     Set {
         /// Where the cluster is.
         #[command(flatten)]
-        at: Bootstrap,
+        at: BootstrapArgs,
         /// topic:NAME, broker:ID, brokers for all of them, group:NAME or client-metrics:NAME.
-        target: Target,
+        target: ConfigTarget,
         /// What to change.
         #[command(flatten)]
-        change: Change,
+        change: ConfigChangeArgs,
         /// Only ask whether it would be taken.
         #[arg(long)]
         validate_only: bool,
@@ -58,7 +58,7 @@ pub enum ConfigCommand {
 ///
 /// # Errors
 /// When the cluster refuses or cannot be asked.
-pub async fn run(command: &ConfigCommand, style: Style) -> Result<(), Failure> {
+pub async fn run(command: &ConfigCommand, style: Style) -> Result<(), CliError> {
     match command {
         ConfigCommand::Get {
             at,
@@ -66,7 +66,7 @@ pub async fn run(command: &ConfigCommand, style: Style) -> Result<(), Failure> {
             keys,
             all,
         } => {
-            let mut cluster = Cluster::connect(&at.access()?).await?;
+            let mut cluster = Cluster::connect(&at.conn_config()?).await?;
             get::run(&mut cluster, target, keys, *all, style).await
         }
         ConfigCommand::Set {
@@ -76,13 +76,13 @@ pub async fn run(command: &ConfigCommand, style: Style) -> Result<(), Failure> {
             validate_only,
             dry_run,
         } => {
-            let mut cluster = Cluster::connect(&at.access()?).await?;
-            let trial = match (dry_run, validate_only) {
-                (true, _) => Trial::WithEffect,
-                (false, true) => Trial::Validated,
-                (false, false) => Trial::None,
+            let mut cluster = Cluster::connect(&at.conn_config()?).await?;
+            let mode = match (dry_run, validate_only) {
+                (true, _) => ApplyMode::DryRun,
+                (false, true) => ApplyMode::ValidateOnly,
+                (false, false) => ApplyMode::Apply,
             };
-            set::run(&mut cluster, target, change, trial, style).await
+            set::run(&mut cluster, target, change, mode, style).await
         }
     }
 }

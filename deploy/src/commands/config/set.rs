@@ -4,36 +4,36 @@ use serde::Serialize;
 use wire::messages::IncrementalAlterConfigsRequest;
 use wire::messages::incremental_alter_configs::{AlterConfigsResource, AlterableConfig};
 
-use super::change::Change;
-use super::effect::Effect;
+use super::change::ConfigChangeArgs;
+use super::effect::ConfigImpact;
 use super::spelling::with_suggestion;
-use super::target::{Target, client_for, only, resource};
-use super::warnings::{self, Kind};
+use super::target::{ConfigTarget, client_for, single_result, wire_resource};
+use super::warnings::{self, WarningKind};
 use crate::cluster::Cluster;
-use crate::cluster::refusal::refuse_change;
-use crate::outcome::Failure;
-use crate::terminal::table::counted;
-use crate::terminal::{Style, say, say_json, tell};
+use crate::cluster::refusal::check_write_error;
+use crate::outcome::CliError;
+use crate::terminal::table::pluralize;
+use crate::terminal::{Style, eprint, print, print_json};
 
 /// How far a change goes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Trial {
+pub enum ApplyMode {
     /// It is made.
-    None,
+    Apply,
     /// The cluster says whether it would take it.
-    Validated,
+    ValidateOnly,
     /// And what it would do is worked out.
-    WithEffect,
+    DryRun,
 }
 
 #[derive(Debug, Serialize)]
-struct Changed {
+struct AlterResultView {
     resource: String,
     changes: usize,
     validated_only: bool,
     without_effect: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    effect: Option<Effect>,
+    effect: Option<ConfigImpact>,
 }
 
 /// Changes, or only asks whether it could be changed.
@@ -42,20 +42,20 @@ struct Changed {
 /// With exit code 2 where nothing is to be changed; else when the cluster refuses.
 pub async fn run(
     cluster: &mut Cluster,
-    target: &Target,
-    change: &Change,
-    trial: Trial,
+    target: &ConfigTarget,
+    change: &ConfigChangeArgs,
+    mode: ApplyMode,
     style: Style,
-) -> Result<(), Failure> {
-    let configs = wanted(change);
+) -> Result<(), CliError> {
+    let configs = alterable_configs(change);
     if configs.is_empty() {
-        return Err(Failure::Usage(vec![
+        return Err(CliError::Usage(vec![
             "nothing to change: give KEY=VALUE, --delete, --append or --subtract".into(),
         ]));
     }
-    let (changes, validate_only) = (configs.len(), trial != Trial::None);
-    let (resource_type, resource_name) = resource(target);
-    let question = IncrementalAlterConfigsRequest {
+    let (changes, validate_only) = (configs.len(), mode != ApplyMode::Apply);
+    let (resource_type, resource_name) = wire_resource(target);
+    let request = IncrementalAlterConfigsRequest {
         resources: vec![AlterConfigsResource {
             resource_type,
             resource_name,
@@ -64,35 +64,37 @@ pub async fn run(
         validate_only,
     };
     let mut client = client_for(cluster, target).await?;
-    let (_, answer) = client.ask(1, &question).await?;
-    let result = only(target, &answer.responses)?;
-    let why = result.error_message.as_deref();
-    let refused = refuse_change(result.error_code, why, &target.to_string());
+    let (_, response) = client.call(1, &request).await?;
+    let result = single_result(target, &response.responses)?;
+    let reason = result.error_message.as_deref();
+    let rejected = check_write_error(result.error_code, reason, &target.to_string());
     let pairs = [&change.set, &change.append, &change.subtract]
         .into_iter()
         .flatten();
     let keys = pairs.map(|(key, _)| key).chain(&change.delete);
-    with_suggestion(refused, target, keys)?;
-    let mut given = [change.set.clone(), change.append.clone()].concat();
+    with_suggestion(rejected, target, keys)?;
+    let mut provided = [change.set.clone(), change.append.clone()].concat();
     // What is taken out of a list is not asked for.
-    given.extend(
+    provided.extend(
         change
             .subtract
             .iter()
             .map(|(key, _)| (key.clone(), String::new())),
     );
-    let warnings = warnings::of(&mut client, target, &given).await;
+    let warnings = warnings::collect(&mut client, target, &provided).await;
     for warning in &warnings {
-        tell(&warning.to_string());
+        eprint(&warning.to_string());
     }
-    let idle = warnings.into_iter().filter(|one| one.kind == Kind::WithoutEffect);
-    let without_effect = idle.map(|one| one.key).collect();
-    let effect = match trial {
-        Trial::WithEffect => Some(Effect::of(cluster, target, change).await?),
-        Trial::None | Trial::Validated => None,
+    let no_effect = warnings
+        .into_iter()
+        .filter(|item| item.kind == WarningKind::WithoutEffect);
+    let without_effect = no_effect.map(|item| item.key).collect();
+    let effect = match mode {
+        ApplyMode::DryRun => Some(ConfigImpact::compute(cluster, target, change).await?),
+        ApplyMode::Apply | ApplyMode::ValidateOnly => None,
     };
     match style {
-        Style::Json => say_json(&Changed {
+        Style::Json => print_json(&AlterResultView {
             resource: target.to_string(),
             changes,
             validated_only: validate_only,
@@ -101,14 +103,17 @@ pub async fn run(
         }),
         Style::Text => {
             let done = if validate_only { "would be taken" } else { "made" };
-            say(&format!("{target}: {} {done}", counted(changes, "change")));
-            effect.iter().flat_map(Effect::lines).for_each(|line| say(&line));
+            print(&format!("{target}: {} {done}", pluralize(changes, "change")));
+            effect
+                .iter()
+                .flat_map(ConfigImpact::lines)
+                .for_each(|line| print(&line));
         }
     }
     Ok(())
 }
 
-fn wanted(change: &Change) -> Vec<AlterableConfig> {
+fn alterable_configs(change: &ConfigChangeArgs) -> Vec<AlterableConfig> {
     const SET: i8 = 0;
     const DELETE: i8 = 1;
     const APPEND: i8 = 2;
@@ -139,15 +144,15 @@ mod tests {
     #[test]
     fn each_way_to_change_has_its_number() {
         let pair = |key: &str| vec![(key.to_owned(), "v".to_owned())];
-        let change = Change {
+        let change = ConfigChangeArgs {
             set: pair("a"),
             delete: vec!["b".to_owned()],
             append: pair("c"),
             subtract: pair("d"),
         };
-        let numbers: Vec<(String, i8, bool)> = wanted(&change)
+        let numbers: Vec<(String, i8, bool)> = alterable_configs(&change)
             .into_iter()
-            .map(|one| (one.name, one.config_operation, one.value.is_some()))
+            .map(|item| (item.name, item.config_operation, item.value.is_some()))
             .collect();
         let expected = [("a", 0, true), ("b", 1, false), ("c", 2, true), ("d", 3, true)];
         assert_eq!(

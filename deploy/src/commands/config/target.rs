@@ -4,24 +4,25 @@ use std::collections::BTreeMap;
 
 use crate::cluster::Cluster;
 use crate::cluster::client::Client;
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
 /// Whose configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Target {
+#[doc(alias = "ConfigResource")]
+pub enum ConfigTarget {
     /// A topic's.
     Topic(String),
     /// One broker's.
     Broker(i32),
     /// What holds for every broker that says nothing else.
-    Brokers,
+    AllBrokers,
     /// A group's.
     Group(String),
     /// That of a subscription of client metrics.
     ClientMetrics(String),
 }
 
-impl std::str::FromStr for Target {
+impl std::str::FromStr for ConfigTarget {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -32,18 +33,18 @@ impl std::str::FromStr for Target {
             Some(("group", name)) if !name.is_empty() => Ok(Self::Group(name.to_owned())),
             Some(("client-metrics", name)) if !name.is_empty() => Ok(Self::ClientMetrics(name.to_owned())),
             Some(("broker", id)) => id.parse().map(Self::Broker).map_err(|_| bad()),
-            None if text == "brokers" => Ok(Self::Brokers),
+            None if text == "brokers" => Ok(Self::AllBrokers),
             _ => Err(bad()),
         }
     }
 }
 
-impl std::fmt::Display for Target {
+impl std::fmt::Display for ConfigTarget {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Topic(name) => write!(f, "topic:{name}"),
             Self::Broker(id) => write!(f, "broker:{id}"),
-            Self::Brokers => f.write_str("brokers"),
+            Self::AllBrokers => f.write_str("brokers"),
             Self::Group(name) => write!(f, "group:{name}"),
             Self::ClientMetrics(name) => write!(f, "client-metrics:{name}"),
         }
@@ -51,41 +52,41 @@ impl std::fmt::Display for Target {
 }
 
 /// The number and the name of a resource on the wire.
-pub fn resource(target: &Target) -> (i8, String) {
+pub fn wire_resource(target: &ConfigTarget) -> (i8, String) {
     const TOPIC: i8 = 2;
     const BROKER: i8 = 4;
     const CLIENT_METRICS: i8 = 16;
     const GROUP: i8 = 32;
     match target {
-        Target::Topic(name) => (TOPIC, name.clone()),
-        Target::Broker(id) => (BROKER, id.to_string()),
-        Target::Brokers => (BROKER, String::new()),
-        Target::Group(name) => (GROUP, name.clone()),
-        Target::ClientMetrics(name) => (CLIENT_METRICS, name.clone()),
+        ConfigTarget::Topic(name) => (TOPIC, name.clone()),
+        ConfigTarget::Broker(id) => (BROKER, id.to_string()),
+        ConfigTarget::AllBrokers => (BROKER, String::new()),
+        ConfigTarget::Group(name) => (GROUP, name.clone()),
+        ConfigTarget::ClientMetrics(name) => (CLIENT_METRICS, name.clone()),
     }
 }
 
 /// The only result of an answer about one resource.
-pub fn only<'a, R>(target: &Target, results: &'a [R]) -> Result<&'a R, Failure> {
+pub fn single_result<'a, R>(target: &ConfigTarget, results: &'a [R]) -> Result<&'a R, CliError> {
     let first = results.first();
-    first.ok_or_else(|| Failure::Refused(format!("{target}: the answer is empty")))
+    first.ok_or_else(|| CliError::Failed(format!("{target}: the answer is empty")))
 }
 
 /// The one to ask: a broker speaks for itself only, everybody for the rest.
-pub async fn client_for(cluster: &mut Cluster, target: &Target) -> Result<Client, Failure> {
+pub async fn client_for(cluster: &mut Cluster, target: &ConfigTarget) -> Result<Client, CliError> {
     cluster.metadata(&[]).await?;
     let known: BTreeMap<_, _> = cluster.brokers().clone();
     match target {
-        Target::Broker(id) => cluster.take(*id).await,
+        ConfigTarget::Broker(id) => cluster.checkout(*id).await,
         _ => {
             let mut addresses = vec![cluster.any().address().clone()];
             addresses.extend(
                 known
                     .into_values()
-                    .filter(|one| *one != addresses[0])
+                    .filter(|item| *item != addresses[0])
                     .collect::<Vec<_>>(),
             );
-            Ok(Client::connect(&cluster.access().to(addresses)).await?)
+            Ok(Client::connect(&cluster.conn_config().with_brokers(addresses)).await?)
         }
     }
 }

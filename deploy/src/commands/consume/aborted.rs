@@ -8,32 +8,35 @@ use wire::messages::fetch::PartitionData;
 
 /// The aborted transactions of one partition in one answer.
 #[derive(Debug)]
-pub struct Aborted {
+pub struct AbortedTransactions {
     /// First offset and producer of those that are not reached yet, the next one last.
-    ahead: Vec<(i64, i64)>,
+    upcoming: Vec<(i64, i64)>,
     /// The producers of those that have begun, and whose marker has not come.
-    within: BTreeSet<i64>,
+    aborted_producers: BTreeSet<i64>,
 }
 
-impl Aborted {
+impl AbortedTransactions {
     /// As the leader lists them; it lists none for a reader of everything.
-    pub fn of(answer: &PartitionData) -> Self {
-        let listed = answer.aborted_transactions.iter().flatten();
-        let mut ahead: Vec<_> = listed.map(|one| (one.first_offset, one.producer_id)).collect();
-        ahead.sort_by_key(|one| Reverse(*one));
-        let within = BTreeSet::new();
-        Self { ahead, within }
+    pub fn from_response(response: &PartitionData) -> Self {
+        let listed = response.aborted_transactions.iter().flatten();
+        let mut upcoming: Vec<_> = listed.map(|item| (item.first_offset, item.producer_id)).collect();
+        upcoming.sort_by_key(|item| Reverse(*item));
+        let aborted_producers = BTreeSet::new();
+        Self {
+            upcoming,
+            aborted_producers,
+        }
     }
 
     /// Whether the records of a batch were aborted. Every batch must be shown here, in order.
-    pub fn covers(&mut self, batch: &BatchHeader) -> bool {
-        while let Some((_, producer)) = self.ahead.pop_if(|(first, _)| *first <= batch.last_offset()) {
-            self.within.insert(producer);
+    pub fn is_aborted(&mut self, batch: &BatchHeader) -> bool {
+        while let Some((_, producer)) = self.upcoming.pop_if(|(first, _)| *first <= batch.last_offset()) {
+            self.aborted_producers.insert(producer);
         }
         if batch.attributes.is_control() {
-            self.within.remove(&batch.producer_id);
+            self.aborted_producers.remove(&batch.producer_id);
         }
-        batch.attributes.is_transactional() && self.within.contains(&batch.producer_id)
+        batch.attributes.is_transactional() && self.aborted_producers.contains(&batch.producer_id)
     }
 }
 
@@ -61,14 +64,14 @@ mod tests {
         marker
     }
 
-    fn listing(aborted: &[(i64, i64)]) -> Aborted {
+    fn aborted_list(aborted: &[(i64, i64)]) -> AbortedTransactions {
         let listed = aborted
             .iter()
             .map(|&(first_offset, producer_id)| AbortedTransaction {
                 producer_id,
                 first_offset,
             });
-        Aborted::of(&PartitionData {
+        AbortedTransactions::from_response(&PartitionData {
             aborted_transactions: Some(listed.collect()),
             ..Default::default()
         })
@@ -76,7 +79,7 @@ mod tests {
 
     #[test]
     fn an_abort_covers_its_producer_from_its_first_offset_to_its_marker() {
-        let mut aborted = listing(&[(7, 1), (2, 1)]);
+        let mut aborted = aborted_list(&[(7, 1), (2, 1)]);
         let log = [
             (records(0, 1), false),
             (marker(1, 1), false),
@@ -88,13 +91,13 @@ mod tests {
             (records(7, 1), true),
         ];
         assert_eq!(
-            log.each_ref().map(|(batch, _)| aborted.covers(batch)),
+            log.each_ref().map(|(batch, _)| aborted.is_aborted(batch)),
             log.map(|(_, is)| is)
         );
     }
 
     #[test]
     fn an_abort_that_began_before_the_answer_counts() {
-        assert!(listing(&[(2, 1)]).covers(&records(40, 1)));
+        assert!(aborted_list(&[(2, 1)]).is_aborted(&records(40, 1)));
     }
 }

@@ -4,14 +4,14 @@ use std::str::FromStr;
 
 use serde_json::{Value, json};
 
-use super::record::Record;
+use super::record::ConsumerRecord;
 
 /// A text with places for the parts of a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Template(Vec<Piece>);
+pub struct RecordFormat(Vec<Token>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Piece {
+enum Token {
     Text(Vec<u8>),
     Topic,
     Partition,
@@ -22,25 +22,25 @@ enum Piece {
     Headers,
 }
 
-impl FromStr for Template {
+impl FromStr for RecordFormat {
     type Err = String;
 
     /// `%t` topic, `%p` partition, `%o` offset, `%T` time, `%k` key, `%v` or `%s` value, `%h` headers, `%%`; `\n`, `\t`, `\\`, `\0`.
     fn from_str(text: &str) -> Result<Self, String> {
-        let mut pieces = Vec::new();
-        let mut plain = Vec::new();
-        let mut letters = text.chars();
-        while let Some(letter) = letters.next() {
-            let piece = match (letter, letter == '%' || letter == '\\') {
-                ('%', _) => match letters.next() {
-                    Some('t') => Piece::Topic,
-                    Some('p') => Piece::Partition,
-                    Some('o') => Piece::Offset,
-                    Some('T') => Piece::Timestamp,
-                    Some('k') => Piece::Key,
-                    Some('v' | 's') => Piece::Value,
-                    Some('h') => Piece::Headers,
-                    Some('%') => Piece::Text(vec![b'%']),
+        let mut tokens = Vec::new();
+        let mut literal = Vec::new();
+        let mut chars = text.chars();
+        while let Some(ch) = chars.next() {
+            let token = match (ch, ch == '%' || ch == '\\') {
+                ('%', _) => match chars.next() {
+                    Some('t') => Token::Topic,
+                    Some('p') => Token::Partition,
+                    Some('o') => Token::Offset,
+                    Some('T') => Token::Timestamp,
+                    Some('k') => Token::Key,
+                    Some('v' | 's') => Token::Value,
+                    Some('h') => Token::Headers,
+                    Some('%') => Token::Text(vec![b'%']),
                     other => {
                         return Err(format!(
                             "%{} stands for nothing",
@@ -48,11 +48,11 @@ impl FromStr for Template {
                         ));
                     }
                 },
-                ('\\', _) => match letters.next() {
-                    Some('n') => Piece::Text(vec![b'\n']),
-                    Some('t') => Piece::Text(vec![b'\t']),
-                    Some('0') => Piece::Text(vec![0]),
-                    Some('\\') => Piece::Text(vec![b'\\']),
+                ('\\', _) => match chars.next() {
+                    Some('n') => Token::Text(vec![b'\n']),
+                    Some('t') => Token::Text(vec![b'\t']),
+                    Some('0') => Token::Text(vec![0]),
+                    Some('\\') => Token::Text(vec![b'\\']),
                     other => {
                         return Err(format!(
                             "\\{} stands for nothing",
@@ -60,44 +60,44 @@ impl FromStr for Template {
                         ));
                     }
                 },
-                (letter, _) => Piece::Text(letter.to_string().into_bytes()),
+                (ch, _) => Token::Text(ch.to_string().into_bytes()),
             };
-            match piece {
-                Piece::Text(text) => plain.extend(text),
+            match token {
+                Token::Text(text) => literal.extend(text),
                 part => {
-                    if !plain.is_empty() {
-                        pieces.push(Piece::Text(std::mem::take(&mut plain)));
+                    if !literal.is_empty() {
+                        tokens.push(Token::Text(std::mem::take(&mut literal)));
                     }
-                    pieces.push(part);
+                    tokens.push(part);
                 }
             }
         }
-        if !plain.is_empty() {
-            pieces.push(Piece::Text(plain));
+        if !literal.is_empty() {
+            tokens.push(Token::Text(literal));
         }
-        Ok(Self(pieces))
+        Ok(Self(tokens))
     }
 }
 
-impl Template {
+impl RecordFormat {
     /// Writes a record. Bytes stay as they are; what is not there is nothing.
-    pub fn write(&self, record: &Record, out: &mut Vec<u8>) {
-        for piece in &self.0 {
-            match piece {
-                Piece::Text(text) => out.extend_from_slice(text),
-                Piece::Topic => out.extend_from_slice(record.topic.as_bytes()),
-                Piece::Partition => out.extend_from_slice(record.partition.to_string().as_bytes()),
-                Piece::Offset => out.extend_from_slice(record.offset.to_string().as_bytes()),
-                Piece::Timestamp => out.extend_from_slice(record.timestamp.to_string().as_bytes()),
-                Piece::Key => out.extend_from_slice(record.key.as_deref().unwrap_or_default()),
-                Piece::Value => out.extend_from_slice(record.value.as_deref().unwrap_or_default()),
-                Piece::Headers => headers(record, out),
+    pub fn write(&self, record: &ConsumerRecord, out: &mut Vec<u8>) {
+        for token in &self.0 {
+            match token {
+                Token::Text(text) => out.extend_from_slice(text),
+                Token::Topic => out.extend_from_slice(record.topic.as_bytes()),
+                Token::Partition => out.extend_from_slice(record.partition.to_string().as_bytes()),
+                Token::Offset => out.extend_from_slice(record.offset.to_string().as_bytes()),
+                Token::Timestamp => out.extend_from_slice(record.timestamp.to_string().as_bytes()),
+                Token::Key => out.extend_from_slice(record.key.as_deref().unwrap_or_default()),
+                Token::Value => out.extend_from_slice(record.value.as_deref().unwrap_or_default()),
+                Token::Headers => write_headers(record, out),
             }
         }
     }
 }
 
-fn headers(record: &Record, out: &mut Vec<u8>) {
+fn write_headers(record: &ConsumerRecord, out: &mut Vec<u8>) {
     for (index, (key, value)) in record.headers.iter().enumerate() {
         if 0 < index {
             out.push(b',');
@@ -109,7 +109,7 @@ fn headers(record: &Record, out: &mut Vec<u8>) {
 }
 
 /// A record as one JSON object. Bytes that are no text are shown with replacement characters.
-pub fn json(record: &Record) -> Value {
+pub fn json(record: &ConsumerRecord) -> Value {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let headers: Vec<Value> = record
         .headers
@@ -132,8 +132,8 @@ mod tests {
     use super::*;
     use bytes::Bytes;
 
-    fn record() -> Record {
-        Record {
+    fn record() -> ConsumerRecord {
+        ConsumerRecord {
             topic: "orders".to_owned(),
             partition: 3,
             offset: 17,
@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn a_template_puts_the_parts_where_it_says() {
-        let template: Template = r"%t-%p@%o %T [%k] [%v] %h 100%%\t\\\n".parse().unwrap();
+        let template: RecordFormat = r"%t-%p@%o %T [%k] [%v] %h 100%%\t\\\n".parse().unwrap();
         let mut out = Vec::new();
         template.write(&record(), &mut out);
         assert_eq!(
@@ -160,16 +160,16 @@ mod tests {
 
     #[test]
     fn what_stands_for_nothing_is_refused() {
-        assert!("%x".parse::<Template>().is_err());
-        assert!("50%".parse::<Template>().is_err());
-        assert!(r"\q".parse::<Template>().is_err());
+        assert!("%x".parse::<RecordFormat>().is_err());
+        assert!("50%".parse::<RecordFormat>().is_err());
+        assert!(r"\q".parse::<RecordFormat>().is_err());
     }
 
     #[test]
     fn json_tells_nothing_from_empty() {
-        let shown = json(&record());
+        let displayed = json(&record());
         assert_eq!(
-            (shown["value"].is_null(), &shown["headers"][1]["value"]),
+            (displayed["value"].is_null(), &displayed["headers"][1]["value"]),
             (true, &json!("1"))
         );
     }

@@ -13,30 +13,30 @@ use wire::messages::{
 };
 use wire::{ApiKey, ApiVersion, ErrorCode, Request};
 
-use super::patience::Patience;
+use super::patience::ReadTimeout;
 use super::protocol;
-use crate::cluster::again::{Again, PAUSE};
+use crate::cluster::again::{RETRY_BACKOFF, Retry};
 use crate::cluster::client::Client;
-use crate::cluster::coordinator::Key;
-use crate::cluster::refusal::refuse;
+use crate::cluster::coordinator::CoordinatorKey;
+use crate::cluster::refusal::check_error;
 use crate::cluster::{Cluster, committed, coordinator};
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
 /// Kafka's defaults: how long a member may be silent, and how long others may take to join again.
-const SESSION: Duration = Duration::from_secs(45);
-const REBALANCE: Duration = Duration::from_secs(60);
+const SESSION_TIMEOUT: Duration = Duration::from_secs(45);
+const REBALANCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A join is answered when all others have joined too; everything else at once.
-const JOIN_PATIENCE: Duration = Duration::from_secs(75);
-const PATIENCE: Duration = Duration::from_secs(10);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(75);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What a member asks its group for.
 const JOINING: &str = "joining";
-const STAYING: &str = "staying in";
+const HEARTBEATING: &str = "staying in";
 const COMMITTING: &str = "committing to";
 
 /// What a member that joins usually waits for.
-const OTHERS: &str = "a new group gives others the time of group.initial.rebalance.delay.ms to come, 3 s unless set; one \
+const JOIN_WAIT_HINT: &str = "a new group gives others the time of group.initial.rebalance.delay.ms to come, 3 s unless set; one \
     that others are in waits until they have joined again";
 
 const PROTOCOL_TYPE: &str = "consumer";
@@ -44,17 +44,18 @@ const ASSIGNOR: &str = "range";
 
 /// What a group says to a heartbeat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
+pub enum HeartbeatOutcome {
     /// Go on.
     Stable,
     /// Join again.
     Rebalancing,
     /// Join again, as somebody new.
-    Unknown,
+    UnknownMember,
 }
 
 /// A member.
-pub struct Member {
+#[doc(alias = "ConsumerCoordinator")]
+pub struct GroupMember {
     cluster: Cluster,
     coordinator: Option<Client>,
     group: String,
@@ -62,19 +63,19 @@ pub struct Member {
     id: String,
     generation: i32,
     /// How long a coordinator is looked for: without end, once there was one.
-    search: Duration,
+    discovery_timeout: Duration,
     /// What did not come about yet, by what it is.
-    waits: BTreeMap<&'static str, Again>,
+    retries: BTreeMap<&'static str, Retry>,
     /// The last error of the coordinator, and what is behind it.
-    trouble: Option<(ErrorCode, String)>,
-    patience: Rc<Patience>,
+    last_error: Option<(ErrorCode, String)>,
+    read_timeout: Rc<ReadTimeout>,
 }
 
 /// What a question to the group is for.
-const fn purpose(key: ApiKey) -> &'static str {
+const fn activity(key: ApiKey) -> &'static str {
     match key {
         ApiKey::JoinGroup | ApiKey::SyncGroup | ApiKey::OffsetFetch => JOINING,
-        ApiKey::Heartbeat => STAYING,
+        ApiKey::Heartbeat => HEARTBEATING,
         ApiKey::OffsetCommit => COMMITTING,
         _ => "leaving",
     }
@@ -84,9 +85,9 @@ fn millis(duration: Duration) -> i32 {
     i32::try_from(duration.as_millis()).unwrap_or(i32::MAX)
 }
 
-impl Member {
+impl GroupMember {
     /// Of a group, for one topic; it has not joined yet.
-    pub fn new(cluster: Cluster, group: &str, topic: &str, patience: Rc<Patience>) -> Self {
+    pub fn new(cluster: Cluster, group: &str, topic: &str, read_timeout: Rc<ReadTimeout>) -> Self {
         Self {
             cluster,
             coordinator: None,
@@ -94,10 +95,10 @@ impl Member {
             topic: topic.to_owned(),
             id: String::new(),
             generation: -1,
-            search: coordinator::LIMIT,
-            waits: BTreeMap::new(),
-            trouble: None,
-            patience,
+            discovery_timeout: coordinator::COORDINATOR_TIMEOUT,
+            retries: BTreeMap::new(),
+            last_error: None,
+            read_timeout,
         }
     }
 
@@ -112,90 +113,102 @@ impl Member {
     }
 
     /// The group no longer knows it: the next join is that of somebody new.
-    pub fn forget(&mut self) {
+    pub fn reset_generation(&mut self) {
         self.id.clear();
         self.generation = -1;
     }
 
     /// Asks the coordinator; `None` where the connection broke, after which another is looked for.
-    async fn ask<R: Request>(
+    async fn call<R: Request>(
         &mut self,
-        newest: i16,
-        question: &R,
-    ) -> Result<Option<(ApiVersion, R::Response)>, Failure> {
-        let answer = async {
+        max_version: i16,
+        request: &R,
+    ) -> Result<Option<(ApiVersion, R::Response)>, CliError> {
+        let response = async {
             if self.coordinator.is_none() {
-                self.coordinator =
-                    Some(coordinator::of(&mut self.cluster, Key::Group(&self.group), self.search).await?);
-                self.search = Duration::MAX;
+                self.coordinator = Some(
+                    coordinator::connect(
+                        &mut self.cluster,
+                        CoordinatorKey::Group(&self.group),
+                        self.discovery_timeout,
+                    )
+                    .await?,
+                );
+                self.discovery_timeout = Duration::MAX;
             }
             let client = self.coordinator.as_mut().expect("one was just found");
-            client.wait_at_most(match R::KEY {
-                ApiKey::JoinGroup | ApiKey::SyncGroup => JOIN_PATIENCE,
-                _ => PATIENCE,
+            client.set_request_timeout(match R::KEY {
+                ApiKey::JoinGroup | ApiKey::SyncGroup => JOIN_TIMEOUT,
+                _ => REQUEST_TIMEOUT,
             });
-            Ok(client.ask(newest, question).await?)
+            Ok(client.call(max_version, request).await?)
         };
-        let answer = answer.await;
-        self.unless_passing(purpose(R::KEY), answer).await
+        let response = response.await;
+        self.retry_if_transient(activity(R::KEY), response).await
     }
 
     /// `None`, after a pause, where a broker is away or silent.
-    async fn unless_passing<T>(
+    async fn retry_if_transient<T>(
         &mut self,
-        purpose: &'static str,
-        answer: Result<T, Failure>,
-    ) -> Result<Option<T>, Failure> {
-        match answer {
-            Err(failure) if failure.is_passing() => {
-                self.look_again(purpose, &failure.to_string()).await;
+        activity: &'static str,
+        response: Result<T, CliError>,
+    ) -> Result<Option<T>, CliError> {
+        match response {
+            Err(error) if error.is_transient() => {
+                self.rediscover(activity, &error.to_string()).await;
                 Ok(None)
             }
-            settled => settled.map(Some),
+            other => other.map(Some),
         }
     }
 
     /// The coordinator must be looked for and asked again, for this reason. Such a wait has no end of its own.
-    async fn look_again(&mut self, purpose: &'static str, why: &str) {
+    async fn rediscover(&mut self, activity: &'static str, reason: &str) {
         self.coordinator = None;
-        let why = format!("{purpose} {}: {why}", self.group);
-        self.patience.is_busy_with(Some(why.clone()));
-        self.wait_for(purpose).after(async || why).await;
+        let reason = format!("{activity} {}: {reason}", self.group);
+        self.read_timeout.set_wait_reason(Some(reason.clone()));
+        self.retry_for(activity)
+            .backoff_with_reason(async || reason)
+            .await;
     }
 
-    fn wait_for(&mut self, purpose: &'static str) -> &mut Again {
-        self.waits
-            .entry(purpose)
-            .or_insert_with(|| Again::every(PAUSE).begun())
+    fn retry_for(&mut self, activity: &'static str) -> &mut Retry {
+        self.retries
+            .entry(activity)
+            .or_insert_with(|| Retry::every(RETRY_BACKOFF).with_progress())
     }
 
     /// The group is kept by another broker now, or not kept by anybody yet.
-    async fn moved(&mut self, purpose: &'static str, code: ErrorCode) {
+    async fn on_coordinator_error(&mut self, activity: &'static str, code: ErrorCode) {
         // What is told must be true now.
-        let is_due = self.wait_for(purpose).is_due();
-        let known = self.trouble.take().filter(|(last, _)| *last == code && !is_due);
-        let why = match known {
-            Some((_, why)) => why,
-            None => coordinator::trouble(&mut self.cluster, Key::Group(&self.group), code).await,
+        let is_due = self.retry_for(activity).is_report_due();
+        let known = self
+            .last_error
+            .take()
+            .filter(|(last, _)| *last == code && !is_due);
+        let reason = match known {
+            Some((_, reason)) => reason,
+            None => coordinator::diagnose(&mut self.cluster, CoordinatorKey::Group(&self.group), code).await,
         };
-        self.trouble = Some((code, why.clone()));
-        self.look_again(purpose, &why).await;
+        self.last_error = Some((code, reason.clone()));
+        self.rediscover(activity, &reason).await;
     }
 
     /// Joins and gives the partitions of the topic that fall to this member.
     ///
     /// # Errors
     /// When the group refuses it, or its coordinator cannot be found.
-    pub async fn join(&mut self) -> Result<Vec<i32>, Failure> {
-        let what = format!("joining {}: {OTHERS}", self.group);
-        self.patience.is_busy_with(Some(what));
-        self.waits.insert(JOINING, Again::every(PAUSE).begun());
+    pub async fn join(&mut self) -> Result<Vec<i32>, CliError> {
+        let what = format!("joining {}: {JOIN_WAIT_HINT}", self.group);
+        self.read_timeout.set_wait_reason(Some(what));
+        self.retries
+            .insert(JOINING, Retry::every(RETRY_BACKOFF).with_progress());
         loop {
-            let metadata = protocol::subscription(&[&self.topic]);
-            let question = JoinGroupRequest {
+            let metadata = protocol::encode_subscription(&[&self.topic]);
+            let request = JoinGroupRequest {
                 group_id: self.group.clone(),
-                session_timeout_ms: millis(SESSION),
-                rebalance_timeout_ms: millis(REBALANCE),
+                session_timeout_ms: millis(SESSION_TIMEOUT),
+                rebalance_timeout_ms: millis(REBALANCE_TIMEOUT),
                 member_id: self.id.clone(),
                 protocol_type: PROTOCOL_TYPE.to_owned(),
                 protocols: vec![JoinGroupRequestProtocol {
@@ -204,44 +217,44 @@ impl Member {
                 }],
                 ..Default::default()
             };
-            let Some((_, answer)) = self.ask(9, &question).await? else {
+            let Some((_, response)) = self.call(9, &request).await? else {
                 continue;
             };
-            match answer.error_code {
+            match response.error_code {
                 ErrorCode::NONE => {}
                 ErrorCode::MEMBER_ID_REQUIRED => {
-                    self.id = answer.member_id;
+                    self.id = response.member_id;
                     continue;
                 }
                 ErrorCode::UNKNOWN_MEMBER_ID => {
-                    self.forget();
+                    self.reset_generation();
                     continue;
                 }
-                code if coordinator::is_moving(code) => {
-                    self.moved(JOINING, code).await;
+                code if coordinator::is_unavailable(code) => {
+                    self.on_coordinator_error(JOINING, code).await;
                     continue;
                 }
-                code => refuse(code, None, &format!("joining {}", self.group))?,
+                code => check_error(code, None, &format!("joining {}", self.group))?,
             }
-            (self.id, self.generation) = (answer.member_id.clone(), answer.generation_id);
-            if let Some(partitions) = self.sync(&answer).await? {
-                self.waits.remove(JOINING);
-                self.patience.is_busy_with(None);
+            (self.id, self.generation) = (response.member_id.clone(), response.generation_id);
+            if let Some(partitions) = self.sync_group(&response).await? {
+                self.retries.remove(JOINING);
+                self.read_timeout.set_wait_reason(None);
                 return Ok(partitions);
             }
         }
     }
 
     /// `None` where it must join again.
-    async fn sync(&mut self, joined: &JoinGroupResponse) -> Result<Option<Vec<i32>>, Failure> {
+    async fn sync_group(&mut self, joined: &JoinGroupResponse) -> Result<Option<Vec<i32>>, CliError> {
         let assignments = match joined.leader == joined.member_id && !joined.skip_assignment {
-            true => self.share_out(&joined.members).await,
+            true => self.assign(&joined.members).await,
             false => Ok(Vec::new()),
         };
-        let Some(assignments) = self.unless_passing(JOINING, assignments).await? else {
+        let Some(assignments) = self.retry_if_transient(JOINING, assignments).await? else {
             return Ok(None);
         };
-        let question = SyncGroupRequest {
+        let request = SyncGroupRequest {
             group_id: self.group.clone(),
             generation_id: self.generation,
             member_id: self.id.clone(),
@@ -255,34 +268,39 @@ impl Member {
             assignments,
             ..Default::default()
         };
-        let Some((_, answer)) = self.ask(5, &question).await? else {
+        let Some((_, response)) = self.call(5, &request).await? else {
             return Ok(None);
         };
-        match answer.error_code {
+        match response.error_code {
             ErrorCode::NONE => {
-                let mine = protocol::assigned(&answer.assignment).remove(&self.topic);
-                Ok(Some(mine.unwrap_or_default()))
+                let own = protocol::decode_assignment(&response.assignment).remove(&self.topic);
+                Ok(Some(own.unwrap_or_default()))
             }
             ErrorCode::REBALANCE_IN_PROGRESS | ErrorCode::ILLEGAL_GENERATION => Ok(None),
             ErrorCode::UNKNOWN_MEMBER_ID => {
-                self.forget();
+                self.reset_generation();
                 Ok(None)
             }
-            code if coordinator::is_moving(code) => {
-                self.moved(JOINING, code).await;
+            code if coordinator::is_unavailable(code) => {
+                self.on_coordinator_error(JOINING, code).await;
                 Ok(None)
             }
-            code => refuse(code, None, &format!("joining {}", self.group)).map(|()| None),
+            code => check_error(code, None, &format!("joining {}", self.group)).map(|()| None),
         }
     }
 
-    async fn share_out(
+    async fn assign(
         &mut self,
         members: &[JoinGroupResponseMember],
-    ) -> Result<Vec<SyncGroupRequestAssignment>, Failure> {
+    ) -> Result<Vec<SyncGroupRequestAssignment>, CliError> {
         let subscriptions: BTreeMap<String, Vec<String>> = members
             .iter()
-            .map(|member| (member.member_id.clone(), protocol::subscribed(&member.metadata)))
+            .map(|member| {
+                (
+                    member.member_id.clone(),
+                    protocol::decode_subscription(&member.metadata),
+                )
+            })
             .collect();
         let mut names: Vec<&str> = subscriptions.values().flatten().map(String::as_str).collect();
         names.sort_unstable();
@@ -295,12 +313,12 @@ impl Member {
         let counts: BTreeMap<String, i32> = known
             .filter_map(|topic| Some((topic.name.clone()?, i32::try_from(topic.partitions.len()).ok()?)))
             .collect();
-        let shares = protocol::range(&subscriptions, &counts);
-        Ok(shares
+        let assignments = protocol::range_assign(&subscriptions, &counts);
+        Ok(assignments
             .into_iter()
             .map(|(member_id, partitions)| SyncGroupRequestAssignment {
                 member_id,
-                assignment: protocol::assignment(&partitions).into(),
+                assignment: protocol::encode_assignment(&partitions).into(),
             })
             .collect())
     }
@@ -309,26 +327,27 @@ impl Member {
     ///
     /// # Errors
     /// When the offsets cannot be asked for.
-    pub async fn positions(&mut self, partitions: &[i32]) -> Result<BTreeMap<i32, i64>, Failure> {
+    pub async fn fetch_committed(&mut self, partitions: &[i32]) -> Result<BTreeMap<i32, i64>, CliError> {
         if partitions.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let wanted = BTreeMap::from([(self.topic.clone(), partitions.to_vec())]);
-        let question = committed::question(&self.group, Some(&wanted));
+        let requested = BTreeMap::from([(self.topic.clone(), partitions.to_vec())]);
+        let request = committed::offset_fetch_request(&self.group, Some(&requested));
         let known = loop {
-            let Some((version, answer)) = self.ask(committed::BY_NAME, &question).await? else {
+            let Some((version, response)) = self.call(committed::MAX_TOPIC_NAME_VERSION, &request).await?
+            else {
                 continue;
             };
-            match committed::code(version, &answer) {
-                code if coordinator::is_moving(code) => self.moved(JOINING, code).await,
-                _ => break committed::told(version, answer, &self.group)?,
+            match committed::group_error_code(version, &response) {
+                code if coordinator::is_unavailable(code) => self.on_coordinator_error(JOINING, code).await,
+                _ => break committed::parse_offsets(version, response, &self.group)?,
             }
         };
-        let mine = |one: &&committed::Committed| one.topic == self.topic;
+        let own = |item: &&committed::CommittedOffset| item.topic == self.topic;
         Ok(known
             .iter()
-            .filter(mine)
-            .map(|one| (one.partition, one.offset))
+            .filter(own)
+            .map(|item| (item.partition, item.offset))
             .collect())
     }
 
@@ -336,28 +355,31 @@ impl Member {
     ///
     /// # Errors
     /// When the group refuses it.
-    pub async fn heartbeat(&mut self) -> Result<Standing, Failure> {
-        let question = HeartbeatRequest {
+    pub async fn heartbeat(&mut self) -> Result<HeartbeatOutcome, CliError> {
+        let request = HeartbeatRequest {
             group_id: self.group.clone(),
             generation_id: self.generation,
             member_id: self.id.clone(),
             ..Default::default()
         };
-        let Some((_, answer)) = self.ask(4, &question).await? else {
-            return Ok(Standing::Stable);
+        let Some((_, response)) = self.call(4, &request).await? else {
+            return Ok(HeartbeatOutcome::Stable);
         };
-        match answer.error_code {
+        match response.error_code {
             ErrorCode::NONE => {
-                self.waits.remove(STAYING);
-                Ok(Standing::Stable)
+                self.retries.remove(HEARTBEATING);
+                Ok(HeartbeatOutcome::Stable)
             }
-            ErrorCode::REBALANCE_IN_PROGRESS => Ok(Standing::Rebalancing),
-            ErrorCode::UNKNOWN_MEMBER_ID | ErrorCode::ILLEGAL_GENERATION => Ok(Standing::Unknown),
-            code if coordinator::is_moving(code) => {
-                self.moved(STAYING, code).await;
-                Ok(Standing::Stable)
+            ErrorCode::REBALANCE_IN_PROGRESS => Ok(HeartbeatOutcome::Rebalancing),
+            ErrorCode::UNKNOWN_MEMBER_ID | ErrorCode::ILLEGAL_GENERATION => {
+                Ok(HeartbeatOutcome::UnknownMember)
             }
-            code => refuse(code, None, &format!("member of {}", self.group)).map(|()| Standing::Stable),
+            code if coordinator::is_unavailable(code) => {
+                self.on_coordinator_error(HEARTBEATING, code).await;
+                Ok(HeartbeatOutcome::Stable)
+            }
+            code => check_error(code, None, &format!("member of {}", self.group))
+                .map(|()| HeartbeatOutcome::Stable),
         }
     }
 
@@ -366,41 +388,41 @@ impl Member {
     ///
     /// # Errors
     /// When the group refuses for another reason.
-    pub async fn commit(&mut self, positions: BTreeMap<i32, i64>) -> Result<(), Failure> {
+    pub async fn commit(&mut self, positions: BTreeMap<i32, i64>) -> Result<(), CliError> {
         if positions.is_empty() || self.id.is_empty() {
             return Ok(());
         }
-        let question = OffsetCommitRequest {
+        let request = OffsetCommitRequest {
             group_id: self.group.clone(),
             generation_id_or_member_epoch: self.generation,
             member_id: self.id.clone(),
-            topics: vec![committed::to_commit(&self.topic, positions)],
+            topics: vec![committed::commit_topic(&self.topic, positions)],
             ..Default::default()
         };
         // An older commit that came later would take the group back.
         if let Some(coordinator) = &mut self.coordinator {
-            coordinator.let_answer().await;
+            coordinator.await_pending_response().await;
         }
-        while !self.offer(&question).await? {}
-        self.waits.remove(COMMITTING);
+        while !self.try_commit(&request).await? {}
+        self.retries.remove(COMMITTING);
         Ok(())
     }
 
     /// Whether a commit is settled; it has paused where it is not.
-    async fn offer(&mut self, question: &OffsetCommitRequest) -> Result<bool, Failure> {
-        let Some((_, answer)) = self.ask(committed::BY_NAME, question).await? else {
+    async fn try_commit(&mut self, request: &OffsetCommitRequest) -> Result<bool, CliError> {
+        let Some((_, response)) = self.call(committed::MAX_TOPIC_NAME_VERSION, request).await? else {
             return Ok(false);
         };
-        for result in answer.topics.iter().flat_map(|topic| &topic.partitions) {
+        for result in response.topics.iter().flat_map(|topic| &topic.partitions) {
             match result.error_code {
                 ErrorCode::REBALANCE_IN_PROGRESS
                 | ErrorCode::ILLEGAL_GENERATION
                 | ErrorCode::UNKNOWN_MEMBER_ID => {}
-                code if coordinator::is_moving(code) || code == ErrorCode::REQUEST_TIMED_OUT => {
-                    self.moved(COMMITTING, code).await;
+                code if coordinator::is_unavailable(code) || code == ErrorCode::REQUEST_TIMED_OUT => {
+                    self.on_coordinator_error(COMMITTING, code).await;
                     return Ok(false);
                 }
-                code => refuse(
+                code => check_error(
                     code,
                     None,
                     &format!("committing {}-{}", self.topic, result.partition_index),
@@ -415,7 +437,7 @@ impl Member {
         if self.id.is_empty() {
             return;
         }
-        let question = LeaveGroupRequest {
+        let request = LeaveGroupRequest {
             group_id: self.group.clone(),
             member_id: self.id.clone(),
             members: vec![MemberIdentity {
@@ -424,10 +446,11 @@ impl Member {
                 reason: Some("done".to_owned()),
             }],
         };
-        while let Ok(answer) = self.ask(5, &question).await {
-            match answer.map(|(_, answer)| answer.error_code) {
-                Some(code) if coordinator::is_moving(code) => {
-                    self.moved(purpose(ApiKey::LeaveGroup), code).await
+        while let Ok(response) = self.call(5, &request).await {
+            match response.map(|(_, response)| response.error_code) {
+                Some(code) if coordinator::is_unavailable(code) => {
+                    self.on_coordinator_error(activity(ApiKey::LeaveGroup), code)
+                        .await
                 }
                 Some(_) => return,
                 None => {}

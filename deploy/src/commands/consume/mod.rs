@@ -19,127 +19,148 @@ use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
 
 use crate::cluster::Cluster;
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 use crate::terminal::interrupt::Interrupt;
-use crate::terminal::table::counted;
-use crate::terminal::{self, Answers, Style, tell};
+use crate::terminal::table::pluralize;
+use crate::terminal::{self, Style, TrackedStdout, eprint};
 
 use args::ConsumeArgs;
-use format::Template;
-use member::{Member, Standing};
-use patience::Patience;
-use reader::Reader;
-use record::Record;
+use format::RecordFormat;
+use member::{GroupMember, HeartbeatOutcome};
+use patience::ReadTimeout;
+use reader::Fetcher;
+use record::ConsumerRecord;
 
 /// How often a member says that it lives: a third of what others use would still be enough (session timeout 45 s).
-const HEARTBEAT: Duration = Duration::from_secs(3);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 
 /// How often a member commits what it has printed.
-const COMMIT: Duration = Duration::from_secs(5);
+const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long the group may take to hear what a member that ends has read.
-const FAREWELL: Duration = Duration::from_secs(5);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The same for one that fails, or whose time is over already.
-const HASTY_FAREWELL: Duration = Duration::from_millis(1500);
+const CLOSE_ON_ERROR_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// Reads until enough has come, the end is reached, or it is told to stop.
 ///
 /// # Errors
 /// When the cluster refuses, something is damaged, or no record comes for as long as `--timeout` allows.
-pub async fn run(args: &ConsumeArgs, style: Style) -> Result<(), Failure> {
+pub async fn run(args: &ConsumeArgs, style: Style) -> Result<(), CliError> {
     let mut interrupt = Interrupt::new()?;
-    let patience = Rc::new(Patience::new(args.timeout));
-    let mut printer = Printer::new(args, style, Rc::clone(&patience));
-    if let Some((mut reader, member)) = patience.within(&mut interrupt, begin(args, &patience)).await? {
+    let read_timeout = Rc::new(ReadTimeout::new(args.timeout));
+    let mut printer = Printer::new(args, style, Rc::clone(&read_timeout));
+    if let Some((mut fetcher, member)) = read_timeout
+        .run(&mut interrupt, connect(args, &read_timeout))
+        .await?
+    {
         match member {
             None => {
-                let read = RefCell::default();
-                patience
-                    .within(&mut interrupt, print_all(&mut reader, &mut printer, &read))
+                let consumed = RefCell::default();
+                read_timeout
+                    .run(&mut interrupt, print_all(&mut fetcher, &mut printer, &consumed))
                     .await?;
             }
-            Some(member) => in_group(member, &mut reader, &mut printer, &patience, &mut interrupt).await?,
+            Some(member) => {
+                consume_in_group(member, &mut fetcher, &mut printer, &read_timeout, &mut interrupt).await?
+            }
         }
-        reader.expect_sound()?;
+        fetcher.check_no_corruption()?;
     }
-    tell(&format!("{} read", counted(patience.printed(), "record")));
-    match terminal::delivered() {
+    eprint(&format!("{} read", pluralize(read_timeout.printed(), "record")));
+    match terminal::check_stdout() {
         // It has read enough.
-        Err(Failure::ReaderGone) => Ok(()),
-        ended => ended,
+        Err(CliError::StdoutClosed) => Ok(()),
+        outcome => outcome,
     }
 }
 
 /// By partition, the offset behind what is printed. It is complete wherever reading is left.
-type Read = RefCell<BTreeMap<i32, i64>>;
+type ConsumedOffsets = RefCell<BTreeMap<i32, i64>>;
 
-async fn begin(args: &ConsumeArgs, patience: &Rc<Patience>) -> Result<(Reader, Option<Member>), Failure> {
-    let access = args.at.access()?;
-    patience.is_busy_with(Some("no broker has answered yet".to_owned()));
-    let mut cluster = Cluster::connect(&access).await?;
+async fn connect(
+    args: &ConsumeArgs,
+    read_timeout: &Rc<ReadTimeout>,
+) -> Result<(Fetcher, Option<GroupMember>), CliError> {
+    let conn_config = args.at.conn_config()?;
+    read_timeout.set_wait_reason(Some("no broker has answered yet".to_owned()));
+    let mut cluster = Cluster::connect(&conn_config).await?;
     let topic = cluster.topic(&args.topic).await?;
     for partition in &args.partitions {
-        topic.expect_partition(*partition)?;
+        topic.check_partition(*partition)?;
     }
-    let wanted: Vec<i32> = match args.partitions.is_empty() {
+    let requested: Vec<i32> = match args.partitions.is_empty() {
         true => topic.leaders.keys().copied().collect(),
         false => args.partitions.clone(),
     };
-    let mut reader = Reader::new(cluster, topic, args, Rc::clone(patience));
+    let mut fetcher = Fetcher::new(cluster, topic, args, Rc::clone(read_timeout));
     let Some(group) = &args.group else {
-        reader.read_from(&wanted, &BTreeMap::new());
-        return Ok((reader, None));
+        fetcher.assign(&requested, &BTreeMap::new());
+        return Ok((fetcher, None));
     };
-    let mut own = Cluster::connect(&access).await?;
+    let mut group_cluster = Cluster::connect(&conn_config).await?;
     // So that it knows the others when this broker goes.
-    own.metadata(&[]).await?;
+    group_cluster.metadata(&[]).await?;
     Ok((
-        reader,
-        Some(Member::new(own, group, &args.topic, Rc::clone(patience))),
+        fetcher,
+        Some(GroupMember::new(
+            group_cluster,
+            group,
+            &args.topic,
+            Rc::clone(read_timeout),
+        )),
     ))
 }
 
-async fn in_group(
-    mut member: Member,
-    reader: &mut Reader,
+async fn consume_in_group(
+    mut member: GroupMember,
+    fetcher: &mut Fetcher,
     printer: &mut Printer,
-    patience: &Patience,
+    read_timeout: &ReadTimeout,
     interrupt: &mut Interrupt,
-) -> Result<(), Failure> {
+) -> Result<(), CliError> {
     loop {
-        let read = Read::default();
-        let turn = turn(&mut member, reader, printer, &read);
-        match patience.within(interrupt, turn).await {
-            Ok(Some(Share::Rebalanced)) => {}
-            Ok(Some(Share::Lost)) => member.forget(),
-            Ok(Some(Share::Done) | None) => return take_leave(&mut member, &read, FAREWELL).await,
-            Err(failure) => {
-                if let Err(also) = take_leave(&mut member, &read, HASTY_FAREWELL).await {
-                    tell(&also.to_string());
+        let consumed = ConsumedOffsets::default();
+        let task = run_generation(&mut member, fetcher, printer, &consumed);
+        match read_timeout.run(interrupt, task).await {
+            Ok(Some(GenerationEnd::Rebalanced)) => {}
+            Ok(Some(GenerationEnd::Lost)) => member.reset_generation(),
+            Ok(Some(GenerationEnd::Done) | None) => {
+                return commit_and_leave(&mut member, &consumed, CLOSE_TIMEOUT).await;
+            }
+            Err(error) => {
+                if let Err(close_error) =
+                    commit_and_leave(&mut member, &consumed, CLOSE_ON_ERROR_TIMEOUT).await
+                {
+                    eprint(&close_error.to_string());
                 }
-                return Err(failure);
+                return Err(error);
             }
         }
     }
 }
 
 /// Commits what was printed and leaves. A coordinator that is gone is not waited for: the group will miss this member.
-async fn take_leave(member: &mut Member, read: &Read, limit: Duration) -> Result<(), Failure> {
-    let mut committed = Err(Failure::Refused(format!(
+async fn commit_and_leave(
+    member: &mut GroupMember,
+    consumed: &ConsumedOffsets,
+    close_timeout: Duration,
+) -> Result<(), CliError> {
+    let mut committed = Err(CliError::Failed(format!(
         "what was read last may not be committed: the group did not answer within {} s",
-        limit.as_secs_f64()
+        close_timeout.as_secs_f64()
     )));
-    let words = async {
-        committed = member.commit(read.take()).await;
+    let close = async {
+        committed = member.commit(consumed.take()).await;
         member.leave().await;
     };
-    let _ = timeout(limit, words).await;
+    let _ = timeout(close_timeout, close).await;
     committed
 }
 
 /// Why a member's share of the partitions ended.
-enum Share {
+enum GenerationEnd {
     /// Others came or went.
     Rebalanced,
     /// The group no longer knows this member.
@@ -149,66 +170,75 @@ enum Share {
 }
 
 /// Joins, and reads until others come or go.
-async fn turn(
-    member: &mut Member,
-    reader: &mut Reader,
+async fn run_generation(
+    member: &mut GroupMember,
+    fetcher: &mut Fetcher,
     printer: &mut Printer,
-    read: &Read,
-) -> Result<Share, Failure> {
+    consumed: &ConsumedOffsets,
+) -> Result<GenerationEnd, CliError> {
     let partitions = member.join().await?;
-    tell(&format!(
+    eprint(&format!(
         "member {} of {}: partitions {partitions:?}",
         member.id(),
         member.group()
     ));
-    reader.read_from(&partitions, &member.positions(&partitions).await?);
+    fetcher.assign(&partitions, &member.fetch_committed(&partitions).await?);
     // Side by side: a coordinator that is silent holds up no record.
-    let ended = tokio::select! {
-        printed = print_all(reader, printer, read) => printed.map(|()| Share::Done)?,
-        ended = stay(member, read) => ended?,
+    let outcome = tokio::select! {
+        printed = print_all(fetcher, printer, consumed) => printed.map(|()| GenerationEnd::Done)?,
+        outcome = heartbeat_loop(member, consumed) => outcome?,
     };
-    if matches!(ended, Share::Rebalanced) {
+    if matches!(outcome, GenerationEnd::Rebalanced) {
         // Before others take the partitions over; what is refused is read once more.
-        let _ = member.commit(read.clone().into_inner()).await;
+        let _ = member.commit(consumed.clone().into_inner()).await;
     }
-    Ok(ended)
+    Ok(outcome)
 }
 
 /// Says that it lives, and commits, until others come or go.
-async fn stay(member: &mut Member, read: &Read) -> Result<Share, Failure> {
-    let (mut heartbeat, mut commit) = (ticks(HEARTBEAT), ticks(COMMIT));
+async fn heartbeat_loop(
+    member: &mut GroupMember,
+    consumed: &ConsumedOffsets,
+) -> Result<GenerationEnd, CliError> {
+    let (mut heartbeat, mut commit) = (ticker(HEARTBEAT_INTERVAL), ticker(COMMIT_INTERVAL));
     loop {
         tokio::select! {
-            _ = commit.tick() => member.commit(read.clone().into_inner()).await?,
+            _ = commit.tick() => member.commit(consumed.clone().into_inner()).await?,
             _ = heartbeat.tick() => match member.heartbeat().await? {
-                Standing::Stable => {}
-                Standing::Rebalancing => return Ok(Share::Rebalanced),
-                Standing::Unknown => return Ok(Share::Lost),
+                HeartbeatOutcome::Stable => {}
+                HeartbeatOutcome::Rebalancing => return Ok(GenerationEnd::Rebalanced),
+                HeartbeatOutcome::UnknownMember => return Ok(GenerationEnd::Lost),
             },
         }
     }
 }
 
 /// Reads and prints until it is enough.
-async fn print_all(reader: &mut Reader, printer: &mut Printer, read: &Read) -> Result<(), Failure> {
-    while !printer.has_enough(reader) {
+async fn print_all(
+    fetcher: &mut Fetcher,
+    printer: &mut Printer,
+    consumed: &ConsumedOffsets,
+) -> Result<(), CliError> {
+    while !printer.is_done(fetcher) {
         // Heartbeats and Ctrl-C get their turn also where the output is slow to take a large answer.
         tokio::task::yield_now().await;
-        let records = reader.next().await?;
+        let records = fetcher.poll().await?;
         let printed = printer.print(&records);
-        let mut read = read.borrow_mut();
+        let mut consumed = consumed.borrow_mut();
         match (records.get(printed), records.last()) {
             // The rest belongs to whoever reads next.
-            (Some(next), _) => drop(read.insert(next.partition, next.offset)),
+            (Some(next), _) => drop(consumed.insert(next.partition, next.offset)),
             // All partitions are looked at once an answer, not once a batch.
-            (None, Some(last)) if reader.has_unread() => drop(read.insert(last.partition, last.offset + 1)),
-            (None, _) => read.extend(reader.positions()),
+            (None, Some(last)) if fetcher.has_buffered() => {
+                consumed.insert(last.partition, last.offset + 1);
+            }
+            (None, _) => consumed.extend(fetcher.positions()),
         }
     }
     Ok(())
 }
 
-fn ticks(period: Duration) -> Interval {
+fn ticker(period: Duration) -> Interval {
     let mut ticks = interval(period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks
@@ -216,40 +246,42 @@ fn ticks(period: Duration) -> Interval {
 
 /// Writes records and knows when there are enough.
 struct Printer {
-    template: Option<Template>,
+    template: Option<RecordFormat>,
     style: Style,
-    most: Option<u64>,
-    patience: Rc<Patience>,
-    reader_gone: bool,
+    max_messages: Option<u64>,
+    read_timeout: Rc<ReadTimeout>,
+    stdout_closed: bool,
 }
 
 impl Printer {
-    fn new(args: &ConsumeArgs, style: Style, patience: Rc<Patience>) -> Self {
+    fn new(args: &ConsumeArgs, style: Style, read_timeout: Rc<ReadTimeout>) -> Self {
         Self {
             template: args.format.clone(),
             style,
-            most: args.max_messages,
-            patience,
-            reader_gone: false,
+            max_messages: args.max_messages,
+            read_timeout,
+            stdout_closed: false,
         }
     }
 
-    fn has_enough(&self, reader: &Reader) -> bool {
-        self.reader_gone
-            || self.most.is_some_and(|most| most <= self.patience.printed())
-            || reader.is_at_end()
+    fn is_done(&self, fetcher: &Fetcher) -> bool {
+        self.stdout_closed
+            || self
+                .max_messages
+                .is_some_and(|max| max <= self.read_timeout.printed())
+            || fetcher.is_at_end()
     }
 
     /// Writes as many of these as are wanted, and gives their number; none where nobody reads what is written.
-    fn print(&mut self, records: &[Record]) -> usize {
+    fn print(&mut self, records: &[ConsumerRecord]) -> usize {
         if records.is_empty() {
             return 0;
         }
-        self.patience.renew(0);
+        self.read_timeout.record_progress(0);
         let mut text = Vec::new();
         let left = self
-            .most
-            .map_or(u64::MAX, |most| most.saturating_sub(self.patience.printed()));
+            .max_messages
+            .map_or(u64::MAX, |max| max.saturating_sub(self.read_timeout.printed()));
         let take = usize::try_from(left).unwrap_or(usize::MAX).min(records.len());
         for record in records.iter().take(take) {
             match (self.style, &self.template) {
@@ -264,12 +296,16 @@ impl Printer {
                 }
             }
         }
-        if Answers.write_all(&text).and_then(|()| Answers.flush()).is_err() {
+        if TrackedStdout
+            .write_all(&text)
+            .and_then(|()| TrackedStdout.flush())
+            .is_err()
+        {
             // A reader that has gone away has read enough. What it did not take in must not be committed as read.
-            self.reader_gone = true;
+            self.stdout_closed = true;
             return 0;
         }
-        self.patience.renew(take as u64);
+        self.read_timeout.record_progress(take as u64);
         take
     }
 }

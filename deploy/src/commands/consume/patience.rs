@@ -8,45 +8,45 @@ use host::{Clock, OsClock};
 use ids::Moment;
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 use crate::terminal::interrupt::Interrupt;
-use crate::terminal::table::counted;
+use crate::terminal::table::pluralize;
 
 /// How often the time without records is looked at.
-const GLANCE: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What is left of it, and how many records have come.
-pub struct Patience {
+pub struct ReadTimeout {
     clock: OsClock,
     /// Endless without it.
     limit: Option<Duration>,
-    last: Cell<Moment>,
+    last_record_at: Cell<Moment>,
     printed: Cell<u64>,
-    busy_with: RefCell<Option<String>>,
+    wait_reason: RefCell<Option<String>>,
 }
 
-impl Patience {
+impl ReadTimeout {
     /// Begins now.
     pub fn new(limit: Option<Duration>) -> Self {
         let clock = OsClock::new();
         Self {
             limit,
-            last: Cell::new(clock.now()),
+            last_record_at: Cell::new(clock.now()),
             printed: Cell::new(0),
-            busy_with: RefCell::default(),
+            wait_reason: RefCell::default(),
             clock,
         }
     }
 
     /// Records have come, of which so many were printed.
-    pub fn renew(&self, printed: u64) {
-        self.last.set(self.clock.now());
+    pub fn record_progress(&self, printed: u64) {
+        self.last_record_at.set(self.clock.now());
         self.printed.set(self.printed.get() + printed);
     }
 
     /// What keeps records from coming, which is told when it took too long; nothing where they just do not come.
-    pub fn is_busy_with(&self, what: Option<String>) {
-        self.busy_with.replace(what);
+    pub fn set_wait_reason(&self, what: Option<String>) {
+        self.wait_reason.replace(what);
     }
 
     /// How many records were printed.
@@ -58,34 +58,34 @@ impl Patience {
     ///
     /// # Errors
     /// When no record came for too long, or `work` failed.
-    pub async fn within<T>(
+    pub async fn run<T>(
         &self,
         interrupt: &mut Interrupt,
-        work: impl Future<Output = Result<T, Failure>>,
-    ) -> Result<Option<T>, Failure> {
-        let mut glance = interval(GLANCE);
-        glance.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        work: impl Future<Output = Result<T, CliError>>,
+    ) -> Result<Option<T>, CliError> {
+        let mut ticker = interval(CHECK_INTERVAL);
+        ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
         tokio::pin!(work);
         loop {
             tokio::select! {
                 done = &mut work => return done.map(Some),
-                _ = glance.tick() => self.lose()?,
-                () = interrupt.next() => return Ok(None),
+                _ = ticker.tick() => self.check_expired()?,
+                () = interrupt.recv() => return Ok(None),
             }
         }
     }
 
-    fn lose(&self) -> Result<(), Failure> {
-        let silent = self.clock.now().since(self.last.get());
+    fn check_expired(&self) -> Result<(), CliError> {
+        let idle = self.clock.now().since(self.last_record_at.get());
         match self.limit {
-            Some(limit) if limit < silent => {
-                let busy = self.busy_with.borrow();
-                let why = busy
+            Some(limit) if limit < idle => {
+                let wait_reason = self.wait_reason.borrow();
+                let reason = wait_reason
                     .as_ref()
                     .map_or_else(String::new, |what| format!("; it waited: {what}"));
-                let (limit, read) = (limit.as_secs_f64(), counted(self.printed(), "record"));
-                Err(Failure::Refused(format!(
-                    "no record for {limit} s; {read} read{why}"
+                let (limit, read) = (limit.as_secs_f64(), pluralize(self.printed(), "record"));
+                Err(CliError::Failed(format!(
+                    "no record for {limit} s; {read} read{reason}"
                 )))
             }
             _ => Ok(()),

@@ -7,47 +7,47 @@ use std::collections::BTreeMap;
 const VERSION: i16 = 0;
 
 /// A subscription to topics.
-pub fn subscription(topics: &[&str]) -> Vec<u8> {
+pub fn encode_subscription(topics: &[&str]) -> Vec<u8> {
     let mut out = VERSION.to_be_bytes().to_vec();
     put_length(&mut out, topics.len());
-    topics.iter().for_each(|topic| put_text(&mut out, topic));
+    topics.iter().for_each(|topic| put_string(&mut out, topic));
     out.extend((-1_i32).to_be_bytes());
     out
 }
 
 /// The topics of a subscription of any version; none where the bytes are none.
-pub fn subscribed(bytes: &[u8]) -> Vec<String> {
+pub fn decode_subscription(bytes: &[u8]) -> Vec<String> {
     let read = || -> Option<Vec<String>> {
         let mut left = Cursor(bytes);
         left.i16()?;
         let count = left.length()?;
-        (0..count).map(|_| left.text()).collect()
+        (0..count).map(|_| left.string()).collect()
     };
     read().unwrap_or_default()
 }
 
 /// An assignment of partitions, by topic.
-pub fn assignment(partitions: &BTreeMap<String, Vec<i32>>) -> Vec<u8> {
+pub fn encode_assignment(partitions: &BTreeMap<String, Vec<i32>>) -> Vec<u8> {
     let mut out = VERSION.to_be_bytes().to_vec();
     put_length(&mut out, partitions.len());
     for (topic, partitions) in partitions {
-        put_text(&mut out, topic);
+        put_string(&mut out, topic);
         put_length(&mut out, partitions.len());
-        partitions.iter().for_each(|one| out.extend(one.to_be_bytes()));
+        partitions.iter().for_each(|item| out.extend(item.to_be_bytes()));
     }
     out.extend((-1_i32).to_be_bytes());
     out
 }
 
 /// The partitions of an assignment of any version, by topic; none where the bytes are none, as for a member that got nothing.
-pub fn assigned(bytes: &[u8]) -> BTreeMap<String, Vec<i32>> {
+pub fn decode_assignment(bytes: &[u8]) -> BTreeMap<String, Vec<i32>> {
     let read = || -> Option<BTreeMap<String, Vec<i32>>> {
         let mut left = Cursor(bytes);
         left.i16()?;
         let count = left.length()?;
         let mut found: BTreeMap<String, Vec<i32>> = BTreeMap::new();
         for _ in 0..count {
-            let topic = left.text()?;
+            let topic = left.string()?;
             let count = left.length()?;
             let partitions: Option<Vec<i32>> = (0..count).map(|_| left.i32()).collect();
             found.entry(topic).or_default().extend(partitions?);
@@ -59,37 +59,37 @@ pub fn assigned(bytes: &[u8]) -> BTreeMap<String, Vec<i32>> {
 
 /// Kafka's range assignor: of each topic, every member that wants it gets a run of neighbours; the first ones get one
 /// more where it does not come out even.
-pub fn range(
+pub fn range_assign(
     members: &BTreeMap<String, Vec<String>>,
     counts: &BTreeMap<String, i32>,
 ) -> BTreeMap<String, BTreeMap<String, Vec<i32>>> {
-    let mut shares: BTreeMap<String, BTreeMap<String, Vec<i32>>> = members
+    let mut assignments: BTreeMap<String, BTreeMap<String, Vec<i32>>> = members
         .keys()
         .map(|member| (member.clone(), BTreeMap::new()))
         .collect();
     for (topic, count) in counts {
-        let wanting: Vec<&String> = members
+        let subscribers: Vec<&String> = members
             .iter()
             .filter(|(_, topics)| topics.contains(topic))
             .map(|(member, _)| member)
             .collect();
-        let Ok(among) = i32::try_from(wanting.len()) else {
+        let Ok(member_count) = i32::try_from(subscribers.len()) else {
             continue;
         };
-        if among == 0 {
+        if member_count == 0 {
             continue;
         }
-        let (each, more) = (count / among, count % among);
+        let (per_member, extra) = (count / member_count, count % member_count);
         let mut next = 0;
-        for (index, member) in (0_i32..).zip(wanting) {
-            let end = next + each + i32::from(index < more);
-            if let Some(share) = shares.get_mut(member).filter(|_| next < end) {
-                share.insert(topic.clone(), (next..end).collect());
+        for (index, member) in (0_i32..).zip(subscribers) {
+            let end = next + per_member + i32::from(index < extra);
+            if let Some(assignment) = assignments.get_mut(member).filter(|_| next < end) {
+                assignment.insert(topic.clone(), (next..end).collect());
             }
             next = end;
         }
     }
-    shares
+    assignments
 }
 
 fn put_length(out: &mut Vec<u8>, length: usize) {
@@ -97,7 +97,7 @@ fn put_length(out: &mut Vec<u8>, length: usize) {
     out.extend(length.to_be_bytes());
 }
 
-fn put_text(out: &mut Vec<u8>, text: &str) {
+fn put_string(out: &mut Vec<u8>, text: &str) {
     let length = i16::try_from(text.len()).expect("a topic's name has at most 249 characters");
     out.extend(length.to_be_bytes());
     out.extend(text.as_bytes());
@@ -127,7 +127,7 @@ impl Cursor<'_> {
         (count <= self.0.len()).then_some(count)
     }
 
-    fn text(&mut self) -> Option<String> {
+    fn string(&mut self) -> Option<String> {
         let size = usize::try_from(self.i16()?).ok()?;
         let (taken, left) = self.0.split_at_checked(size)?;
         self.0 = left;
@@ -141,22 +141,28 @@ mod tests {
 
     #[test]
     fn subscriptions_and_assignments_read_back_as_written() {
-        assert_eq!(subscribed(&subscription(&["a", "b"])), ["a", "b"]);
+        assert_eq!(decode_subscription(&encode_subscription(&["a", "b"])), ["a", "b"]);
         let partitions = BTreeMap::from([("a".to_owned(), vec![0, 2]), ("b".to_owned(), vec![])]);
-        assert_eq!(assigned(&assignment(&partitions)), partitions);
+        assert_eq!(decode_assignment(&encode_assignment(&partitions)), partitions);
     }
 
     #[test]
     fn a_subscription_is_what_kafkas_consumers_read() {
         let golden = [0, 0, 0, 0, 0, 1, 0, 1, b'a', 0xff, 0xff, 0xff, 0xff];
-        assert_eq!(subscription(&["a"]), golden);
+        assert_eq!(encode_subscription(&["a"]), golden);
     }
 
     #[test]
     fn bytes_that_claim_more_than_they_hold_are_nothing() {
-        assert_eq!(subscribed(&[0, 0, 0x7f, 0xff, 0xff, 0xff]), Vec::<String>::new());
-        assert_eq!(assigned(&[]), BTreeMap::new());
-        assert_eq!(assigned(&[0, 0, 0, 0, 0, 1, 0, 9, b'a']), BTreeMap::new());
+        assert_eq!(
+            decode_subscription(&[0, 0, 0x7f, 0xff, 0xff, 0xff]),
+            Vec::<String>::new()
+        );
+        assert_eq!(decode_assignment(&[]), BTreeMap::new());
+        assert_eq!(
+            decode_assignment(&[0, 0, 0, 0, 0, 1, 0, 9, b'a']),
+            BTreeMap::new()
+        );
     }
 
     #[test]
@@ -168,19 +174,19 @@ mod tests {
             ("m3".to_owned(), wants(&["a"])),
         ]);
         let counts = BTreeMap::from([("a".to_owned(), 7), ("b".to_owned(), 2)]);
-        let shares = range(&members, &counts);
+        let assignments = range_assign(&members, &counts);
         assert_eq!(
-            shares["m1"],
+            assignments["m1"],
             BTreeMap::from([("a".to_owned(), vec![0, 1, 2]), ("b".to_owned(), vec![0, 1])])
         );
-        assert_eq!(shares["m2"]["a"], [3, 4]);
-        assert_eq!(shares["m3"]["a"], [5, 6]);
+        assert_eq!(assignments["m2"]["a"], [3, 4]);
+        assert_eq!(assignments["m3"]["a"], [5, 6]);
     }
 
     #[test]
     fn more_members_than_partitions_leave_some_with_nothing() {
         let members: BTreeMap<_, _> = (0..3).map(|n| (format!("m{n}"), vec!["a".to_owned()])).collect();
-        let shares = range(&members, &BTreeMap::from([("a".to_owned(), 1)]));
-        assert_eq!((shares["m0"]["a"].len(), shares["m2"].len()), (1, 0));
+        let assignments = range_assign(&members, &BTreeMap::from([("a".to_owned(), 1)]));
+        assert_eq!((assignments["m0"]["a"].len(), assignments["m2"].len()), (1, 0));
     }
 }

@@ -16,122 +16,128 @@ use wire::batch::Batch;
 use wire::messages::fetch::{FetchPartition, FetchTopic};
 use wire::messages::{FetchRequest, FetchResponse};
 
-use super::aborted::Aborted;
+use super::aborted::AbortedTransactions;
 use super::args::ConsumeArgs;
-use super::patience::Patience;
-use super::record::{Fetched, Record, records_of};
-use super::track::Track;
-use crate::cluster::again::{Again, PAUSE};
+use super::patience::ReadTimeout;
+use super::record::{ConsumerRecord, FetchedBatch, decode_records};
+use super::track::PartitionPosition;
+use crate::cluster::again::{RETRY_BACKOFF, Retry};
 use crate::cluster::client::Client;
-use crate::cluster::offsets::{self, Isolation, Place, Span, Told};
-use crate::cluster::refusal::refuse;
-use crate::cluster::shortage::no_leader;
-use crate::cluster::{Cluster, Topic};
-use crate::outcome::Failure;
-use crate::terminal::tell;
+use crate::cluster::offsets::{self, IsolationLevel, OffsetResults, OffsetSpec, PartitionOffsets};
+use crate::cluster::refusal::check_error;
+use crate::cluster::shortage::no_leader_message;
+use crate::cluster::{Cluster, TopicLeaders};
+use crate::outcome::CliError;
+use crate::terminal::eprint;
 
 /// How long a broker may wait for something to give.
-const WAIT_MS: i32 = 500;
+const FETCH_MAX_WAIT_MS: i32 = 500;
 
 /// After how long a leader is silent, and others are asked whether it still leads.
-const SILENT_AFTER: Duration = Duration::from_millis(1500);
+const UNRESPONSIVE_AFTER: Duration = Duration::from_millis(1500);
 
 /// How much one partition, and one answer, may give at once.
-const PARTITION_BYTES: i32 = 1 << 20;
-const ANSWER_BYTES: i32 = 50 << 20;
+const PARTITION_FETCH_BYTES: i32 = 1 << 20;
+const FETCH_MAX_BYTES: i32 = 50 << 20;
 
 /// What a leader is asked in one turn.
 #[derive(Default)]
-struct Asked {
+struct InFlightFetch {
     /// How long it was waited for; not while records were printed, which may take any time.
     waited: Duration,
     /// What these partitions hold.
-    spans: Vec<i32>,
+    offset_lookups: Vec<i32>,
     /// For the records of these, from these offsets.
-    records: BTreeMap<i32, i64>,
+    fetch_offsets: BTreeMap<i32, i64>,
 }
 
-type Answered = Result<(Client, Told<Span>, FetchResponse), Failure>;
+type FetchResult = Result<(Client, OffsetResults<PartitionOffsets>, FetchResponse), CliError>;
 
 /// Reads partitions of one topic.
-pub struct Reader {
+pub struct Fetcher {
     cluster: Cluster,
-    topic: Topic,
-    start: Place,
+    topic: TopicLeaders,
+    start: OffsetSpec,
     stops_at_end: bool,
-    isolation: Isolation,
-    tracks: BTreeMap<i32, Track>,
+    isolation: IsolationLevel,
+    partitions: BTreeMap<i32, PartitionPosition>,
     /// By leader.
-    asked: BTreeMap<i32, Asked>,
-    turns: FuturesUnordered<LocalBoxFuture<'static, (i32, Answered)>>,
+    in_flight: BTreeMap<i32, InFlightFetch>,
+    requests: FuturesUnordered<LocalBoxFuture<'static, (i32, FetchResult)>>,
     /// Batches that were fetched and are not read to their end, with their partitions.
-    unread: VecDeque<(i32, Result<Fetched, String>)>,
+    buffered: VecDeque<(i32, Result<FetchedBatch, String>)>,
     /// All damage that was met, also in partitions that others read now.
-    damage: Vec<String>,
+    corruption_errors: Vec<String>,
     clock: OsClock,
     /// When leaders were last looked up.
-    looked_up: Moment,
-    again: Again,
-    patience: Rc<Patience>,
+    metadata_refreshed_at: Moment,
+    retry: Retry,
+    read_timeout: Rc<ReadTimeout>,
 }
 
-impl Reader {
+impl Fetcher {
     /// Of this topic, from where and how far the options say.
-    pub fn new(cluster: Cluster, topic: Topic, args: &ConsumeArgs, patience: Rc<Patience>) -> Self {
+    pub fn new(
+        cluster: Cluster,
+        topic: TopicLeaders,
+        args: &ConsumeArgs,
+        read_timeout: Rc<ReadTimeout>,
+    ) -> Self {
         Self {
             cluster,
             topic,
             start: args.start(),
             stops_at_end: args.exit_at_end,
             isolation: args.isolation,
-            tracks: BTreeMap::new(),
-            asked: BTreeMap::new(),
-            turns: FuturesUnordered::new(),
-            unread: VecDeque::new(),
-            damage: Vec::new(),
+            partitions: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
+            requests: FuturesUnordered::new(),
+            buffered: VecDeque::new(),
+            corruption_errors: Vec::new(),
             clock: OsClock::new(),
-            looked_up: Moment::default(),
-            again: Again::every(PAUSE),
-            patience,
+            metadata_refreshed_at: Moment::default(),
+            retry: Retry::every(RETRY_BACKOFF),
+            read_timeout,
         }
     }
 
     /// From now on these partitions, from these offsets; where none is given, from where the options say.
-    pub fn read_from(&mut self, partitions: &[i32], committed: &BTreeMap<i32, i64>) {
-        let track = |one: &i32| Track::new(committed.get(one).copied(), self.start, self.stops_at_end);
-        self.tracks = partitions.iter().map(|one| (*one, track(one))).collect();
-        self.unread.clear();
-        self.asked.clear();
+    pub fn assign(&mut self, partitions: &[i32], committed: &BTreeMap<i32, i64>) {
+        let state =
+            |item: &i32| PartitionPosition::new(committed.get(item).copied(), self.start, self.stops_at_end);
+        self.partitions = partitions.iter().map(|item| (*item, state(item))).collect();
+        self.buffered.clear();
+        self.in_flight.clear();
         // The connections go with the questions on them.
-        self.turns.clear();
+        self.requests.clear();
     }
 
     /// The offsets that are read next, as far as they may be committed: a typing error must not become a group's place.
     pub fn positions(&self) -> impl Iterator<Item = (i32, i64)> {
-        let known = self.tracks.iter().filter(|(_, track)| track.is_confirmed);
-        known.filter_map(|(partition, track)| Some((*partition, track.position?)))
+        let known = self.partitions.iter().filter(|(_, state)| state.is_validated);
+        known.filter_map(|(partition, state)| Some((*partition, state.position?)))
     }
 
     /// Whether something is left of the last answer.
-    pub fn has_unread(&self) -> bool {
-        !self.unread.is_empty()
+    pub fn has_buffered(&self) -> bool {
+        !self.buffered.is_empty()
     }
 
     /// Whether nothing more is to be read, or can be.
     pub fn is_at_end(&self) -> bool {
-        let is_done = |track: &Track| track.is_damaged || self.stops_at_end && track.is_at_end();
+        let is_done = |state: &PartitionPosition| state.is_corrupt || self.stops_at_end && state.is_at_end();
         // A member without partitions may get some.
-        (self.stops_at_end || !self.tracks.is_empty()) && self.tracks.values().all(is_done)
+        (self.stops_at_end || !self.partitions.is_empty()) && self.partitions.values().all(is_done)
     }
 
     /// Whether everything could be read.
     ///
     /// # Errors
     /// With what is damaged.
-    pub fn expect_sound(&self) -> Result<(), Failure> {
-        match self.damage.is_empty() {
+    pub fn check_no_corruption(&self) -> Result<(), CliError> {
+        match self.corruption_errors.is_empty() {
             true => Ok(()),
-            false => Err(Failure::Refused(self.damage.join("\n"))),
+            false => Err(CliError::Failed(self.corruption_errors.join("\n"))),
         }
     }
 
@@ -139,225 +145,248 @@ impl Reader {
     ///
     /// # Errors
     /// When the topic is gone, or a leader refuses for good.
-    pub async fn next(&mut self) -> Result<Vec<Record>, Failure> {
-        if self.unread.is_empty() {
-            self.mind_trouble().await?;
-            self.ask_idle_leaders();
-            let began = self.clock.now();
-            let turn = timeout(PAUSE, self.turns.next()).await;
-            let waited = self.clock.now().since(began);
-            self.asked.values_mut().for_each(|asked| asked.waited += waited);
-            match turn {
-                Ok(Some((leader, answered))) => self.take_in(leader, answered)?,
-                Ok(None) => sleep(PAUSE).await,
+    pub async fn poll(&mut self) -> Result<Vec<ConsumerRecord>, CliError> {
+        if self.buffered.is_empty() {
+            self.maybe_refresh_metadata().await?;
+            self.send_fetches();
+            let started = self.clock.now();
+            let task = timeout(RETRY_BACKOFF, self.requests.next()).await;
+            let waited = self.clock.now().since(started);
+            self.in_flight
+                .values_mut()
+                .for_each(|in_flight| in_flight.waited += waited);
+            match task {
+                Ok(Some((leader, result))) => self.handle_result(leader, result)?,
+                Ok(None) => sleep(RETRY_BACKOFF).await,
                 Err(_) => {}
             }
         }
-        Ok(self.read_on())
+        Ok(self.drain_buffered())
     }
 
     /// Says what is waited for, and meanwhile looks now and then who leads.
-    async fn mind_trouble(&mut self) -> Result<(), Failure> {
-        let trouble = |(partition, track): (&i32, &Track)| {
-            let silent = || {
+    async fn maybe_refresh_metadata(&mut self) -> Result<(), CliError> {
+        let problem = |(partition, state): (&i32, &PartitionPosition)| {
+            let unresponsive = || {
                 let leader = self.topic.leader(*partition)?;
-                let is_silent = SILENT_AFTER < self.asked.get(&leader)?.waited;
-                is_silent.then(|| {
+                let is_unresponsive = UNRESPONSIVE_AFTER < self.in_flight.get(&leader)?.waited;
+                is_unresponsive.then(|| {
                     format!(
                         "broker {leader}, which leads {}-{partition}, is silent",
                         self.topic.name
                     )
                 })
             };
-            track.trouble.clone().or_else(silent)
+            state.last_error.clone().or_else(unresponsive)
         };
-        let why = self.tracks.iter().find_map(trouble);
-        let held =
-            |(partition, track): (&i32, &Track)| Some(held(&self.topic.name, *partition, track.held_from?));
-        self.patience
-            .is_busy_with(why.clone().or_else(|| self.tracks.iter().find_map(held)));
-        let Some(why) = why else {
-            self.again.is_well();
+        let reason = self.partitions.iter().find_map(problem);
+        let blocked = |(partition, state): (&i32, &PartitionPosition)| {
+            Some(blocked_message(&self.topic.name, *partition, state.blocked_from?))
+        };
+        self.read_timeout.set_wait_reason(
+            reason
+                .clone()
+                .or_else(|| self.partitions.iter().find_map(blocked)),
+        );
+        let Some(reason) = reason else {
+            self.retry.reset_progress();
             return Ok(());
         };
-        self.again.still(&why);
-        if self.clock.now().since(self.looked_up) < PAUSE {
+        self.retry.report_waiting(&reason);
+        if self.clock.now().since(self.metadata_refreshed_at) < RETRY_BACKOFF {
             return Ok(());
         }
         match self.cluster.topic(&self.topic.name).await {
-            Ok(topic) => self.follow(topic),
-            Err(failure) if failure.is_passing() => {}
-            Err(failure) => return Err(failure),
+            Ok(topic) => self.update_metadata(topic),
+            Err(error) if error.is_transient() => {}
+            Err(error) => return Err(error),
         }
-        self.looked_up = self.clock.now();
-        self.tracks.values_mut().for_each(|track| track.rests = false);
+        self.metadata_refreshed_at = self.clock.now();
+        self.partitions
+            .values_mut()
+            .for_each(|state| state.awaits_metadata = false);
         Ok(())
     }
 
-    fn follow(&mut self, topic: Topic) {
+    fn update_metadata(&mut self, topic: TopicLeaders) {
         if topic.id != self.topic.id {
-            tell(&format!(
+            eprint(&format!(
                 "{} was deleted and made anew; going on at its beginning",
                 topic.name
             ));
             let partitions: Vec<i32> = self
-                .tracks
+                .partitions
                 .keys()
                 .copied()
-                .filter(|one| topic.leaders.contains_key(one))
+                .filter(|item| topic.leaders.contains_key(item))
                 .collect();
-            self.start = Place::Beginning;
-            self.read_from(&partitions, &BTreeMap::new());
+            self.start = OffsetSpec::Earliest;
+            self.assign(&partitions, &BTreeMap::new());
         }
         self.topic = topic;
     }
 
-    fn ask_idle_leaders(&mut self) {
-        let mut by_leader: BTreeMap<i32, Asked> = BTreeMap::new();
-        for (partition, track) in self
-            .tracks
+    fn send_fetches(&mut self) {
+        let mut by_leader: BTreeMap<i32, InFlightFetch> = BTreeMap::new();
+        for (partition, state) in self
+            .partitions
             .iter_mut()
-            .filter(|(_, track)| !track.rests && !track.is_damaged)
+            .filter(|(_, state)| !state.awaits_metadata && !state.is_corrupt)
         {
             match (
                 self.topic.leader(*partition),
-                track.position.filter(|_| !track.needs_span),
+                state.position.filter(|_| !state.needs_offsets),
             ) {
-                (None, _) => track.put_off(no_leader(&self.topic.name, *partition)),
-                (Some(leader), _) if self.asked.contains_key(&leader) => {}
-                (Some(leader), None) => by_leader.entry(leader).or_default().spans.push(*partition),
+                (None, _) => state.back_off(no_leader_message(&self.topic.name, *partition)),
+                (Some(leader), _) if self.in_flight.contains_key(&leader) => {}
+                (Some(leader), None) => by_leader
+                    .entry(leader)
+                    .or_default()
+                    .offset_lookups
+                    .push(*partition),
                 (Some(leader), Some(offset)) => drop(
                     by_leader
                         .entry(leader)
                         .or_default()
-                        .records
+                        .fetch_offsets
                         .insert(*partition, offset),
                 ),
             }
         }
-        for (leader, asked) in by_leader {
-            let (client, name, start) = (self.cluster.take(leader), self.topic.name.clone(), self.start);
-            let (unknown, isolation) = (asked.spans.clone(), self.isolation);
-            let question = question(&self.topic, &asked.records, isolation);
-            let turn = async move {
+        for (leader, in_flight) in by_leader {
+            let (client, name, start) = (self.cluster.checkout(leader), self.topic.name.clone(), self.start);
+            let (lookups, isolation) = (in_flight.offset_lookups.clone(), self.isolation);
+            let request = fetch_request(&self.topic, &in_flight.fetch_offsets, isolation);
+            let task = async move {
                 let mut client = client.await?;
-                let spans = offsets::spans(&mut client, &name, &unknown, start, isolation).await?;
-                let fetched = match question {
-                    Some(question) => client.ask(17, &question).await?.1,
+                let ranges = offsets::query_leader(&mut client, &name, &lookups, start, isolation).await?;
+                let fetched = match request {
+                    Some(request) => client.call(17, &request).await?.1,
                     None => FetchResponse::default(),
                 };
-                Ok((client, spans, fetched))
+                Ok((client, ranges, fetched))
             };
-            self.turns.push(Box::pin(async move { (leader, turn.await) }));
-            self.asked.insert(leader, asked);
+            self.requests.push(Box::pin(async move { (leader, task.await) }));
+            self.in_flight.insert(leader, in_flight);
         }
     }
 
-    fn take_in(&mut self, leader: i32, answered: Answered) -> Result<(), Failure> {
-        let mut asked = self.asked.remove(&leader).unwrap_or_default();
+    fn handle_result(&mut self, leader: i32, result: FetchResult) -> Result<(), CliError> {
+        let mut in_flight = self.in_flight.remove(&leader).unwrap_or_default();
         // While it was silent another may have taken its place.
-        asked.spans.retain(|one| self.tracks[one].needs_span);
-        asked
-            .records
-            .retain(|one, offset| self.tracks[one].position == Some(*offset) && !self.tracks[one].is_damaged);
-        let why = match answered {
-            Ok((client, mut spans, fetched)) if !fetched.error_code.is_error() => {
-                self.cluster.give_back(leader, client);
-                spans.retain(|one, _| self.tracks[one].needs_span);
-                self.locate(spans)?;
-                return self.keep(&fetched, &asked.records);
+        in_flight
+            .offset_lookups
+            .retain(|item| self.partitions[item].needs_offsets);
+        in_flight.fetch_offsets.retain(|item, offset| {
+            self.partitions[item].position == Some(*offset) && !self.partitions[item].is_corrupt
+        });
+        let reason = match result {
+            Ok((client, mut ranges, fetched)) if !fetched.error_code.is_error() => {
+                self.cluster.checkin(leader, client);
+                ranges.retain(|item, _| self.partitions[item].needs_offsets);
+                self.reset_positions(ranges)?;
+                return self.buffer_response(&fetched, &in_flight.fetch_offsets);
             }
             Ok((_, _, fetched)) => format!(
                 "{}: {}; `millrace status` shows more",
                 self.topic.name, fetched.error_code
             ),
-            Err(failure) if failure.is_passing() => failure.to_string(),
-            Err(failure) => return Err(failure),
+            Err(error) if error.is_transient() => error.to_string(),
+            Err(error) => return Err(error),
         };
-        for partition in asked.spans.iter().chain(asked.records.keys()) {
-            self.track(*partition).put_off(why.clone());
+        for partition in in_flight
+            .offset_lookups
+            .iter()
+            .chain(in_flight.fetch_offsets.keys())
+        {
+            self.partition_mut(*partition).back_off(reason.clone());
         }
         Ok(())
     }
 
-    fn track(&mut self, partition: i32) -> &mut Track {
-        self.tracks
+    fn partition_mut(&mut self, partition: i32) -> &mut PartitionPosition {
+        self.partitions
             .get_mut(&partition)
             .expect("only what is read is asked for")
     }
 
-    fn locate(&mut self, spans: Told<Span>) -> Result<(), Failure> {
+    fn reset_positions(&mut self, ranges: OffsetResults<PartitionOffsets>) -> Result<(), CliError> {
         let (start, name) = (self.start, self.topic.name.clone());
-        let mut surprises = Vec::new();
-        for (partition, span) in spans {
-            if let Ok(span) = &span
+        let mut warnings = Vec::new();
+        for (partition, range) in ranges {
+            if let Ok(range) = &range
                 && self.stops_at_end
-                && span.readable_end < span.end
+                && range.readable_end < range.end
             {
-                surprises.push(held(&name, partition, span.readable_end));
+                warnings.push(blocked_message(&name, partition, range.readable_end));
             }
-            let track = self.track(partition);
-            match span {
-                Ok(span) => surprises.extend(
-                    track
-                        .locate(span, start)
+            let state = self.partition_mut(partition);
+            match range {
+                Ok(range) => warnings.extend(
+                    state
+                        .reset_position(range, start)
                         .map(|what| format!("{name}-{partition}: {what}")),
                 ),
-                Err(why) => track.put_off(why),
+                Err(reason) => state.back_off(reason),
             }
         }
-        if let Place::At(offset) = start
-            && self.tracks.values().all(|track| track.is_too_short)
+        if let OffsetSpec::Offset(offset) = start
+            && self.partitions.values().all(|state| state.is_past_end)
         {
             let end = self
-                .tracks
+                .partitions
                 .values()
-                .filter_map(|track| track.end)
+                .filter_map(|state| state.end)
                 .max()
                 .unwrap_or(0);
-            return Err(Failure::Refused(format!(
+            return Err(CliError::Failed(format!(
                 "{name}: there is no offset {offset}, the end is at {end}; --offset end waits there, --offset -10 shows the last ten"
             )));
         }
-        surprises.iter().for_each(|line| tell(line));
+        warnings.iter().for_each(|line| eprint(line));
         Ok(())
     }
 
-    fn keep(&mut self, fetched: &FetchResponse, asked: &BTreeMap<i32, i64>) -> Result<(), Failure> {
+    fn buffer_response(
+        &mut self,
+        fetched: &FetchResponse,
+        in_flight: &BTreeMap<i32, i64>,
+    ) -> Result<(), CliError> {
         let all = || fetched.responses.iter().flat_map(|topic| &topic.partitions);
         let first = all().position(|data| data.records.bytes().is_some_and(|bytes| !bytes.is_empty()));
-        for (place, data) in all().enumerate() {
+        for (index, data) in all().enumerate() {
             let partition = data.partition_index;
-            let Some((offset, track)) = asked.get(&partition).zip(self.tracks.get_mut(&partition)) else {
+            let Some((offset, state)) = in_flight.get(&partition).zip(self.partitions.get_mut(&partition))
+            else {
                 continue;
             };
             let what = || format!("{}-{partition}", self.topic.name);
-            (track.trouble, track.rests) = (None, false);
+            (state.last_error, state.awaits_metadata) = (None, false);
             match data.error_code {
                 ErrorCode::NONE => {
-                    let batches = track.batches(data, *offset, first == Some(place));
-                    let mut aborted = Aborted::of(data);
-                    let mut judged = |batch: Batch| Fetched {
-                        is_aborted: aborted.covers(&batch.header),
+                    let batches = state.parse_batches(data, *offset, first == Some(index));
+                    let mut aborted = AbortedTransactions::from_response(data);
+                    let mut mark_aborted = |batch: Batch| FetchedBatch {
+                        is_aborted: aborted.is_aborted(&batch.header),
                         batch,
                     };
-                    self.unread.extend(
+                    self.buffered.extend(
                         batches
                             .into_iter()
-                            .map(|batch| (partition, batch.map(&mut judged))),
+                            .map(|batch| (partition, batch.map(&mut mark_aborted))),
                     );
-                    let is_held = self.isolation == Isolation::ReadCommitted
+                    let is_blocked = self.isolation == IsolationLevel::ReadCommitted
                         && (0..data.high_watermark).contains(&data.last_stable_offset);
-                    track.held_from = is_held.then_some(data.last_stable_offset);
+                    state.blocked_from = is_blocked.then_some(data.last_stable_offset);
                 }
-                ErrorCode::OFFSET_OUT_OF_RANGE => track.needs_span = true,
+                ErrorCode::OFFSET_OUT_OF_RANGE => state.needs_offsets = true,
                 code @ ErrorCode::CORRUPT_MESSAGE => {
-                    self.unread.push_back((partition, Err(code.to_string())))
+                    self.buffered.push_back((partition, Err(code.to_string())))
                 }
                 code if code.is_retriable() => {
-                    track.put_off(format!("{}: {code}; `millrace status` shows more", what()))
+                    state.back_off(format!("{}: {code}; `millrace status` shows more", what()))
                 }
-                code => refuse(code, None, &what())?,
+                code => check_error(code, None, &what())?,
             }
         }
         Ok(())
@@ -365,62 +394,66 @@ impl Reader {
 
     /// The next records of what was fetched. Nothing is waited for in here: records that were counted as read are given in
     /// any case.
-    fn read_on(&mut self) -> Vec<Record> {
+    fn drain_buffered(&mut self) -> Vec<ConsumerRecord> {
         let mut records = Vec::new();
         while records.is_empty()
-            && let Some((partition, batch)) = self.unread.pop_front()
+            && let Some((partition, batch)) = self.buffered.pop_front()
         {
-            let position = self.track(partition).position.unwrap_or(0);
+            let position = self.partition_mut(partition).position.unwrap_or(0);
             let read = batch.and_then(|batch| {
-                let reached = records_of(&self.topic.name, partition, &batch, position, &mut records);
+                let reached = decode_records(&self.topic.name, partition, &batch, position, &mut records);
                 Ok((reached.map_err(|error| error.to_string())?, batch))
             });
             match read {
                 Ok((reached, fetched)) => {
-                    self.track(partition).position = Some(reached);
+                    self.partition_mut(partition).position = Some(reached);
                     if reached <= fetched.batch.header.last_offset() {
-                        self.unread.push_front((partition, Ok(fetched)));
+                        self.buffered.push_front((partition, Ok(fetched)));
                     }
                 }
-                Err(why) => {
+                Err(reason) => {
                     records.clear();
-                    self.give_up(partition, position, &why);
+                    self.mark_corrupt(partition, position, &reason);
                 }
             }
         }
         records
     }
 
-    fn give_up(&mut self, partition: i32, position: i64, why: &str) {
+    fn mark_corrupt(&mut self, partition: i32, position: i64, reason: &str) {
         let what = format!("{}-{partition} is damaged at offset {position}", self.topic.name);
-        tell(&format!("{what}, and is read no further: {why}"));
-        self.damage.push(format!(
+        eprint(&format!("{what}, and is read no further: {reason}"));
+        self.corruption_errors.push(format!(
             "{what}; `millrace log dump` shows where the next batch begins, --offset goes on there"
         ));
-        self.track(partition).is_damaged = true;
-        self.unread.retain(|(of, _)| *of != partition);
+        self.partition_mut(partition).is_corrupt = true;
+        self.buffered.retain(|(owner, _)| *owner != partition);
     }
 }
 
-fn held(topic: &str, partition: i32, offset: i64) -> String {
+fn blocked_message(topic: &str, partition: i32, offset: i64) -> String {
     format!(
         "{topic}-{partition}: an open transaction holds back offset {offset} and all behind it; `millrace transaction list` \
          shows it, --isolation read_uncommitted reads on"
     )
 }
 
-fn question(topic: &Topic, offsets: &BTreeMap<i32, i64>, isolation: Isolation) -> Option<FetchRequest> {
+fn fetch_request(
+    topic: &TopicLeaders,
+    offsets: &BTreeMap<i32, i64>,
+    isolation: IsolationLevel,
+) -> Option<FetchRequest> {
     let partition = |(index, offset): (&i32, &i64)| FetchPartition {
         partition: *index,
         fetch_offset: *offset,
-        partition_max_bytes: PARTITION_BYTES,
+        partition_max_bytes: PARTITION_FETCH_BYTES,
         ..Default::default()
     };
     (!offsets.is_empty()).then(|| FetchRequest {
-        max_wait_ms: WAIT_MS,
+        max_wait_ms: FETCH_MAX_WAIT_MS,
         min_bytes: 1,
-        max_bytes: ANSWER_BYTES,
-        isolation_level: isolation.number(),
+        max_bytes: FETCH_MAX_BYTES,
+        isolation_level: isolation.id(),
         topics: vec![FetchTopic {
             topic: topic.name.clone(),
             topic_id: topic.id,

@@ -4,11 +4,11 @@ use bytes::Bytes;
 use wire::batch::Batch;
 
 /// How many bytes of records are given at once, or one record that is larger: a batch may hold far more than it seems to.
-const RECORDS_BYTES: usize = 64 << 20;
+const POLL_BYTES_MAX: usize = 64 << 20;
 
 /// One record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Record {
+pub struct ConsumerRecord {
     /// Its topic.
     pub topic: String,
     /// Its partition.
@@ -27,7 +27,7 @@ pub struct Record {
 
 /// A batch as it came.
 #[derive(Debug)]
-pub struct Fetched {
+pub struct FetchedBatch {
     /// All of it.
     pub batch: Batch,
     /// Its transaction was aborted, and the reader wants none such.
@@ -38,12 +38,12 @@ pub struct Fetched {
 ///
 /// # Errors
 /// When the batch is damaged.
-pub fn records_of(
+pub fn decode_records(
     topic: &str,
     partition: i32,
-    Fetched { batch, is_aborted }: &Fetched,
+    FetchedBatch { batch, is_aborted }: &FetchedBatch,
     position: i64,
-    records: &mut Vec<Record>,
+    records: &mut Vec<ConsumerRecord>,
 ) -> Result<i64, wire::batch::BatchError> {
     batch.check()?;
     let next = batch.header.last_offset().saturating_add(1).max(position);
@@ -59,35 +59,37 @@ pub fn records_of(
         if offset < position {
             continue;
         }
-        if RECORDS_BYTES <= size {
+        if POLL_BYTES_MAX <= size {
             return Ok(offset);
         }
-        size += record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len) + size_of::<Record>();
-        let time = offsets_time(&batch.header, record.timestamp_delta);
-        records.push(owned(topic, partition, offset, time, &record));
+        size += record.key.map_or(0, <[u8]>::len)
+            + record.value.map_or(0, <[u8]>::len)
+            + size_of::<ConsumerRecord>();
+        let time = record_timestamp(&batch.header, record.timestamp_delta);
+        records.push(to_consumer_record(topic, partition, offset, time, &record));
     }
     Ok(next)
 }
 
-fn offsets_time(header: &wire::batch::BatchHeader, delta: i64) -> i64 {
+fn record_timestamp(header: &wire::batch::BatchHeader, delta: i64) -> i64 {
     match header.attributes.timestamp_type() {
         wire::batch::TimestampType::CreateTime => header.base_timestamp.wrapping_add(delta),
         wire::batch::TimestampType::LogAppendTime => header.max_timestamp,
     }
 }
 
-fn owned(
+fn to_consumer_record(
     topic: &str,
     partition: i32,
     offset: i64,
     timestamp: i64,
     record: &wire::batch::Record<'_>,
-) -> Record {
+) -> ConsumerRecord {
     let bytes = |part: Option<&[u8]>| part.map(Bytes::copy_from_slice);
     let headers = record
         .headers
         .map(|header| (Bytes::copy_from_slice(header.key), bytes(header.value)));
-    Record {
+    ConsumerRecord {
         topic: topic.to_owned(),
         partition,
         offset,

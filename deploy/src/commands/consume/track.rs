@@ -3,46 +3,46 @@
 use wire::batch::{Batch, Batches};
 use wire::messages::fetch::PartitionData;
 
-use crate::cluster::offsets::{Place, Span};
-use crate::terminal::table::counted;
+use crate::cluster::offsets::{OffsetSpec, PartitionOffsets};
+use crate::terminal::table::pluralize;
 
 /// After so many answers in a row with bytes and no batch, those bytes are damaged. Once it may be a watermark that is told late.
 const STALLS_MAX: u8 = 3;
 
 /// One partition.
 #[derive(Debug, Default)]
-pub struct Track {
+pub struct PartitionPosition {
     /// The offset that is read next, once it is known.
     pub position: Option<i64>,
     /// Its leader has shown that there is such an offset.
-    pub is_confirmed: bool,
+    pub is_validated: bool,
     /// Its leader must say what it holds before it is read.
-    pub needs_span: bool,
+    pub needs_offsets: bool,
     /// Where it ended for this reader when reading began.
     pub end: Option<i64>,
     /// The offset that the options name lies past its end.
-    pub is_too_short: bool,
+    pub is_past_end: bool,
     /// Why its leader gave nothing last time.
-    pub trouble: Option<String>,
+    pub last_error: Option<String>,
     /// From where on an open transaction kept records back when its leader last answered.
-    pub held_from: Option<i64>,
+    pub blocked_from: Option<i64>,
     /// It is not asked for until leaders were looked up again.
-    pub rests: bool,
+    pub awaits_metadata: bool,
     /// It is read no further.
-    pub is_damaged: bool,
+    pub is_corrupt: bool,
     stalls: u8,
 }
 
-impl Track {
+impl PartitionPosition {
     /// From where a group was, else from `start`.
-    pub fn new(committed: Option<i64>, start: Place, stops_at_end: bool) -> Self {
+    pub fn new(committed: Option<i64>, start: OffsetSpec, stops_at_end: bool) -> Self {
         let position = committed.or(match start {
-            Place::At(offset) => Some(offset),
+            OffsetSpec::Offset(offset) => Some(offset),
             _ => None,
         });
         Self {
             position,
-            needs_span: position.is_none() || stops_at_end,
+            needs_offsets: position.is_none() || stops_at_end,
             ..Self::default()
         }
     }
@@ -53,44 +53,44 @@ impl Track {
     }
 
     /// Its leader gave nothing, which may pass.
-    pub fn put_off(&mut self, why: String) {
-        (self.trouble, self.rests) = (Some(why), true);
+    pub fn back_off(&mut self, reason: String) {
+        (self.last_error, self.awaits_metadata) = (Some(reason), true);
     }
 
     /// Takes in what the partition holds. Where that is not the place to go on from, says so.
-    pub fn locate(&mut self, span: Span, options: Place) -> Option<String> {
-        let Span {
+    pub fn reset_position(&mut self, range: PartitionOffsets, spec: OffsetSpec) -> Option<String> {
+        let PartitionOffsets {
             start,
             end,
             readable_end,
-            at,
-        } = span;
-        let wanted = self.position.unwrap_or(at);
-        (self.needs_span, self.trouble, self.rests) = (false, None, false);
-        self.is_too_short = end < wanted && options == Place::At(wanted);
-        self.is_confirmed = !self.is_too_short;
+            resolved: at,
+        } = range;
+        let requested = self.position.unwrap_or(at);
+        (self.needs_offsets, self.last_error, self.awaits_metadata) = (false, None, false);
+        self.is_past_end = end < requested && spec == OffsetSpec::Offset(requested);
+        self.is_validated = !self.is_past_end;
         self.end = Some(self.end.map_or(readable_end, |before| before.min(readable_end)));
-        self.position = Some(wanted.max(start));
-        if wanted < start {
-            let lost = counted(start - wanted, "record");
+        self.position = Some(requested.max(start));
+        if requested < start {
+            let lost = pluralize(start - requested, "record");
             return Some(format!(
-                "{lost} skipped: offsets {wanted} to {} are deleted; going on at {start}",
+                "{lost} skipped: offsets {requested} to {} are deleted; going on at {start}",
                 start - 1
             ));
         }
-        if wanted <= end {
+        if requested <= end {
             return None;
         }
-        let instead = at.clamp(start.min(end), end);
-        self.position = Some(instead);
+        let fallback = at.clamp(start.min(end), end);
+        self.position = Some(fallback);
         Some(format!(
-            "there is no offset {wanted}, the partition ends at {end}; going on at {instead}"
+            "there is no offset {requested}, the partition ends at {end}; going on at {fallback}"
         ))
     }
 
     /// The batches in an answer to a fetch from `offset`, up to the first that is none. Offsets and lengths are under no checksum.
     /// Only the first partition of an answer that has bytes is sure to get a whole batch.
-    pub fn batches(
+    pub fn parse_batches(
         &mut self,
         data: &PartitionData,
         offset: i64,
@@ -111,7 +111,7 @@ impl Track {
                 Err(error) => Err(error.to_string()),
             });
         }
-        self.is_confirmed |= !self.is_too_short || !found.is_empty();
+        self.is_validated |= !self.is_past_end || !found.is_empty();
         self.stalls = if found.is_empty() {
             self.stalls + u8::from(is_first)
         } else {
@@ -137,37 +137,37 @@ mod tests {
 
     #[test]
     fn a_group_that_is_past_the_end_begins_as_a_new_one_would() {
-        for (options, at) in [(Place::End, 9), (Place::Beginning, 2)] {
-            let mut track = Track::new(Some(50), options, false);
+        for (spec, at) in [(OffsetSpec::Latest, 9), (OffsetSpec::Earliest, 2)] {
+            let mut state = PartitionPosition::new(Some(50), spec, false);
             assert!(
-                track
-                    .locate(
-                        Span {
+                state
+                    .reset_position(
+                        PartitionOffsets {
                             start: 2,
                             end: 9,
                             readable_end: 9,
-                            at
+                            resolved: at
                         },
-                        options
+                        spec
                     )
                     .is_some()
             );
-            assert_eq!((track.position, track.is_too_short), (Some(at), false));
+            assert_eq!((state.position, state.is_past_end), (Some(at), false));
         }
     }
 
     /// Whoever read everything has committed an offset behind an open transaction.
     #[test]
     fn a_group_behind_an_open_transaction_keeps_its_place() {
-        let mut track = Track::new(Some(7), Place::Beginning, true);
-        let span = Span {
+        let mut state = PartitionPosition::new(Some(7), OffsetSpec::Earliest, true);
+        let range = PartitionOffsets {
             start: 0,
             end: 9,
             readable_end: 4,
-            at: 0,
+            resolved: 0,
         };
-        assert_eq!(track.locate(span, Place::Beginning), None);
-        assert_eq!((track.position, track.is_at_end()), (Some(7), true));
+        assert_eq!(state.reset_position(range, OffsetSpec::Earliest), None);
+        assert_eq!((state.position, state.is_at_end()), (Some(7), true));
     }
 
     /// It was asked for again and again, as fast as the broker answered.
@@ -177,17 +177,19 @@ mod tests {
         sound.append(1, None, Some(b"v"), &[]);
         let sound = sound.build();
         // The sign of the offset, the offset, the length.
-        for place in [0, 5, 10] {
+        for index in [0, 5, 10] {
             let mut bytes = sound.to_vec();
-            bytes[place] ^= 0x80;
+            bytes[index] ^= 0x80;
             let data = PartitionData {
                 high_watermark: 1,
                 records: Records::Bytes(Bytes::from(bytes)),
                 ..Default::default()
             };
-            let mut track = Track::default();
-            let first = (0..STALLS_MAX).flat_map(|_| track.batches(&data, 0, true)).next();
-            assert!(matches!(first, Some(Err(_))), "{place}");
+            let mut state = PartitionPosition::default();
+            let first = (0..STALLS_MAX)
+                .flat_map(|_| state.parse_batches(&data, 0, true))
+                .next();
+            assert!(matches!(first, Some(Err(_))), "{index}");
         }
     }
 }

@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use clap::Args;
 
-use super::plan::{Kind, Role};
-use crate::commands::options::AtControllers;
-use crate::typed::seconds;
+use super::plan::{DrillKind, DrillRole};
+use crate::commands::options::ControllerArgs;
+use crate::typed::parse_duration;
 
 /// Options of `drill`.
 #[derive(Debug, Args)]
 pub struct DrillArgs {
     /// What is played.
     #[arg(value_enum, value_name = "DRILL")]
-    pub kind: Kind,
+    pub kind: DrillKind,
     /// How often.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=100))]
     pub rounds: u16,
@@ -26,7 +26,7 @@ pub struct DrillArgs {
     pub after_failover: bool,
     /// With silence: the host carries only this, not a broker and the active controller.
     #[arg(long, value_enum, value_name = "ROLE")]
-    pub only: Option<Role>,
+    pub only: Option<DrillRole>,
     /// The directory of the `millrace up` whose processes are hit; it also says where the cluster is [default: ./millrace-data,
     /// or wherever the one runs that --bootstrap names]
     #[arg(long, value_name = "DIR", group = "hands")]
@@ -45,7 +45,7 @@ pub struct DrillArgs {
     #[arg(long, value_name = "RECORDS", default_value_t = 1200, value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub throughput: u32,
     /// Stop, bring every node back and fail when a partition has no acknowledgement for so long.
-    #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = parse_duration)]
     pub limit: Duration,
     /// Go on although partitions of other topics cannot be written while the broker is away.
     #[arg(long)]
@@ -57,9 +57,9 @@ pub struct DrillArgs {
     #[arg(long, value_name = "FILE")]
     pub baseline: Option<PathBuf>,
     /// By how much it may be later; a fifth is always allowed.
-    #[arg(long, value_name = "SECONDS", default_value = "0.3", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", default_value = "0.3", value_parser = parse_duration)]
     pub tolerance: Duration,
     /// Where the cluster is.
     #[command(flatten)]
-    pub at: AtControllers,
+    pub at: ControllerArgs,
 }

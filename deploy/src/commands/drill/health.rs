@@ -7,21 +7,21 @@ use futures::future::try_join_all;
 use tokio::time::timeout;
 
 use crate::address::Address;
-use crate::cluster::access::Access;
-use crate::cluster::again::Again;
+use crate::cluster::access::ConnectionConfig;
+use crate::cluster::again::Retry;
 use crate::cluster::ask::{self, TopicView};
 use crate::cluster::client::Client;
 use crate::cluster::voters;
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A healthy cluster answers everything in less.
-const LOOK_MAX: Duration = Duration::from_secs(10);
-const MIN_IN_SYNC: &str = "min.insync.replicas";
+const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+const MIN_ISR_KEY: &str = "min.insync.replicas";
 
 /// A cluster in which all is well.
 #[derive(Clone, Debug)]
-pub struct Healthy {
+pub struct HealthyCluster {
     pub cluster_id: String,
     pub brokers: BTreeMap<i32, Address>,
     /// The voters, each with its host.
@@ -34,63 +34,74 @@ pub struct Healthy {
 ///
 /// # Errors
 /// What is not, when the time is over.
-pub async fn within(access: &Access, limit: Duration) -> Result<Healthy, Failure> {
-    let mut again = Again::every(LOOK_EVERY).within(limit);
+pub async fn wait_healthy(
+    conn_config: &ConnectionConfig,
+    limit: Duration,
+) -> Result<HealthyCluster, CliError> {
+    let mut retry = Retry::every(POLL_INTERVAL).with_timeout(limit);
     let mut since = None;
     loop {
-        let seen = timeout(LOOK_MAX, look(access, &mut since)).await;
-        match seen.unwrap_or_else(|_| Err(ill("a broker or the active controller does not answer"))) {
+        let observed = timeout(CHECK_TIMEOUT, check_health(conn_config, &mut since)).await;
+        match observed.unwrap_or_else(|_| Err(unhealthy("a broker or the active controller does not answer")))
+        {
             Ok(healthy) => return Ok(healthy),
-            Err(failure) if again.is_over() => return Err(failure),
-            Err(failure) => again.after(async || failure.to_string()).await,
+            Err(error) if retry.is_exhausted() => return Err(error),
+            Err(error) => retry.backoff_with_reason(async || error.to_string()).await,
         }
     }
 }
 
-fn ill(why: impl Into<String>) -> Failure {
-    Failure::Refused(why.into())
+fn unhealthy(reason: impl Into<String>) -> CliError {
+    CliError::Failed(reason.into())
 }
 
 /// `since` is the first look by the active controller's clock: one that has just been stopped had caught up a moment ago.
-async fn look(access: &Access, since: &mut Option<i64>) -> Result<Healthy, Failure> {
-    let mut client = Client::connect(access).await?;
-    let cluster = ask::cluster(&mut client).await?;
+async fn check_health(
+    conn_config: &ConnectionConfig,
+    since: &mut Option<i64>,
+) -> Result<HealthyCluster, CliError> {
+    let mut client = Client::connect(conn_config).await?;
+    let cluster = ask::describe_cluster(&mut client).await?;
     let mut brokers = BTreeMap::new();
     for broker in cluster.brokers {
         if broker.fenced {
-            return Err(ill(format!("broker {} is fenced", broker.id)));
+            return Err(unhealthy(format!("broker {} is fenced", broker.id)));
         }
-        brokers.insert(broker.id, broker.endpoint.parse::<Address>().map_err(ill)?);
+        brokers.insert(broker.id, broker.endpoint.parse::<Address>().map_err(unhealthy)?);
     }
-    let ways: Vec<Access> = brokers
+    let configs: Vec<ConnectionConfig> = brokers
         .values()
-        .map(|address| access.to(vec![address.clone()]))
+        .map(|address| conn_config.with_brokers(vec![address.clone()]))
         .collect();
-    try_join_all(ways.iter().map(Client::connect)).await?;
-    let topics = ask::all_topics(&mut client).await?;
+    try_join_all(configs.iter().map(Client::connect)).await?;
+    let topics = ask::describe_all_topics(&mut client).await?;
     for topic in &topics {
         let mut partitions = topic.partitions.iter();
-        if let Some(short) = partitions.find(|it| it.leader.is_none() || it.in_sync.len() < it.replicas.len())
+        if let Some(under_replicated) =
+            partitions.find(|it| it.leader.is_none() || it.in_sync.len() < it.replicas.len())
         {
-            return Err(ill(format!(
+            return Err(unhealthy(format!(
                 "{}-{} lacks an in-sync replica",
-                topic.name, short.partition
+                topic.name, under_replicated.partition
             )));
         }
     }
-    let (log, nodes) = voters::describe(&mut client).await?;
+    let (log, nodes) = voters::describe_quorum(&mut client).await?;
     let own = log
         .current_voters
         .iter()
         .find(|it| it.replica_id == log.leader_id);
-    let own = own.ok_or_else(|| ill("no controller is active"))?;
+    let own = own.ok_or_else(|| unhealthy("no controller is active"))?;
     let since = *since.get_or_insert(own.last_caught_up_timestamp);
-    if let Some(late) = log
+    if let Some(lagging) = log
         .current_voters
         .iter()
         .find(|it| it.last_caught_up_timestamp < since)
     {
-        return Err(ill(format!("controller {} has not caught up", late.replica_id)));
+        return Err(unhealthy(format!(
+            "controller {} has not caught up",
+            lagging.replica_id
+        )));
     }
     let host = |id: i32| {
         let listener = nodes
@@ -99,7 +110,7 @@ async fn look(access: &Access, since: &mut Option<i64>) -> Result<Healthy, Failu
             .and_then(|node| node.listeners.first());
         (id, listener.map(|it| it.host.clone()).unwrap_or_default())
     };
-    Ok(Healthy {
+    Ok(HealthyCluster {
         cluster_id: cluster.cluster_id,
         brokers,
         controllers: log.current_voters.iter().map(|it| host(it.replica_id)).collect(),
@@ -108,32 +119,40 @@ async fn look(access: &Access, since: &mut Option<i64>) -> Result<Healthy, Failu
     })
 }
 
-impl Healthy {
+impl HealthyCluster {
     /// The topics that cannot be written whole while one of these brokers is away.
     ///
     /// # Errors
     /// When their configurations cannot be asked for.
-    pub async fn needing(&self, access: &Access, brokers: &[i32]) -> Result<Vec<String>, Failure> {
+    pub async fn topics_requiring(
+        &self,
+        conn_config: &ConnectionConfig,
+        brokers: &[i32],
+    ) -> Result<Vec<String>, CliError> {
         let names: Vec<String> = self.topics.iter().map(|topic| topic.name.clone()).collect();
         if names.is_empty() || brokers.is_empty() {
             return Ok(Vec::new());
         }
-        let configs =
-            ask::topic_configs(&mut Client::connect(access).await?, &names, Some(&[MIN_IN_SYNC])).await?;
-        let needs_one = |topic: &&TopicView| {
-            let minimum = configs
+        let configs = ask::topic_configs(
+            &mut Client::connect(conn_config).await?,
+            &names,
+            Some(&[MIN_ISR_KEY]),
+        )
+        .await?;
+        let requires_broker = |topic: &&TopicView| {
+            let min_isr = configs
                 .get(&topic.name)
-                .and_then(|own| own.get(MIN_IN_SYNC)?.value.as_ref()?.parse().ok());
-            let mut held = topic
+                .and_then(|own| own.get(MIN_ISR_KEY)?.value.as_ref()?.parse().ok());
+            let mut hosted = topic
                 .partitions
                 .iter()
                 .filter(|it| it.replicas.iter().any(|id| brokers.contains(id)));
-            held.any(|it| it.replicas.len() <= minimum.unwrap_or(1))
+            hosted.any(|it| it.replicas.len() <= min_isr.unwrap_or(1))
         };
         Ok(self
             .topics
             .iter()
-            .filter(needs_one)
+            .filter(requires_broker)
             .map(|topic| topic.name.clone())
             .collect())
     }

@@ -8,14 +8,14 @@ use serde::Serialize;
 
 /// The acknowledgements of every partition, in order and by the time since the load began. Each stands for one batch.
 #[derive(Clone, Debug)]
-pub struct Ledger {
+pub struct AckLog {
     partitions: Vec<Vec<Duration>>,
     batch_records: u32,
 }
 
 /// What a reader found.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Account {
+pub struct RecordAudit {
     pub acknowledged: u64,
     /// Acknowledged, and not there.
     pub lost: u64,
@@ -27,7 +27,7 @@ pub struct Account {
     pub foreign: u64,
 }
 
-impl Ledger {
+impl AckLog {
     pub fn new(partitions: usize, batch_records: u32) -> Self {
         Self {
             partitions: vec![Vec::new(); partitions],
@@ -35,7 +35,7 @@ impl Ledger {
         }
     }
 
-    pub fn note(&mut self, partition: usize, at: Duration) {
+    pub fn record(&mut self, partition: usize, at: Duration) {
         self.partitions[partition].push(at);
     }
 
@@ -50,7 +50,7 @@ impl Ledger {
     /// The longest time without an acknowledgement that lasted at some moment between these two, and its partition. One that
     /// goes on counts up to the second.
     pub fn longest_gap(&self, from: Duration, to: Duration) -> (Duration, usize) {
-        let of = |acks: &Vec<Duration>| {
+        let longest = |acks: &Vec<Duration>| {
             let (first, end) = (
                 acks.partition_point(|at| *at <= from),
                 acks.partition_point(|at| *at <= to),
@@ -61,7 +61,12 @@ impl Ledger {
                 .max()
                 .unwrap_or_default()
         };
-        self.partitions.iter().map(of).zip(0..).max().unwrap_or_default()
+        self.partitions
+            .iter()
+            .map(longest)
+            .zip(0..)
+            .max()
+            .unwrap_or_default()
     }
 
     /// How many records were acknowledged from one moment to just before another.
@@ -81,33 +86,33 @@ impl Ledger {
     }
 
     /// Adds a partition to an account, by the numbers of its records as they were read. One more batch may have been sent.
-    pub fn settle(&self, partition: usize, read: &[Option<u64>], account: &mut Account) {
+    pub fn audit(&self, partition: usize, read: &[Option<u64>], audit: &mut RecordAudit) {
         let (acknowledged, batch) = (self.acknowledged(partition), self.batch_records as usize);
-        let (mut is_there, mut highest) = (vec![false; acknowledged + batch], 0);
+        let (mut is_present, mut highest) = (vec![false; acknowledged + batch], 0);
         for number in read {
             let number = number.and_then(|number| usize::try_from(number).ok());
-            let Some(number) = number.filter(|number| *number < is_there.len()) else {
-                account.foreign += 1;
+            let Some(number) = number.filter(|number| *number < is_present.len()) else {
+                audit.foreign += 1;
                 continue;
             };
-            if std::mem::replace(&mut is_there[number], true) {
-                account.doubled += 1;
+            if std::mem::replace(&mut is_present[number], true) {
+                audit.doubled += 1;
             } else if number < highest {
-                account.out_of_order += 1;
+                audit.out_of_order += 1;
             }
             highest = highest.max(number);
         }
-        account.acknowledged += acknowledged as u64;
-        account.lost += is_there[..acknowledged]
+        audit.acknowledged += acknowledged as u64;
+        audit.lost += is_present[..acknowledged]
             .iter()
-            .filter(|is_there| !**is_there)
+            .filter(|is_present| !**is_present)
             .count() as u64;
     }
 }
 
-impl Account {
+impl RecordAudit {
     /// Everything acknowledged is there, once and in order.
-    pub fn is_whole(&self) -> bool {
+    pub fn is_intact(&self) -> bool {
         self.lost + self.doubled + self.out_of_order + self.foreign == 0
     }
 }
@@ -121,42 +126,42 @@ mod tests {
     }
 
     /// Two partitions with an acknowledgement every 10 ms for a second; the second has none from 200 to 700.
-    fn ledger() -> Ledger {
-        let mut ledger = Ledger::new(2, 2);
+    fn sample_acks() -> AckLog {
+        let mut acks = AckLog::new(2, 2);
         for at in (10..=1000).step_by(10) {
-            ledger.note(0, ms(at));
+            acks.record(0, ms(at));
             if !(201..700).contains(&at) {
-                ledger.note(1, ms(at));
+                acks.record(1, ms(at));
             }
         }
-        ledger
+        acks
     }
 
     #[test]
     fn a_busy_partition_does_not_hide_a_silent_one_and_a_gap_counts_from_its_beginning() {
-        let ledger = ledger();
-        assert_eq!(ledger.longest_gap(ms(300), ms(900)), (ms(500), 1));
-        assert_eq!(ledger.longest_gap(ms(450), ms(450)), (ms(250), 1));
-        assert_eq!(ledger.longest_gap(ms(700), ms(900)).0, ms(10));
-        assert_eq!(ledger.all_written_since(ms(300)), Some(ms(700)));
-        assert_eq!(ledger.all_written_since(ms(1001)), None);
-        assert_eq!(ledger.records_between(ms(300), ms(400)), 20);
+        let acks = sample_acks();
+        assert_eq!(acks.longest_gap(ms(300), ms(900)), (ms(500), 1));
+        assert_eq!(acks.longest_gap(ms(450), ms(450)), (ms(250), 1));
+        assert_eq!(acks.longest_gap(ms(700), ms(900)).0, ms(10));
+        assert_eq!(acks.all_written_since(ms(300)), Some(ms(700)));
+        assert_eq!(acks.all_written_since(ms(1001)), None);
+        assert_eq!(acks.records_between(ms(300), ms(400)), 20);
     }
 
     #[test]
     fn what_is_lost_doubled_out_of_order_or_foreign_is_found() {
-        let mut ledger = Ledger::new(1, 2);
-        (1..=2).for_each(|at| ledger.note(0, ms(at)));
+        let mut acks = AckLog::new(1, 2);
+        (1..=2).for_each(|at| acks.record(0, ms(at)));
         let found = |read: &[u64]| {
-            let mut it = Account::default();
-            ledger.settle(0, &read.iter().copied().map(Some).collect::<Vec<_>>(), &mut it);
+            let mut it = RecordAudit::default();
+            acks.audit(0, &read.iter().copied().map(Some).collect::<Vec<_>>(), &mut it);
             assert_eq!(
-                (it.acknowledged, it.is_whole()),
+                (it.acknowledged, it.is_intact()),
                 (
                     4,
-                    it == Account {
+                    it == RecordAudit {
                         acknowledged: 4,
-                        ..Account::default()
+                        ..RecordAudit::default()
                     }
                 )
             );

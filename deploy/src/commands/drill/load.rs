@@ -15,81 +15,81 @@ use wire::messages::produce::{PartitionProduceData, TopicProduceData};
 use wire::messages::{FetchRequest, ProduceRequest};
 use wire::{ErrorCode, Records};
 
-use super::ledger::Account;
-use super::stage::{PATIENCE, Stage};
-use crate::cluster::again::{Again, PAUSE};
+use super::ledger::RecordAudit;
+use super::stage::{DrillContext, REQUEST_TIMEOUT};
+use crate::cluster::again::{RETRY_BACKOFF, Retry};
 use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse;
-use crate::outcome::Failure;
+use crate::cluster::refusal::check_error;
+use crate::outcome::CliError;
 
 /// Each partition gets a batch so often, unless the last is not acknowledged yet. No gap is shorter.
-pub const BATCH_EVERY: Duration = Duration::from_millis(20);
+pub const BATCH_INTERVAL: Duration = Duration::from_millis(20);
 const VALUE_BYTES: usize = 100;
 const FETCH_BYTES: i32 = 4 << 20;
 /// How long a partition may refuse to be read.
-const READING_MAX: Duration = Duration::from_secs(60);
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// A new leader shows all that was committed only when its followers have fetched. What is missing after this is lost.
-const SHOWING_MAX: Duration = Duration::from_secs(5);
+const VISIBILITY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Writes one partition until a batch is refused for good.
 pub async fn write(
-    stage: Arc<Stage>,
+    ctx: Arc<DrillContext>,
     partition: usize,
     producer: (i64, i16),
     records: u32,
-) -> Result<Infallible, Failure> {
+) -> Result<Infallible, CliError> {
     let index = i32::try_from(partition).expect("partitions are few");
-    let mut leaders = stage.leaders.subscribe();
-    let mut beat = interval(BATCH_EVERY);
-    beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut line, mut first) = (None, 0);
+    let mut leaders = ctx.leaders.subscribe();
+    let mut ticker = interval(BATCH_INTERVAL);
+    ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (mut connection, mut first) = (None, 0);
     loop {
-        beat.tick().await;
-        let Some(leader) = stage.leader(index) else {
+        ticker.tick().await;
+        let Some(leader) = ctx.leader(index) else {
             continue;
         };
-        let request = request(&stage, index, batch(producer, first, records, stage.wall_ms()));
+        let request = produce_request(&ctx, index, build_batch(producer, first, records, ctx.wall_ms()));
         let is_replaced = |leaders: &BTreeMap<i32, (i32, i32)>| leaders[&index].1 != leader;
-        let answer = tokio::select! {
-            answer = attempt(&stage, leader, &mut line, &request) => answer,
+        let response = tokio::select! {
+            response = try_produce(&ctx, leader, &mut connection, &request) => response,
             _ = leaders.wait_for(is_replaced) => None,
         };
-        let what = || format!("{}-{index}", stage.topic);
-        match answer {
+        let what = || format!("{}-{index}", ctx.topic);
+        match response {
             Some((ErrorCode::NONE, offset)) if offset != first => {
-                return Err(Failure::Refused(format!(
+                return Err(CliError::Failed(format!(
                     "{}: record {first} was acknowledged at offset {offset}",
                     what()
                 )));
             }
             Some((ErrorCode::NONE | ErrorCode::DUPLICATE_SEQUENCE_NUMBER, _)) => {
-                stage.ledger.lock().note(partition, stage.now());
+                ctx.acks.lock().record(partition, ctx.now());
                 first += i64::from(records);
             }
-            Some((code, _)) if !code.is_retriable() => refuse(code, None, &what())?,
+            Some((code, _)) if !code.is_retriable() => check_error(code, None, &what())?,
             Some(_) | None => {}
         }
     }
 }
 
 /// The error and the offset that a leader answers, if it does. Only then is the connection kept.
-async fn attempt(
-    stage: &Stage,
+async fn try_produce(
+    ctx: &DrillContext,
     leader: i32,
-    line: &mut Option<(i32, Client)>,
+    connection: &mut Option<(i32, Client)>,
     request: &ProduceRequest,
 ) -> Option<(ErrorCode, i64)> {
-    let mut client = match line.take().filter(|(to, _)| *to == leader) {
+    let mut client = match connection.take().filter(|(to, _)| *to == leader) {
         Some((_, client)) => client,
-        None => stage.connect(leader).await.ok()?,
+        None => ctx.connect(leader).await.ok()?,
     };
-    let (_, answer) = client.ask(13, request).await.ok()?;
-    *line = Some((leader, client));
-    let result = answer.responses.first()?.partition_responses.first()?;
+    let (_, response) = client.call(13, request).await.ok()?;
+    *connection = Some((leader, client));
+    let result = response.responses.first()?.partition_responses.first()?;
     Some((result.error_code, result.base_offset))
 }
 
-fn batch((id, epoch): (i64, i16), first: i64, records: u32, wall_ms: i64) -> Bytes {
+fn build_batch((id, epoch): (i64, i16), first: i64, records: u32, wall_ms: i64) -> Bytes {
     let base_sequence = i32::try_from(first % (1 << 31)).expect("sequences wrap");
     let mut builder = BatchBuilder::new(Codec::None).producer(ProducerState {
         id,
@@ -104,14 +104,14 @@ fn batch((id, epoch): (i64, i16), first: i64, records: u32, wall_ms: i64) -> Byt
     builder.build()
 }
 
-fn request(stage: &Stage, index: i32, batch: Bytes) -> ProduceRequest {
+fn produce_request(ctx: &DrillContext, index: i32, batch: Bytes) -> ProduceRequest {
     ProduceRequest {
         transactional_id: None,
         acks: -1,
-        timeout_ms: i32::try_from(PATIENCE.as_millis()).expect("seconds"),
+        timeout_ms: i32::try_from(REQUEST_TIMEOUT.as_millis()).expect("seconds"),
         topic_data: vec![TopicProduceData {
-            name: stage.topic.clone(),
-            topic_id: stage.topic_id,
+            name: ctx.topic.clone(),
+            topic_id: ctx.topic_id,
             partition_data: vec![PartitionProduceData {
                 index,
                 records: Records::Bytes(batch),
@@ -124,68 +124,70 @@ fn request(stage: &Stage, index: i32, batch: Bytes) -> ProduceRequest {
 ///
 /// # Errors
 /// When one cannot be read.
-pub async fn read_back(stage: &Stage) -> Result<Account, Failure> {
-    let mut account = Account::default();
-    let mut patience = Again::every(PAUSE).within(SHOWING_MAX);
-    for (partition, index) in (0..stage.partitions).zip(0..) {
-        let acknowledged = stage.ledger.lock().acknowledged(partition);
-        let mut again = Again::every(PAUSE).within(READING_MAX);
+pub async fn read_back(ctx: &DrillContext) -> Result<RecordAudit, CliError> {
+    let mut audit = RecordAudit::default();
+    let mut visibility_retry = Retry::every(RETRY_BACKOFF).with_timeout(VISIBILITY_TIMEOUT);
+    for (partition, index) in (0..ctx.partitions).zip(0..) {
+        let acknowledged = ctx.acks.lock().acknowledged(partition);
+        let mut retry = Retry::every(RETRY_BACKOFF).with_timeout(READ_TIMEOUT);
         let numbers = loop {
-            match read(stage, index).await {
-                Ok(numbers) if acknowledged <= numbers.len() || patience.is_over() => break numbers,
-                Ok(_) => patience.pause().await,
-                Err(failure) if again.is_over() => return Err(failure),
-                Err(failure) => again.after(async || failure.to_string()).await,
+            match read_partition(ctx, index).await {
+                Ok(numbers) if acknowledged <= numbers.len() || visibility_retry.is_exhausted() => {
+                    break numbers;
+                }
+                Ok(_) => visibility_retry.backoff().await,
+                Err(error) if retry.is_exhausted() => return Err(error),
+                Err(error) => retry.backoff_with_reason(async || error.to_string()).await,
             }
         };
-        stage.ledger.lock().settle(partition, &numbers, &mut account);
+        ctx.acks.lock().audit(partition, &numbers, &mut audit);
     }
-    Ok(account)
+    Ok(audit)
 }
 
 /// The number in each record.
-async fn read(stage: &Stage, index: i32) -> Result<Vec<Option<u64>>, Failure> {
-    let what = format!("{}-{index} cannot be read", stage.topic);
-    let failed = |why: &dyn std::fmt::Display| Failure::Refused(format!("{what}: {why}"));
-    let mut client = stage
-        .connect(stage.leader(index).ok_or_else(|| failed(&"it has no leader"))?)
+async fn read_partition(ctx: &DrillContext, index: i32) -> Result<Vec<Option<u64>>, CliError> {
+    let what = format!("{}-{index} cannot be read", ctx.topic);
+    let failed = |reason: &dyn std::fmt::Display| CliError::Failed(format!("{what}: {reason}"));
+    let mut client = ctx
+        .connect(ctx.leader(index).ok_or_else(|| failed(&"it has no leader"))?)
         .await?;
     let (mut numbers, mut offset) = (Vec::new(), 0);
     loop {
-        let wanted = FetchPartition {
+        let requested = FetchPartition {
             partition: index,
             fetch_offset: offset,
             partition_max_bytes: FETCH_BYTES,
             ..Default::default()
         };
         let topics = vec![FetchTopic {
-            topic: stage.topic.clone(),
-            topic_id: stage.topic_id,
-            partitions: vec![wanted],
+            topic: ctx.topic.clone(),
+            topic_id: ctx.topic_id,
+            partitions: vec![requested],
         }];
-        let question = FetchRequest {
+        let request = FetchRequest {
             max_bytes: FETCH_BYTES,
             topics,
             ..Default::default()
         };
-        let (_, answer) = client.ask(13, &question).await?;
-        let data = answer
+        let (_, response) = client.call(13, &request).await?;
+        let data = response
             .responses
             .first()
             .and_then(|topic| topic.partitions.first());
-        let data = data.ok_or_else(|| failed(&answer.error_code))?;
-        refuse(data.error_code, None, &what)?;
-        let asked = offset;
+        let data = data.ok_or_else(|| failed(&response.error_code))?;
+        check_error(data.error_code, None, &what)?;
+        let fetch_offset = offset;
         for batch in Batches::new(data.records.bytes().cloned().unwrap_or_default()) {
-            let batch = batch.map_err(|why| failed(&why))?;
-            let body = batch.body(usize::MAX).map_err(|why| failed(&why))?;
+            let batch = batch.map_err(|reason| failed(&reason))?;
+            let body = batch.body(usize::MAX).map_err(|reason| failed(&reason))?;
             let values = batch
                 .records(&body)
                 .map(|record| record.ok()?.value?.first_chunk().copied());
             numbers.extend(values.map(|value| value.map(u64::from_be_bytes)));
             offset = batch.header.last_offset() + 1;
         }
-        if data.high_watermark <= offset || offset <= asked {
+        if data.high_watermark <= offset || offset <= fetch_offset {
             return Ok(numbers);
         }
     }

@@ -23,38 +23,38 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use self::args::DrillArgs;
-use self::hands::Hands;
-use self::health::Healthy;
+use self::hands::FaultInjector;
+use self::health::HealthyCluster;
 use self::plan::Drill;
-use self::report::{Baseline, Page, Played, Report, Setting};
-use self::stage::Stage;
-use crate::cluster::access::Access;
+use self::report::{Baseline, DrillParams, HtmlOutput, Report, StepResult};
+use self::stage::DrillContext;
+use crate::cluster::access::ConnectionConfig;
 use crate::cluster::{Cluster, producer_id, scratch};
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 use crate::terminal::interrupt::Interrupt;
-use crate::terminal::{Style, tell};
+use crate::terminal::{Style, eprint};
 
 const REPLICAS: i16 = 3;
 /// Enough for the controllers to be heard once more.
-const FIRST_LOOK: Duration = Duration::from_secs(3);
-const LIMIT_LOOK_EVERY: Duration = Duration::from_millis(20);
+const INITIAL_HEALTH_TIMEOUT: Duration = Duration::from_secs(3);
+const LIMIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A drill that may begin.
-struct Ready<'a> {
+struct PreparedDrill<'a> {
     args: &'a DrillArgs,
     drill: Drill,
-    access: Access,
+    conn_config: ConnectionConfig,
     /// Where the controllers tell of themselves.
-    controllers: Option<Access>,
-    hands: Hands,
-    cluster: Healthy,
+    controllers: Option<ConnectionConfig>,
+    injector: FaultInjector,
+    cluster: HealthyCluster,
 }
 
 /// Plays a drill and tells how it went.
 ///
 /// # Errors
 /// When it is refused, stopped at its limit, finds records that are not as acknowledged, or is slower than its baseline.
-pub async fn run(args: &DrillArgs, style: Style) -> Result<(), Failure> {
+pub async fn run(args: &DrillArgs, style: Style) -> Result<(), CliError> {
     let drill = Drill {
         kind: args.kind,
         broker: args.broker,
@@ -69,125 +69,130 @@ pub async fn run(args: &DrillArgs, style: Style) -> Result<(), Failure> {
     let page = args
         .html
         .as_deref()
-        .map(|path| Page::at(path, style))
+        .map(|path| HtmlOutput::from_path(path, style))
         .transpose()?;
-    let mut report = Ready::check(args, drill).await?.play().await?;
+    let mut report = PreparedDrill::check(args, drill).await?.run().await?;
     if let Some(baseline) = baseline {
         report.compare(&baseline, args.tolerance);
     }
-    report.tell(style, page)
+    report.print(style, page)
 }
 
-impl<'a> Ready<'a> {
+impl<'a> PreparedDrill<'a> {
     /// Changes nothing.
-    async fn check(args: &'a DrillArgs, drill: Drill) -> Result<Self, Failure> {
-        let refused = |why: String| Failure::Refused(format!("nothing was done: {why}"));
-        let access = Hands::access(args)?;
-        Cluster::connect(&access).await?;
-        let cluster = health::within(&access, FIRST_LOOK).await;
-        let cluster = cluster.map_err(|why| {
-            refused(format!(
-                "the cluster is not healthy: {why}; `millrace status` shows more"
+    async fn check(args: &'a DrillArgs, drill: Drill) -> Result<Self, CliError> {
+        let reject = |reason: String| CliError::Failed(format!("nothing was done: {reason}"));
+        let conn_config = FaultInjector::conn_config(args)?;
+        Cluster::connect(&conn_config).await?;
+        let cluster = health::wait_healthy(&conn_config, INITIAL_HEALTH_TIMEOUT).await;
+        let cluster = cluster.map_err(|reason| {
+            reject(format!(
+                "the cluster is not healthy: {reason}; `millrace status` shows more"
             ))
         })?;
         if cluster.brokers.len() < REPLICAS as usize {
-            return Err(refused(format!(
+            return Err(reject(format!(
                 "a drill needs {REPLICAS} brokers, and there are {}",
                 cluster.brokers.len()
             )));
         }
-        let hands = Hands::of(args, &cluster)?;
-        let cast = hands.cast(&cluster).await?;
-        if let Some(why) = drill.objection(&cast) {
-            return Err(Failure::Usage(vec![why]));
+        let injector = FaultInjector::from_args(args, &cluster)?;
+        let topology = injector.topology(&cluster).await?;
+        if let Some(reason) = drill.validate(&topology) {
+            return Err(CliError::Usage(vec![reason]));
         }
         // Which broker is next depends on elections.
-        let may_hit = |id: &i32| {
-            drill.steps(&cast, 0).iter().any(|it| it.broker.is_some())
+        let is_target = |id: &i32| {
+            drill.steps(&topology, 0).iter().any(|it| it.broker.is_some())
                 && drill.broker.is_none_or(|it| it == *id)
         };
-        let hit: Vec<i32> = cluster.brokers.keys().copied().filter(may_hit).collect();
+        let targets: Vec<i32> = cluster.brokers.keys().copied().filter(is_target).collect();
         if !args.allow_unavailable
-            && let [first, more @ ..] = &cluster.needing(&access, &hit).await?[..]
+            && let [first, more @ ..] = &cluster.topics_requiring(&conn_config, &targets).await?[..]
         {
             let more = if more.is_empty() {
                 String::new()
             } else {
                 format!(" and {} more", more.len())
             };
-            return Err(refused(format!(
+            return Err(reject(format!(
                 "{first}{more} cannot be written while a broker is away; give it more replicas than min.insync.replicas, \
                  or say --allow-unavailable"
             )));
         }
-        let controllers = args
-            .at
-            .quorum_by(&access)
-            .await
-            .map(|quorum| access.to(quorum.members.into_iter().map(|(address, _)| address).collect()));
+        let controllers = args.at.quorum_with(&conn_config).await.map(|quorum| {
+            conn_config.with_brokers(quorum.members.into_iter().map(|(address, _)| address).collect())
+        });
         let controllers = controllers.inspect_err(|_| {
-            tell("warning: the controllers cannot be asked themselves, so only what brokers and producers see is timed");
+            eprint("warning: the controllers cannot be asked themselves, so only what brokers and producers see is timed");
         });
         Ok(Self {
             args,
             drill,
-            access,
+            conn_config,
             controllers: controllers.ok(),
-            hands,
+            injector,
             cluster,
         })
     }
 
-    async fn play(mut self) -> Result<Report, Failure> {
+    async fn run(mut self) -> Result<Report, CliError> {
         let mut interrupt = Interrupt::new()?;
         let partitions = usize::from(self.args.partitions);
-        let batches = u32::from(self.args.partitions) * (1000 / load::BATCH_EVERY.subsec_millis());
+        let batches = u32::from(self.args.partitions) * (1000 / load::BATCH_INTERVAL.subsec_millis());
         let batch_records = (self.args.throughput / batches).max(1);
-        let name = scratch::create(&self.access, "drill", self.args.partitions.into(), REPLICAS).await?;
-        let mut cluster = Cluster::connect(&self.access).await?;
-        let (topic, producer) = (cluster.topic(&name).await?, producer_id::new(&mut cluster).await?);
-        let stage = Arc::new(Stage::new(
-            &self.access,
+        let name = scratch::create(&self.conn_config, "drill", self.args.partitions.into(), REPLICAS).await?;
+        let mut cluster = Cluster::connect(&self.conn_config).await?;
+        let (topic, producer) = (
+            cluster.topic(&name).await?,
+            producer_id::init(&mut cluster).await?,
+        );
+        let ctx = Arc::new(DrillContext::new(
+            &self.conn_config,
             self.cluster.brokers.clone(),
             topic,
             batch_records,
         ));
-        let _asking: JoinSet<()> = stage
+        let _pollers: JoinSet<()> = ctx
             .brokers
             .keys()
-            .map(|id| Arc::clone(&stage).keep_asking(*id))
+            .map(|id| Arc::clone(&ctx).poll_metadata(*id))
             .collect();
-        let write = |partition| load::write(Arc::clone(&stage), partition, producer, batch_records);
+        let write = |partition| load::write(Arc::clone(&ctx), partition, producer, batch_records);
         let mut writers: JoinSet<_> = (0..partitions).map(write).collect();
         let (mut steps, limit) = (Vec::new(), self.args.limit);
         let mut stopped = tokio::select! {
-            played = self.rounds(&stage, &mut steps) => played.err().map(|why| why.to_string()),
-            why = limit_broken(&stage, limit) => Some(why),
-            Some(ended) = writers.join_next() => Some(ended.map_or_else(|why| why.to_string(), |Err(why)| why.to_string())),
-            () = interrupt.next() => Some("it was told to stop".to_owned()),
+            results = self.run_rounds(&ctx, &mut steps) => results.err().map(|reason| reason.to_string()),
+            reason = wait_limit_exceeded(&ctx, limit) => Some(reason),
+            Some(ended) = writers.join_next() => Some(ended.map_or_else(|reason| reason.to_string(), |Err(reason)| reason.to_string())),
+            () = interrupt.recv() => Some("it was told to stop".to_owned()),
         };
         writers.shutdown().await;
         let end = async {
-            if let Some(why) = &mut stopped {
-                tell(&format!("stopping: {why}; every node is brought back"));
-                self.hands.bring_back(|_| true).await?;
-                health::within(&self.access, play::RECOVERY_MAX).await?;
+            if let Some(reason) = &mut stopped {
+                eprint(&format!("stopping: {reason}; every node is brought back"));
+                self.injector.restore(|_| true).await?;
+                health::wait_healthy(&self.conn_config, play::RECOVERY_TIMEOUT).await?;
             }
-            load::read_back(&stage).await
+            load::read_back(&ctx).await
         };
         let records = tokio::select! {
             records = end => records,
-            () = interrupt.next() => Err(Failure::Refused("it was told to stop again".to_owned())),
+            () = interrupt.recv() => Err(CliError::Failed("it was told to stop again".to_owned())),
         };
-        let records =
-            records.map_err(|why| Failure::Refused(format!("{why}\n{}{name} is left", self.hands.owed())))?;
-        match records.is_whole() {
-            true => scratch::delete(&self.access, &name)
+        let records = records.map_err(|reason| {
+            CliError::Failed(format!(
+                "{reason}\n{}{name} is left",
+                self.injector.unrestored_report()
+            ))
+        })?;
+        match records.is_intact() {
+            true => scratch::delete(&self.conn_config, &name)
                 .await
-                .unwrap_or_else(|why| tell(&format!("warning: {name} is left: {why}"))),
-            false => tell(&format!("{name} is kept, to be looked into")),
+                .unwrap_or_else(|reason| eprint(&format!("warning: {name} is left: {reason}"))),
+            false => eprint(&format!("{name} is kept, to be looked into")),
         }
-        let setting = Setting {
+        let setting = DrillParams {
             drill: self.drill.to_string(),
             cluster_id: self.cluster.cluster_id,
             controllers: self.cluster.controllers.len(),
@@ -197,22 +202,26 @@ impl<'a> Ready<'a> {
             goal_ms: self.drill.goal_ms(),
             limit_ms: report::millis(limit),
         };
-        Ok(Report::of(setting, steps, records, stopped))
+        Ok(Report::new(setting, steps, records, stopped))
     }
 
-    async fn rounds(&mut self, stage: &Arc<Stage>, played: &mut Vec<Played>) -> Result<(), Failure> {
-        play::warm_up(stage).await;
+    async fn run_rounds(
+        &mut self,
+        ctx: &Arc<DrillContext>,
+        results: &mut Vec<StepResult>,
+    ) -> Result<(), CliError> {
+        play::warm_up(ctx).await;
         for round in 1..=self.args.rounds {
-            for step in self
-                .drill
-                .steps(&self.hands.cast(&self.cluster).await?, usize::from(round - 1))
-            {
-                tell(&format!("round {round} of {}: {step}", self.args.rounds));
+            for step in self.drill.steps(
+                &self.injector.topology(&self.cluster).await?,
+                usize::from(round - 1),
+            ) {
+                eprint(&format!("round {round} of {}: {step}", self.args.rounds));
                 let controllers = self.controllers.as_ref();
-                played.push(
-                    play::step(
-                        stage,
-                        &mut self.hands,
+                results.push(
+                    play::run(
+                        ctx,
+                        &mut self.injector,
                         controllers,
                         (round, step),
                         &mut self.cluster,
@@ -226,19 +235,19 @@ impl<'a> Ready<'a> {
 }
 
 /// Comes back when a partition has had no acknowledgement for too long.
-async fn limit_broken(stage: &Stage, limit: Duration) -> String {
-    let mut looked = Duration::ZERO;
+async fn wait_limit_exceeded(ctx: &DrillContext, limit: Duration) -> String {
+    let mut checked_at = Duration::ZERO;
     loop {
-        sleep(LIMIT_LOOK_EVERY).await;
-        let now = stage.now();
-        let (gap, partition) = stage
-            .ledger
+        sleep(LIMIT_POLL_INTERVAL).await;
+        let now = ctx.now();
+        let (gap, partition) = ctx
+            .acks
             .lock()
-            .longest_gap(std::mem::replace(&mut looked, now), now);
+            .longest_gap(std::mem::replace(&mut checked_at, now), now);
         if limit < gap {
             return format!(
                 "{}-{partition} had no acknowledgement for the --limit of {} s",
-                stage.topic,
+                ctx.topic,
                 limit.as_secs_f64()
             );
         }

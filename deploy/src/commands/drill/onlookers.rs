@@ -10,23 +10,23 @@ use parking_lot::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::plan::Step;
-use super::stage::Stage;
+use super::plan::DrillStep;
+use super::stage::DrillContext;
 use crate::cluster::controllers;
-use crate::cluster::past::{Depth, Past};
+use crate::cluster::past::{HistoryDepth, MetadataHistory};
 use crate::cluster::quorum::Quorum;
 
-const ASK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// When each thing was seen first.
 #[derive(Clone, Debug, Default)]
-pub struct Seen {
+pub struct Observations {
     /// A controller does not count on the one that was active any more.
     pub leader_missed: Option<Duration>,
     /// Who is active in a later term.
     pub successor: Option<(Duration, i32)>,
     /// The active controller misses the broker.
-    pub doubted: Option<Duration>,
+    pub suspected: Option<Duration>,
     /// It has decided to go on without, by its own clock, and why.
     pub decided: Option<(Duration, String)>,
     /// That is in the log.
@@ -35,42 +35,49 @@ pub struct Seen {
 
 /// They look until this is dropped.
 #[derive(Default)]
-pub struct Onlookers {
-    pub seen: Arc<Mutex<Seen>>,
+pub struct Observers {
+    pub observations: Arc<Mutex<Observations>>,
     tasks: JoinSet<()>,
 }
 
-impl Onlookers {
+impl Observers {
     /// At the controllers that a step leaves alone, or at all where it leaves none.
-    pub fn at(mut quorum: Quorum, stage: &Arc<Stage>, step: Step) -> Self {
-        let (before, mut onlookers) = (quorum.members[0].1.clone(), Self::default());
+    pub fn spawn(mut quorum: Quorum, ctx: &Arc<DrillContext>, step: DrillStep) -> Self {
+        let (before, mut observers) = (quorum.members[0].1.clone(), Self::default());
         if 1 < quorum.members.len() {
             quorum
                 .members
                 .retain(|(_, it)| ![step.controller, step.replaced].contains(&Some(it.id)));
         }
         for (address, _) in quorum.members.clone() {
-            let (stage, seen, before) = (Arc::clone(stage), Arc::clone(&onlookers.seen), before.clone());
-            let hear = move |reply| seen.lock().hear(&reply, &before, step, stage.now());
-            onlookers.tasks.spawn(controllers::keep_asking(
+            let (ctx, observed, before) = (
+                Arc::clone(ctx),
+                Arc::clone(&observers.observations),
+                before.clone(),
+            );
+            let on_status = move |reply| observed.lock().on_status(&reply, &before, step, ctx.now());
+            observers.tasks.spawn(controllers::poll_status(
                 address,
-                quorum.access.clone(),
-                ASK_EVERY,
-                hear,
+                quorum.conn_config.clone(),
+                POLL_INTERVAL,
+                on_status,
             ));
         }
         if let Some(broker) = step.broker {
-            let seen = Arc::clone(&onlookers.seen);
-            onlookers
-                .tasks
-                .spawn(follow(quorum, Arc::clone(stage), BrokerId(broker), seen));
+            let observed = Arc::clone(&observers.observations);
+            observers.tasks.spawn(watch_isr_removal(
+                quorum,
+                Arc::clone(ctx),
+                BrokerId(broker),
+                observed,
+            ));
         }
-        onlookers
+        observers
     }
 }
 
-impl Seen {
-    fn hear(&mut self, reply: &StatusReply, before: &StatusReply, step: Step, now: Duration) {
+impl Observations {
+    fn on_status(&mut self, reply: &StatusReply, before: &StatusReply, step: DrillStep, now: Duration) {
         if step.controller == Some(before.id) {
             if before.term < reply.term || reply.leader.as_ref().is_none_or(|it| it.id != before.id) {
                 self.leader_missed.get_or_insert(now);
@@ -80,41 +87,46 @@ impl Seen {
             }
         }
         if step.broker.is_some_and(|id| reply.doubted.contains(&id)) {
-            self.doubted.get_or_insert(now);
+            self.suspected.get_or_insert(now);
         }
     }
 }
 
 /// Waits for the change after which the topic does not rely on the broker.
-async fn follow(quorum: Quorum, stage: Arc<Stage>, broker: BrokerId, seen: Arc<Mutex<Seen>>) {
+async fn watch_isr_removal(
+    quorum: Quorum,
+    ctx: Arc<DrillContext>,
+    broker: BrokerId,
+    observed: Arc<Mutex<Observations>>,
+) {
     let known = quorum.members.iter().map(|(_, reply)| reply.committed_end).max();
-    let is_it = |change: &Change| {
+    let removes_broker = |change: &Change| {
         let topic = change
             .after
-            .topic_by_name(&stage.topic)
+            .topic_by_name(&ctx.topic)
             .filter(|_| known < Some(change.after.next_offset.0));
         topic.is_some_and(|topic| !topic.partitions.values().any(|it| it.isr.contains(&broker)))
     };
     loop {
-        if let Ok(mut past) = Past::open(&quorum, Depth::Present).await {
-            past.until = None;
-            while let Ok(Some(change)) = past.next().await {
-                if is_it(&change) {
-                    let (now, mut seen) = (stage.now(), seen.lock());
+        if let Ok(mut history) = MetadataHistory::open(&quorum, HistoryDepth::Latest).await {
+            history.until = None;
+            while let Ok(Some(change)) = history.next_step().await {
+                if removes_broker(&change) {
+                    let (now, mut observed) = (ctx.now(), observed.lock());
                     let ago = |wall_ms: i64| {
-                        Duration::from_millis((stage.wall_ms() - wall_ms).try_into().unwrap_or(0))
+                        Duration::from_millis((ctx.wall_ms() - wall_ms).try_into().unwrap_or(0))
                     };
-                    seen.decided = change.origin.map(|it| {
+                    observed.decided = change.origin.map(|it| {
                         (
                             now.saturating_sub(ago(it.provenance.wall_time_ms)),
                             it.provenance.reason.clone(),
                         )
                     });
-                    seen.committed = Some(now);
+                    observed.committed = Some(now);
                     return;
                 }
             }
         }
-        sleep(2 * ASK_EVERY).await;
+        sleep(2 * POLL_INTERVAL).await;
     }
 }

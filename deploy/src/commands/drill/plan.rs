@@ -12,7 +12,7 @@ pub const QUORUM_MIN: usize = 3;
 
 /// A drill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum Kind {
+pub enum DrillKind {
     /// SIGKILL for the active controller.
     ControllerKill,
     /// SIGKILL for a broker.
@@ -29,7 +29,7 @@ pub enum Kind {
 
 /// What a node is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
-pub enum Role {
+pub enum DrillRole {
     /// A controller.
     Controller,
     /// A broker.
@@ -38,14 +38,14 @@ pub enum Role {
 
 /// A node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Node {
-    pub role: Role,
+pub struct DrillNode {
+    pub role: DrillRole,
     pub id: i32,
 }
 
 /// What is done to one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Blow {
+pub enum FaultKind {
     Kill,
     Term,
     Pause,
@@ -53,7 +53,7 @@ pub enum Blow {
 
 /// Who is there, each with the machine that it runs on.
 #[derive(Clone, Debug)]
-pub struct Cast {
+pub struct Topology {
     pub controllers: BTreeMap<i32, String>,
     pub brokers: BTreeMap<i32, String>,
     pub active: i32,
@@ -61,8 +61,8 @@ pub struct Cast {
 
 /// One blow for one or two nodes, which is measured and undone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Step {
-    pub blow: Blow,
+pub struct DrillStep {
+    pub fault: FaultKind,
     pub controller: Option<i32>,
     pub broker: Option<i32>,
     /// A controller that is killed and replaced before.
@@ -72,62 +72,79 @@ pub struct Step {
 /// A drill with what is chosen for it.
 #[derive(Clone, Copy, Debug)]
 pub struct Drill {
-    pub kind: Kind,
+    pub kind: DrillKind,
     pub broker: Option<i32>,
     pub after_failover: bool,
-    pub only: Option<Role>,
+    pub only: Option<DrillRole>,
 }
 
 impl Drill {
     /// Why it cannot be played so, or with these.
-    pub fn objection(self, cast: &Cast) -> Option<String> {
-        let is_named =
-            self.broker.is_some() && (self.kind == Kind::Roll || self.steps(cast, 0)[0].broker.is_none());
-        let needs_successor = self.after_failover || self.only == Some(Role::Controller);
-        let why = if self.after_failover && self.kind != Kind::BrokerKill {
+    pub fn validate(self, topology: &Topology) -> Option<String> {
+        let is_named = self.broker.is_some()
+            && (self.kind == DrillKind::Roll || self.steps(topology, 0)[0].broker.is_none());
+        let needs_successor = self.after_failover || self.only == Some(DrillRole::Controller);
+        let reason = if self.after_failover && self.kind != DrillKind::BrokerKill {
             "--after-failover belongs to broker-kill".to_owned()
-        } else if self.only.is_some() && self.kind != Kind::Silence {
+        } else if self.only.is_some() && self.kind != DrillKind::Silence {
             "--only belongs to silence".to_owned()
         } else if is_named {
             format!("--broker: {self} does not choose a broker")
-        } else if let Some(id) = self.broker.filter(|id| !cast.brokers.contains_key(id)) {
+        } else if let Some(id) = self.broker.filter(|id| !topology.brokers.contains_key(id)) {
             format!("--broker: there is no broker {id}; `millrace status` shows them")
-        } else if needs_successor && cast.controllers.len() < QUORUM_MIN {
+        } else if needs_successor && topology.controllers.len() < QUORUM_MIN {
             format!("{self} needs {QUORUM_MIN} controllers, so that another can take over")
         } else {
             return None;
         };
-        Some(why)
+        Some(reason)
     }
 
     /// The steps of a round; the first round is 0.
-    pub fn steps(self, cast: &Cast, round: usize) -> Vec<Step> {
-        let step = |blow, controller, broker| Step {
-            blow,
+    pub fn steps(self, topology: &Topology, round: usize) -> Vec<DrillStep> {
+        let step = |fault, controller, broker| DrillStep {
+            fault,
             controller,
             broker,
             replaced: None,
         };
-        let (active, in_turn) = (Some(cast.active), cast.brokers.keys().cycle().nth(round).copied());
-        let (alone, beside) = (self.broker.or(in_turn), self.broker.or(cast.beside_the_active()));
+        let (active, round_robin) = (
+            Some(topology.active),
+            topology.brokers.keys().cycle().nth(round).copied(),
+        );
+        let (single, colocated) = (
+            self.broker.or(round_robin),
+            self.broker.or(topology.colocated_broker()),
+        );
         vec![match self.kind {
-            Kind::ControllerKill => step(Blow::Kill, active, None),
-            Kind::BrokerKill => Step {
+            DrillKind::ControllerKill => step(FaultKind::Kill, active, None),
+            DrillKind::BrokerKill => DrillStep {
                 replaced: active.filter(|_| self.after_failover),
-                ..step(Blow::Kill, None, alone)
+                ..step(FaultKind::Kill, None, single)
             },
-            Kind::NodeLoss => step(Blow::Kill, active, beside),
-            Kind::Silence if self.only == Some(Role::Controller) => step(Blow::Pause, active, None),
-            // Nobody could fence the broker while a controller is silent that the quorum needs.
-            Kind::Silence if self.only.is_some() || cast.controllers.len() < QUORUM_MIN => {
-                step(Blow::Pause, None, alone)
+            DrillKind::NodeLoss => step(FaultKind::Kill, active, colocated),
+            DrillKind::Silence if self.only == Some(DrillRole::Controller) => {
+                step(FaultKind::Pause, active, None)
             }
-            Kind::Silence => step(Blow::Pause, active, beside),
-            Kind::BrokerTerm => step(Blow::Term, None, alone),
-            Kind::Roll => {
-                let followers = cast.controllers.keys().copied().filter(|id| *id != cast.active);
-                let controllers = followers.chain(active).map(|id| step(Blow::Term, Some(id), None));
-                let brokers = cast.brokers.keys().map(|id| step(Blow::Term, None, Some(*id)));
+            // Nobody could fence the broker while a controller is silent that the quorum needs.
+            DrillKind::Silence if self.only.is_some() || topology.controllers.len() < QUORUM_MIN => {
+                step(FaultKind::Pause, None, single)
+            }
+            DrillKind::Silence => step(FaultKind::Pause, active, colocated),
+            DrillKind::BrokerTerm => step(FaultKind::Term, None, single),
+            DrillKind::Roll => {
+                let followers = topology
+                    .controllers
+                    .keys()
+                    .copied()
+                    .filter(|id| *id != topology.active);
+                let controllers = followers
+                    .chain(active)
+                    .map(|id| step(FaultKind::Term, Some(id), None));
+                let brokers = topology
+                    .brokers
+                    .keys()
+                    .map(|id| step(FaultKind::Term, None, Some(*id)));
                 return controllers.chain(brokers).collect();
             }
         }]
@@ -136,61 +153,61 @@ impl Drill {
     /// The longest time without an acknowledgement that Millrace aims at, in milliseconds.
     pub fn goal_ms(self) -> Option<u64> {
         match self.kind {
-            Kind::BrokerKill => Some(1500),
-            Kind::NodeLoss => Some(2000),
-            Kind::Silence => Some(3000),
-            Kind::ControllerKill | Kind::BrokerTerm | Kind::Roll => None,
+            DrillKind::BrokerKill => Some(1500),
+            DrillKind::NodeLoss => Some(2000),
+            DrillKind::Silence => Some(3000),
+            DrillKind::ControllerKill | DrillKind::BrokerTerm | DrillKind::Roll => None,
         }
     }
 }
 
-impl Cast {
+impl Topology {
     /// The broker on the machine of the active controller. Where machines do not tell, the one in the same place of its list.
-    fn beside_the_active(&self) -> Option<i32> {
-        let machine = self.controllers.get(&self.active);
-        let there: Vec<i32> = self
+    fn colocated_broker(&self) -> Option<i32> {
+        let host = self.controllers.get(&self.active);
+        let present: Vec<i32> = self
             .brokers
             .iter()
-            .filter(|(_, on)| Some(*on) == machine)
+            .filter(|(_, on)| Some(*on) == host)
             .map(|(id, _)| *id)
             .collect();
-        let place = self.controllers.keys().position(|id| *id == self.active)?;
-        match there.is_empty() {
-            true => self.brokers.keys().cycle().nth(place).copied(),
-            false => Some(there[place % there.len()]),
+        let index = self.controllers.keys().position(|id| *id == self.active)?;
+        match present.is_empty() {
+            true => self.brokers.keys().cycle().nth(index).copied(),
+            false => Some(present[index % present.len()]),
         }
     }
 }
 
-impl Step {
+impl DrillStep {
     /// Whom it hits.
-    pub fn nodes(self) -> Vec<Node> {
+    pub fn nodes(self) -> Vec<DrillNode> {
         let (controller, broker) = (
-            self.controller.map(Node::controller),
-            self.broker.map(Node::broker),
+            self.controller.map(DrillNode::controller),
+            self.broker.map(DrillNode::broker),
         );
         controller.into_iter().chain(broker).collect()
     }
 }
 
-impl Node {
+impl DrillNode {
     pub const fn controller(id: i32) -> Self {
         Self {
-            role: Role::Controller,
+            role: DrillRole::Controller,
             id,
         }
     }
 
     pub const fn broker(id: i32) -> Self {
         Self {
-            role: Role::Broker,
+            role: DrillRole::Broker,
             id,
         }
     }
 }
 
-impl Role {
-    pub const fn word(self) -> &'static str {
+impl DrillRole {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Self::Controller => "controller",
             Self::Broker => "broker",
@@ -198,9 +215,9 @@ impl Role {
     }
 }
 
-impl fmt::Display for Node {
+impl fmt::Display for DrillNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.role.word(), self.id)
+        write!(f, "{} {}", self.role.as_str(), self.id)
     }
 }
 
@@ -212,17 +229,17 @@ impl fmt::Display for Drill {
             f.write_str(" --after-failover")?;
         }
         self.only
-            .map_or(Ok(()), |role| write!(f, " --only {}", role.word()))
+            .map_or(Ok(()), |role| write!(f, " --only {}", role.as_str()))
     }
 }
 
-impl fmt::Display for Step {
+impl fmt::Display for DrillStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let nodes: Vec<String> = self.nodes().iter().map(ToString::to_string).collect();
-        let how = match self.blow {
-            Blow::Kill => "killed",
-            Blow::Term => "stopped in order",
-            Blow::Pause => "silent",
+        let how = match self.fault {
+            FaultKind::Kill => "killed",
+            FaultKind::Term => "stopped in order",
+            FaultKind::Pause => "silent",
         };
         write!(f, "{} {how}", nodes.join(" and "))?;
         self.replaced
@@ -234,20 +251,17 @@ impl fmt::Display for Step {
 mod tests {
     use super::*;
 
-    fn cast(controllers: &[&str], brokers: &[&str]) -> Cast {
-        let on = |first: i32, machines: &[&str]| {
-            (first..)
-                .zip(machines.iter().map(|it| (*it).to_owned()))
-                .collect()
-        };
-        Cast {
+    fn test_topology(controllers: &[&str], brokers: &[&str]) -> Topology {
+        let on =
+            |first: i32, hosts: &[&str]| (first..).zip(hosts.iter().map(|it| (*it).to_owned())).collect();
+        Topology {
             controllers: on(101, controllers),
             brokers: on(1, brokers),
             active: 100 + controllers.len().min(2) as i32,
         }
     }
 
-    fn drill(kind: Kind) -> Drill {
+    fn drill(kind: DrillKind) -> Drill {
         Drill {
             kind,
             broker: None,
@@ -256,23 +270,27 @@ mod tests {
         }
     }
 
-    fn told(drill: Drill, cast: &Cast, round: usize) -> Vec<String> {
-        drill.steps(cast, round).iter().map(ToString::to_string).collect()
+    fn describe_steps(drill: Drill, topology: &Topology, round: usize) -> Vec<String> {
+        drill
+            .steps(topology, round)
+            .iter()
+            .map(ToString::to_string)
+            .collect()
     }
 
     #[test]
     fn a_host_is_the_active_controller_and_the_broker_on_its_machine() {
-        let loss = drill(Kind::NodeLoss);
+        let loss = drill(DrillKind::NodeLoss);
         assert_eq!(
-            told(loss, &cast(&["a", "b", "c"], &["c", "a", "b"]), 0),
+            describe_steps(loss, &test_topology(&["a", "b", "c"], &["c", "a", "b"]), 0),
             ["controller 102 and broker 3 killed"]
         );
         assert_eq!(
-            told(loss, &cast(&["a"; 3], &["a"; 3]), 0),
+            describe_steps(loss, &test_topology(&["a"; 3], &["a"; 3]), 0),
             ["controller 102 and broker 2 killed"]
         );
         assert_eq!(
-            told(loss, &cast(&["a"; 3], &["b"; 3]), 0),
+            describe_steps(loss, &test_topology(&["a"; 3], &["b"; 3]), 0),
             ["controller 102 and broker 2 killed"]
         );
         let chosen = Drill {
@@ -280,19 +298,22 @@ mod tests {
             ..loss
         };
         assert_eq!(
-            told(chosen, &cast(&["a"; 3], &["a"; 3]), 0),
+            describe_steps(chosen, &test_topology(&["a"; 3], &["a"; 3]), 0),
             ["controller 102 and broker 1 killed"]
         );
     }
 
     #[test]
     fn brokers_take_turns_and_a_roll_takes_the_active_controller_last() {
-        let cast = cast(&["a"; 3], &["a"; 3]);
-        assert_eq!(told(drill(Kind::BrokerKill), &cast, 4), ["broker 2 killed"]);
-        let rolled = drill(Kind::Roll)
-            .steps(&cast, 0)
+        let topology = test_topology(&["a"; 3], &["a"; 3]);
+        assert_eq!(
+            describe_steps(drill(DrillKind::BrokerKill), &topology, 4),
+            ["broker 2 killed"]
+        );
+        let rolled = drill(DrillKind::Roll)
+            .steps(&topology, 0)
             .into_iter()
-            .flat_map(Step::nodes);
+            .flat_map(DrillStep::nodes);
         assert_eq!(
             rolled.map(|node| node.id).collect::<Vec<_>>(),
             [101, 103, 102, 1, 2, 3]
@@ -301,48 +322,51 @@ mod tests {
 
     #[test]
     fn what_cannot_be_played_is_said() {
-        let single = cast(&["a"], &["a"; 3]);
-        assert_eq!(told(drill(Kind::Silence), &single, 0), ["broker 1 silent"]);
-        for (drill, why) in [
+        let single = test_topology(&["a"], &["a"; 3]);
+        assert_eq!(
+            describe_steps(drill(DrillKind::Silence), &single, 0),
+            ["broker 1 silent"]
+        );
+        for (drill, reason) in [
             (
                 Drill {
                     after_failover: true,
-                    ..drill(Kind::BrokerKill)
+                    ..drill(DrillKind::BrokerKill)
                 },
                 "needs 3 controllers",
             ),
             (
                 Drill {
                     after_failover: true,
-                    ..drill(Kind::Roll)
+                    ..drill(DrillKind::Roll)
                 },
                 "belongs to broker-kill",
             ),
             (
                 Drill {
-                    only: Some(Role::Broker),
-                    ..drill(Kind::NodeLoss)
+                    only: Some(DrillRole::Broker),
+                    ..drill(DrillKind::NodeLoss)
                 },
                 "belongs to silence",
             ),
             (
                 Drill {
                     broker: Some(1),
-                    ..drill(Kind::ControllerKill)
+                    ..drill(DrillKind::ControllerKill)
                 },
                 "does not choose",
             ),
             (
                 Drill {
                     broker: Some(9),
-                    ..drill(Kind::BrokerTerm)
+                    ..drill(DrillKind::BrokerTerm)
                 },
                 "no broker 9",
             ),
         ] {
             assert!(
-                drill.objection(&single).is_some_and(|it| it.contains(why)),
-                "{why}"
+                drill.validate(&single).is_some_and(|it| it.contains(reason)),
+                "{reason}"
             );
         }
     }

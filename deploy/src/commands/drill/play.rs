@@ -10,30 +10,30 @@ use wire::messages::create_partitions::CreatePartitionsTopic;
 use wire::messages::elect_leaders::TopicPartitions;
 use wire::messages::{CreatePartitionsRequest, ElectLeadersRequest};
 
-use super::hands::Hands;
-use super::health::{self, Healthy};
-use super::onlookers::{Onlookers, Seen};
-use super::plan::{Blow, Node, QUORUM_MIN, Step};
-use super::report::{Event, Phase, Played, Point, millis};
-use super::stage::{PATIENCE, Stage};
-use crate::cluster::access::Access;
-use crate::cluster::again::{Again, PAUSE};
+use super::hands::FaultInjector;
+use super::health::{self, HealthyCluster};
+use super::onlookers::{Observations, Observers};
+use super::plan::{DrillNode, DrillStep, FaultKind, QUORUM_MIN};
+use super::report::{Phase, StepResult, ThroughputSample, TimelineEvent, millis};
+use super::stage::{DrillContext, REQUEST_TIMEOUT};
+use crate::cluster::access::ConnectionConfig;
+use crate::cluster::again::{RETRY_BACKOFF, Retry};
 use crate::cluster::client::Client;
 use crate::cluster::quorum::Quorum;
-use crate::cluster::refusal::refuse;
+use crate::cluster::refusal::check_error;
 use crate::cluster::voters;
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
 /// How long all is left alone before a blow, and watched after the cluster has got over it.
-const CALM: Duration = Duration::from_secs(1);
+const QUIET_PERIOD: Duration = Duration::from_secs(1);
 /// A plot has a point for each.
-const POINT_EVERY: Duration = Duration::from_millis(100);
-const LOOK_EVERY: Duration = Duration::from_millis(5);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// How long a cluster may take to get over a blow, or to be whole again, while the load is written.
-pub const RECOVERY_MAX: Duration = Duration::from_secs(600);
+pub const RECOVERY_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// When the brokers knew of a blow, and what followed.
-struct Outcome {
+struct RecoveryTimes {
     /// A change that was asked for after it was answered.
     changed: Option<Duration>,
     known: Duration,
@@ -44,49 +44,55 @@ struct Outcome {
 ///
 /// # Errors
 /// When a node cannot be hit or brought back, or the cluster does not recover.
-pub async fn step(
-    stage: &Arc<Stage>,
-    hands: &mut Hands,
-    controllers: Option<&Access>,
-    (round, step): (u16, Step),
-    cluster: &mut Healthy,
-) -> Result<Played, Failure> {
-    let onlookers = match controllers {
-        Some(named) => Onlookers::at(Quorum::find(named, named.brokers.clone()).await?, stage, step),
-        None => Onlookers::default(),
+pub async fn run(
+    ctx: &Arc<DrillContext>,
+    injector: &mut FaultInjector,
+    controllers: Option<&ConnectionConfig>,
+    (round, step): (u16, DrillStep),
+    cluster: &mut HealthyCluster,
+) -> Result<StepResult, CliError> {
+    let observers = match controllers {
+        Some(named) => Observers::spawn(Quorum::discover(named, named.brokers.clone()).await?, ctx, step),
+        None => Observers::default(),
     };
-    sleep(CALM).await;
+    sleep(QUIET_PERIOD).await;
     if let Some(active) = step.replaced {
-        hands.strike(Blow::Kill, &[Node::controller(active)]).await?;
-        replaced(stage, active).await?;
+        injector
+            .inject(FaultKind::Kill, &[DrillNode::controller(active)])
+            .await?;
+        await_failover(ctx, active).await?;
     }
-    hands.aim(step.blow, &step.nodes()).await?;
-    *onlookers.seen.lock() = Seen::default();
-    let zero = stage.now();
-    let is_needed = cluster.controllers.len() < QUORUM_MIN;
-    let outcome = timeout(RECOVERY_MAX, strike(stage, hands, step, is_needed, &onlookers)).await;
+    injector.prepare(step.fault, &step.nodes()).await?;
+    *observers.observations.lock() = Observations::default();
+    let fault_at = ctx.now();
+    let quorum_needs_node = cluster.controllers.len() < QUORUM_MIN;
+    let outcome = timeout(
+        RECOVERY_TIMEOUT,
+        inject_and_recover(ctx, injector, step, quorum_needs_node, &observers),
+    )
+    .await;
     let outcome =
-        outcome.map_err(|_| Failure::Refused(format!("the cluster does not get over it: {step}")))??;
-    sleep(CALM).await;
-    let (seen, end) = (onlookers.seen.lock().clone(), stage.now());
-    drop(onlookers);
-    hands.bring_back(|_| true).await?;
-    *cluster = health::within(&stage.access_without(None), RECOVERY_MAX).await?;
-    lead_as_preferred(stage).await?;
-    let (mut phases_ms, events) = phases(&seen, &outcome, zero);
-    let ledger = stage.ledger.lock();
-    phases_ms.insert(Phase::Gap, millis(ledger.longest_gap(zero, end).0));
-    phases_ms.insert(Phase::GapOnReturn, millis(ledger.longest_gap(end, stage.now()).0));
-    let starts = (0..).map(|count| zero - CALM + POINT_EVERY * count);
-    let point = |from: Duration| Point {
-        at_ms: millis(from + CALM - zero).cast_signed() - millis(CALM).cast_signed(),
-        records: ledger.records_between(from, from + POINT_EVERY),
+        outcome.map_err(|_| CliError::Failed(format!("the cluster does not get over it: {step}")))??;
+    sleep(QUIET_PERIOD).await;
+    let (observed, end) = (observers.observations.lock().clone(), ctx.now());
+    drop(observers);
+    injector.restore(|_| true).await?;
+    *cluster = health::wait_healthy(&ctx.conn_config_without(None), RECOVERY_TIMEOUT).await?;
+    restore_preferred_leaders(ctx).await?;
+    let (mut phases_ms, events) = phases(&observed, &outcome, fault_at);
+    let acks = ctx.acks.lock();
+    phases_ms.insert(Phase::Gap, millis(acks.longest_gap(fault_at, end).0));
+    phases_ms.insert(Phase::GapOnReturn, millis(acks.longest_gap(end, ctx.now()).0));
+    let starts = (0..).map(|count| fault_at - QUIET_PERIOD + SAMPLE_INTERVAL * count);
+    let point = |from: Duration| ThroughputSample {
+        at_ms: millis(from + QUIET_PERIOD - fault_at).cast_signed() - millis(QUIET_PERIOD).cast_signed(),
+        records: acks.records_between(from, from + SAMPLE_INTERVAL),
     };
     let timeline = starts
-        .take_while(|from| *from + POINT_EVERY <= end)
+        .take_while(|from| *from + SAMPLE_INTERVAL <= end)
         .map(point)
         .collect();
-    Ok(Played {
+    Ok(StepResult {
         round,
         what: step.to_string(),
         phases_ms,
@@ -96,70 +102,84 @@ pub async fn step(
 }
 
 /// A controller that the quorum needs is started again at once: nothing can be decided before.
-async fn strike(
-    stage: &Stage,
-    hands: &mut Hands,
-    step: Step,
-    is_needed: bool,
-    onlookers: &Onlookers,
-) -> Result<Outcome, Failure> {
-    let zero = stage.now();
-    let partitions = 1 + stage
+async fn inject_and_recover(
+    ctx: &DrillContext,
+    injector: &mut FaultInjector,
+    step: DrillStep,
+    quorum_needs_node: bool,
+    observers: &Observers,
+) -> Result<RecoveryTimes, CliError> {
+    let fault_at = ctx.now();
+    let partitions = 1 + ctx
         .views
         .lock()
         .values()
         .map(|view| view.partitions)
         .max()
         .unwrap_or(0);
-    let struck = async {
-        hands.strike(step.blow, &step.nodes()).await?;
-        if is_needed {
-            hands
-                .bring_back(|node| step.controller.map(Node::controller) == Some(node))
+    let injected = async {
+        injector.inject(step.fault, &step.nodes()).await?;
+        if quorum_needs_node {
+            injector
+                .restore(|node| step.controller.map(DrillNode::controller) == Some(node))
                 .await?;
         }
         match step.broker {
-            Some(_) => Ok::<_, Failure>(None),
-            None => grow(stage, partitions).await.map(|()| Some(stage.now())),
+            Some(_) => Ok::<_, CliError>(None),
+            None => add_partition(ctx, partitions).await.map(|()| Some(ctx.now())),
         }
     };
     let is_known = || match step.broker {
-        Some(id) => stage.all_see(step.broker, |view| !view.relied_on.contains(&id)),
-        None => stage.all_see(None, |view| partitions <= view.partitions),
+        Some(id) => ctx.all_views_match(step.broker, |view| !view.leaders_and_isr.contains(&id)),
+        None => ctx.all_views_match(None, |view| partitions <= view.partitions),
     };
-    let (changed, known) = tokio::try_join!(struck, async {
-        Ok(until(|| is_known().then(|| stage.now())).await)
+    let (changed, known) = tokio::try_join!(injected, async {
+        Ok(poll_until(|| is_known().then(|| ctx.now())).await)
     })?;
     // Producers need no controller. With a broker, what they were answered before it was given up says nothing.
-    let committed = onlookers.seen.lock().committed;
+    let committed = observers.observations.lock().committed;
     let from = step
         .broker
-        .map_or(zero, |_| committed.unwrap_or(known).min(known));
-    let written = until(|| stage.ledger.lock().all_written_since(from)).await;
-    Ok(Outcome {
+        .map_or(fault_at, |_| committed.unwrap_or(known).min(known));
+    let written = poll_until(|| ctx.acks.lock().all_written_since(from)).await;
+    Ok(RecoveryTimes {
         changed,
         known,
         written,
     })
 }
 
-async fn until<T>(found: impl Fn() -> Option<T>) -> T {
+async fn poll_until<T>(found: impl Fn() -> Option<T>) -> T {
     loop {
         if let Some(found) = found() {
             return found;
         }
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 /// Where two nodes are hit, a phase is over when it is for both. What must have come first is not put later for the way it took
 /// to be seen.
-fn phases(seen: &Seen, outcome: &Outcome, zero: Duration) -> (BTreeMap<Phase, u64>, Vec<Event>) {
-    let since = |at: Duration| millis(at.saturating_sub(zero));
-    let committed = seen.committed.or(outcome.changed).map(|at| at.min(outcome.known));
-    let decided = seen.decided.as_ref().map(|(at, _)| *at).or(seen.committed);
-    let elected = decided.max(seen.successor.map(|(at, _)| at)).min(committed);
-    let noticed = seen.leader_missed.max(seen.doubted.or(decided)).min(elected);
+fn phases(
+    observed: &Observations,
+    outcome: &RecoveryTimes,
+    fault_at: Duration,
+) -> (BTreeMap<Phase, u64>, Vec<TimelineEvent>) {
+    let since = |at: Duration| millis(at.saturating_sub(fault_at));
+    let committed = observed
+        .committed
+        .or(outcome.changed)
+        .map(|at| at.min(outcome.known));
+    let decided = observed
+        .decided
+        .as_ref()
+        .map(|(at, _)| *at)
+        .or(observed.committed);
+    let elected = decided.max(observed.successor.map(|(at, _)| at)).min(committed);
+    let noticed = observed
+        .leader_missed
+        .max(observed.suspected.or(decided))
+        .min(elected);
     let all = [
         (Phase::Noticed, noticed),
         (Phase::Elected, elected),
@@ -168,19 +188,24 @@ fn phases(seen: &Seen, outcome: &Outcome, zero: Duration) -> (BTreeMap<Phase, u6
         (Phase::Written, Some(outcome.written)),
     ];
     let events = [
-        seen.leader_missed
+        observed
+            .leader_missed
             .map(|at| (at, "the active controller is missed".to_owned())),
-        seen.successor
+        observed
+            .successor
             .map(|(at, id)| (at, format!("controller {id} is active"))),
-        seen.doubted.map(|at| (at, "the broker is missed".to_owned())),
-        seen.decided
+        observed
+            .suspected
+            .map(|at| (at, "the broker is missed".to_owned())),
+        observed
+            .decided
             .as_ref()
-            .map(|(at, why)| (*at, format!("its partitions go on without it: {why}"))),
+            .map(|(at, reason)| (*at, format!("its partitions go on without it: {reason}"))),
     ];
-    let mut events: Vec<Event> = events
+    let mut events: Vec<TimelineEvent> = events
         .into_iter()
         .flatten()
-        .map(|(at, what)| Event {
+        .map(|(at, what)| TimelineEvent {
             at_ms: since(at),
             what,
         })
@@ -194,86 +219,87 @@ fn phases(seen: &Seen, outcome: &Outcome, zero: Duration) -> (BTreeMap<Phase, u6
     )
 }
 
-async fn connect(stage: &Stage) -> Result<Client, Failure> {
-    let mut client = Client::connect(&stage.access_without(None)).await?;
-    client.wait_at_most(PATIENCE);
+async fn connect(ctx: &DrillContext) -> Result<Client, CliError> {
+    let mut client = Client::connect(&ctx.conn_config_without(None)).await?;
+    client.set_request_timeout(REQUEST_TIMEOUT);
     Ok(client)
 }
 
 /// Gives the topic one more partition: something that only an active controller can do, and that every broker shows.
-async fn grow(stage: &Stage, partitions: usize) -> Result<(), Failure> {
+async fn add_partition(ctx: &DrillContext, partitions: usize) -> Result<(), CliError> {
     let count = i32::try_from(partitions).expect("partitions are few");
     let topics = vec![CreatePartitionsTopic {
-        name: stage.topic.clone(),
+        name: ctx.topic.clone(),
         count,
         assignments: None,
     }];
-    let question = CreatePartitionsRequest {
+    let request = CreatePartitionsRequest {
         topics,
         timeout_ms: 2_500,
         validate_only: false,
     };
     loop {
-        let answer = async { Ok::<_, Failure>(connect(stage).await?.ask(3, &question).await?.1) }.await;
-        match answer.as_ref().map(|answer| answer.results.first()) {
+        let response = async { Ok::<_, CliError>(connect(ctx).await?.call(3, &request).await?.1) }.await;
+        match response.as_ref().map(|response| response.results.first()) {
             // An attempt before has made it.
             Ok(Some(it)) if it.error_code == ErrorCode::INVALID_PARTITIONS => return Ok(()),
             Ok(Some(it)) if !it.error_code.is_retriable() => {
-                return refuse(it.error_code, it.error_message.as_deref(), &stage.topic);
+                return check_error(it.error_code, it.error_message.as_deref(), &ctx.topic);
             }
-            _ => sleep(LOOK_EVERY).await,
+            _ => sleep(POLL_INTERVAL).await,
         }
     }
 }
 
 /// Comes back as soon as a broker knows of an active controller other than this one.
-async fn replaced(stage: &Stage, old: i32) -> Result<(), Failure> {
-    let look = async || {
-        voters::describe(&mut connect(stage).await?)
+async fn await_failover(ctx: &DrillContext, old: i32) -> Result<(), CliError> {
+    let poll = async || {
+        voters::describe_quorum(&mut connect(ctx).await?)
             .await
             .map(|(log, _)| log.leader_id)
     };
-    let is_open = |active: &Result<i32, Failure>| !active.as_ref().is_ok_and(|id| ![old, -1].contains(id));
-    let active = Again::every(LOOK_EVERY)
-        .within(RECOVERY_MAX)
-        .settled(look, is_open)
+    let is_pending =
+        |active: &Result<i32, CliError>| !active.as_ref().is_ok_and(|id| ![old, -1].contains(id));
+    let active = Retry::every(POLL_INTERVAL)
+        .with_timeout(RECOVERY_TIMEOUT)
+        .poll_while(poll, is_pending)
         .await;
-    match is_open(&active) {
-        true => Err(Failure::Refused(format!("no controller takes over from {old}"))),
+    match is_pending(&active) {
+        true => Err(CliError::Failed(format!("no controller takes over from {old}"))),
         false => Ok(()),
     }
 }
 
 /// A broker that is back leads nothing, and the next blow would cost nothing. Other topics are left to the cluster.
-async fn lead_as_preferred(stage: &Stage) -> Result<(), Failure> {
-    let partitions = stage.leaders.borrow().keys().copied().collect();
-    let question = ElectLeadersRequest {
+async fn restore_preferred_leaders(ctx: &DrillContext) -> Result<(), CliError> {
+    let partitions = ctx.leaders.borrow().keys().copied().collect();
+    let request = ElectLeadersRequest {
         topic_partitions: Some(vec![TopicPartitions {
-            topic: stage.topic.clone(),
+            topic: ctx.topic.clone(),
             partitions,
         }]),
         timeout_ms: 2_500,
         ..Default::default()
     };
-    let mut again = Again::every(PAUSE).within(RECOVERY_MAX);
-    while !stage.all_see(None, |view| view.is_as_preferred) {
-        let why = format!("{} is not led by its preferred replicas", stage.topic);
-        if again.is_over() {
-            return Err(Failure::Refused(why));
+    let mut retry = Retry::every(RETRY_BACKOFF).with_timeout(RECOVERY_TIMEOUT);
+    while !ctx.all_views_match(None, |view| view.has_preferred_leaders) {
+        let reason = format!("{} is not led by its preferred replicas", ctx.topic);
+        if retry.is_exhausted() {
+            return Err(CliError::Failed(reason));
         }
-        if let Ok((_, answer)) = connect(stage).await?.ask(2, &question).await
-            && !answer.error_code.is_retriable()
+        if let Ok((_, response)) = connect(ctx).await?.call(2, &request).await
+            && !response.error_code.is_retriable()
         {
-            refuse(answer.error_code, None, &why)?;
+            check_error(response.error_code, None, &reason)?;
         }
-        again.after(async || why).await;
+        retry.backoff_with_reason(async || reason).await;
     }
-    warm_up(stage).await;
+    warm_up(ctx).await;
     Ok(())
 }
 
 /// Comes back when every partition has been written once more.
-pub async fn warm_up(stage: &Stage) {
-    let from = stage.now();
-    until(|| stage.ledger.lock().all_written_since(from)).await;
+pub async fn warm_up(ctx: &DrillContext) {
+    let from = ctx.now();
+    poll_until(|| ctx.acks.lock().all_written_since(from)).await;
 }

@@ -10,12 +10,12 @@ use serde_json::json;
 use wire::messages::update_features::FeatureUpdateKey;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest};
 
-use super::options::{AtControllers, Bootstrap, pair};
+use super::options::{BootstrapArgs, ControllerArgs, parse_key_value};
 use crate::cluster::client::Client;
-use crate::cluster::refusal::{refuse, refuse_change};
-use crate::outcome::Failure;
+use crate::cluster::refusal::{check_error, check_write_error};
+use crate::outcome::CliError;
 use crate::terminal::table::table;
-use crate::terminal::{Style, say, say_json};
+use crate::terminal::{Style, print, print_json};
 
 /// Kafka's numbers of the types of an update.
 const UPGRADE: i8 = 1;
@@ -26,7 +26,7 @@ const UNSAFE_DOWNGRADE: i8 = 3;
 #[derive(Debug, Subcommand)]
 pub enum FeaturesCommand {
     /// Show the finalised levels, and those that the broker which is asked can run.
-    Describe(Bootstrap),
+    Describe(BootstrapArgs),
     /// Finalise higher levels, all or none; older releases cannot come back afterwards.
     Upgrade(UpgradeArgs),
     /// Lower levels, all or none; it is refused with what would be lost.
@@ -37,9 +37,9 @@ pub enum FeaturesCommand {
 #[derive(Debug, Args)]
 pub struct UpgradeArgs {
     #[command(flatten)]
-    at: AtControllers,
+    at: ControllerArgs,
     /// Such as metadata.version=4.3; may be repeated. Left out, every feature goes to its newest level.
-    #[arg(long = "feature", value_name = "NAME=LEVEL", value_parser = level)]
+    #[arg(long = "feature", value_name = "NAME=LEVEL", value_parser = parse_feature_arg)]
     levels: Vec<(String, i16)>,
     /// Change nothing: try it on the live metadata and back, and show who blocks it and what could not be undone. Exit code 3
     /// while somebody blocks it.
@@ -54,9 +54,9 @@ pub struct UpgradeArgs {
 #[derive(Debug, Args)]
 pub struct DowngradeArgs {
     #[command(flatten)]
-    at: Bootstrap,
+    at: BootstrapArgs,
     /// Such as millrace.version=0; may be repeated.
-    #[arg(long = "feature", value_name = "NAME=LEVEL", value_parser = level, required = true)]
+    #[arg(long = "feature", value_name = "NAME=LEVEL", value_parser = parse_feature_arg, required = true)]
     levels: Vec<(String, i16)>,
     /// Remove from the metadata what the lower level cannot say.
     #[arg(long = "unsafe")]
@@ -66,8 +66,8 @@ pub struct DowngradeArgs {
     dry_run: bool,
 }
 
-fn level(text: &str) -> Result<(String, i16), String> {
-    let (name, level) = pair(text)?;
+fn parse_feature_arg(text: &str) -> Result<(String, i16), String> {
+    let (name, level) = parse_key_value(text)?;
     parse_level(&name, &level).map(|level| (name, level))
 }
 
@@ -75,27 +75,27 @@ fn level(text: &str) -> Result<(String, i16), String> {
 ///
 /// # Errors
 /// When the cluster refuses or cannot be asked.
-pub async fn run(command: &FeaturesCommand, style: Style) -> Result<(), Failure> {
+pub async fn run(command: &FeaturesCommand, style: Style) -> Result<(), CliError> {
     match command {
         FeaturesCommand::Describe(at) => describe(at, style).await,
         FeaturesCommand::Upgrade(args) => {
-            let newest = || {
+            let latest = || {
                 supported_features()
                     .into_iter()
                     .map(|(name, levels)| (name, levels.max))
                     .collect()
             };
             let levels = if args.levels.is_empty() {
-                newest()
+                latest()
             } else {
                 args.levels.clone()
             };
             match args.what_if {
-                true => what_if::run(&args.at.quorum().await?, &once_each(&levels)?, style).await,
+                true => what_if::run(&args.at.quorum().await?, &dedup_levels(&levels)?, style).await,
                 false => {
                     update(
                         &args.at.bootstrap,
-                        &once_each(&levels)?,
+                        &dedup_levels(&levels)?,
                         UPGRADE,
                         args.dry_run,
                         style,
@@ -110,45 +110,49 @@ pub async fn run(command: &FeaturesCommand, style: Style) -> Result<(), Failure>
             } else {
                 SAFE_DOWNGRADE
             };
-            update(&args.at, &once_each(&args.levels)?, kind, args.dry_run, style).await
+            update(&args.at, &dedup_levels(&args.levels)?, kind, args.dry_run, style).await
         }
     }
 }
 
-fn once_each(levels: &[(String, i16)]) -> Result<BTreeMap<&str, i16>, Failure> {
+fn dedup_levels(levels: &[(String, i16)]) -> Result<BTreeMap<&str, i16>, CliError> {
     let mut by_name = BTreeMap::new();
     for (name, level) in levels {
         if by_name
             .insert(name.as_str(), *level)
             .is_some_and(|other| other != *level)
         {
-            return Err(Failure::Usage(vec![format!("{name} is given two levels")]));
+            return Err(CliError::Usage(vec![format!("{name} is given two levels")]));
         }
     }
     Ok(by_name)
 }
 
-async fn levels_of(client: &mut Client) -> Result<ApiVersionsResponse, Failure> {
-    let question = ApiVersionsRequest {
+async fn query_levels(client: &mut Client) -> Result<ApiVersionsResponse, CliError> {
+    let request = ApiVersionsRequest {
         client_software_name: "millrace".to_owned(),
         client_software_version: env!("CARGO_PKG_VERSION").to_owned(),
         ..Default::default()
     };
-    let (_, answer) = client.ask(4, &question).await?;
-    refuse(answer.error_code, None, "the feature levels").map(|()| answer)
+    let (_, response) = client.call(4, &request).await?;
+    check_error(response.error_code, None, "the feature levels").map(|()| response)
 }
 
-fn finalised(told: &ApiVersionsResponse, name: &str) -> i16 {
-    let found = told.finalized_features.iter().find(|it| it.name == name);
+fn finalized_level(response: &ApiVersionsResponse, name: &str) -> i16 {
+    let found = response.finalized_features.iter().find(|it| it.name == name);
     found.map_or(0, |it| it.max_version_level)
 }
 
-async fn describe(at: &Bootstrap, style: Style) -> Result<(), Failure> {
-    let told = levels_of(&mut Client::connect(&at.access()?).await?).await?;
-    let features = told.supported_features.iter().map(|it| {
+async fn describe(at: &BootstrapArgs, style: Style) -> Result<(), CliError> {
+    let response = query_levels(&mut Client::connect(&at.conn_config()?).await?).await?;
+    let features = response.supported_features.iter().map(|it| {
         (
             &it.name,
-            [finalised(&told, &it.name), it.min_version, it.max_version],
+            [
+                finalized_level(&response, &it.name),
+                it.min_version,
+                it.max_version,
+            ],
         )
     });
     let row = |(name, levels): (&String, [i16; 3])| {
@@ -157,44 +161,44 @@ async fn describe(at: &Bootstrap, style: Style) -> Result<(), Failure> {
             .collect()
     };
     match style {
-        Style::Json => say_json(&features.map(|(name, [level, min, max])| json!({ "feature": name, "level": level, "min": min, "max": max })).collect::<Vec<_>>()),
-        Style::Text => table(&["feature", "finalised", "min", "max"], &features.map(row).collect::<Vec<_>>()).iter().for_each(|line| say(line)),
+        Style::Json => print_json(&features.map(|(name, [level, min, max])| json!({ "feature": name, "level": level, "min": min, "max": max })).collect::<Vec<_>>()),
+        Style::Text => table(&["feature", "finalised", "min", "max"], &features.map(row).collect::<Vec<_>>()).iter().for_each(|line| print(line)),
     }
     Ok(())
 }
 
 async fn update(
-    at: &Bootstrap,
+    at: &BootstrapArgs,
     levels: &BTreeMap<&str, i16>,
     upgrade_type: i8,
     validate_only: bool,
     style: Style,
-) -> Result<(), Failure> {
-    let mut client = Client::connect(&at.access()?).await?;
-    let before = levels_of(&mut client).await?;
+) -> Result<(), CliError> {
+    let mut client = Client::connect(&at.conn_config()?).await?;
+    let before = query_levels(&mut client).await?;
     let update = |(name, level): (&&str, &i16)| FeatureUpdateKey {
         feature: (*name).to_owned(),
         max_version_level: *level,
         upgrade_type,
         ..Default::default()
     };
-    let question = UpdateFeaturesRequest {
+    let request = UpdateFeaturesRequest {
         feature_updates: levels.iter().map(update).collect(),
         validate_only,
         ..Default::default()
     };
-    let (_, answer) = client.ask(2, &question).await?;
-    refuse_change(answer.error_code, answer.error_message.as_deref(), "features")?;
+    let (_, response) = client.call(2, &request).await?;
+    check_write_error(response.error_code, response.error_message.as_deref(), "features")?;
     let changes = levels
         .iter()
-        .map(|(name, to)| (*name, finalised(&before, name), *to));
-    let goes = if validate_only { "would go" } else { "went" };
+        .map(|(name, to)| (*name, finalized_level(&before, name), *to));
+    let verb = if validate_only { "would go" } else { "went" };
     match style {
-        Style::Json => say_json(&changes.map(|(name, from, to)| json!({ "feature": name, "from": from, "to": to, "validated_only": validate_only })).collect::<Vec<_>>()),
+        Style::Json => print_json(&changes.map(|(name, from, to)| json!({ "feature": name, "from": from, "to": to, "validated_only": validate_only })).collect::<Vec<_>>()),
         Style::Text => changes.for_each(|(name, from, to)| {
-            say(&match from == to {
+            print(&match from == to {
                 true => format!("{name} stays at {}", format_level(name, to)),
-                false => format!("{name} {goes} from {} to {}", format_level(name, from), format_level(name, to)),
+                false => format!("{name} {verb} from {} to {}", format_level(name, from), format_level(name, to)),
             });
         }),
     }

@@ -6,48 +6,55 @@ use metadata::feature::format_level;
 use metadata::what_if::UpgradePreview;
 use serde_json::{Value, json};
 
-use crate::cluster::past::{Depth, Past};
+use crate::cluster::past::{HistoryDepth, MetadataHistory};
 use crate::cluster::quorum::Quorum;
-use crate::outcome::Failure;
-use crate::terminal::{Style, say, say_json};
+use crate::outcome::CliError;
+use crate::terminal::{Style, print, print_json};
 
 /// Tries each level that is higher than the finalised one.
 ///
 /// # Errors
-/// [`Failure::No`] while somebody blocks one.
-pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) -> Result<(), Failure> {
-    let image = Past::open(quorum, Depth::Present).await?.walk(|_| {}).await?;
+/// [`CliError::Negative`] while somebody blocks one.
+pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) -> Result<(), CliError> {
+    let image = MetadataHistory::open(quorum, HistoryDepth::Latest)
+        .await?
+        .replay(|_| {})
+        .await?;
     if let Some((name, _)) = levels.iter().find(|(name, to)| **to < image.feature_level(name)) {
         let now = format_level(name, image.feature_level(name));
-        return Err(Failure::Refused(format!(
+        return Err(CliError::Failed(format!(
             "{name} is at {now}; `millrace features downgrade --dry-run` tries a lower level"
         )));
     }
     let (controllers, raised) = (
-        quorum.releases(),
+        quorum.supported_features(),
         levels
             .iter()
             .filter(|(name, to)| image.feature_level(name) < **to),
     );
-    let tried: Vec<UpgradePreview> = raised
+    let results: Vec<UpgradePreview> = raised
         .map(|(name, to)| UpgradePreview::new(&image, &controllers, name, *to))
         .collect();
-    let is_blocked = tried.iter().any(|it| !it.blockers.is_empty());
+    let is_blocked = results.iter().any(|it| !it.blockers.is_empty());
     match style {
-        Style::Json => say_json(&tried.iter().map(in_json).collect::<Vec<_>>()),
+        Style::Json => print_json(&results.iter().map(to_json).collect::<Vec<_>>()),
         Style::Text => {
-            tried.iter().flat_map(lines).for_each(|line| say(&line));
-            say(match (tried.is_empty(), is_blocked) {
+            results.iter().flat_map(lines).for_each(|line| print(&line));
+            print(match (results.is_empty(), is_blocked) {
                 (true, _) => "Everything is finalised already.",
                 (_, true) => "Nothing was changed, and nothing can be while somebody blocks it.",
                 (_, false) => "Nothing was changed; the same command without --what-if finalises it.",
             });
         }
     }
-    if is_blocked { Err(Failure::No) } else { Ok(()) }
+    if is_blocked {
+        Err(CliError::Negative)
+    } else {
+        Ok(())
+    }
 }
 
-fn in_json(it: &UpgradePreview) -> Value {
+fn to_json(it: &UpgradePreview) -> Value {
     let blockers: Vec<Value> = it
         .blockers
         .iter()
@@ -70,7 +77,7 @@ fn lines(it: &UpgradePreview) -> Vec<String> {
     lines.extend(
         it.downgrade_blockers
             .iter()
-            .map(|why| format!("  cannot be undone: {why}")),
+            .map(|reason| format!("  cannot be undone: {reason}")),
     );
     lines.extend(
         it.irreversible_changes

@@ -6,20 +6,20 @@ use wire::ErrorCode;
 use wire::messages::offset_delete::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse, OffsetDeleteRequest};
 
-use super::scope::{self, Scope};
-use crate::cluster::coordinator::Key;
-use crate::cluster::refusal::{all_of, refuse_change};
+use super::scope::{self, TopicSelector};
+use crate::cluster::coordinator::CoordinatorKey;
+use crate::cluster::refusal::{check_write_error, collect_errors};
 use crate::cluster::{Cluster, coordinator};
-use crate::commands::options::Bootstrap;
-use crate::outcome::Failure;
-use crate::terminal::table::counted;
-use crate::terminal::{Style, say, say_json};
+use crate::commands::options::BootstrapArgs;
+use crate::outcome::CliError;
+use crate::terminal::table::pluralize;
+use crate::terminal::{Style, print, print_json};
 
 /// Options of `group delete`.
 #[derive(Debug, Args)]
 pub struct DeleteArgs {
     #[command(flatten)]
-    at: Bootstrap,
+    at: BootstrapArgs,
     /// Their names.
     #[arg(required = true)]
     groups: Vec<String>,
@@ -32,50 +32,50 @@ pub struct DeleteArgs {
 #[derive(Debug, Args)]
 pub struct DeleteOffsetsArgs {
     #[command(flatten)]
-    at: Bootstrap,
+    at: BootstrapArgs,
     /// Its name.
     group: String,
     /// A topic, or some of its partitions as in orders:0,1; may be repeated.
     #[arg(long = "topic", value_name = "TOPIC[:N,…]", required = true)]
-    scopes: Vec<Scope>,
+    scopes: Vec<TopicSelector>,
 }
 
 /// Deletes groups.
 ///
 /// # Errors
 /// When the cluster refuses or cannot be asked.
-pub async fn groups(args: &DeleteArgs, style: Style) -> Result<(), Failure> {
-    let mut cluster = Cluster::connect(&args.at.access()?).await?;
+pub async fn delete_groups(args: &DeleteArgs, style: Style) -> Result<(), CliError> {
+    let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
     let (mut gone, mut results) = (Vec::new(), Vec::new());
     for group in &args.groups {
-        let result = one(&mut cluster, group, args.if_exists).await;
+        let result = delete_group(&mut cluster, group, args.if_exists).await;
         results.push(result.map(|deleted| match (style, deleted) {
             (Style::Json, _) => gone.push(json!({ "group": group, "deleted": deleted })),
-            (Style::Text, true) => say(&format!("deleted {group}")),
-            (Style::Text, false) => say(&format!("there is no {group}")),
+            (Style::Text, true) => print(&format!("deleted {group}")),
+            (Style::Text, false) => print(&format!("there is no {group}")),
         }));
     }
     if style == Style::Json {
-        say_json(&gone);
+        print_json(&gone);
     }
-    all_of(results)
+    collect_errors(results)
 }
 
 /// Whether it was there.
-async fn one(cluster: &mut Cluster, group: &str, if_exists: bool) -> Result<bool, Failure> {
-    let question = DeleteGroupsRequest {
+async fn delete_group(cluster: &mut Cluster, group: &str, if_exists: bool) -> Result<bool, CliError> {
+    let request = DeleteGroupsRequest {
         groups_names: vec![group.to_owned()],
     };
-    let code = |_, answer: &DeleteGroupsResponse| {
-        answer
+    let code = |_, response: &DeleteGroupsResponse| {
+        response
             .results
             .first()
-            .map_or(ErrorCode::UNKNOWN_SERVER_ERROR, |one| one.error_code)
+            .map_or(ErrorCode::UNKNOWN_SERVER_ERROR, |item| item.error_code)
     };
-    let asked = coordinator::ask(cluster, Key::Group(group), 2, &question, code).await?;
-    match code(asked.version, &asked.answer) {
+    let reply = coordinator::call(cluster, CoordinatorKey::Group(group), 2, &request, code).await?;
+    match code(reply.version, &reply.response) {
         ErrorCode::GROUP_ID_NOT_FOUND if if_exists => Ok(false),
-        code => refuse_change(code, None, group).map(|()| true),
+        code => check_write_error(code, None, group).map(|()| true),
     }
 }
 
@@ -83,38 +83,42 @@ async fn one(cluster: &mut Cluster, group: &str, if_exists: bool) -> Result<bool
 ///
 /// # Errors
 /// When the cluster refuses or cannot be asked.
-pub async fn offsets(args: &DeleteOffsetsArgs, style: Style) -> Result<(), Failure> {
-    let (group, mut cluster) = (&args.group, Cluster::connect(&args.at.access()?).await?);
+pub async fn delete_offsets(args: &DeleteOffsetsArgs, style: Style) -> Result<(), CliError> {
+    let (group, mut cluster) = (&args.group, Cluster::connect(&args.at.conn_config()?).await?);
     let partition = |partition_index| OffsetDeleteRequestPartition { partition_index };
-    let meant = scope::resolve(&mut cluster, &args.scopes).await?.into_iter();
-    let topics = meant.map(|(topic, meant)| OffsetDeleteRequestTopic {
+    let selected = scope::resolve(&mut cluster, &args.scopes).await?.into_iter();
+    let topics = selected.map(|(topic, selected)| OffsetDeleteRequestTopic {
         name: topic.name,
-        partitions: meant.into_iter().map(partition).collect(),
+        partitions: selected.into_iter().map(partition).collect(),
     });
-    let question = OffsetDeleteRequest {
+    let request = OffsetDeleteRequest {
         group_id: group.clone(),
         topics: topics.collect(),
     };
-    let answer = coordinator::ask(&mut cluster, Key::Group(group), 0, &question, |_, answer| {
-        answer.error_code
-    })
+    let response = coordinator::call(
+        &mut cluster,
+        CoordinatorKey::Group(group),
+        0,
+        &request,
+        |_, response| response.error_code,
+    )
     .await?
-    .answer;
-    refuse_change(answer.error_code, None, group)?;
-    let (mut gone, mut results) = (Vec::new(), Vec::new());
-    for topic in &answer.topics {
-        for one in &topic.partitions {
-            let (name, partition) = (&topic.name, one.partition_index);
-            let result = refuse_change(one.error_code, None, &format!("{group} in {name}-{partition}"));
-            results.push(result.map(|()| gone.push(json!({ "topic": name, "partition": partition }))));
+    .response;
+    check_write_error(response.error_code, None, group)?;
+    let (mut deleted, mut results) = (Vec::new(), Vec::new());
+    for topic in &response.topics {
+        for item in &topic.partitions {
+            let (name, partition) = (&topic.name, item.partition_index);
+            let result = check_write_error(item.error_code, None, &format!("{group} in {name}-{partition}"));
+            results.push(result.map(|()| deleted.push(json!({ "topic": name, "partition": partition }))));
         }
     }
     match style {
-        Style::Json => say_json(&json!({ "group": group, "deleted": gone })),
-        Style::Text => say(&format!(
+        Style::Json => print_json(&json!({ "group": group, "deleted": deleted })),
+        Style::Text => print(&format!(
             "{group}: offsets deleted in {}",
-            counted(gone.len(), "partition")
+            pluralize(deleted.len(), "partition")
         )),
     }
-    all_of(results)
+    collect_errors(results)
 }

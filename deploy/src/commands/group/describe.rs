@@ -8,13 +8,13 @@ use wire::messages::{DescribeGroupsRequest, DescribeGroupsResponse};
 use wire::{ApiVersion, ErrorCode};
 
 use crate::address::Address;
-use crate::cluster::coordinator::Key;
-use crate::cluster::refusal::refuse;
+use crate::cluster::coordinator::CoordinatorKey;
+use crate::cluster::refusal::check_error;
 use crate::cluster::{Cluster, committed, coordinator, offsets};
 use crate::commands::consume::protocol;
-use crate::outcome::Failure;
-use crate::terminal::table::{counted, table};
-use crate::terminal::{Style, say, say_json};
+use crate::outcome::CliError;
+use crate::terminal::table::{pluralize, table};
+use crate::terminal::{Style, print, print_json};
 
 /// Where a classic group has neither members nor offsets.
 const DEAD: &str = "Dead";
@@ -26,7 +26,7 @@ struct GroupView {
     assignor: String,
     coordinator: String,
     members: Vec<MemberView>,
-    partitions: Vec<PartitionView>,
+    partitions: Vec<GroupPartitionView>,
     /// Of all partitions with a committed offset.
     lag: i64,
 }
@@ -40,7 +40,7 @@ struct MemberView {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-struct PartitionView {
+struct GroupPartitionView {
     topic: String,
     partition: i32,
     committed: Option<i64>,
@@ -53,14 +53,14 @@ struct PartitionView {
 ///
 /// # Errors
 /// When a group does not exist, or cannot be asked for.
-pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Result<(), Failure> {
+pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Result<(), CliError> {
     let mut views = Vec::new();
     for group in groups {
         views.push(view(cluster, group).await?);
     }
     match style {
-        Style::Json => say_json(&views),
-        Style::Text => views.iter().flat_map(lines).for_each(|line| say(&line)),
+        Style::Json => print_json(&views),
+        Style::Text => views.iter().flat_map(lines).for_each(|line| print(&line)),
     }
     Ok(())
 }
@@ -69,47 +69,54 @@ pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Resu
 ///
 /// # Errors
 /// When no coordinator answers.
-pub async fn described(cluster: &mut Cluster, group: &str) -> Result<(DescribedGroup, Address), Failure> {
-    let question = DescribeGroupsRequest {
+pub async fn describe_group(
+    cluster: &mut Cluster,
+    group: &str,
+) -> Result<(DescribedGroup, Address), CliError> {
+    let request = DescribeGroupsRequest {
         groups: vec![group.to_owned()],
         ..Default::default()
     };
-    let code = |_: ApiVersion, answer: &DescribeGroupsResponse| {
-        let described = answer.groups.first();
+    let code = |_: ApiVersion, response: &DescribeGroupsResponse| {
+        let described = response.groups.first();
         described.map_or(ErrorCode::NONE, |group| group.error_code)
     };
-    let asked = coordinator::ask(cluster, Key::Group(group), 6, &question, code).await?;
-    let described = asked.answer.groups.into_iter().next();
-    let described = described.ok_or_else(|| Failure::Refused(format!("{group}: the answer is empty")))?;
-    Ok((described, asked.coordinator))
+    let reply = coordinator::call(cluster, CoordinatorKey::Group(group), 6, &request, code).await?;
+    let described = reply.response.groups.into_iter().next();
+    let described = described.ok_or_else(|| CliError::Failed(format!("{group}: the answer is empty")))?;
+    Ok((described, reply.coordinator))
 }
 
-async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, Failure> {
-    let (described, coordinator) = described(cluster, group).await?;
-    refuse(described.error_code, described.error_message.as_deref(), group)?;
-    let known = committed::offsets(cluster, group).await?;
-    if described.group_state == DEAD && known.is_empty() {
-        return Err(Failure::Refused(format!(
+async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, CliError> {
+    let (described, coordinator) = describe_group(cluster, group).await?;
+    check_error(described.error_code, described.error_message.as_deref(), group)?;
+    let committed_offsets = committed::fetch_offsets(cluster, group).await?;
+    if described.group_state == DEAD && committed_offsets.is_empty() {
+        return Err(CliError::Failed(format!(
             "{group}: there is no such group; `millrace group list` shows what there is"
         )));
     }
     let members = members(&described);
     let owners = owners(&members);
-    let mut wanted: BTreeSet<(String, i32)> = owners.keys().cloned().collect();
-    wanted.extend(known.iter().map(|one| (one.topic.clone(), one.partition)));
-    let ends = ends(cluster, &wanted).await;
-    let partitions: Vec<PartitionView> = wanted
+    let mut requested: BTreeSet<(String, i32)> = owners.keys().cloned().collect();
+    requested.extend(
+        committed_offsets
+            .iter()
+            .map(|item| (item.topic.clone(), item.partition)),
+    );
+    let ends = log_end_offsets(cluster, &requested).await;
+    let partitions: Vec<GroupPartitionView> = requested
         .into_iter()
         .map(|(topic, partition)| {
-            let at = |one: &&committed::Committed| one.topic == topic && one.partition == partition;
-            let committed = known.iter().find(at).map(|one| one.offset);
+            let at = |item: &&committed::CommittedOffset| item.topic == topic && item.partition == partition;
+            let committed = committed_offsets.iter().find(at).map(|item| item.offset);
             let key = (topic, partition);
             let log_end = ends.get(&key).copied();
             let lag = committed
                 .zip(log_end)
                 .map(|(committed, end)| (end - committed).max(0));
             let member = owners.get(&key).cloned();
-            PartitionView {
+            GroupPartitionView {
                 topic: key.0,
                 partition,
                 committed,
@@ -124,18 +131,18 @@ async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, Failure> 
         state: described.group_state,
         assignor: described.protocol_data,
         coordinator: coordinator.to_string(),
-        lag: partitions.iter().filter_map(|one| one.lag).sum(),
+        lag: partitions.iter().filter_map(|item| item.lag).sum(),
         members,
         partitions,
     })
 }
 
 fn members(described: &DescribedGroup) -> Vec<MemberView> {
-    let member = described.members.iter().map(|one| MemberView {
-        id: one.member_id.clone(),
-        client: one.client_id.clone(),
-        host: one.client_host.clone(),
-        partitions: protocol::assigned(&one.member_assignment),
+    let member = described.members.iter().map(|item| MemberView {
+        id: item.member_id.clone(),
+        client: item.client_id.clone(),
+        host: item.client_host.clone(),
+        partitions: protocol::decode_assignment(&item.member_assignment),
     });
     member.collect()
 }
@@ -146,7 +153,7 @@ fn owners(members: &[MemberView]) -> BTreeMap<(String, i32), String> {
         for (topic, partitions) in &member.partitions {
             let of_topic = partitions
                 .iter()
-                .map(|one| ((topic.clone(), *one), member.id.clone()));
+                .map(|item| ((topic.clone(), *item), member.id.clone()));
             owners.extend(of_topic);
         }
     }
@@ -154,9 +161,12 @@ fn owners(members: &[MemberView]) -> BTreeMap<(String, i32), String> {
 }
 
 /// Where the logs end, as far as it can be asked: a topic may be gone, a partition without a leader.
-async fn ends(cluster: &mut Cluster, wanted: &BTreeSet<(String, i32)>) -> BTreeMap<(String, i32), i64> {
+async fn log_end_offsets(
+    cluster: &mut Cluster,
+    requested: &BTreeSet<(String, i32)>,
+) -> BTreeMap<(String, i32), i64> {
     let mut by_topic: BTreeMap<&String, Vec<i32>> = BTreeMap::new();
-    for (topic, partition) in wanted {
+    for (topic, partition) in requested {
         by_topic.entry(topic).or_default().push(*partition);
     }
     let mut found = BTreeMap::new();
@@ -164,13 +174,13 @@ async fn ends(cluster: &mut Cluster, wanted: &BTreeSet<(String, i32)>) -> BTreeM
         let Ok(topic) = cluster.topic(name).await else {
             continue;
         };
-        let spans = offsets::known(cluster, &topic, &partitions, offsets::Place::End)
+        let ranges = offsets::try_resolve(cluster, &topic, &partitions, offsets::OffsetSpec::Latest)
             .await
             .unwrap_or_default();
         found.extend(
-            spans
+            ranges
                 .into_iter()
-                .filter_map(|(partition, span)| Some(((name.clone(), partition), span.ok()?.end))),
+                .filter_map(|(partition, range)| Some(((name.clone(), partition), range.ok()?.end))),
         );
     }
     found
@@ -186,24 +196,26 @@ fn lines(view: &GroupView) -> Vec<String> {
         "{}  {}, assignor {assignor}, {}, coordinator {}, lag {}",
         view.group,
         view.state,
-        counted(view.members.len(), "member"),
+        pluralize(view.members.len(), "member"),
         view.coordinator,
         view.lag
     )];
     let number = |number: Option<i64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
-    let place = |id: &String| view.members.iter().find(|member| member.id == *id);
+    let find_member = |id: &String| view.members.iter().find(|member| member.id == *id);
     let rows: Vec<Vec<String>> = view
         .partitions
         .iter()
-        .map(|one| {
-            let member = one.member.as_ref();
-            let host = member.and_then(place).map_or("-", |member| member.host.as_str());
+        .map(|item| {
+            let member = item.member.as_ref();
+            let host = member
+                .and_then(find_member)
+                .map_or("-", |member| member.host.as_str());
             vec![
-                one.topic.clone(),
-                one.partition.to_string(),
-                number(one.committed),
-                number(one.log_end),
-                number(one.lag),
+                item.topic.clone(),
+                item.partition.to_string(),
+                number(item.committed),
+                number(item.log_end),
+                number(item.lag),
                 member.cloned().unwrap_or_else(|| "-".to_owned()),
                 host.to_owned(),
             ]
@@ -241,7 +253,7 @@ mod tests {
             host: "/127.0.0.1".to_owned(),
             partitions: BTreeMap::from([("orders".to_owned(), partitions.to_vec())]),
         };
-        let partition = PartitionView {
+        let partition = GroupPartitionView {
             topic: "orders".to_owned(),
             partition: 0,
             committed: Some(5),

@@ -4,13 +4,13 @@ use serde::Serialize;
 use wire::messages::ListGroupsRequest;
 
 use crate::cluster::Cluster;
-use crate::cluster::refusal::refuse;
-use crate::outcome::Failure;
+use crate::cluster::refusal::check_error;
+use crate::outcome::CliError;
 use crate::terminal::table::table;
-use crate::terminal::{Style, say, say_json};
+use crate::terminal::{Style, print, print_json};
 
 #[derive(Debug, Serialize)]
-struct Listed {
+struct GroupListing {
     group: String,
     state: Option<String>,
     #[serde(rename = "type")]
@@ -23,16 +23,20 @@ struct Listed {
 ///
 /// # Errors
 /// When a broker does not answer: groups that it keeps would be missing.
-pub async fn run(cluster: &mut Cluster, style: Style) -> Result<(), Failure> {
+pub async fn run(cluster: &mut Cluster, style: Style) -> Result<(), CliError> {
     cluster.metadata(&[]).await?;
     let brokers: Vec<i32> = cluster.brokers().keys().copied().collect();
     let mut groups = Vec::new();
     for broker in brokers {
-        let mut client = cluster.take(broker).await?;
-        let (version, answer) = client.ask(5, &ListGroupsRequest::default()).await?;
-        cluster.give_back(broker, client);
-        refuse(answer.error_code, None, &format!("the groups of broker {broker}"))?;
-        groups.extend(answer.groups.into_iter().map(|group| Listed {
+        let mut client = cluster.checkout(broker).await?;
+        let (version, response) = client.call(5, &ListGroupsRequest::default()).await?;
+        cluster.checkin(broker, client);
+        check_error(
+            response.error_code,
+            None,
+            &format!("the groups of broker {broker}"),
+        )?;
+        groups.extend(response.groups.into_iter().map(|group| GroupListing {
             group: group.group_id,
             state: (4 <= version.0).then_some(group.group_state),
             kind: (5 <= version.0).then_some(group.group_type),
@@ -40,24 +44,24 @@ pub async fn run(cluster: &mut Cluster, style: Style) -> Result<(), Failure> {
             coordinator: broker,
         }));
     }
-    groups.sort_by(|one, other| one.group.cmp(&other.group));
+    groups.sort_by(|item, other| item.group.cmp(&other.group));
     match style {
-        Style::Json => say_json(&groups),
-        Style::Text if groups.is_empty() => say("no groups"),
-        Style::Text => lines(&groups).iter().for_each(|line| say(line)),
+        Style::Json => print_json(&groups),
+        Style::Text if groups.is_empty() => print("no groups"),
+        Style::Text => lines(&groups).iter().for_each(|line| print(line)),
     }
     Ok(())
 }
 
-fn lines(groups: &[Listed]) -> Vec<String> {
+fn lines(groups: &[GroupListing]) -> Vec<String> {
     let dash = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".to_owned());
-    let row = |one: &Listed| {
+    let row = |item: &GroupListing| {
         vec![
-            one.group.clone(),
-            dash(&one.state),
-            dash(&one.kind),
-            one.protocol_type.clone(),
-            one.coordinator.to_string(),
+            item.group.clone(),
+            dash(&item.state),
+            dash(&item.kind),
+            item.protocol_type.clone(),
+            item.coordinator.to_string(),
         ]
     };
     let rows: Vec<_> = groups.iter().map(row).collect();

@@ -8,11 +8,11 @@ mod scope;
 
 use clap::Subcommand;
 
-pub use describe::described;
+pub use describe::describe_group;
 
 use crate::cluster::Cluster;
-use crate::commands::options::Bootstrap;
-use crate::outcome::Failure;
+use crate::commands::options::BootstrapArgs;
+use crate::outcome::CliError;
 use crate::terminal::Style;
 
 /// What to do with groups.
@@ -22,13 +22,13 @@ pub enum GroupCommand {
     List {
         /// Where the cluster is.
         #[command(flatten)]
-        at: Bootstrap,
+        at: BootstrapArgs,
     },
     /// Show members, committed offsets, log ends and lag.
     Describe {
         /// Where the cluster is.
         #[command(flatten)]
-        at: Bootstrap,
+        at: BootstrapArgs,
         /// Their names.
         #[arg(required = true)]
         groups: Vec<String>,
@@ -45,18 +45,18 @@ pub enum GroupCommand {
 ///
 /// # Errors
 /// When the cluster refuses or cannot be asked.
-pub async fn run(command: &GroupCommand, style: Style) -> Result<(), Failure> {
+pub async fn run(command: &GroupCommand, style: Style) -> Result<(), CliError> {
     match command {
         GroupCommand::List { at } => {
-            let mut cluster = Cluster::connect(&at.access()?).await?;
+            let mut cluster = Cluster::connect(&at.conn_config()?).await?;
             list::run(&mut cluster, style).await
         }
         GroupCommand::Describe { at, groups } => {
-            let mut cluster = Cluster::connect(&at.access()?).await?;
+            let mut cluster = Cluster::connect(&at.conn_config()?).await?;
             describe::run(&mut cluster, groups, style).await
         }
         GroupCommand::ResetOffsets(args) => reset::run(args, style).await,
-        GroupCommand::Delete(args) => delete::groups(args, style).await,
-        GroupCommand::DeleteOffsets(args) => delete::offsets(args, style).await,
+        GroupCommand::Delete(args) => delete::delete_groups(args, style).await,
+        GroupCommand::DeleteOffsets(args) => delete::delete_offsets(args, style).await,
     }
 }

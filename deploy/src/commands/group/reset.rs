@@ -9,35 +9,35 @@ use serde::Serialize;
 use wire::ErrorCode;
 use wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
-use super::describe::described;
-use super::scope::{self, Scope};
-use crate::cluster::committed::{self, Committed};
-use crate::cluster::coordinator::Key;
-use crate::cluster::offsets::{self, Place};
-use crate::cluster::refusal::{all_of, refuse, refuse_change};
+use super::describe::describe_group;
+use super::scope::{self, TopicSelector};
+use crate::cluster::committed::{self, CommittedOffset};
+use crate::cluster::coordinator::CoordinatorKey;
+use crate::cluster::offsets::{self, OffsetSpec};
+use crate::cluster::refusal::{check_error, check_write_error, collect_errors};
 use crate::cluster::{Cluster, coordinator};
-use crate::commands::options::Bootstrap;
-use crate::outcome::Failure;
-use crate::terminal::table::{counted, table};
-use crate::terminal::{Style, say, say_json, tell};
-use crate::typed::{moment, seconds};
+use crate::commands::options::BootstrapArgs;
+use crate::outcome::CliError;
+use crate::terminal::table::{pluralize, table};
+use crate::terminal::{Style, eprint, print, print_json};
+use crate::typed::{parse_duration, parse_timestamp};
 
 /// Options of `group reset-offsets`.
 #[derive(Debug, Args)]
 pub struct ResetArgs {
     #[command(flatten)]
-    at: Bootstrap,
+    at: BootstrapArgs,
     /// Its name.
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     group: String,
     /// A topic, or some of its partitions as in orders:0,1; may be repeated.
     #[arg(long = "topic", value_name = "TOPIC[:N,…]")]
-    scopes: Vec<Scope>,
+    scopes: Vec<TopicSelector>,
     /// Every partition in which the group has an offset; that is meant without --topic, too.
     #[arg(long, conflicts_with = "scopes")]
     all_topics: bool,
     #[command(flatten)]
-    goal: Goal,
+    goal: ResetTarget,
     /// Only show it; that is done without --execute, too.
     #[arg(long, conflicts_with = "execute")]
     dry_run: bool,
@@ -48,7 +48,7 @@ pub struct ResetArgs {
 
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
-struct Goal {
+struct ResetTarget {
     /// To the oldest record there is.
     #[arg(long)]
     to_earliest: bool,
@@ -59,33 +59,36 @@ struct Goal {
     #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
     to_offset: Option<i64>,
     /// To the first record of this time or later, such as 2026-03-01T14:30; in UTC unless a zone is given.
-    #[arg(long, value_name = "TIME", value_parser = moment)]
+    #[arg(long, value_name = "TIME", value_parser = parse_timestamp)]
     to_datetime: Option<i64>,
     /// To the first record that is no older than this, such as 90m or 2d.
-    #[arg(long, value_name = "SPAN", value_parser = seconds)]
+    #[arg(long, value_name = "SPAN", value_parser = parse_duration)]
     by_duration: Option<Duration>,
     /// So many records on from what is committed; back where it is negative.
     #[arg(long, value_name = "N")]
     shift_by: Option<i64>,
 }
 
-impl Goal {
-    fn place(&self) -> Place {
-        let ago = |span: Duration| {
-            (OsClock::new().wall().0 - i64::try_from(span.as_millis()).unwrap_or(i64::MAX)).max(0)
+impl ResetTarget {
+    fn offset_spec(&self) -> OffsetSpec {
+        let ago = |range: Duration| {
+            (OsClock::new().wall().0 - i64::try_from(range.as_millis()).unwrap_or(i64::MAX)).max(0)
         };
-        let time = self.to_datetime.or(self.by_duration.map(ago)).map(Place::Time);
+        let time = self
+            .to_datetime
+            .or(self.by_duration.map(ago))
+            .map(OffsetSpec::Timestamp);
         let edge = if self.to_earliest {
-            Place::Beginning
+            OffsetSpec::Earliest
         } else {
-            Place::End
+            OffsetSpec::Latest
         };
-        self.to_offset.map(Place::At).or(time).unwrap_or(edge)
+        self.to_offset.map(OffsetSpec::Offset).or(time).unwrap_or(edge)
     }
 }
 
 #[derive(Debug, Serialize)]
-struct Move {
+struct OffsetReset {
     topic: String,
     partition: i32,
     committed: Option<i64>,
@@ -98,24 +101,24 @@ struct Move {
 ///
 /// # Errors
 /// When it has members, or the cluster refuses or cannot be asked.
-pub async fn run(args: &ResetArgs, style: Style) -> Result<(), Failure> {
-    let (group, mut cluster) = (&args.group, Cluster::connect(&args.at.access()?).await?);
-    let (state, _) = described(&mut cluster, group).await?;
+pub async fn run(args: &ResetArgs, style: Style) -> Result<(), CliError> {
+    let (group, mut cluster) = (&args.group, Cluster::connect(&args.at.conn_config()?).await?);
+    let (state, _) = describe_group(&mut cluster, group).await?;
     if !state.members.is_empty() {
-        match refuse(ErrorCode::NON_EMPTY_GROUP, None, group) {
-            Err(busy) if !args.execute => tell(&format!("warning: {busy}")),
-            busy => busy?,
+        match check_error(ErrorCode::NON_EMPTY_GROUP, None, group) {
+            Err(non_empty) if !args.execute => eprint(&format!("warning: {non_empty}")),
+            non_empty => non_empty?,
         }
     }
-    let moves = plan(&mut cluster, args).await?;
+    let resets = plan(&mut cluster, args).await?;
     if args.execute {
-        commit(&mut cluster, group, &moves).await?;
+        commit(&mut cluster, group, &resets).await?;
     }
     if style == Style::Json {
-        say_json(&serde_json::json!({ "group": group, "partitions": moves, "executed": args.execute }));
+        print_json(&serde_json::json!({ "group": group, "partitions": resets, "executed": args.execute }));
         return Ok(());
     }
-    let rows: Vec<_> = moves.iter().map(row).collect();
+    let rows: Vec<_> = resets.iter().map(row).collect();
     let heading = [
         "topic",
         "partition",
@@ -124,76 +127,76 @@ pub async fn run(args: &ResetArgs, style: Style) -> Result<(), Failure> {
         "log end",
         "effect",
     ];
-    table(&heading, &rows).iter().for_each(|line| say(line));
-    say(&match args.execute {
+    table(&heading, &rows).iter().for_each(|line| print(line));
+    print(&match args.execute {
         true => format!("{group} goes on there."),
         false => "This was a dry run; --execute does it.".to_owned(),
     });
     Ok(())
 }
 
-async fn plan(cluster: &mut Cluster, args: &ResetArgs) -> Result<Vec<Move>, Failure> {
-    let (group, place) = (&args.group, args.goal.place());
-    let known = committed::offsets(cluster, group).await?;
-    let meant = scope::resolve(cluster, &scopes(args, &known)?).await?;
-    let known: BTreeMap<_, _> = known
+async fn plan(cluster: &mut Cluster, args: &ResetArgs) -> Result<Vec<OffsetReset>, CliError> {
+    let (group, spec) = (&args.group, args.goal.offset_spec());
+    let committed_offsets = committed::fetch_offsets(cluster, group).await?;
+    let selected = scope::resolve(cluster, &scopes(args, &committed_offsets)?).await?;
+    let committed_offsets: BTreeMap<_, _> = committed_offsets
         .iter()
-        .map(|one| ((&one.topic, one.partition), one.offset))
+        .map(|item| ((&item.topic, item.partition), item.offset))
         .collect();
-    let mut moves = Vec::new();
-    for (topic, partitions) in &meant {
-        for (partition, span) in offsets::of(cluster, topic, partitions, place).await? {
+    let mut resets = Vec::new();
+    for (topic, partitions) in &selected {
+        for (partition, range) in offsets::resolve(cluster, topic, partitions, spec).await? {
             let what = format!("{}-{partition}", topic.name);
-            let committed = known.get(&(&topic.name, partition)).copied();
-            let wanted = match (args.goal.shift_by, committed) {
-                (None, _) => span.at,
+            let committed = committed_offsets.get(&(&topic.name, partition)).copied();
+            let requested = match (args.goal.shift_by, committed) {
+                (None, _) => range.resolved,
                 (Some(shift), Some(committed)) => committed.saturating_add(shift),
                 (Some(_), None) => {
-                    return Err(Failure::Refused(format!(
+                    return Err(CliError::Failed(format!(
                         "{group} has no offset in {what} to shift; name partitions as in --topic {}:0,1",
                         topic.name
                     )));
                 }
             };
-            let new_offset = wanted.min(span.end).max(span.start);
-            if new_offset != wanted {
-                tell(&format!(
-                    "warning: {what} has no offset {wanted}; the nearest is {new_offset}"
+            let new_offset = requested.min(range.end).max(range.start);
+            if new_offset != requested {
+                eprint(&format!(
+                    "warning: {what} has no offset {requested}; the nearest is {new_offset}"
                 ));
             }
-            moves.push(Move {
+            resets.push(OffsetReset {
                 topic: topic.name.clone(),
                 partition,
                 committed,
                 new_offset,
-                log_start: span.start,
-                log_end: span.end,
+                log_start: range.start,
+                log_end: range.end,
             });
         }
     }
-    Ok(moves)
+    Ok(resets)
 }
 
-fn scopes(args: &ResetArgs, known: &[Committed]) -> Result<Vec<Scope>, Failure> {
+fn scopes(args: &ResetArgs, committed_offsets: &[CommittedOffset]) -> Result<Vec<TopicSelector>, CliError> {
     let unknown = format!(
         "{} has no offsets; `millrace group list` shows the groups",
         args.group
     );
-    match (known.is_empty(), args.scopes.is_empty()) {
+    match (committed_offsets.is_empty(), args.scopes.is_empty()) {
         (true, true) => {
-            return Err(Failure::Refused(format!(
+            return Err(CliError::Failed(format!(
                 "{unknown}, and --topic gives a new one its place"
             )));
         }
-        (true, false) => tell(&format!("warning: {unknown}")),
+        (true, false) => eprint(&format!("warning: {unknown}")),
         (false, false) => {}
         (false, true) => {
-            let scope = |run: &[Committed]| Scope {
+            let scope = |run: &[CommittedOffset]| TopicSelector {
                 topic: run[0].topic.clone(),
-                partitions: Some(run.iter().map(|one| one.partition).collect()),
+                partitions: Some(run.iter().map(|item| item.partition).collect()),
             };
-            return Ok(known
-                .chunk_by(|one, next| one.topic == next.topic)
+            return Ok(committed_offsets
+                .chunk_by(|item, next| item.topic == next.topic)
                 .map(scope)
                 .collect());
         }
@@ -201,73 +204,79 @@ fn scopes(args: &ResetArgs, known: &[Committed]) -> Result<Vec<Scope>, Failure> 
     Ok(args.scopes.clone())
 }
 
-async fn commit(cluster: &mut Cluster, group: &str, moves: &[Move]) -> Result<(), Failure> {
-    let topic = |run: &[Move]| {
-        committed::to_commit(
+async fn commit(cluster: &mut Cluster, group: &str, resets: &[OffsetReset]) -> Result<(), CliError> {
+    let topic = |run: &[OffsetReset]| {
+        committed::commit_topic(
             &run[0].topic,
-            run.iter().map(|one| (one.partition, one.new_offset)),
+            run.iter().map(|item| (item.partition, item.new_offset)),
         )
     };
-    let question = OffsetCommitRequest {
+    let request = OffsetCommitRequest {
         group_id: group.to_owned(),
         generation_id_or_member_epoch: -1,
-        topics: moves
-            .chunk_by(|one, next| one.topic == next.topic)
+        topics: resets
+            .chunk_by(|item, next| item.topic == next.topic)
             .map(topic)
             .collect(),
         ..Default::default()
     };
-    let moving = |_, answer: &OffsetCommitResponse| {
-        let mut codes = answer
+    let coordinator_error = |_, response: &OffsetCommitResponse| {
+        let mut codes = response
             .topics
             .iter()
             .flat_map(|topic| &topic.partitions)
-            .map(|one| one.error_code);
+            .map(|item| item.error_code);
         codes
-            .find(|code| coordinator::is_moving(*code))
+            .find(|code| coordinator::is_unavailable(*code))
             .unwrap_or(ErrorCode::NONE)
     };
-    let answer = coordinator::ask(cluster, Key::Group(group), committed::BY_NAME, &question, moving)
-        .await?
-        .answer;
+    let response = coordinator::call(
+        cluster,
+        CoordinatorKey::Group(group),
+        committed::MAX_TOPIC_NAME_VERSION,
+        &request,
+        coordinator_error,
+    )
+    .await?
+    .response;
     let mut results = Vec::new();
-    for topic in &answer.topics {
-        for one in &topic.partitions {
+    for topic in &response.topics {
+        for item in &topic.partitions {
             // Somebody has joined since.
-            if one.error_code == ErrorCode::UNKNOWN_MEMBER_ID {
-                return refuse(ErrorCode::NON_EMPTY_GROUP, None, group);
+            if item.error_code == ErrorCode::UNKNOWN_MEMBER_ID {
+                return check_error(ErrorCode::NON_EMPTY_GROUP, None, group);
             }
-            results.push(refuse_change(
-                one.error_code,
+            results.push(check_write_error(
+                item.error_code,
                 None,
-                &format!("{group} in {}-{}", topic.name, one.partition_index),
+                &format!("{group} in {}-{}", topic.name, item.partition_index),
             ));
         }
     }
     let moved = results.iter().flatten().count();
-    all_of(results).map_err(|refused| {
-        Failure::Refused(format!(
-            "{refused}\n{moved} of {} moved",
-            counted(moves.len(), "offset")
+    collect_errors(results).map_err(|rejected| {
+        CliError::Failed(format!(
+            "{rejected}\n{moved} of {} moved",
+            pluralize(resets.len(), "offset")
         ))
     })
 }
 
-fn row(one: &Move) -> Vec<String> {
-    let effect = match one.committed.map(|committed| one.new_offset - committed) {
+fn row(item: &OffsetReset) -> Vec<String> {
+    let effect = match item.committed.map(|committed| item.new_offset - committed) {
         None | Some(0) => "-".to_owned(),
         Some(on @ 1..) => format!("skips {on}"),
         Some(back) => format!("reads {} again", -back),
     };
-    let committed = one
+    let committed = item
         .committed
         .map_or_else(|| "-".to_owned(), |offset| offset.to_string());
     vec![
-        one.topic.clone(),
-        one.partition.to_string(),
+        item.topic.clone(),
+        item.partition.to_string(),
         committed,
-        one.new_offset.to_string(),
-        one.log_end.to_string(),
+        item.new_offset.to_string(),
+        item.log_end.to_string(),
         effect,
     ]
 }

@@ -3,25 +3,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
-use crate::cluster::{Cluster, Topic};
-use crate::outcome::Failure;
-use crate::typed::List;
+use crate::cluster::{Cluster, TopicLeaders};
+use crate::outcome::CliError;
+use crate::typed::CommaList;
 
 /// Partitions of one topic.
 #[derive(Debug, Clone)]
-pub struct Scope {
+pub struct TopicSelector {
     /// Its name.
     pub topic: String,
     /// Which; all where none are named.
     pub partitions: Option<Vec<i32>>,
 }
 
-impl FromStr for Scope {
+impl FromStr for TopicSelector {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (topic, numbers) = text.split_once(':').unzip();
-        let numbers = numbers.map(str::parse::<List<i32>>).transpose();
+        let numbers = numbers.map(str::parse::<CommaList<i32>>).transpose();
         let numbers =
             numbers.map_err(|_| "a topic, or some of its partitions as in orders:0,1".to_owned())?;
         Ok(Self {
@@ -35,25 +35,28 @@ impl FromStr for Scope {
 ///
 /// # Errors
 /// When one does not exist.
-pub async fn resolve(cluster: &mut Cluster, scopes: &[Scope]) -> Result<Vec<(Topic, Vec<i32>)>, Failure> {
-    let mut found: BTreeMap<&str, (Topic, BTreeSet<i32>)> = BTreeMap::new();
-    for scope in scopes {
-        let topic = cluster.topic(&scope.topic).await?;
-        let meant = scope
+pub async fn resolve(
+    cluster: &mut Cluster,
+    selectors: &[TopicSelector],
+) -> Result<Vec<(TopicLeaders, Vec<i32>)>, CliError> {
+    let mut found: BTreeMap<&str, (TopicLeaders, BTreeSet<i32>)> = BTreeMap::new();
+    for selector in selectors {
+        let topic = cluster.topic(&selector.topic).await?;
+        let selected = selector
             .partitions
             .clone()
             .unwrap_or_else(|| topic.leaders.keys().copied().collect());
-        meant
+        selected
             .iter()
-            .try_for_each(|partition| topic.expect_partition(*partition))?;
+            .try_for_each(|partition| topic.check_partition(*partition))?;
         found
-            .entry(&scope.topic)
+            .entry(&selector.topic)
             .or_insert((topic, BTreeSet::new()))
             .1
-            .extend(meant);
+            .extend(selected);
     }
     Ok(found
         .into_values()
-        .map(|(topic, meant)| (topic, Vec::from_iter(meant)))
+        .map(|(topic, selected)| (topic, Vec::from_iter(selected)))
         .collect())
 }

@@ -15,16 +15,16 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use tls::Tls;
 
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
-const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
-const PATIENCE: Duration = Duration::from_secs(10);
+const SERVICE_ACCOUNT_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The Services of a thousand brokers take less.
 const BYTES_MAX: usize = 8 << 20;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 
 /// Objects of the core group, and StatefulSets. A kind is its plural; all but `nodes` are those of the pod's namespace.
-pub trait Api {
+pub trait KubeApi {
     /// One object, if it is there.
     async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, ApiError>;
 
@@ -70,48 +70,48 @@ impl From<ApiError> for String {
     }
 }
 
-impl From<ApiError> for Failure {
-    fn from(error: ApiError) -> Failure {
-        Failure::Refused(error.to_string())
+impl From<ApiError> for CliError {
+    fn from(error: ApiError) -> CliError {
+        CliError::Failed(error.to_string())
     }
 }
 
 /// One text of a Secret.
-pub fn entry(secret: &Value, key: &str) -> Option<String> {
+pub fn secret_entry(secret: &Value, key: &str) -> Option<String> {
     String::from_utf8(STANDARD.decode(secret["data"][key].as_str()?).ok()?).ok()
 }
 
 /// Puts one into it.
-pub fn set_entry(secret: &mut Value, key: &str, text: &str) {
+pub fn set_secret_entry(secret: &mut Value, key: &str, text: &str) {
     secret["data"][key] = STANDARD.encode(text).into();
 }
 
 /// The API server of the cluster that this runs in.
-pub struct InCluster {
+pub struct InClusterClient {
     host: String,
     port: u16,
     namespace: String,
     tls: Arc<Tls>,
 }
 
-impl InCluster {
+impl InClusterClient {
     /// As the environment and the mounted account say.
-    pub fn of_this_pod() -> Result<Self, Failure> {
-        Self::found().map_err(|why| {
-            Failure::Usage(vec![format!(
-                "this runs in a pod that has a service account: {why}"
+    pub fn from_env() -> Result<Self, CliError> {
+        Self::load().map_err(|reason| {
+            CliError::Usage(vec![format!(
+                "this runs in a pod that has a service account: {reason}"
             )])
         })
     }
 
-    fn found() -> Result<Self, String> {
+    fn load() -> Result<Self, String> {
         let variable = |name: &str| host::env_var(name).ok_or(format!("{name} is not set"));
         let (host, port) = (
             variable("KUBERNETES_SERVICE_HOST")?,
             variable("KUBERNETES_SERVICE_PORT")?,
         );
         let trust = format!(
-            "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={ACCOUNT}/ca.crt"
+            "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location={SERVICE_ACCOUNT_DIR}/ca.crt"
         );
         let settings = ClientSettings::parse(&trust)
             .ok()
@@ -121,7 +121,7 @@ impl InCluster {
             port: port
                 .parse()
                 .map_err(|_| format!("KUBERNETES_SERVICE_PORT is {port:?}"))?,
-            namespace: of_account("namespace")?,
+            namespace: read_account_file("namespace")?,
             tls: Tls::open(&settings.expect("the lines above ask for TLS"))
                 .map_err(|error| error.to_string())?,
         })
@@ -129,29 +129,29 @@ impl InCluster {
 
     /// Deletes an object, if it is there.
     pub async fn delete(&self, kind: &str, name: &str) -> Result<(), ApiError> {
-        self.ask(Method::DELETE, kind, &named(name), String::new())
+        self.request(Method::DELETE, kind, &name_path(name), String::new())
             .await
             .map(drop)
     }
 
     /// `rest` follows the path of the kind. Nothing where what is asked for is not there.
-    async fn ask(
+    async fn request(
         &self,
         method: Method,
         kind: &str,
-        rest: &str,
+        suffix: &str,
         body: String,
     ) -> Result<Option<Value>, ApiError> {
         let path = match kind {
-            "nodes" => format!("/api/v1/nodes{rest}"),
-            "statefulsets" => format!("/apis/apps/v1/namespaces/{}/{kind}{rest}", self.namespace),
-            _ => format!("/api/v1/namespaces/{}/{kind}{rest}", self.namespace),
+            "nodes" => format!("/api/v1/nodes{suffix}"),
+            "statefulsets" => format!("/apis/apps/v1/namespaces/{}/{kind}{suffix}", self.namespace),
+            _ => format!("/api/v1/namespaces/{}/{kind}{suffix}", self.namespace),
         };
-        let failed = |why: &dyn std::fmt::Display| ApiError::Transport {
+        let failed = |reason: &dyn std::fmt::Display| ApiError::Transport {
             request: format!("{method} {path}"),
-            reason: why.to_string(),
+            reason: reason.to_string(),
         };
-        let token = of_account("token").map_err(|why| failed(&why))?;
+        let token = read_account_file("token").map_err(|reason| failed(&reason))?;
         // The kubelet replaces both the token and the authorities.
         self.tls.refresh();
         let request = Request::builder()
@@ -163,17 +163,17 @@ impl InCluster {
             .header("content-type", "application/json")
             .body(body.into())
             .map_err(|error| failed(&error))?;
-        let answer = http::send_request(
+        let response = http::send_request(
             (&self.host, self.port),
             Some(&self.tls),
             request,
-            PATIENCE,
+            REQUEST_TIMEOUT,
             BYTES_MAX,
         )
         .await;
-        let answer = answer.map_err(|why| failed(&why))?;
-        let object = serde_json::from_slice::<Value>(answer.body());
-        match answer.status() {
+        let response = response.map_err(|reason| failed(&reason))?;
+        let object = serde_json::from_slice::<Value>(response.body());
+        match response.status() {
             status if status.is_success() => object.map(Some).map_err(|error| failed(&error)),
             StatusCode::NOT_FOUND if [Method::GET, Method::DELETE].contains(&method) => Ok(None),
             status => {
@@ -188,26 +188,27 @@ impl InCluster {
     }
 }
 
-fn of_account(name: &str) -> Result<String, String> {
-    let text = host::read_config_file(&Path::new(ACCOUNT).join(name));
+fn read_account_file(name: &str) -> Result<String, String> {
+    let text = host::read_config_file(&Path::new(SERVICE_ACCOUNT_DIR).join(name));
     Ok(text
-        .map_err(|error| format!("{ACCOUNT}/{name}: {error}"))?
+        .map_err(|error| format!("{SERVICE_ACCOUNT_DIR}/{name}: {error}"))?
         .trim()
         .to_owned())
 }
 
-fn named(name: &str) -> String {
+fn name_path(name: &str) -> String {
     format!("/{}", utf8_percent_encode(name, ESCAPED))
 }
 
-impl Api for InCluster {
+impl KubeApi for InClusterClient {
     async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, ApiError> {
-        self.ask(Method::GET, kind, &named(name), String::new()).await
+        self.request(Method::GET, kind, &name_path(name), String::new())
+            .await
     }
 
     async fn list(&self, kind: &str, labels: &str) -> Result<Vec<Value>, ApiError> {
         let query = format!("?labelSelector={}", utf8_percent_encode(labels, ESCAPED));
-        let list = self.ask(Method::GET, kind, &query, String::new()).await?;
+        let list = self.request(Method::GET, kind, &query, String::new()).await?;
         Ok(list.unwrap_or_default()["items"]
             .as_array()
             .cloned()
@@ -216,10 +217,15 @@ impl Api for InCluster {
 
     async fn write(&self, kind: &str, object: &Value) -> Result<(), ApiError> {
         let metadata = &object["metadata"];
-        let (method, rest) = match metadata["resourceVersion"].is_null() {
+        let (method, suffix) = match metadata["resourceVersion"].is_null() {
             true => (Method::POST, String::new()),
-            false => (Method::PUT, named(metadata["name"].as_str().unwrap_or_default())),
+            false => (
+                Method::PUT,
+                name_path(metadata["name"].as_str().unwrap_or_default()),
+            ),
         };
-        self.ask(method, kind, &rest, object.to_string()).await.map(drop)
+        self.request(method, kind, &suffix, object.to_string())
+            .await
+            .map(drop)
     }
 }

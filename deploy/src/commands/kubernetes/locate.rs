@@ -10,15 +10,15 @@ use host::{OsDisk, replace_file};
 use ids::properties::render_property;
 use metadata::config::format_host_port;
 
-use super::api::{Api, entry};
-use super::places::{host_of, node_of, place_of, port_of, replicas_of};
-use crate::commands::certificates::certificate::Certificate;
-use crate::commands::certificates::machine::Machine;
-use crate::outcome::Failure;
-use crate::terminal::waiting::Waiting;
-use crate::terminal::{say, tell};
+use super::api::{KubeApi, secret_entry};
+use super::places::{host_of, node_of, parse_pod_name, port_of, replicas_of};
+use crate::commands::certificates::certificate::CertificateInfo;
+use crate::commands::certificates::machine::SubjectAltName;
+use crate::outcome::CliError;
+use crate::terminal::waiting::WaitReporter;
+use crate::terminal::{eprint, print};
 
-const ASK_INTERVAL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Options of `locate`.
 #[derive(Debug, Args)]
@@ -44,37 +44,37 @@ pub struct LocateArgs {
     advertised: Vec<String>,
     /// What clients dial, in place of the address of the Service.
     #[arg(long, requires = "service")]
-    host: Option<Machine>,
+    host: Option<SubjectAltName>,
     /// Wait until the certificate in this Secret names the address: clients do not try again after a wrong one.
     #[arg(long, value_name = "SECRET", requires = "service")]
     certified_by: Option<String>,
 }
 
 /// Writes the keys as soon as they are known.
-pub async fn run(api: &impl Api, args: &LocateArgs) -> Result<(), Failure> {
-    let mut waiting = Waiting::begin();
+pub async fn run(api: &impl KubeApi, args: &LocateArgs) -> Result<(), CliError> {
+    let mut progress = WaitReporter::start();
     let lines = loop {
-        match lines(api, args).await {
+        match property_lines(api, args).await {
             Ok(lines) => break lines,
-            Err(why) => waiting.still(&why),
+            Err(reason) => progress.maybe_report(&reason),
         }
-        tokio::time::sleep(ASK_INTERVAL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     };
-    lines.iter().for_each(|line| say(line));
+    lines.iter().for_each(|line| print(line));
     let text = lines.join("\n");
     // A node starts on a full disk.
     if host::read_config_file(&args.to).is_ok_and(|before| before == text) {
         return Ok(());
     }
     replace_file(&OsDisk, &args.to, text.as_bytes())
-        .map_err(|error| Failure::machine(&args.to.display().to_string(), &error))
+        .map_err(|error| CliError::io(&args.to.display().to_string(), &error))
 }
 
 /// The lines of the file, or what is still missing.
-pub async fn lines(api: &impl Api, args: &LocateArgs) -> Result<Vec<String>, String> {
+pub async fn property_lines(api: &impl KubeApi, args: &LocateArgs) -> Result<Vec<String>, String> {
     let mut lines = Vec::new();
     if let Some(voter) = &args.voter {
-        let (set, ordinal) = place_of(&args.pod)?;
+        let (set, ordinal) = parse_pod_name(&args.pod)?;
         let replicas = replicas_of(api, set).await?;
         if replicas <= ordinal {
             return Err(format!("the StatefulSet {set} has no place for this pod"));
@@ -86,7 +86,10 @@ pub async fn lines(api: &impl Api, args: &LocateArgs) -> Result<Vec<String>, Str
     }
     if let Some(service) = &args.service {
         let mut listeners = args.advertised.clone();
-        listeners.push(format!("EXTERNAL://{}", address(api, service, args).await?));
+        listeners.push(format!(
+            "EXTERNAL://{}",
+            external_address(api, service, args).await?
+        ));
         lines.push(render_property("advertised.listeners", &listeners.join(",")));
     }
     if let Some(label) = &args.rack_label {
@@ -94,7 +97,7 @@ pub async fn lines(api: &impl Api, args: &LocateArgs) -> Result<Vec<String>, Str
         let node = node.ok_or_else(|| format!("Kubernetes knows no machine of the pod {}", args.pod))?;
         match node["metadata"]["labels"][label].as_str() {
             Some(rack) => lines.push(render_property("broker.rack", rack)),
-            None => tell(&format!(
+            None => eprint(&format!(
                 "this machine has no label {label}, so the broker has no rack"
             )),
         }
@@ -102,7 +105,7 @@ pub async fn lines(api: &impl Api, args: &LocateArgs) -> Result<Vec<String>, Str
     Ok(lines)
 }
 
-async fn address(api: &impl Api, name: &str, args: &LocateArgs) -> Result<String, String> {
+async fn external_address(api: &impl KubeApi, name: &str, args: &LocateArgs) -> Result<String, String> {
     let missing =
         || format!("the Service {name} has no address yet; `kubectl describe service {name}` says why");
     let service = api.get("services", name).await?.ok_or_else(missing)?;
@@ -112,8 +115,8 @@ async fn address(api: &impl Api, name: &str, args: &LocateArgs) -> Result<String
     };
     if let Some(name) = &args.certified_by {
         let secret = api.get("secrets", name).await?.unwrap_or_default();
-        let certificate = Certificate::read(&entry(&secret, "tls.crt").unwrap_or_default());
-        if !certificate.is_ok_and(|(certificate, _)| certificate.machines.contains(&host)) {
+        let certificate = CertificateInfo::parse_pem(&secret_entry(&secret, "tls.crt").unwrap_or_default());
+        if !certificate.is_ok_and(|(certificate, _)| certificate.sans.contains(&host)) {
             return Err(format!(
                 "the certificate in {name} does not name {host} yet; see the log of the pod that keeps the secrets"
             ));

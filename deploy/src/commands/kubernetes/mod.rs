@@ -17,10 +17,10 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 
-use self::api::InCluster;
-use crate::outcome::Failure;
+use self::api::InClusterClient;
+use crate::outcome::CliError;
+use crate::terminal::eprint;
 use crate::terminal::interrupt::Interrupt;
-use crate::terminal::tell;
 
 /// What to do inside of a pod.
 #[derive(Debug, Subcommand)]
@@ -52,40 +52,42 @@ pub enum KubernetesCommand {
 ///
 /// # Errors
 /// When this is no pod, or a file cannot be written. What Kubernetes does not answer is told, and asked again.
-pub async fn run(command: &KubernetesCommand) -> Result<(), Failure> {
+pub async fn run(command: &KubernetesCommand) -> Result<(), CliError> {
     // No signal ends the first process of a container by itself.
     let mut interrupt = Interrupt::new()?;
     match command {
         KubernetesCommand::Secrets(args) => {
-            let api = InCluster::of_this_pod()?;
+            let api = InClusterClient::from_env()?;
             tokio::select! {
-                never = secrets::keep(&api, args) => match never {},
-                () = interrupt.next() => Ok(()),
+                never = secrets::reconcile_loop(&api, args) => match never {},
+                () = interrupt.recv() => Ok(()),
             }
         }
         KubernetesCommand::Locate(args) => {
-            let api = InCluster::of_this_pod()?;
+            let api = InClusterClient::from_env()?;
             tokio::select! {
                 written = locate::run(&api, args) => written,
-                () = interrupt.next() => Err(Failure::Refused("stopped before anything was written".into())),
+                () = interrupt.recv() => Err(CliError::Failed("stopped before anything was written".into())),
             }
         }
-        KubernetesCommand::Scale(args) => scale::run(&InCluster::of_this_pod()?, args, &mut interrupt).await,
+        KubernetesCommand::Scale(args) => {
+            scale::run(&InClusterClient::from_env()?, args, &mut interrupt).await
+        }
         KubernetesCommand::Leave => {
             tokio::select! {
-                () = scale::until_let_go() => Ok(()),
-                () = interrupt.next() => Ok(()),
+                () = scale::await_shutdown_approval() => Ok(()),
+                () = interrupt.recv() => Ok(()),
             }
         }
         KubernetesCommand::Stay => {
-            interrupt.next().await;
+            interrupt.recv().await;
             Ok(())
         }
         KubernetesCommand::Signal(args) => signal::run(args, &mut interrupt).await,
         KubernetesCommand::Own { volume, user } => {
             // Storage that refuses it may be writable all the same, and the node says so if it is not.
             if let Err(error) = host::set_owner(volume, *user) {
-                tell(&format!("{} keeps its owner: {error}", volume.display()));
+                eprint(&format!("{} keeps its owner: {error}", volume.display()));
             }
             Ok(())
         }

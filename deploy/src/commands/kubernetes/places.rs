@@ -2,14 +2,14 @@
 
 use serde_json::Value;
 
-use super::api::{Api, ApiError};
-use crate::commands::certificates::machine::Machine;
+use super::api::{ApiError, KubeApi};
+use crate::commands::certificates::machine::SubjectAltName;
 
 /// By which the Service of one broker selects it.
-const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
+const POD_NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
 
 /// The kinds of a machine's addresses, the one that most clients can reach first.
-const ADDRESSES: [&str; 5] = [
+const ADDRESS_TYPES: [&str; 5] = [
     "ExternalIP",
     "ExternalDNS",
     "InternalIP",
@@ -18,7 +18,7 @@ const ADDRESSES: [&str; 5] = [
 ];
 
 /// How many pods a StatefulSet is to have; none when it is deleted.
-pub async fn replicas_of(api: &impl Api, name: &str) -> Result<i32, ApiError> {
+pub async fn replicas_of(api: &impl KubeApi, name: &str) -> Result<i32, ApiError> {
     let set = api.get("statefulsets", name).await?.unwrap_or_default();
     let replicas = set["spec"]["replicas"]
         .as_i64()
@@ -29,15 +29,15 @@ pub async fn replicas_of(api: &impl Api, name: &str) -> Result<i32, ApiError> {
 }
 
 /// The StatefulSet of a pod and its ordinal, by its name.
-pub fn place_of(pod: &str) -> Result<(&str, i32), String> {
-    let place = pod
+pub fn parse_pod_name(pod: &str) -> Result<(&str, i32), String> {
+    let parsed = pod
         .rsplit_once('-')
         .and_then(|(set, ordinal)| Some((set, ordinal.parse().ok()?)));
-    place.ok_or_else(|| format!("{pod} is no pod of a StatefulSet"))
+    parsed.ok_or_else(|| format!("{pod} is no pod of a StatefulSet"))
 }
 
 /// The Node that a pod runs on.
-pub async fn node_of(api: &impl Api, pod: &str) -> Result<Option<Value>, ApiError> {
+pub async fn node_of(api: &impl KubeApi, pod: &str) -> Result<Option<Value>, ApiError> {
     let pod = api.get("pods", pod).await?.unwrap_or_default();
     match pod["spec"]["nodeName"].as_str() {
         Some(name) => api.get("nodes", name).await,
@@ -46,19 +46,19 @@ pub async fn node_of(api: &impl Api, pod: &str) -> Result<Option<Value>, ApiErro
 }
 
 /// The address of a Service's load balancer, or of the machine of its one pod.
-pub async fn host_of(api: &impl Api, service: &Value) -> Result<Option<Machine>, String> {
-    let machine = |text: &Value| text.as_str()?.parse().ok();
+pub async fn host_of(api: &impl KubeApi, service: &Value) -> Result<Option<SubjectAltName>, String> {
+    let parse_host = |text: &Value| text.as_str()?.parse().ok();
     if !is_node_port(service) {
         let ingress = &service["status"]["loadBalancer"]["ingress"][0];
-        return Ok(machine(&ingress["hostname"]).or_else(|| machine(&ingress["ip"])));
+        return Ok(parse_host(&ingress["hostname"]).or_else(|| parse_host(&ingress["ip"])));
     }
-    let Some(pod) = service["spec"]["selector"][POD_NAME].as_str() else {
+    let Some(pod) = service["spec"]["selector"][POD_NAME_LABEL].as_str() else {
         return Ok(None);
     };
     let node = node_of(api, pod).await?.unwrap_or_default();
-    Ok(ADDRESSES.into_iter().find_map(|kind| {
+    Ok(ADDRESS_TYPES.into_iter().find_map(|kind| {
         let mut addresses = node["status"]["addresses"].as_array()?.iter();
-        machine(&addresses.find(|address| address["type"] == kind)?["address"])
+        parse_host(&addresses.find(|address| address["type"] == kind)?["address"])
     }))
 }
 

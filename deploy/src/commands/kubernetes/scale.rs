@@ -14,26 +14,26 @@ use millrace_proto::v1::VoterChange;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream};
 
-use super::api::{Api, ApiError};
-use super::places::{place_of, replicas_of};
+use super::api::{ApiError, KubeApi};
+use super::places::{parse_pod_name, replicas_of};
 use crate::address::Address;
-use crate::cluster::again::Again;
+use crate::cluster::again::Retry;
 use crate::cluster::ask::{self, BrokerView};
 use crate::cluster::client::Client;
 use crate::cluster::voters;
-use crate::commands::options::Bootstrap;
+use crate::commands::options::BootstrapArgs;
 use crate::moves::drain;
-use crate::moves::mover::Pace;
-use crate::moves::picture::Picture;
-use crate::outcome::Failure;
+use crate::moves::mover::ThrottleArgs;
+use crate::moves::picture::ClusterState;
+use crate::outcome::CliError;
+use crate::terminal::eprint;
 use crate::terminal::interrupt::Interrupt;
-use crate::terminal::tell;
 
 /// Where the hook calls, inside of the pod. The node may go when the connection ends.
-const DOOR: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 9405);
-const PAUSE: Duration = Duration::from_secs(1);
+const PRE_STOP_ADDRESS: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 9405);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a pod that goes waits for Kubernetes to say why.
-const PATIENCE: Duration = Duration::from_secs(20);
+const API_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Options of `scale`.
 #[derive(Debug, Args)]
@@ -51,37 +51,37 @@ pub struct ScaleArgs {
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     controllers: Vec<Address>,
     #[command(flatten)]
-    bootstrap: Bootstrap,
+    bootstrap: BootstrapArgs,
     #[command(flatten)]
-    pace: Pace,
+    pace: ThrottleArgs,
 }
 
 /// The hook. Where nobody listens, all is done or nothing can be.
-pub async fn until_let_go() {
-    if let Ok(mut door) = TcpStream::connect(DOOR).await {
+pub async fn await_shutdown_approval() {
+    if let Ok(mut socket) = TcpStream::connect(PRE_STOP_ADDRESS).await {
         // However it ends.
-        let _ = door.read(&mut [0]).await;
+        let _ = socket.read(&mut [0]).await;
     }
 }
 
 /// Stays until the pod goes.
-pub async fn run(api: &impl Api, args: &ScaleArgs, interrupt: &mut Interrupt) -> Result<(), Failure> {
-    let (set, ordinal) = place_of(&args.pod).map_err(|why| Failure::Usage(vec![why]))?;
-    let door = TcpListener::bind(DOOR).await;
-    let door = door.map_err(|error| Failure::machine(&format!("port {}", DOOR.1), &error))?;
+pub async fn run(api: &impl KubeApi, args: &ScaleArgs, interrupt: &mut Interrupt) -> Result<(), CliError> {
+    let (set, ordinal) = parse_pod_name(&args.pod).map_err(|reason| CliError::Usage(vec![reason]))?;
+    let socket = TcpListener::bind(PRE_STOP_ADDRESS).await;
+    let socket = socket.map_err(|error| CliError::io(&format!("port {}", PRE_STOP_ADDRESS.1), &error))?;
     let pod = Pod { args, set, ordinal };
     loop {
-        let staying = async {
-            pod.come_back(api).await;
+        let rejoin = async {
+            pod.maybe_rejoin(api).await;
             std::future::pending().await
         };
         let hook = tokio::select! {
             // It also runs when only the node's container is started anew.
-            hook = door.accept() => Some(hook),
-            () = interrupt.next() => None,
-            () = staying => None,
+            hook = socket.accept() => Some(hook),
+            () = interrupt.recv() => None,
+            () = rejoin => None,
         };
-        pod.go(api).await;
+        pod.on_terminate(api).await;
         if hook.is_none() {
             return Ok(());
         }
@@ -89,21 +89,21 @@ pub async fn run(api: &impl Api, args: &ScaleArgs, interrupt: &mut Interrupt) ->
 }
 
 /// How many pods stay, if this one is not among them.
-pub async fn scaled_down(api: &impl Api, set: &str, ordinal: i32) -> Result<Option<i32>, ApiError> {
+pub async fn scaled_down(api: &impl KubeApi, set: &str, ordinal: i32) -> Result<Option<i32>, ApiError> {
     match replicas_of(api, set).await {
         Ok(replicas) => Ok((1..=ordinal).contains(&replicas).then_some(replicas)),
         // The release is being deleted.
-        Err(why) if why.is_denied() => Ok(None),
-        Err(why) => Err(why),
+        Err(reason) if reason.is_denied() => Ok(None),
+        Err(reason) => Err(reason),
     }
 }
 
 /// The brokers of a StatefulSet that go, the highest first, and the one whose pod drains them all: the lowest that runs.
-pub fn leaving(brokers: &[BrokerView], set: &str, replicas: i32) -> (Vec<i32>, Option<i32>) {
-    let goes = |broker: &&BrokerView| {
+pub fn leaving_brokers(brokers: &[BrokerView], set: &str, replicas: i32) -> (Vec<i32>, Option<i32>) {
+    let is_leaving = |broker: &&BrokerView| {
         replicas <= broker.id && broker.endpoint.starts_with(&format!("{set}-{}.", broker.id))
     };
-    let all = || brokers.iter().filter(goes);
+    let all = || brokers.iter().filter(is_leaving);
     let drainer = all().min_by_key(|broker| (broker.fenced, broker.id));
     (
         all().rev().map(|broker| broker.id).collect(),
@@ -119,50 +119,50 @@ struct Pod<'a> {
 
 impl Pod<'_> {
     /// Returns when the node may stop. One that cannot be drained goes on serving, until the pod is wanted again or killed.
-    async fn go(&self, api: &impl Api) {
-        let look = async || scaled_down(api, self.set, self.ordinal).await;
-        let mut seen = Again::every(PAUSE)
-            .within(PATIENCE)
-            .settled(look, Result::is_err)
+    async fn on_terminate(&self, api: &impl KubeApi) {
+        let poll = async || scaled_down(api, self.set, self.ordinal).await;
+        let mut seen = Retry::every(POLL_INTERVAL)
+            .with_timeout(API_TIMEOUT)
+            .poll_while(poll, Result::is_err)
             .await;
         while let Ok(Some(replicas)) = seen {
             if let Err(error) = replace_file(&OsDisk, &self.args.mark, &[]) {
-                tell(&format!(
+                eprint(&format!(
                     "{}: {error}; if the pod returns, its node must be taken back by hand",
                     self.args.mark.display()
                 ));
             }
-            let is_as_before = |now: &Result<Option<i32>, ApiError>| {
+            let is_unchanged = |now: &Result<Option<i32>, ApiError>| {
                 now.as_ref().ok().is_none_or(|now| *now == Some(replicas))
             };
             seen = tokio::select! {
-                () = until_done(async || self.leave(replicas).await) => return tell("the node has left its cluster"),
-                changed = Again::every(PAUSE).settled(look, is_as_before) => changed,
+                () = retry_forever(async || self.leave(replicas).await) => return eprint("the node has left its cluster"),
+                changed = Retry::every(POLL_INTERVAL).poll_while(poll, is_unchanged) => changed,
             };
         }
-        if let Err(why) = seen {
-            tell(&format!("the pod goes as it is: {why}"));
+        if let Err(reason) = seen {
+            eprint(&format!("the pod goes as it is: {reason}"));
         }
     }
 
-    async fn leave(&self, replicas: i32) -> Result<(), Failure> {
+    async fn leave(&self, replicas: i32) -> Result<(), CliError> {
         if let Some(id) = self.args.controller {
-            return self.change_vote(VoterChange::Remove, id).await;
+            return self.change_voter(VoterChange::Remove, id).await;
         }
-        match leaving(&self.brokers().await?, self.set, replicas) {
+        match leaving_brokers(&self.brokers().await?, self.set, replicas) {
             (all, _) if !all.contains(&self.ordinal) => Ok(()),
-            (_, Some(other)) if other != self.ordinal => Err(Failure::Refused(format!(
+            (_, Some(other)) if other != self.ordinal => Err(CliError::Failed(format!(
                 "the pod {}-{other} drains this broker too, and its log says how far it is",
                 self.set
             ))),
-            (all, _) => drain::run(&self.args.bootstrap.access()?, &all, self.args.pace)
+            (all, _) => drain::run(&self.args.bootstrap.conn_config()?, &all, self.args.pace)
                 .await
                 .map(drop),
         }
     }
 
     /// Undoes what a scale-down did, and nothing that an operator did.
-    async fn come_back(&self, api: &impl Api) {
+    async fn maybe_rejoin(&self, api: &impl KubeApi) {
         if !OsDisk.exists(&self.args.mark).unwrap_or(false) {
             return;
         }
@@ -171,51 +171,55 @@ impl Pod<'_> {
                 .await
                 .is_ok_and(|replicas| self.ordinal < replicas)
         };
-        Again::every(PAUSE)
-            .settled(is_wanted, |is_wanted| !is_wanted)
+        Retry::every(POLL_INTERVAL)
+            .poll_while(is_wanted, |is_wanted| !is_wanted)
             .await;
-        until_done(async || self.join().await).await;
+        retry_forever(async || self.join().await).await;
         match OsDisk.remove_file(&self.args.mark) {
-            Ok(()) => tell("the node is back in its cluster"),
-            Err(error) => tell(&format!("{}: {error}", self.args.mark.display())),
+            Ok(()) => eprint("the node is back in its cluster"),
+            Err(error) => eprint(&format!("{}: {error}", self.args.mark.display())),
         }
     }
 
-    async fn join(&self) -> Result<(), Failure> {
+    async fn join(&self) -> Result<(), CliError> {
         if let Some(id) = self.args.controller {
-            return self.change_vote(VoterChange::Add, id).await;
+            return self.change_voter(VoterChange::Add, id).await;
         }
-        let access = self.args.bootstrap.access()?;
-        let picture = Picture::take(&mut Client::connect(&access).await?).await?;
-        match picture
+        let conn_config = self.args.bootstrap.conn_config()?;
+        let state = ClusterState::fetch(&mut Client::connect(&conn_config).await?).await?;
+        match state
             .brokers
             .get(&self.ordinal)
-            .filter(|own| own.access.is_some())
+            .filter(|own| own.conn_config.is_some())
         {
-            Some(own) if own.is_open => Ok(()),
-            Some(_) => drain::cancel(&access, &[self.ordinal]).await,
-            None => Err(Failure::Refused("the broker does not serve yet".to_owned())),
+            Some(own) if own.accepts_replicas => Ok(()),
+            Some(_) => drain::cancel(&conn_config, &[self.ordinal]).await,
+            None => Err(CliError::Failed("the broker does not serve yet".to_owned())),
         }
     }
 
-    async fn brokers(&self) -> Result<Vec<BrokerView>, Failure> {
-        let mut client = Client::connect(&self.args.bootstrap.access()?).await?;
-        Ok(ask::cluster(&mut client).await?.brokers)
+    async fn brokers(&self) -> Result<Vec<BrokerView>, CliError> {
+        let mut client = Client::connect(&self.args.bootstrap.conn_config()?).await?;
+        Ok(ask::describe_cluster(&mut client).await?.brokers)
     }
 
-    async fn change_vote(&self, change: VoterChange, id: i32) -> Result<(), Failure> {
+    async fn change_voter(&self, change: VoterChange, id: i32) -> Result<(), CliError> {
         // Read each time: certificates are renewed.
-        let named = self.args.bootstrap.access()?.to(self.args.controllers.clone());
-        voters::insist(Again::every(PAUSE), async || {
-            voters::at_controllers(&named, change, id, false).await
+        let config = self
+            .args
+            .bootstrap
+            .conn_config()?
+            .with_brokers(self.args.controllers.clone());
+        voters::retry_change(Retry::every(POLL_INTERVAL), async || {
+            voters::change_via_controllers(&config, change, id, false).await
         })
         .await
     }
 }
 
-async fn until_done(mut work: impl AsyncFnMut() -> Result<(), Failure>) {
-    let mut again = Again::every(PAUSE);
-    while let Err(failure) = work().await {
-        again.after(async || failure.to_string()).await;
+async fn retry_forever(mut work: impl AsyncFnMut() -> Result<(), CliError>) {
+    let mut retry = Retry::every(POLL_INTERVAL);
+    while let Err(error) = work().await {
+        retry.backoff_with_reason(async || error.to_string()).await;
     }
 }

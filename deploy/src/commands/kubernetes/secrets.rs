@@ -12,20 +12,20 @@ use host::{Clock as _, Entropy as _, OsClock, OsEntropy, WallMs};
 use metadata::config::Role;
 use serde_json::{Value, json};
 
-use super::api::{Api, entry, set_entry};
+use super::api::{KubeApi, secret_entry, set_secret_entry};
 use super::places::host_of;
-use crate::commands::certificates::authority::Authority;
-use crate::commands::certificates::certificate::{Certificate, day};
-use crate::commands::certificates::holder::Holder;
-use crate::commands::certificates::list::is_soon;
-use crate::commands::certificates::machine::Machine;
+use crate::commands::certificates::authority::CertificateAuthority;
+use crate::commands::certificates::certificate::{CertificateInfo, format_date};
+use crate::commands::certificates::holder::Subject;
+use crate::commands::certificates::list::expires_within;
+use crate::commands::certificates::machine::SubjectAltName;
 use crate::commands::up::password;
-use crate::terminal::{say, tell};
-use crate::typed::validity;
+use crate::terminal::{eprint, print};
+use crate::typed::parse_validity;
 
 /// A broker on another machine waits so long for its address to be certified.
-const LOOK_INTERVAL: Duration = Duration::from_secs(5);
-const AUTHORITY_VALID: Duration = Duration::from_secs(3650 * 24 * 60 * 60);
+const RECONCILE_INTERVAL: Duration = Duration::from_secs(5);
+const CA_VALIDITY: Duration = Duration::from_secs(3650 * 24 * 60 * 60);
 const OPAQUE: &str = "Opaque";
 const TLS: &str = "kubernetes.io/tls";
 
@@ -40,7 +40,7 @@ pub struct SecretsArgs {
     admin: Option<String>,
     /// Keep RELEASE-controller-tls for these names; RELEASE-authority signs, and RELEASE-trust has what clients trust.
     #[arg(long, value_name = "NAME", value_delimiter = ',', requires = "broker_names")]
-    controller_names: Vec<Machine>,
+    controller_names: Vec<SubjectAltName>,
     /// The same for RELEASE-broker-tls.
     #[arg(
         long,
@@ -48,22 +48,22 @@ pub struct SecretsArgs {
         value_delimiter = ',',
         requires = "controller_names"
     )]
-    broker_names: Vec<Machine>,
+    broker_names: Vec<SubjectAltName>,
     /// Brokers are also certified for the addresses of the Services with these labels.
     #[arg(long, value_name = "SELECTOR", requires = "broker_names")]
     services: Option<String>,
     /// For how long certificates hold: 365d, 12h. They are renewed when a third of it is left.
-    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = validity)]
+    #[arg(long, value_name = "TIME", default_value = "365d", value_parser = parse_validity)]
     valid: Duration,
 }
 
 /// Keeps the Secrets for as long as it is polled. What goes wrong is told once, and tried again.
-pub async fn keep(api: &impl Api, args: &SecretsArgs) -> Infallible {
+pub async fn reconcile_loop(api: &impl KubeApi, args: &SecretsArgs) -> Infallible {
     let mut before = Ok(());
     loop {
-        let outcome = look(api, args, OsClock::new().wall()).await;
+        let outcome = reconcile(api, args, OsClock::new().wall()).await;
         if outcome != before {
-            tell(
+            eprint(
                 outcome
                     .as_ref()
                     .err()
@@ -71,38 +71,36 @@ pub async fn keep(api: &impl Api, args: &SecretsArgs) -> Infallible {
             );
         }
         before = outcome;
-        tokio::time::sleep(LOOK_INTERVAL).await;
+        tokio::time::sleep(RECONCILE_INTERVAL).await;
     }
 }
 
 /// Makes what is missing, and renews what is due.
-pub async fn look(api: &impl Api, args: &SecretsArgs, now: WallMs) -> Result<(), String> {
+pub async fn reconcile(api: &impl KubeApi, args: &SecretsArgs, now: WallMs) -> Result<(), String> {
     let secrets = Secrets { api, args, now };
     // First: a pod waits for what it mounts, but fails for a while over a variable that is missing.
     if let Some(user) = &args.admin
         && secrets.read("admin").await?.is_none()
     {
-        let password = password::drawn(&OsEntropy);
+        let password = password::generate(&OsEntropy);
         let entries = [("username", user.as_str()), ("password", password.reveal())];
         secrets
-            .write(secrets.blank("admin", "kubernetes.io/basic-auth"), &entries)
+            .write(secrets.new_secret("admin", "kubernetes.io/basic-auth"), &entries)
             .await?;
     }
     if args.broker_names.is_empty() {
         return Ok(());
     }
-    let authority = secrets.authority().await?;
+    let ca = secrets.ensure_ca().await?;
     let trust = secrets
         .read("trust")
         .await?
-        .unwrap_or_else(|| secrets.blank("trust", OPAQUE));
-    if entry(&trust, "ca.crt").as_deref() != Some(authority.certificate_pem()) {
-        secrets
-            .write(trust, &[("ca.crt", authority.certificate_pem())])
-            .await?;
+        .unwrap_or_else(|| secrets.new_secret("trust", OPAQUE));
+    if secret_entry(&trust, "ca.crt").as_deref() != Some(ca.certificate_pem()) {
+        secrets.write(trust, &[("ca.crt", ca.certificate_pem())]).await?;
     }
     secrets
-        .certify(&authority, Role::Controller, &args.controller_names)
+        .ensure_certificate(&ca, Role::Controller, &args.controller_names)
         .await?;
     let mut names = args.broker_names.clone();
     if let Some(labels) = &args.services {
@@ -110,7 +108,7 @@ pub async fn look(api: &impl Api, args: &SecretsArgs, now: WallMs) -> Result<(),
             names.extend(host_of(api, &service).await?);
         }
     }
-    secrets.certify(&authority, Role::Broker, &names).await
+    secrets.ensure_certificate(&ca, Role::Broker, &names).await
 }
 
 /// Those of one release at one moment, by the ends of their names.
@@ -120,17 +118,19 @@ struct Secrets<'a, A> {
     now: WallMs,
 }
 
-impl<A: Api> Secrets<'_, A> {
-    async fn authority(&self) -> Result<Authority, String> {
+impl<A: KubeApi> Secrets<'_, A> {
+    async fn ensure_ca(&self) -> Result<CertificateAuthority, String> {
         let name = self.name("authority");
         if let Some(secret) = self.read("authority").await? {
-            let pem = ["tls.key", "tls.crt"].map(|key| entry(&secret, key).unwrap_or_default());
-            let authority = Authority::read(&pem.join("\n")).map_err(|why| format!("{name}: {why}"))?;
-            return match authority.certificate.ends {
-                ends if ends <= self.now => {
-                    Err(format!("{name} ended on {}; delete it for a new one", day(ends)))
-                }
-                _ => Ok(authority),
+            let pem = ["tls.key", "tls.crt"].map(|key| secret_entry(&secret, key).unwrap_or_default());
+            let ca = CertificateAuthority::from_pem(&pem.join("\n"))
+                .map_err(|reason| format!("{name}: {reason}"))?;
+            return match ca.certificate.not_after {
+                not_after if not_after <= self.now => Err(format!(
+                    "{name} ended on {}; delete it for a new one",
+                    format_date(not_after)
+                )),
+                _ => Ok(ca),
             };
         }
         if self.read("trust").await?.is_some() {
@@ -140,73 +140,80 @@ impl<A: Api> Secrets<'_, A> {
                 self.name("trust")
             ));
         }
-        let authority = Authority::new(OsEntropy.next_u64() as u32, self.now, AUTHORITY_VALID)?;
-        self.write(self.blank("authority", TLS), &halves(&authority.pem()))
+        let ca = CertificateAuthority::new(OsEntropy.next_u64() as u32, self.now, CA_VALIDITY)?;
+        self.write(self.new_secret("authority", TLS), &split_pem(&ca.pem()))
             .await?;
-        Ok(authority)
+        Ok(ca)
     }
 
-    async fn certify(&self, authority: &Authority, role: Role, names: &[Machine]) -> Result<(), String> {
+    async fn ensure_certificate(
+        &self,
+        ca: &CertificateAuthority,
+        role: Role,
+        names: &[SubjectAltName],
+    ) -> Result<(), String> {
         let word = match role {
             Role::Broker => "broker",
             Role::Controller => "controller",
         };
-        let end = format!("{word}-tls");
-        let secret = self.read(&end).await?.unwrap_or_else(|| self.blank(&end, TLS));
-        let mut names: BTreeSet<Machine> = names.iter().cloned().collect();
-        if let Ok((held, _)) = Certificate::read(&entry(&secret, "tls.crt").unwrap_or_default())
-            && !self.is_due(&held, &authority.certificate)
+        let suffix = format!("{word}-tls");
+        let secret = self
+            .read(&suffix)
+            .await?
+            .unwrap_or_else(|| self.new_secret(&suffix, TLS));
+        let mut names: BTreeSet<SubjectAltName> = names.iter().cloned().collect();
+        if let Ok((existing, _)) =
+            CertificateInfo::parse_pem(&secret_entry(&secret, "tls.crt").unwrap_or_default())
+            && !self.needs_renewal(&existing, &ca.certificate)
         {
-            if names.iter().all(|name| held.machines.contains(name)) {
+            if names.iter().all(|name| existing.sans.contains(name)) {
                 return Ok(());
             }
             // A pod that is away just now may come back where it was.
-            names.extend(held.machines);
+            names.extend(existing.sans);
         }
-        let holder = Holder::any_node(role, self.name(word));
-        let pem = authority.issue(&holder, &Vec::from_iter(names), self.now, self.args.valid)?;
-        let [key, certificate] = halves(&pem);
-        self.write(
-            secret,
-            &[key, certificate, ("ca.crt", authority.certificate_pem())],
-        )
-        .await
+        let subject = Subject::any_node(role, self.name(word));
+        let pem = ca.issue(&subject, &Vec::from_iter(names), self.now, self.args.valid)?;
+        let [key, certificate] = split_pem(&pem);
+        self.write(secret, &[key, certificate, ("ca.crt", ca.certificate_pem())])
+            .await
     }
 
     /// Nothing is gained by renewing one that ends with its authority.
-    fn is_due(&self, held: &Certificate, authority: &Certificate) -> bool {
-        held.issuer != authority.subject
-            || held.ends < authority.ends && is_soon(held.ends, self.now, self.args.valid / 3)
+    fn needs_renewal(&self, existing: &CertificateInfo, ca: &CertificateInfo) -> bool {
+        existing.issuer != ca.subject
+            || existing.not_after < ca.not_after
+                && expires_within(existing.not_after, self.now, self.args.valid / 3)
     }
 
-    fn name(&self, end: &str) -> String {
-        format!("{}-{end}", self.args.release)
+    fn name(&self, suffix: &str) -> String {
+        format!("{}-{suffix}", self.args.release)
     }
 
-    async fn read(&self, end: &str) -> Result<Option<Value>, String> {
-        Ok(self.api.get("secrets", &self.name(end)).await?)
+    async fn read(&self, suffix: &str) -> Result<Option<Value>, String> {
+        Ok(self.api.get("secrets", &self.name(suffix)).await?)
     }
 
     /// Without an owner, it outlives the release as volumes do. Without the label `app.kubernetes.io/instance`, Argo CD does not
     /// prune it.
-    fn blank(&self, end: &str, kind: &str) -> Value {
+    fn new_secret(&self, suffix: &str, kind: &str) -> Value {
         let labels =
             json!({ "app.kubernetes.io/name": "millrace", "app.kubernetes.io/part-of": self.args.release });
-        json!({ "type": kind, "metadata": { "name": self.name(end), "labels": labels } })
+        json!({ "type": kind, "metadata": { "name": self.name(suffix), "labels": labels } })
     }
 
     async fn write(&self, mut secret: Value, entries: &[(&str, &str)]) -> Result<(), String> {
         entries
             .iter()
-            .for_each(|(key, text)| set_entry(&mut secret, key, text));
+            .for_each(|(key, text)| set_secret_entry(&mut secret, key, text));
         self.api.write("secrets", &secret).await?;
-        say(&format!("wrote the Secret {}", secret["metadata"]["name"]));
+        print(&format!("wrote the Secret {}", secret["metadata"]["name"]));
         Ok(())
     }
 }
 
 /// A key with its certificate behind it, as a Secret holds them.
-fn halves(pem: &str) -> [(&'static str, &str); 2] {
+fn split_pem(pem: &str) -> [(&'static str, &str); 2] {
     let (key, certificate) = pem.split_at(pem.find("-----BEGIN CERTIFICATE-----").unwrap_or_default());
     [("tls.key", key), ("tls.crt", certificate)]
 }

@@ -9,9 +9,9 @@ use rustix::process::{Signal, pidfd_send_signal};
 use tokio::time::sleep;
 
 use crate::commands::up::found;
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 use crate::terminal::interrupt::Interrupt;
-use crate::typed::seconds;
+use crate::typed::parse_duration;
 
 const PROGRAMS: [&str; 2] = ["millrace-broker", "millrace-controller"];
 
@@ -28,27 +28,27 @@ pub struct SignalArgs {
     #[arg(long, value_name = "MS")]
     at: i64,
     /// Stop it instead of killing it, until this command is told to end or so long at most.
-    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    #[arg(long, value_name = "SECONDS", value_parser = parse_duration)]
     pause: Option<Duration>,
 }
 
 /// Waits for the time, and does it.
-pub async fn run(args: &SignalArgs, interrupt: &mut Interrupt) -> Result<(), Failure> {
-    let of_the_node = |process: Process| {
-        let (handle, launch) = (found::handle(process.pid()).ok()?, process.launch_spec()?);
+pub async fn run(args: &SignalArgs, interrupt: &mut Interrupt) -> Result<(), CliError> {
+    let node_pidfd = |process: Process| {
+        let (handle, launch) = (found::open_pidfd(process.pid()).ok()?, process.launch_spec()?);
         let has = |name: &str, value: &str| launch.env.contains(&(name.into(), value.into()));
         let is_node = PROGRAMS.iter().any(|program| launch.program.ends_with(program));
         (is_node && has("NAMESPACE", &args.namespace) && has("POD", &args.pod)).then_some(handle)
     };
-    let node = Process::all().into_iter().find_map(of_the_node);
-    let node = node.ok_or_else(|| Failure::Refused(format!("no process of {} is seen here", args.pod)))?;
+    let node = Process::all().into_iter().find_map(node_pidfd);
+    let node = node.ok_or_else(|| CliError::Failed(format!("no process of {} is seen here", args.pod)))?;
     let send =
-        |signal| pidfd_send_signal(&node, signal).map_err(|error| Failure::machine(&args.pod, &error.into()));
+        |signal| pidfd_send_signal(&node, signal).map_err(|error| CliError::io(&args.pod, &error.into()));
     let left = u64::try_from(args.at.saturating_sub(OsClock::new().wall().0));
-    let left = left.map_err(|_| Failure::Refused("the time is past".to_owned()))?;
+    let left = left.map_err(|_| CliError::Failed("the time is past".to_owned()))?;
     tokio::select! {
         () = sleep(Duration::from_millis(left)) => {}
-        () = interrupt.next() => return Ok(()),
+        () = interrupt.recv() => return Ok(()),
     }
     let Some(pause) = args.pause else {
         return send(Signal::KILL);
@@ -56,7 +56,7 @@ pub async fn run(args: &SignalArgs, interrupt: &mut Interrupt) -> Result<(), Fai
     send(Signal::STOP)?;
     tokio::select! {
         () = sleep(pause) => {}
-        () = interrupt.next() => {}
+        () = interrupt.recv() => {}
     }
     send(Signal::CONT)
 }

@@ -7,20 +7,20 @@ use clap::{Args, Command};
 use host::WallMs;
 use serde_json::{Value, json};
 
-use super::api::{Api, ApiError, entry};
+use super::api::{ApiError, KubeApi, secret_entry};
 use super::{locate, scale, secrets};
 use crate::cluster::ask::BrokerView;
-use crate::commands::certificates::certificate::Certificate;
+use crate::commands::certificates::certificate::CertificateInfo;
 
 const DAY: i64 = 24 * 60 * 60 * 1_000;
-const KEPT: &str =
+const SECRETS_ARGS: &str =
     "--release=r --admin=root --controller-names=*.c --broker-names=*.b,r --services=x=y --valid=90d";
 
 /// Objects by `kind/name`, and the names of those that were written.
 #[derive(Default)]
-struct MadeUp(RefCell<BTreeMap<String, Value>>, RefCell<Vec<String>>);
+struct FakeApi(RefCell<BTreeMap<String, Value>>, RefCell<Vec<String>>);
 
-impl Api for MadeUp {
+impl KubeApi for FakeApi {
     async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, ApiError> {
         Ok(self.0.borrow().get(&format!("{kind}/{name}")).cloned())
     }
@@ -45,24 +45,24 @@ fn args<A: Args>(line: &str) -> A {
     A::from_arg_matches(&command.get_matches_from(line.split_whitespace())).unwrap()
 }
 
-impl MadeUp {
+impl FakeApi {
     fn put(&self, path: &str, object: Value) {
         self.0.borrow_mut().insert(path.to_owned(), object);
     }
 
     /// What is written on a day.
-    async fn kept(&self, line: &str, day: i64) -> Result<String, String> {
-        secrets::look(self, &args(line), WallMs((20_000 + day) * DAY)).await?;
+    async fn reconcile_on_day(&self, line: &str, day: i64) -> Result<String, String> {
+        secrets::reconcile(self, &args(line), WallMs((20_000 + day) * DAY)).await?;
         Ok(self.1.take().join(" "))
     }
 
-    async fn located(&self, line: &str) -> Result<String, String> {
-        let lines = locate::lines(self, &args(&format!("--pod=b-0 --to=f {line}"))).await?;
+    async fn locate(&self, line: &str) -> Result<String, String> {
+        let lines = locate::property_lines(self, &args(&format!("--pod=b-0 --to=f {line}"))).await?;
         Ok(lines.join(" ").replace('\\', ""))
     }
 
     /// The pod `b-0` comes to a machine with this address.
-    fn place(&self, address: &str) {
+    fn schedule_pod(&self, address: &str) {
         let addresses = json!([{ "type": "InternalIP", "address": "10.0.0.1" }, { "type": "ExternalIP", "address": address }]);
         let node =
             json!({ "metadata": { "labels": { "zone": "north" } }, "status": { "addresses": addresses } });
@@ -70,7 +70,7 @@ impl MadeUp {
         self.put("pods/b-0", json!({ "spec": { "nodeName": "n" } }));
     }
 
-    fn serve(&self, kind: &str, ingress: &Value) {
+    fn put_service(&self, kind: &str, ingress: &Value) {
         let selector = json!({ "statefulset.kubernetes.io/pod-name": "b-0" });
         let spec =
             json!({ "type": kind, "selector": selector, "ports": [{ "port": 9094, "nodePort": 31000 }] });
@@ -83,24 +83,28 @@ impl MadeUp {
 
 #[tokio::test]
 async fn everything_is_made_once_and_certificates_anew_when_a_third_is_left() {
-    let api = MadeUp::default();
+    let api = FakeApi::default();
     let both = "r-controller-tls r-broker-tls";
     assert_eq!(
-        api.kept(KEPT, 0).await.unwrap(),
+        api.reconcile_on_day(SECRETS_ARGS, 0).await.unwrap(),
         format!("r-admin r-authority r-trust {both}")
     );
     for (day, written) in [(0, ""), (59, ""), (61, both), (62, ""), (3640, both), (3645, "")] {
-        assert_eq!(api.kept(KEPT, day).await.unwrap(), written, "day {day}");
+        assert_eq!(
+            api.reconcile_on_day(SECRETS_ARGS, day).await.unwrap(),
+            written,
+            "day {day}"
+        );
     }
     assert!(
-        api.kept(KEPT, 3651)
+        api.reconcile_on_day(SECRETS_ARGS, 3651)
             .await
             .unwrap_err()
             .contains("r-authority ended")
     );
-    let text = |name: &str, key| entry(&api.0.borrow()[&format!("secrets/{name}")], key).unwrap();
+    let text = |name: &str, key| secret_entry(&api.0.borrow()[&format!("secrets/{name}")], key).unwrap();
     assert_eq!(
-        Certificate::read(&text("r-broker-tls", "tls.crt"))
+        CertificateInfo::parse_pem(&text("r-broker-tls", "tls.crt"))
             .unwrap()
             .0
             .subject,
@@ -114,80 +118,90 @@ async fn everything_is_made_once_and_certificates_anew_when_a_third_is_left() {
 #[tokio::test]
 async fn what_is_given_is_not_made() {
     assert_eq!(
-        MadeUp::default()
-            .kept("--release=r --admin=root", 0)
+        FakeApi::default()
+            .reconcile_on_day("--release=r --admin=root", 0)
             .await
             .unwrap(),
         "r-admin"
     );
-    let written = MadeUp::default().kept(&KEPT.replace("--admin=root", ""), 0).await;
+    let written = FakeApi::default()
+        .reconcile_on_day(&SECRETS_ARGS.replace("--admin=root", ""), 0)
+        .await;
     assert!(written.unwrap().starts_with("r-authority"));
 }
 
 #[tokio::test]
 async fn an_authority_that_clients_trust_is_not_replaced_unasked() {
-    let api = MadeUp::default();
-    api.kept(KEPT, 0).await.unwrap();
+    let api = FakeApi::default();
+    api.reconcile_on_day(SECRETS_ARGS, 0).await.unwrap();
     api.0.borrow_mut().remove("secrets/r-authority");
-    assert!(api.kept(KEPT, 1).await.unwrap_err().contains("delete r-trust"));
+    assert!(
+        api.reconcile_on_day(SECRETS_ARGS, 1)
+            .await
+            .unwrap_err()
+            .contains("delete r-trust")
+    );
     api.0.borrow_mut().remove("secrets/r-trust");
     assert_eq!(
-        api.kept(KEPT, 1).await.unwrap(),
+        api.reconcile_on_day(SECRETS_ARGS, 1).await.unwrap(),
         "r-authority r-trust r-controller-tls r-broker-tls"
     );
 }
 
 #[tokio::test]
 async fn the_rack_is_a_label_of_the_machine_where_it_has_that() {
-    let api = MadeUp::default();
-    assert!(api.located("--rack-label=zone").await.is_err());
-    api.place("192.0.2.1");
+    let api = FakeApi::default();
+    assert!(api.locate("--rack-label=zone").await.is_err());
+    api.schedule_pod("192.0.2.1");
     assert_eq!(
-        api.located("--rack-label=zone").await.unwrap(),
+        api.locate("--rack-label=zone").await.unwrap(),
         "broker.rack=north"
     );
-    assert_eq!(api.located("--rack-label=row").await.unwrap(), "");
+    assert_eq!(api.locate("--rack-label=row").await.unwrap(), "");
 }
 
 #[tokio::test]
 async fn a_broker_on_another_machine_waits_until_its_address_is_certified() {
-    let api = MadeUp::default();
-    api.serve("NodePort", &Value::Null);
-    api.kept(KEPT, 0).await.unwrap();
+    let api = FakeApi::default();
+    api.put_service("NodePort", &Value::Null);
+    api.reconcile_on_day(SECRETS_ARGS, 0).await.unwrap();
     let line = "--service=s --advertised=A://a:1,B://b:2 --certified-by=r-broker-tls";
     for (address, dialled) in [("192.0.2.1", "192.0.2.1"), ("2001:db8::1", "[2001:db8::1]")] {
-        api.place(address);
-        assert!(api.located(line).await.unwrap_err().contains("does not name"));
-        assert_eq!(api.kept(KEPT, 1).await.unwrap(), "r-broker-tls");
+        api.schedule_pod(address);
+        assert!(api.locate(line).await.unwrap_err().contains("does not name"));
         assert_eq!(
-            api.located(line).await.unwrap(),
+            api.reconcile_on_day(SECRETS_ARGS, 1).await.unwrap(),
+            "r-broker-tls"
+        );
+        assert_eq!(
+            api.locate(line).await.unwrap(),
             format!("advertised.listeners=A://a:1,B://b:2,EXTERNAL://{dialled}:31000")
         );
     }
-    api.place("192.0.2.1");
-    assert!(api.located(line).await.is_ok());
+    api.schedule_pod("192.0.2.1");
+    assert!(api.locate(line).await.is_ok());
 }
 
 #[tokio::test]
 async fn a_load_balancer_is_waited_for_unless_its_name_is_given() {
-    let api = MadeUp::default();
-    api.serve("LoadBalancer", &Value::Null);
+    let api = FakeApi::default();
+    api.put_service("LoadBalancer", &Value::Null);
     assert!(
-        api.located("--service=s")
+        api.locate("--service=s")
             .await
             .unwrap_err()
             .contains("no address yet")
     );
     assert!(
-        api.located("--service=s --host=k.example")
+        api.locate("--service=s --host=k.example")
             .await
             .unwrap()
             .ends_with("//k.example:9094")
     );
     for (key, host) in [("ip", "192.0.2.9"), ("hostname", "lb.example")] {
-        api.serve("LoadBalancer", &json!({ key: host }));
+        api.put_service("LoadBalancer", &json!({ key: host }));
         assert!(
-            api.located("--service=s")
+            api.locate("--service=s")
                 .await
                 .unwrap()
                 .ends_with(&format!("//{host}:9094"))
@@ -197,18 +211,18 @@ async fn a_load_balancer_is_waited_for_unless_its_name_is_given() {
 
 #[tokio::test]
 async fn a_controller_is_told_of_as_many_as_there_are_now() {
-    let (api, line) = (MadeUp::default(), "--voter=900{ordinal}@b-{ordinal}:1");
-    assert!(api.located(line).await.is_err(), "alone it would found a cluster");
+    let (api, line) = (FakeApi::default(), "--voter=900{ordinal}@b-{ordinal}:1");
+    assert!(api.locate(line).await.is_err(), "alone it would found a cluster");
     api.put("statefulsets/b", json!({ "spec": { "replicas": 2 } }));
     assert_eq!(
-        api.located(line).await.unwrap(),
+        api.locate(line).await.unwrap(),
         "controller.quorum.voters=9000@b-0:1,9001@b-1:1"
     );
 }
 
 #[tokio::test]
 async fn only_a_scale_down_takes_a_node_out() {
-    let api = MadeUp::default();
+    let api = FakeApi::default();
     assert_eq!(scale::scaled_down(&api, "b", 3).await, Ok(None));
     for (replicas, deleted, expected) in [
         (4, None, None),
@@ -231,13 +245,13 @@ fn one_pod_that_runs_drains_all_of_its_own_set_that_go() {
         fenced: id == 3,
         answers: None,
     });
-    assert_eq!(scale::leaving(&brokers, "b", 3), (vec![5, 4, 3], Some(4)));
+    assert_eq!(scale::leaving_brokers(&brokers, "b", 3), (vec![5, 4, 3], Some(4)));
 }
 
 /// An API server that responds to every request with one error.
 struct Failing(ApiError);
 
-impl Api for Failing {
+impl KubeApi for Failing {
     async fn get(&self, _: &str, _: &str) -> Result<Option<Value>, ApiError> {
         Err(self.0.clone())
     }

@@ -7,19 +7,19 @@ use metadata::delta::Delta;
 use metadata::history::{self, Blame, Change, Origin, Path, Step};
 use serde_json::{Value, json};
 
-use super::options::AtControllers;
-use crate::cluster::past::{Depth, Past};
-use crate::outcome::Failure;
+use super::options::ControllerArgs;
+use crate::cluster::past::{HistoryDepth, MetadataHistory};
+use crate::outcome::CliError;
 use crate::terminal::interrupt::Interrupt;
 use crate::terminal::origin::OriginView;
 use crate::terminal::table::table;
-use crate::terminal::{self, Style, printable, say, say_json, tell};
-use point::{Point, Seek};
+use crate::terminal::{self, Style, eprint, escape_control, print, print_json};
+use point::{HistoryPoint, HistorySeek};
 
-const LOOK_AGAIN: std::time::Duration = std::time::Duration::from_millis(500);
+const RECONNECT_BACKOFF: std::time::Duration = std::time::Duration::from_millis(500);
 
 /// The folders of the root.
-const TOP: [&str; 9] = [
+const ROOT_DIRS: [&str; 9] = [
     "acls",
     "brokers",
     "client-metrics",
@@ -38,13 +38,13 @@ pub enum MetadataCommand {
     Log {
         /// Where the cluster is.
         #[command(flatten)]
-        at: AtControllers,
+        at: ControllerArgs,
         /// Only changes there.
-        #[arg(default_value = "/", value_parser = path)]
+        #[arg(default_value = "/", value_parser = parse_path)]
         path: Path,
         /// Begin with this offset or time; `now` leaves out the past.
         #[arg(long, value_name = "OFFSET|TIME")]
-        from: Option<Point>,
+        from: Option<HistoryPoint>,
         /// Go on with new changes until Ctrl-C.
         #[arg(long, short)]
         follow: bool,
@@ -53,47 +53,47 @@ pub enum MetadataCommand {
     Show {
         /// Where the cluster is.
         #[command(flatten)]
-        cluster: AtControllers,
+        cluster: ControllerArgs,
         /// Only those there.
-        #[arg(default_value = "/", value_parser = path)]
+        #[arg(default_value = "/", value_parser = parse_path)]
         path: Path,
         /// An offset, or a time such as 2026-03-01T14:30 (UTC).
         #[arg(long, value_name = "OFFSET|TIME", default_value = "now")]
-        at: Point,
+        at: HistoryPoint,
     },
     /// What differs between two points: offsets, times, or `now`.
     Diff {
         /// Where the cluster is.
         #[command(flatten)]
-        at: AtControllers,
+        at: ControllerArgs,
         /// From here.
-        a: Point,
+        a: HistoryPoint,
         /// To here.
-        b: Point,
+        b: HistoryPoint,
         /// Only there.
-        #[arg(default_value = "/", value_parser = path)]
+        #[arg(default_value = "/", value_parser = parse_path)]
         path: Path,
     },
     /// Who changed each value last, from where and when; also of those that were removed.
     Blame {
         /// Where the cluster is.
         #[command(flatten)]
-        at: AtControllers,
+        at: ControllerArgs,
         /// Which values.
-        #[arg(value_parser = path)]
+        #[arg(value_parser = parse_path)]
         path: Path,
     },
 }
 
 /// Also as `millrace config` names resources.
-fn path(text: &str) -> Result<Path, String> {
+fn parse_path(text: &str) -> Result<Path, String> {
     let Ok(path) = match text.split_once(':') {
         Some((kind @ ("topic" | "broker" | "group"), name)) => format!("{kind}s/{name}").parse::<Path>(),
         _ => text.parse(),
     };
-    match path.first_segment().is_none_or(|top| TOP.contains(&top)) {
+    match path.first_segment().is_none_or(|top| ROOT_DIRS.contains(&top)) {
         true => Ok(path),
-        false => Err(format!("a path begins with one of /{}", TOP.join(" /"))),
+        false => Err(format!("a path begins with one of /{}", ROOT_DIRS.join(" /"))),
     }
 }
 
@@ -101,8 +101,8 @@ fn path(text: &str) -> Result<Path, String> {
 ///
 /// # Errors
 /// When no controller tells it, or the history does not have what is asked for.
-pub async fn run(command: &MetadataCommand, style: Style) -> Result<(), Failure> {
-    let open = async |at: &AtControllers, depth| Past::open(&at.quorum().await?, depth).await;
+pub async fn run(command: &MetadataCommand, style: Style) -> Result<(), CliError> {
+    let open = async |at: &ControllerArgs, depth| MetadataHistory::open(&at.quorum().await?, depth).await;
     match command {
         MetadataCommand::Log {
             at,
@@ -111,68 +111,71 @@ pub async fn run(command: &MetadataCommand, style: Style) -> Result<(), Failure>
             follow,
         } => log(at, path, *from, *follow, style).await,
         MetadataCommand::Show { cluster, path, at } => {
-            let depth = if *at == Point::Now {
-                Depth::Present
+            let depth = if *at == HistoryPoint::Now {
+                HistoryDepth::Latest
             } else {
-                Depth::History
+                HistoryDepth::Full
             };
             show(open(cluster, depth).await?, path, *at, style).await
         }
         MetadataCommand::Diff { at, a, b, path } => {
-            diff(open(at, Depth::History).await?, [*a, *b], path, style).await
+            diff(open(at, HistoryDepth::Full).await?, [*a, *b], path, style).await
         }
-        MetadataCommand::Blame { at, path } => blame(open(at, Depth::History).await?, path, style).await,
+        MetadataCommand::Blame { at, path } => blame(open(at, HistoryDepth::Full).await?, path, style).await,
     }
 }
 
 async fn log(
-    at: &AtControllers,
+    at: &ControllerArgs,
     path: &Path,
-    from: Option<Point>,
+    from: Option<HistoryPoint>,
     follow: bool,
     style: Style,
-) -> Result<(), Failure> {
-    let mut past = Past::open(&at.quorum().await?, Depth::History).await?;
+) -> Result<(), CliError> {
+    let mut history = MetadataHistory::open(&at.quorum().await?, HistoryDepth::Full).await?;
     let mut interrupt = follow.then(Interrupt::new).transpose()?;
-    let mut has_begun = from.is_none();
-    while let Some(step) = past.next().await? {
-        has_begun |= from
-            .and_then(|from| from.place_of(&step))
+    let mut has_started = from.is_none();
+    while let Some(step) = history.next_step().await? {
+        has_started |= from
+            .and_then(|from| from.compare_step(&step))
             .is_some_and(std::cmp::Ordering::is_ge);
-        if has_begun {
+        if has_started {
             show_step(&step, path, style)?;
         }
     }
-    past.until = None;
+    history.until = None;
     while let Some(interrupt) = &mut interrupt {
         tokio::select! {
-            step = next_of_anybody(&mut past, at) => step?.map_or(Ok(()), |step| show_step(&step, path, style))?,
-            () = interrupt.next() => break,
+            step = next_with_failover(&mut history, at) => step?.map_or(Ok(()), |step| show_step(&step, path, style))?,
+            () = interrupt.recv() => break,
         }
     }
     Ok(())
 }
 
 /// Whoever follows wants to see a failover, too.
-async fn next_of_anybody(past: &mut Past, at: &AtControllers) -> Result<Option<Step>, Failure> {
+async fn next_with_failover(
+    history: &mut MetadataHistory,
+    at: &ControllerArgs,
+) -> Result<Option<Step>, CliError> {
     loop {
-        match past.next().await {
-            Err(why) if past.is_cut => tell(&format!("{why}; waiting for a controller")),
+        match history.next_step().await {
+            Err(reason) if history.is_disconnected => eprint(&format!("{reason}; waiting for a controller")),
             step => return step,
         }
-        while past.is_cut {
-            tokio::time::sleep(LOOK_AGAIN).await;
+        while history.is_disconnected {
+            tokio::time::sleep(RECONNECT_BACKOFF).await;
             if let Ok(quorum) = at.quorum().await {
-                past.resume(&quorum).await.ok();
+                history.resume(&quorum).await.ok();
             }
         }
     }
 }
 
-fn show_step(step: &Step, path: &Path, style: Style) -> Result<(), Failure> {
+fn show_step(step: &Step, path: &Path, style: Style) -> Result<(), CliError> {
     let last = step.after.next_offset.0 - 1;
     if step.origin.is_none() && step.before.is_empty() {
-        tell(&format!(
+        eprint(&format!(
             "the history begins behind offset {last}; `millrace metadata show --at {last}` shows what there was"
         ));
         return Ok(());
@@ -181,10 +184,12 @@ fn show_step(step: &Step, path: &Path, style: Style) -> Result<(), Failure> {
     match (style, &origin) {
         _ if changes.is_empty() => return Ok(()),
         (Style::Json, _) => {
-            say(&json!({ "offset": last, "origin": origin, "changes": in_json(&changes) }).to_string())
+            print(&json!({ "offset": last, "origin": origin, "changes": to_json(&changes) }).to_string())
         }
-        (Style::Text, Some(origin)) => say(&format!("{last}  {}  {}", origin.time, origin.who_and_why())),
-        (Style::Text, None) => say(&format!(
+        (Style::Text, Some(origin)) => {
+            print(&format!("{last}  {}  {}", origin.time, origin.actor_and_reason()))
+        }
+        (Style::Text, None) => print(&format!(
             "{} to {last}  not kept one by one",
             step.before.next_offset
         )),
@@ -192,31 +197,31 @@ fn show_step(step: &Step, path: &Path, style: Style) -> Result<(), Failure> {
     if style == Style::Text {
         changes
             .iter()
-            .for_each(|change| say(&format!("  {}", printable(&change.to_string()))));
+            .for_each(|change| print(&format!("  {}", escape_control(&change.to_string()))));
     }
-    terminal::delivered()
+    terminal::check_stdout()
 }
 
-fn in_json(changes: &[Change]) -> Vec<Value> {
+fn to_json(changes: &[Change]) -> Vec<Value> {
     changes
         .iter()
         .map(|it| json!({ "path": it.path.to_string(), "before": it.before, "after": it.after }))
         .collect()
 }
 
-fn nothing_at(path: &Path, when: &str) -> Failure {
-    Failure::Refused(format!(
+fn not_found_error(path: &Path, when: &str) -> CliError {
+    CliError::Failed(format!(
         "there is nothing at {path} ({when}); `millrace metadata show` lists what there is"
     ))
 }
 
-async fn show(past: Past, path: &Path, at: Point, style: Style) -> Result<(), Failure> {
-    let mut seek = Seek::of(at);
-    let present = past.walk(|step| seek.note(step)).await?;
-    let values = history::values(&seek.end(&present)?, path);
+async fn show(history: MetadataHistory, path: &Path, at: HistoryPoint, style: Style) -> Result<(), CliError> {
+    let mut seek = HistorySeek::new(at);
+    let present = history.replay(|step| seek.on_step(step)).await?;
+    let values = history::values(&seek.finish(&present)?, path);
     match style {
-        _ if values.is_empty() => return Err(nothing_at(path, &at.to_string())),
-        Style::Json => say_json(
+        _ if values.is_empty() => return Err(not_found_error(path, &at.to_string())),
+        Style::Json => print_json(
             &values
                 .into_iter()
                 .map(|(path, value)| (path.to_string(), value.into()))
@@ -224,46 +229,51 @@ async fn show(past: Past, path: &Path, at: Point, style: Style) -> Result<(), Fa
         ),
         Style::Text => values
             .iter()
-            .for_each(|(path, value)| say(&format!("{path} = {}", printable(value)))),
+            .for_each(|(path, value)| print(&format!("{path} = {}", escape_control(value)))),
     }
     Ok(())
 }
 
-async fn diff(past: Past, points: [Point; 2], path: &Path, style: Style) -> Result<(), Failure> {
-    let mut seeks = points.map(Seek::of);
-    let present = past
-        .walk(|step| seeks.iter_mut().for_each(|seek| seek.note(step)))
+async fn diff(
+    history: MetadataHistory,
+    points: [HistoryPoint; 2],
+    path: &Path,
+    style: Style,
+) -> Result<(), CliError> {
+    let mut seeks = points.map(HistorySeek::new);
+    let present = history
+        .replay(|step| seeks.iter_mut().for_each(|seek| seek.on_step(step)))
         .await?;
-    let [before, after] = seeks.map(|seek| seek.end(&present));
+    let [before, after] = seeks.map(|seek| seek.finish(&present));
     let (before, after) = (before?, after?);
     let changes = history::changes(&before, &after, &Delta::between(&before, &after), path);
     match style {
-        Style::Json => say_json(&in_json(&changes)),
-        Style::Text if changes.is_empty() => tell(&format!("nothing differs at {path}")),
+        Style::Json => print_json(&to_json(&changes)),
+        Style::Text if changes.is_empty() => eprint(&format!("nothing differs at {path}")),
         Style::Text => changes
             .iter()
-            .for_each(|change| say(&printable(&change.to_string()))),
+            .for_each(|change| print(&escape_control(&change.to_string()))),
     }
     Ok(())
 }
 
-async fn blame(past: Past, path: &Path, style: Style) -> Result<(), Failure> {
+async fn blame(history: MetadataHistory, path: &Path, style: Style) -> Result<(), CliError> {
     let mut blame = Blame::new(path.clone());
-    past.walk(|step| blame.record_step(step)).await?;
+    history.replay(|step| blame.record_step(step)).await?;
     let view = |origin: Option<&Origin>| origin.map(OriginView::from);
     let lines = blame
         .last
         .iter()
         .map(|(path, (value, origin))| (path.to_string(), value, view(origin.as_deref())));
     let row = |(path, value, origin): (String, &Option<String>, Option<OriginView>)| {
-        let value = value.as_deref().map_or("(removed)".to_owned(), printable);
+        let value = value.as_deref().map_or("(removed)".to_owned(), escape_control);
         match origin {
             Some(it) => vec![
                 path,
                 value,
                 it.offset.to_string(),
                 it.time.clone(),
-                it.who_and_why(),
+                it.actor_and_reason(),
             ],
             None => vec![
                 path,
@@ -275,8 +285,8 @@ async fn blame(past: Past, path: &Path, style: Style) -> Result<(), Failure> {
         }
     };
     match style {
-        _ if blame.last.is_empty() => return Err(nothing_at(path, "in all of the history")),
-        Style::Json => say_json(
+        _ if blame.last.is_empty() => return Err(not_found_error(path, "in all of the history")),
+        Style::Json => print_json(
             &lines
                 .map(|(path, value, origin)| json!({ "path": path, "value": value, "origin": origin }))
                 .collect::<Vec<_>>(),
@@ -286,7 +296,7 @@ async fn blame(past: Past, path: &Path, style: Style) -> Result<(), Failure> {
             &lines.map(row).collect::<Vec<_>>(),
         )
         .iter()
-        .for_each(|line| say(line)),
+        .for_each(|line| print(line)),
     }
     Ok(())
 }

@@ -5,13 +5,13 @@ use std::fmt;
 use metadata::history::Step;
 use metadata::image::Image;
 
-use crate::outcome::Failure;
-use crate::terminal::times::dated;
-use crate::typed::moment;
+use crate::outcome::CliError;
+use crate::terminal::times::format_time;
+use crate::typed::parse_timestamp;
 
 /// When.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Point {
+pub enum HistoryPoint {
     /// After the batch that ends with this record, or before the one that it is a part of.
     Offset(i64),
     /// Milliseconds since 1970.
@@ -20,34 +20,34 @@ pub enum Point {
     Now,
 }
 
-impl std::str::FromStr for Point {
+impl std::str::FromStr for HistoryPoint {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
         match text.trim().parse() {
             Ok(offset @ 0..) => Ok(Self::Offset(offset)),
             _ if text.trim().eq_ignore_ascii_case("now") => Ok(Self::Now),
-            _ => moment(text)
+            _ => parse_timestamp(text)
                 .map(Self::Time)
                 .map_err(|time| format!("an offset of the metadata log, `now`, or {time}")),
         }
     }
 }
 
-impl fmt::Display for Point {
+impl fmt::Display for HistoryPoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Offset(offset) => write!(f, "offset {offset}"),
-            Self::Time(millis) => f.write_str(&dated(*millis)),
+            Self::Time(millis) => f.write_str(&format_time(*millis)),
             Self::Now => f.write_str("now"),
         }
     }
 }
 
-impl Point {
+impl HistoryPoint {
     /// Where a step stands to it; `None` where that is not known. Times are shown to the second, so a whole second stands for all
     /// of it.
-    pub fn place_of(self, step: &Step) -> Option<std::cmp::Ordering> {
+    pub fn compare_step(self, step: &Step) -> Option<std::cmp::Ordering> {
         match self {
             Self::Offset(offset) => Some((step.after.next_offset.0 - 1).cmp(&offset)),
             Self::Time(millis) => {
@@ -61,17 +61,17 @@ impl Point {
 
 /// The search for the state at a point.
 #[derive(Debug)]
-pub struct Seek {
-    point: Point,
+pub struct HistorySeek {
+    point: HistoryPoint,
     /// Nobody knows when the last step happened.
     is_undated: bool,
     found: Option<Result<Image, String>>,
 }
 
-impl Seek {
+impl HistorySeek {
     /// Before any step.
-    pub const fn of(point: Point) -> Seek {
-        Seek {
+    pub const fn new(point: HistoryPoint) -> HistorySeek {
+        HistorySeek {
             point,
             is_undated: false,
             found: None,
@@ -79,41 +79,43 @@ impl Seek {
     }
 
     /// Takes in the next step.
-    pub fn note(&mut self, step: &Step) {
-        let place = self.point.place_of(step);
-        if self.found.is_none() && place.is_some_and(std::cmp::Ordering::is_gt) {
+    pub fn on_step(&mut self, step: &Step) {
+        let ordering = self.point.compare_step(step);
+        if self.found.is_none() && ordering.is_some_and(std::cmp::Ordering::is_gt) {
             let last = step.after.next_offset.0 - 1;
             self.found = Some(match (&step.origin, self.point) {
-                (None, Point::Offset(offset)) if offset < step.before.next_offset.0 => {
+                (None, HistoryPoint::Offset(offset)) if offset < step.before.next_offset.0 => {
                     Ok(step.before.clone())
                 }
                 (None, _) => Err(format!("the history goes on at offset {last}")),
                 (Some(origin), _) if self.is_undated => Err(format!(
                     "the history goes on at {}",
-                    dated(origin.provenance.wall_time_ms)
+                    format_time(origin.provenance.wall_time_ms)
                 )),
                 (Some(origin), _) if step.before.is_empty() => Err(format!(
                     "the cluster began at {}, with offset {last}",
-                    dated(origin.provenance.wall_time_ms)
+                    format_time(origin.provenance.wall_time_ms)
                 )),
                 (Some(_), _) => Ok(step.before.clone()),
             });
         }
-        self.is_undated = place.is_none();
+        self.is_undated = ordering.is_none();
     }
 
     /// The state, once the steps have ended with `present`.
     ///
     /// # Errors
     /// When the history does not have it.
-    pub fn end(self, present: &Image) -> Result<Image, Failure> {
+    pub fn finish(self, present: &Image) -> Result<Image, CliError> {
         let last = present.next_offset.0 - 1;
         let found = self.found.unwrap_or_else(|| match self.point {
-            Point::Offset(offset) if last < offset => Err(format!("the log ends with offset {last}")),
-            Point::Time(_) if self.is_undated => Err("the history has no times yet".to_owned()),
+            HistoryPoint::Offset(offset) if last < offset => Err(format!("the log ends with offset {last}")),
+            HistoryPoint::Time(_) if self.is_undated => Err("the history has no times yet".to_owned()),
             _ => Ok(present.clone()),
         });
-        found.map_err(|why| Failure::Refused(format!("the metadata at {} is not known: {why}", self.point)))
+        found.map_err(|reason| {
+            CliError::Failed(format!("the metadata at {} is not known: {reason}", self.point))
+        })
     }
 }
 
@@ -150,17 +152,18 @@ mod tests {
         let second = step(&first.after, 20);
         let gap = Step::from_gap(&second.after, step(&second.after, 40).after);
         let last = step(&gap.after, 50);
-        let mut seek = Seek::of(text.parse().unwrap());
+        let mut seek = HistorySeek::new(text.parse().unwrap());
         [&first, &second, &gap, &last]
             .into_iter()
-            .for_each(|step| seek.note(step));
+            .for_each(|step| seek.on_step(step));
         let value = |image: Image| {
             image
                 .config(&ConfigResource::ClusterDefault, "k")
                 .unwrap()
                 .to_owned()
         };
-        seek.end(&last.after).map_or_else(|why| why.to_string(), value)
+        seek.finish(&last.after)
+            .map_or_else(|reason| reason.to_string(), value)
     }
 
     #[test]
@@ -180,13 +183,13 @@ mod tests {
             known.map(at),
             ["10", "10", "20", "40", "40", "50", "10", "10", "50"]
         );
-        for (unknown, why) in [
+        for (unknown, reason) in [
             ("9", "began"),
             ("30", "goes on at offset 40"),
             ("51", "ends"),
             ("1970-01-01T00:00:45Z", "goes on"),
         ] {
-            assert!(at(unknown).contains(why), "{}", at(unknown));
+            assert!(at(unknown).contains(reason), "{}", at(unknown));
         }
     }
 }

@@ -5,23 +5,23 @@ use wire::messages::ElectLeadersRequest;
 
 use crate::cluster::ask::CHANGE_TIMEOUT_MS;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse;
-use crate::commands::options::Bootstrap;
-use crate::moves::mover::{Mover, Pace, in_rounds};
-use crate::moves::picture::Picture;
-use crate::moves::plan::{self, Targets};
+use crate::cluster::refusal::check_error;
+use crate::commands::options::BootstrapArgs;
+use crate::moves::mover::{ReassignmentExecutor, ThrottleArgs, reconcile_until_done};
+use crate::moves::picture::ClusterState;
+use crate::moves::plan::{self, TargetAssignments};
 use crate::moves::proposal;
-use crate::outcome::Failure;
-use crate::terminal::table::counted;
-use crate::terminal::{Style, say, say_json, tell};
+use crate::outcome::CliError;
+use crate::terminal::table::pluralize;
+use crate::terminal::{Style, eprint, print, print_json};
 
 /// Options of `balance`.
 #[derive(Debug, Args)]
 pub struct BalanceArgs {
     #[command(flatten)]
-    bootstrap: Bootstrap,
+    bootstrap: BootstrapArgs,
     #[command(flatten)]
-    pace: Pace,
+    pace: ThrottleArgs,
     /// Do it; otherwise it is only shown.
     #[arg(long)]
     execute: bool,
@@ -31,11 +31,15 @@ pub struct BalanceArgs {
 ///
 /// # Errors
 /// When the cluster refuses or does not answer.
-pub async fn run(args: &BalanceArgs, style: Style) -> Result<(), Failure> {
-    let access = args.bootstrap.access()?;
-    let before = Picture::take(&mut Client::connect(&access).await?).await?;
-    for (id, _) in before.brokers.iter().filter(|(_, holder)| !holder.is_open) {
-        tell(&format!(
+pub async fn run(args: &BalanceArgs, style: Style) -> Result<(), CliError> {
+    let conn_config = args.bootstrap.conn_config()?;
+    let before = ClusterState::fetch(&mut Client::connect(&conn_config).await?).await?;
+    for (id, _) in before
+        .brokers
+        .iter()
+        .filter(|(_, broker)| !broker.accepts_replicas)
+    {
+        eprint(&format!(
             "broker {id} is cordoned or does not answer: what it holds stays as it is"
         ));
     }
@@ -43,55 +47,62 @@ pub async fn run(args: &BalanceArgs, style: Style) -> Result<(), Failure> {
     if style == Style::Text {
         proposal::lines(&before, &targets)
             .iter()
-            .for_each(|line| say(line));
+            .for_each(|line| print(line));
     }
-    let mut mover = Mover::at(args.pace);
+    let mut executor = ReassignmentExecutor::new(args.pace);
     if args.execute {
-        let round = async |client: &mut Client, now: Picture| {
-            let open = still_open(&targets, &before, &now);
-            match mover.go_on(client, &now, open, |_| true).await? {
+        let round = async |client: &mut Client, now: ClusterState| {
+            let pending = still_pending(&targets, &before, &now);
+            match executor.step(client, &now, pending, |_| true).await? {
                 true => elect_preferred(client).await.map(|()| true),
                 false => Ok(false),
             }
         };
-        in_rounds(&access, round).await?;
+        reconcile_until_done(&conn_config, round).await?;
     }
     match (style, args.execute) {
-        (Style::Json, executed) => say_json(&proposal::json(&before, &targets, executed)),
-        (Style::Text, true) => say(&format!("{} moved.", counted(mover.moved.len(), "partition"))),
-        (Style::Text, false) => say("Nothing was changed; --execute carries it out."),
+        (Style::Json, executed) => print_json(&proposal::json(&before, &targets, executed)),
+        (Style::Text, true) => print(&format!(
+            "{} moved.",
+            pluralize(executor.moved.len(), "partition")
+        )),
+        (Style::Text, false) => print("Nothing was changed; --execute carries it out."),
     }
     Ok(())
 }
 
 /// The moves of partitions that lie as they did when it was planned.
-fn still_open(targets: &Targets, before: &Picture, now: &Picture) -> Targets {
-    let mut open = targets.clone();
-    open.retain(|name, _| {
-        now.partitions
-            .get(name)
-            .is_some_and(|placed| !placed.is_moving() && placed.target == before.partitions[name].target)
+fn still_pending(
+    targets: &TargetAssignments,
+    before: &ClusterState,
+    now: &ClusterState,
+) -> TargetAssignments {
+    let mut pending = targets.clone();
+    pending.retain(|name, _| {
+        now.partitions.get(name).is_some_and(|placement| {
+            !placement.is_reassigning() && placement.target == before.partitions[name].target
+        })
     });
-    open
+    pending
 }
 
-async fn elect_preferred(client: &mut Client) -> Result<(), Failure> {
-    let question = ElectLeadersRequest {
+async fn elect_preferred(client: &mut Client) -> Result<(), CliError> {
+    let request = ElectLeadersRequest {
         topic_partitions: None,
         timeout_ms: CHANGE_TIMEOUT_MS,
         ..Default::default()
     };
-    let (_, answer) = client.ask(2, &question).await?;
-    refuse(answer.error_code, None, "leaders cannot be elected")?;
-    let results = answer
+    let (_, response) = client.call(2, &request).await?;
+    check_error(response.error_code, None, "leaders cannot be elected")?;
+    let results = response
         .replica_election_results
         .iter()
         .flat_map(|topic| &topic.partition_result);
-    let left = results.filter(|one| one.error_code.is_error()).count();
+    let left = results.filter(|item| item.error_code.is_error()).count();
     if 0 < left {
-        tell(&format!(
+        eprint(&format!(
             "the preferred leader of {} is not in sync, and does not lead yet",
-            counted(left, "partition")
+            pluralize(left, "partition")
         ));
     }
     Ok(())

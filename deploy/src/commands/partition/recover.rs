@@ -12,24 +12,24 @@ use wire::messages::elect_leaders::TopicPartitions;
 use crate::cluster::ask::CHANGE_TIMEOUT_MS;
 use crate::cluster::client::Client;
 use crate::cluster::controllers;
-use crate::cluster::refusal::refuse_change;
-use crate::commands::options::{AtControllers, partition_name};
-use crate::outcome::Failure;
+use crate::cluster::refusal::check_write_error;
+use crate::commands::options::{ControllerArgs, parse_partition};
+use crate::outcome::CliError;
 use crate::terminal::table::table;
-use crate::terminal::{Style, say, say_json};
+use crate::terminal::{Style, print, print_json};
 
 /// The controller may wait for the candidates.
-const PATIENCE: Duration = Duration::from_secs(10);
+const RPC_TIMEOUT: Duration = Duration::from_secs(10);
 /// Kafka's number of the election.
 const UNCLEAN: i8 = 1;
 
 /// Options of `recover`.
 #[derive(Debug, Args)]
-pub struct RecoverArgs {
+pub struct RecoverPartitionArgs {
     #[command(flatten)]
-    at: AtControllers,
+    at: ControllerArgs,
     /// Such as orders-3.
-    #[arg(value_name = "TOPIC-NUMBER", value_parser = partition_name)]
+    #[arg(value_name = "TOPIC-NUMBER", value_parser = parse_partition)]
     partition: (String, i32),
     /// Only show it, as without any option.
     #[arg(long, alias = "dry-run")]
@@ -43,54 +43,55 @@ pub struct RecoverArgs {
 ///
 /// # Errors
 /// When the partition has a leader or can have none, or the cluster does not answer.
-pub async fn run(args: &RecoverArgs, style: Style) -> Result<(), Failure> {
-    let told = preview(args).await?;
+pub async fn run(args: &RecoverPartitionArgs, style: Style) -> Result<(), CliError> {
+    let reply = preview(args).await?;
     if style == Style::Text {
-        lines(&told).iter().for_each(|line| say(line));
+        lines(&reply).iter().for_each(|line| print(line));
     }
     let (topic, index) = &args.partition;
-    if told.chosen.is_none() {
-        return Err(Failure::Refused(format!(
+    if reply.chosen.is_none() {
+        return Err(CliError::Failed(format!(
             "{}; `millrace explain partition {topic}-{index}` says why",
-            told.verdict
+            reply.verdict
         )));
     }
     if args.execute {
         elect(args).await?;
     }
     match (style, args.execute) {
-        (Style::Json, executed) => say_json(&json!({
-            "topic": topic, "partition": index, "replicas": told.replicas.iter().map(in_json).collect::<Vec<_>>(),
-            "leader": told.chosen, "given_up_at_least": told.given_up, "executed": executed,
+        (Style::Json, executed) => print_json(&json!({
+            "topic": topic, "partition": index, "replicas": reply.replicas.iter().map(to_json).collect::<Vec<_>>(),
+            "leader": reply.chosen, "given_up_at_least": reply.given_up, "executed": executed,
         })),
-        (Style::Text, true) => say(&format!("{}.", told.verdict)),
-        (Style::Text, false) => say(&format!("Nothing was changed. With --execute {}.", told.verdict)),
+        (Style::Text, true) => print(&format!("{}.", reply.verdict)),
+        (Style::Text, false) => print(&format!("Nothing was changed. With --execute {}.", reply.verdict)),
     }
     Ok(())
 }
 
-async fn preview(args: &RecoverArgs) -> Result<PreviewElectionReply, Failure> {
+async fn preview(args: &RecoverPartitionArgs) -> Result<PreviewElectionReply, CliError> {
     let quorum = args.at.quorum().await?;
-    let nobody = || Failure::Refused("no controller is active; `millrace status` shows which run".to_owned());
-    let (active, (topic, partition)) = (quorum.active().ok_or_else(nobody)?, args.partition.clone());
-    let ask = async |channel| {
+    let no_active =
+        || CliError::Failed("no controller is active; `millrace status` shows which run".to_owned());
+    let (active, (topic, partition)) = (quorum.active().ok_or_else(no_active)?, args.partition.clone());
+    let send = async |channel| {
         AdminClient::new(channel)
             .preview_election(NamedPartition { topic, partition })
             .await
     };
-    let told = controllers::call(active, quorum.access.clone(), PATIENCE, ask).await;
-    let told = told.map_err(|why| Failure::Refused(format!("the controller at {active}: {why}")))?;
-    match told.refusal {
-        Some(refusal) => Err(Failure::Refused(refusal.message)),
-        None => Ok(told),
+    let reply = controllers::call(active, quorum.conn_config.clone(), RPC_TIMEOUT, send).await;
+    let reply = reply.map_err(|reason| CliError::Failed(format!("the controller at {active}: {reason}")))?;
+    match reply.refusal {
+        Some(rejection) => Err(CliError::Failed(rejection.message)),
+        None => Ok(reply),
     }
 }
 
 /// Through a broker, so that the log says who it was.
-async fn elect(args: &RecoverArgs) -> Result<(), Failure> {
+async fn elect(args: &RecoverPartitionArgs) -> Result<(), CliError> {
     let (topic, index) = args.partition.clone();
     let name = format!("{topic}-{index}");
-    let question = ElectLeadersRequest {
+    let request = ElectLeadersRequest {
         election_type: UNCLEAN,
         topic_partitions: Some(vec![TopicPartitions {
             topic,
@@ -98,30 +99,30 @@ async fn elect(args: &RecoverArgs) -> Result<(), Failure> {
         }]),
         timeout_ms: CHANGE_TIMEOUT_MS,
     };
-    let (_, answer) = Client::connect(&args.at.bootstrap.access()?)
+    let (_, response) = Client::connect(&args.at.bootstrap.conn_config()?)
         .await?
-        .ask(2, &question)
+        .call(2, &request)
         .await?;
-    let mut results = answer
+    let mut results = response
         .replica_election_results
         .iter()
         .flat_map(|topic| &topic.partition_result);
-    results.try_for_each(|one| refuse_change(one.error_code, one.error_message.as_deref(), &name))?;
-    refuse_change(answer.error_code, None, &name)
+    results.try_for_each(|item| check_write_error(item.error_code, item.error_message.as_deref(), &name))?;
+    check_write_error(response.error_code, None, &name)
 }
 
-fn in_json(it: &Candidate) -> Value {
+fn to_json(it: &Candidate) -> Value {
     json!({
         "broker": it.broker, "can_lead": it.can_lead, "has_everything": it.has_everything,
         "last_epoch": it.last_epoch, "log_end": it.log_end, "committed_end": it.committed_end,
     })
 }
 
-fn lines(told: &PreviewElectionReply) -> Vec<String> {
+fn lines(reply: &PreviewElectionReply) -> Vec<String> {
     let known = |number: Option<i64>| number.map_or("?".to_owned(), |it| it.to_string());
     let row = |it: &Candidate| {
-        let standing = match (it.can_lead, it.has_everything) {
-            (true, _) if Some(it.broker) == told.chosen => "the best log",
+        let status = match (it.can_lead, it.has_everything) {
+            (true, _) if Some(it.broker) == reply.chosen => "the best log",
             (true, _) => "can lead",
             (false, true) => "away, with all that is committed: if it comes back, nothing is lost",
             (false, false) => "away",
@@ -131,11 +132,11 @@ fn lines(told: &PreviewElectionReply) -> Vec<String> {
             known(it.last_epoch.map(i64::from)),
             known(it.log_end),
             known(it.committed_end),
-            standing.to_owned(),
+            status.to_owned(),
         ]
     };
     table(
         &["broker", "last epoch", "log end", "knew committed", ""],
-        &told.replicas.iter().map(row).collect::<Vec<_>>(),
+        &reply.replicas.iter().map(row).collect::<Vec<_>>(),
     )
 }

@@ -12,26 +12,26 @@ use wire::messages::{ProduceRequest, ProduceResponse};
 use wire::{ErrorCode, Records};
 
 use super::args::ProduceArgs;
-use super::rounds::Ready;
-use crate::cluster::again::Again;
-use crate::cluster::refusal::refuse;
-use crate::cluster::shortage::{self, no_leader};
-use crate::cluster::{Cluster, Topic, ask};
+use super::rounds::ProducerBatch;
+use crate::cluster::again::Retry;
+use crate::cluster::refusal::check_error;
+use crate::cluster::shortage::{self, no_leader_message};
+use crate::cluster::{Cluster, TopicLeaders, ask};
 use crate::commands::options::Acks;
-use crate::outcome::Failure;
-use crate::terminal::table::counted;
+use crate::outcome::CliError;
+use crate::terminal::table::pluralize;
 
 /// How long a leader may wait for its replicas.
-const REPLICAS_TIMEOUT: Duration = Duration::from_secs(30);
+const PRODUCE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The pause before batches are sent again: doubled each time up to the second.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 
 /// How often others are asked whether a silent leader still leads, and how long for what explains a failure.
-const GLANCE: Duration = Duration::from_secs(1);
+const METADATA_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Kafka's default of `socket.request.max.bytes`. To a larger request a broker gives no answer: it hangs up.
-const REQUEST_BYTES_USUAL: usize = 100 << 20;
+const DEFAULT_REQUEST_BYTES_MAX: usize = 100 << 20;
 
 /// What one partition got. Offsets are absent where no broker told them, with acks=0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -44,39 +44,39 @@ pub struct PartitionWritten {
 
 /// The way of a topic's batches.
 #[derive(Debug)]
-pub struct Delivery {
+pub struct Sender {
     cluster: Cluster,
-    topic: Topic,
+    topic: TopicLeaders,
     acks: Acks,
-    limit: Duration,
-    patience: Duration,
+    delivery_timeout: Duration,
+    request_timeout: Duration,
     /// What is not written yet, by partition, in order.
-    left: BTreeMap<i32, VecDeque<Ready>>,
+    pending: BTreeMap<i32, VecDeque<ProducerBatch>>,
     /// Why, as far as it was said or seen.
-    why: Option<String>,
+    last_error: Option<String>,
     /// The size of the smallest batch that was too large.
-    pub refused_bytes: usize,
+    pub min_rejected_bytes: usize,
     /// What every partition got.
     pub written: BTreeMap<i32, PartitionWritten>,
 }
 
 /// The time is over.
-pub fn late(limit: Duration, why: &str) -> Failure {
-    Failure::Refused(format!("not written within {} s: {why}", limit.as_secs_f64()))
+pub fn timeout_error(limit: Duration, reason: &str) -> CliError {
+    CliError::Failed(format!("not written within {} s: {reason}", limit.as_secs_f64()))
 }
 
-impl Delivery {
+impl Sender {
     /// Over these connections, with these acks, as long as the options allow.
-    pub fn new(cluster: Cluster, topic: Topic, args: &ProduceArgs) -> Self {
+    pub fn new(cluster: Cluster, topic: TopicLeaders, args: &ProduceArgs) -> Self {
         Self {
             cluster,
             topic,
             acks: args.acks,
-            limit: args.timeout,
-            patience: args.patience(),
-            left: BTreeMap::new(),
-            why: None,
-            refused_bytes: usize::MAX,
+            delivery_timeout: args.timeout,
+            request_timeout: args.request_timeout(),
+            pending: BTreeMap::new(),
+            last_error: None,
+            min_rejected_bytes: usize::MAX,
             written: BTreeMap::new(),
         }
     }
@@ -85,30 +85,34 @@ impl Delivery {
     ///
     /// # Errors
     /// When one is refused for good, or not written in time.
-    pub async fn send(&mut self, batches: Vec<Ready>) -> Result<(), Failure> {
-        self.left = batches
+    pub async fn send(&mut self, batches: Vec<ProducerBatch>) -> Result<(), CliError> {
+        self.pending = batches
             .into_iter()
-            .map(|ready| (ready.partition, [ready].into()))
+            .map(|batch| (batch.partition, [batch].into()))
             .collect();
-        self.why = None;
-        timeout(self.patience, self.insist()).await.unwrap_or(Ok(()))?;
-        match self.left.is_empty() {
+        self.last_error = None;
+        timeout(self.request_timeout, self.send_with_retries())
+            .await
+            .unwrap_or(Ok(()))?;
+        match self.pending.is_empty() {
             true => Ok(()),
-            false => Err(late(self.limit, &self.explained().await)),
+            false => Err(timeout_error(self.delivery_timeout, &self.diagnose().await)),
         }
     }
 
-    async fn insist(&mut self) -> Result<(), Failure> {
-        let mut again = Again::every(BACKOFF.0).slower_up_to(BACKOFF.1).within(self.limit);
-        while !self.left.is_empty() {
-            let Some(why) = self.attempt().await? else {
+    async fn send_with_retries(&mut self) -> Result<(), CliError> {
+        let mut retry = Retry::every(BACKOFF.0)
+            .with_max_backoff(BACKOFF.1)
+            .with_timeout(self.delivery_timeout);
+        while !self.pending.is_empty() {
+            let Some(reason) = self.send_once().await? else {
                 continue;
             };
-            self.why = Some(why);
-            if again.is_over() {
+            self.last_error = Some(reason);
+            if retry.is_exhausted() {
                 break;
             }
-            again.after(async || self.explained().await).await;
+            retry.backoff_with_reason(async || self.diagnose().await).await;
             if let Ok(topic) = self.cluster.topic(&self.topic.name).await {
                 self.topic = topic;
             }
@@ -117,69 +121,77 @@ impl Delivery {
     }
 
     /// Why batches are left, with who is missing where that can be seen.
-    async fn explained(&mut self) -> String {
-        let (name, partition) = (&self.topic.name, self.left.keys().next().copied().unwrap_or(-1));
-        let Some(why) = self.why.clone() else {
+    async fn diagnose(&mut self) -> String {
+        let (name, partition) = (
+            &self.topic.name,
+            self.pending.keys().next().copied().unwrap_or(-1),
+        );
+        let Some(reason) = self.last_error.clone() else {
             return format!(
                 "the leader of {name}-{partition} has not answered, and may still write what it was sent; `millrace status` shows who is missing"
             );
         };
-        match timeout(2 * GLANCE, shortage::of(&mut self.cluster, name, partition)).await {
-            Ok(Some(short)) if !why.contains(&short) => format!("{why}: {short}"),
-            _ => why,
+        match timeout(
+            2 * METADATA_POLL_INTERVAL,
+            shortage::diagnose(&mut self.cluster, name, partition),
+        )
+        .await
+        {
+            Ok(Some(unavailable)) if !reason.contains(&unavailable) => format!("{reason}: {unavailable}"),
+            _ => reason,
         }
     }
 
     /// Sends the first batch of each partition, to all leaders at once. Gives a reason where something must be sent again.
-    async fn attempt(&mut self) -> Result<Option<String>, Failure> {
-        let mut why = None;
+    async fn send_once(&mut self) -> Result<Option<String>, CliError> {
+        let mut reason = None;
         let mut by_leader: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
-        for partition in self.left.keys().copied() {
+        for partition in self.pending.keys().copied() {
             match self.topic.leader(partition) {
                 Some(leader) => by_leader.entry(leader).or_default().push(partition),
-                None => why = Some(no_leader(&self.topic.name, partition)),
+                None => reason = Some(no_leader_message(&self.topic.name, partition)),
             }
         }
-        let mut turns = FuturesUnordered::new();
+        let mut tasks = FuturesUnordered::new();
         for (&leader, led) in &by_leader {
-            let (client, request) = (self.cluster.take(leader), self.request(led));
-            let turn = async move {
+            let (client, request) = (self.cluster.checkout(leader), self.request(led));
+            let task = async move {
                 let mut client = client.await?;
-                let answer = match request.acks == Acks::None.number() {
-                    true => client.tell(13, &request).await.map(|()| None)?,
-                    false => Some(client.ask(13, &request).await?.1),
+                let response = match request.acks == Acks::None.wire_value() {
+                    true => client.send_oneway(13, &request).await.map(|()| None)?,
+                    false => Some(client.call(13, &request).await?.1),
                 };
-                Ok::<_, Failure>((client, answer))
+                Ok::<_, CliError>((client, response))
             };
-            turns.push(async move { (leader, turn.await) });
+            tasks.push(async move { (leader, task.await) });
         }
         while !by_leader.is_empty() {
-            let (leader, turn) = tokio::select! {
-                Some(turn) = turns.next() => turn,
-                () = self.deposed(&by_leader) => return Ok(Some("a leader was silent, and leads no more".to_owned())),
+            let (leader, task) = tokio::select! {
+                Some(task) = tasks.next() => task,
+                () = self.await_leader_change(&by_leader) => return Ok(Some("a leader was silent, and leads no more".to_owned())),
             };
             let led = by_leader.remove(&leader).unwrap_or_default();
-            let trouble = match turn {
-                Ok((client, answer)) => {
-                    self.cluster.give_back(leader, client);
-                    self.judge(&led, answer.as_ref()).await?
+            let problem = match task {
+                Ok((client, response)) => {
+                    self.cluster.checkin(leader, client);
+                    self.handle_response(&led, response.as_ref()).await?
                 }
-                Err(failure) if failure.is_passing() => Some(self.unanswered(&led, &failure).await?),
-                Err(failure) => return Err(failure),
+                Err(error) if error.is_transient() => Some(self.handle_no_response(&led, &error).await?),
+                Err(error) => return Err(error),
             };
-            why = why.or(trouble);
+            reason = reason.or(problem);
         }
-        Ok(why)
+        Ok(reason)
     }
 
     /// Comes back when none of these leaders leads its partitions any more.
-    async fn deposed(&mut self, by_leader: &BTreeMap<i32, Vec<i32>>) {
+    async fn await_leader_change(&mut self, by_leader: &BTreeMap<i32, Vec<i32>>) {
         loop {
-            sleep(GLANCE).await;
+            sleep(METADATA_POLL_INTERVAL).await;
             if let Ok(now) = self.cluster.topic(&self.topic.name).await
                 && by_leader
                     .iter()
-                    .all(|(leader, led)| led.iter().all(|one| now.leader(*one) != Some(*leader)))
+                    .all(|(leader, led)| led.iter().all(|item| now.leader(*item) != Some(*leader)))
             {
                 return;
             }
@@ -189,12 +201,12 @@ impl Delivery {
     fn request(&self, partitions: &[i32]) -> ProduceRequest {
         let partition = |index: &i32| PartitionProduceData {
             index: *index,
-            records: Records::Bytes(self.left[index][0].batch.clone()),
+            records: Records::Bytes(self.pending[index][0].batch.clone()),
         };
         ProduceRequest {
             transactional_id: None,
-            acks: self.acks.number(),
-            timeout_ms: i32::try_from(REPLICAS_TIMEOUT.as_millis()).unwrap_or(i32::MAX),
+            acks: self.acks.wire_value(),
+            timeout_ms: i32::try_from(PRODUCE_TIMEOUT.as_millis()).unwrap_or(i32::MAX),
             topic_data: vec![TopicProduceData {
                 name: self.topic.name.clone(),
                 topic_id: self.topic.id,
@@ -204,109 +216,116 @@ impl Delivery {
     }
 
     /// Counts what was written. Gives a reason where something must be sent again.
-    async fn judge(
+    async fn handle_response(
         &mut self,
         partitions: &[i32],
-        answer: Option<&ProduceResponse>,
-    ) -> Result<Option<String>, Failure> {
-        let Some(answer) = answer else {
+        response: Option<&ProduceResponse>,
+    ) -> Result<Option<String>, CliError> {
+        let Some(response) = response else {
             partitions
                 .iter()
-                .for_each(|partition| self.count(*partition, None));
+                .for_each(|partition| self.complete_batch(*partition, None));
             return Ok(None);
         };
-        let (mut why, mut too_large) = (None, Vec::new());
+        let (mut reason, mut too_large) = (None, Vec::new());
         for &partition in partitions {
             let what = format!("{}-{partition}", self.topic.name);
-            let mut results = answer
+            let mut results = response
                 .responses
                 .iter()
                 .flat_map(|topic| &topic.partition_responses);
             let Some(result) = results.find(|result| result.index == partition) else {
-                why = Some(format!("{what}: the answer is empty"));
+                reason = Some(format!("{what}: the answer is empty"));
                 continue;
             };
             match result.error_code {
-                ErrorCode::NONE => self.count(partition, Some(result.base_offset)),
+                ErrorCode::NONE => self.complete_batch(partition, Some(result.base_offset)),
                 // It is there already: only the answer was lost.
-                ErrorCode::DUPLICATE_SEQUENCE_NUMBER => self.count(partition, None),
+                ErrorCode::DUPLICATE_SEQUENCE_NUMBER => self.complete_batch(partition, None),
                 code @ (ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::RECORD_LIST_TOO_LARGE) => {
                     too_large.push((partition, code))
                 }
                 code if code.is_retriable() && code != ErrorCode::CORRUPT_MESSAGE => {
-                    why = Some(format!("{what}: {code}"))
+                    reason = Some(format!("{what}: {code}"))
                 }
-                code => refuse(code, result.error_message.as_deref(), &what)?,
+                code => check_error(code, result.error_message.as_deref(), &what)?,
             }
         }
         for (partition, code) in too_large {
-            if !self.halve(partition) {
-                let limit = self.limit_of(code).await;
-                return Err(self.too_large(partition, code, limit));
+            if !self.split_batch(partition) {
+                let limit = self.fetch_size_limit(code).await;
+                return Err(self.too_large_error(partition, code, limit));
             }
         }
-        Ok(why)
+        Ok(reason)
     }
 
     /// Why a leader gave no answer, unless it never will.
-    async fn unanswered(&mut self, partitions: &[i32], failure: &Failure) -> Result<String, Failure> {
-        let sizes = partitions.iter().map(|one| (self.left[one][0].batch.len(), *one));
-        let Some((size, partition)) = sizes.max().filter(|(size, _)| REQUEST_BYTES_USUAL < *size) else {
-            return Ok(failure.to_string());
+    async fn handle_no_response(&mut self, partitions: &[i32], error: &CliError) -> Result<String, CliError> {
+        let sizes = partitions
+            .iter()
+            .map(|item| (self.pending[item][0].batch.len(), *item));
+        let Some((size, partition)) = sizes.max().filter(|(size, _)| DEFAULT_REQUEST_BYTES_MAX < *size)
+        else {
+            return Ok(error.to_string());
         };
-        match self.limit_of(ErrorCode::MESSAGE_TOO_LARGE).await {
+        match self.fetch_size_limit(ErrorCode::MESSAGE_TOO_LARGE).await {
             Some(limit) if limit < size => {
-                Err(self.too_large(partition, ErrorCode::MESSAGE_TOO_LARGE, Some(limit)))
+                Err(self.too_large_error(partition, ErrorCode::MESSAGE_TOO_LARGE, Some(limit)))
             }
             _ => Ok(format!(
-                "{size} bytes may be more than socket.request.max.bytes: {failure}"
+                "{size} bytes may be more than socket.request.max.bytes: {error}"
             )),
         }
     }
 
     /// Makes two of the first batch of a partition, unless it is one record.
-    fn halve(&mut self, partition: i32) -> bool {
-        let queue = self.left.entry(partition).or_default();
-        let Some([first, second]) = queue[0].halves() else {
+    fn split_batch(&mut self, partition: i32) -> bool {
+        let queue = self.pending.entry(partition).or_default();
+        let Some([first, second]) = queue[0].split() else {
             return false;
         };
-        self.refused_bytes = self
-            .refused_bytes
-            .min(queue[0].batch.len().max(queue[0].plain_bytes));
+        self.min_rejected_bytes = self
+            .min_rejected_bytes
+            .min(queue[0].batch.len().max(queue[0].uncompressed_bytes));
         queue[0] = second;
         queue.push_front(first);
         true
     }
 
     /// Not everybody who may write may ask for it.
-    async fn limit_of(&mut self, code: ErrorCode) -> Option<usize> {
-        let (names, keys) = ([self.topic.name.clone()], [key_of(code)]);
+    async fn fetch_size_limit(&mut self, code: ErrorCode) -> Option<usize> {
+        let (names, keys) = ([self.topic.name.clone()], [size_limit_key(code)]);
         let configs = ask::topic_configs(self.cluster.any(), &names, Some(&keys))
             .await
             .ok()?;
         configs.get(&names[0])?.get(keys[0])?.value.as_ref()?.parse().ok()
     }
 
-    fn too_large(&self, partition: i32, code: ErrorCode, limit: Option<usize>) -> Failure {
-        let (name, key, ready) = (&self.topic.name, key_of(code), &self.left[&partition][0]);
+    fn too_large_error(&self, partition: i32, code: ErrorCode, limit: Option<usize>) -> CliError {
+        let (name, key, batch) = (
+            &self.topic.name,
+            size_limit_key(code),
+            &self.pending[&partition][0],
+        );
         let (line, size, sent) = (
-            ready.lines[0],
-            counted(ready.plain_bytes, "byte"),
-            ready.batch.len(),
+            batch.lines[0],
+            pluralize(batch.uncompressed_bytes, "byte"),
+            batch.batch.len(),
         );
         let limit = limit.map_or_else(|| "less".to_owned(), |limit| limit.to_string());
-        Failure::Refused(format!(
+        CliError::Failed(format!(
             "{name}-{partition}: {code}: line {line} has {size}, {sent} as it is sent, and {key} is {limit}; compress it with \
              --compression, or allow it with `millrace config set topic:{name} {key}={sent}`"
         ))
     }
 
     /// The first batch of a partition is written.
-    fn count(&mut self, partition: i32, base_offset: Option<i64>) {
-        let queue = self.left.entry(partition).or_default();
-        let records = queue.pop_front().map_or(0, |ready| ready.lines.len());
+    fn complete_batch(&mut self, partition: i32, base_offset: Option<i64>) {
+        let queue = self.pending.entry(partition).or_default();
+        let records = queue.pop_front().map_or(0, |batch| batch.lines.len());
         if queue.is_empty() {
-            self.left.remove(&partition);
+            self.pending.remove(&partition);
         }
         let none = PartitionWritten {
             partition,
@@ -324,7 +343,7 @@ impl Delivery {
 }
 
 /// The key of a topic behind a refusal for size.
-const fn key_of(code: ErrorCode) -> &'static str {
+const fn size_limit_key(code: ErrorCode) -> &'static str {
     match code {
         ErrorCode::RECORD_LIST_TOO_LARGE => "segment.bytes",
         _ => "max.message.bytes",

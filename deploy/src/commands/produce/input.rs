@@ -6,16 +6,16 @@ use std::io::{self, BufRead, BufReader, Cursor, Read};
 
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
-use crate::terminal::tell;
+use crate::terminal::eprint;
 
 /// The longest line: ten times what a broker takes in one request by default.
 const LINE_BYTES_MAX: u64 = 1 << 30;
 
-const RAW: &str = "--raw takes bytes as they are";
+const RAW_HINT: &str = "--raw takes bytes as they are";
 
 /// How an input is to be taken.
 #[derive(Debug, Clone, Copy)]
-pub enum Form {
+pub enum InputFormat {
     /// Bytes, and line feeds between them.
     Raw,
     /// Text: in the encoding that it shows, else in this one, else as it is.
@@ -26,23 +26,23 @@ pub enum Form {
 ///
 /// # Errors
 /// When the next line cannot be read.
-pub fn lines<'a>(
+pub fn for_each_line<'a>(
     input: impl BufRead + 'a,
-    form: Form,
-    mut take: impl FnMut(Vec<u8>) -> bool,
+    format: InputFormat,
+    mut on_line: impl FnMut(Vec<u8>) -> bool,
 ) -> io::Result<()> {
-    let (mut input, end): (Box<dyn BufRead + 'a>, u8) = match form {
-        Form::Raw => (Box::new(input), b'\n'),
-        Form::Text(named) => {
-            let mut input = decoded(input, named)?;
+    let (mut input, end): (Box<dyn BufRead + 'a>, u8) = match format {
+        InputFormat::Raw => (Box::new(input), b'\n'),
+        InputFormat::Text(configured) => {
+            let mut input = decoding_reader(input, configured)?;
             // Carriage returns alone end lines only where there is no line feed at all: otherwise they are somebody's data.
-            let first = up_to(b'\n', &mut input)?;
+            let first = read_until(b'\n', &mut input)?;
             match first.ends_with(b"\n") {
                 true => (Box::new(Cursor::new(first).chain(input)), b'\n'),
                 false => {
                     if first.contains(&b'\r') {
-                        tell(&format!(
-                            "the input has no line feed, so its lines end at carriage returns; {RAW}"
+                        eprint(&format!(
+                            "the input has no line feed, so its lines end at carriage returns; {RAW_HINT}"
                         ));
                     }
                     (Box::new(Cursor::new(first)), b'\r')
@@ -51,21 +51,21 @@ pub fn lines<'a>(
         }
     };
     loop {
-        let mut line = up_to(end, &mut input)?;
+        let mut line = read_until(end, &mut input)?;
         if line.is_empty() {
             return Ok(());
         }
         line.pop_if(|last| *last == end);
-        while matches!(form, Form::Text(_)) && line.ends_with(b"\r") {
+        while matches!(format, InputFormat::Text(_)) && line.ends_with(b"\r") {
             line.pop();
         }
-        if !take(line) {
+        if !on_line(line) {
             return Ok(());
         }
     }
 }
 
-fn up_to(end: u8, input: &mut impl BufRead) -> io::Result<Vec<u8>> {
+fn read_until(end: u8, input: &mut impl BufRead) -> io::Result<Vec<u8>> {
     let mut line = Vec::new();
     match input.take(LINE_BYTES_MAX).read_until(end, &mut line)? as u64 {
         LINE_BYTES_MAX => Err(io::Error::other("it is longer than 1 GiB")),
@@ -73,41 +73,43 @@ fn up_to(end: u8, input: &mut impl BufRead) -> io::Result<Vec<u8>> {
     }
 }
 
-fn decoded<'a>(
+fn decoding_reader<'a>(
     mut input: impl BufRead + 'a,
-    named: Option<&'static Encoding>,
+    configured: Option<&'static Encoding>,
 ) -> io::Result<Box<dyn BufRead + 'a>> {
-    let mut first = up_to(b'\n', &mut input)?;
+    let mut first = read_until(b'\n', &mut input)?;
     // A terminal says only once that its input has ended.
     let rest = input.take(if first.ends_with(b"\n") { u64::MAX } else { 0 });
-    let (shown, mark) = host::detect_encoding(&first)?.unzip();
-    if let Some(shown) = shown.filter(|shown| *shown != UTF_8) {
+    let (detected, bom_len) = host::detect_encoding(&first)?.unzip();
+    if let Some(detected) = detected.filter(|detected| *detected != UTF_8) {
         // Bytes that are no text may begin alike.
-        tell(&format!(
-            "the input is {}, and is written as UTF-8; {RAW}",
-            shown.name()
+        eprint(&format!(
+            "the input is {}, and is written as UTF-8; {RAW_HINT}",
+            detected.name()
         ));
     }
-    first.drain(..mark.unwrap_or(0));
+    first.drain(..bom_len.unwrap_or(0));
     let input = Cursor::new(first).chain(rest);
-    Ok(match shown.or(named).filter(|encoding| *encoding != UTF_8) {
-        None => Box::new(input),
-        Some(encoding) => Box::new(BufReader::new(Decoding {
-            input,
-            decoder: encoding.new_decoder_without_bom_handling(),
-            ended: None,
-        })),
-    })
+    Ok(
+        match detected.or(configured).filter(|encoding| *encoding != UTF_8) {
+            None => Box::new(input),
+            Some(encoding) => Box::new(BufReader::new(DecodingReader {
+                input,
+                decoder: encoding.new_decoder_without_bom_handling(),
+                ended: None,
+            })),
+        },
+    )
 }
 
 /// An input as UTF-8. What is not of its encoding ends it: nothing is replaced.
-struct Decoding<R> {
+struct DecodingReader<R> {
     input: R,
     decoder: Decoder,
     ended: Option<DecoderResult>,
 }
 
-impl<R: BufRead> Read for Decoding<R> {
+impl<R: BufRead> Read for DecodingReader<R> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         while self.ended.is_none() {
             let bytes = self.input.fill_buf()?;
@@ -124,7 +126,9 @@ impl<R: BufRead> Read for Decoding<R> {
         }
         let name = self.decoder.encoding().name();
         match self.ended {
-            Some(DecoderResult::Malformed(..)) => Err(io::Error::other(format!("it is not {name}; {RAW}"))),
+            Some(DecoderResult::Malformed(..)) => {
+                Err(io::Error::other(format!("it is not {name}; {RAW_HINT}")))
+            }
             _ => Ok(0),
         }
     }
@@ -137,9 +141,9 @@ mod tests {
     use super::*;
 
     /// From an input that comes in pieces of three bytes.
-    fn read(bytes: &[u8], form: Form) -> (Vec<Vec<u8>>, io::Result<()>) {
+    fn read(bytes: &[u8], format: InputFormat) -> (Vec<Vec<u8>>, io::Result<()>) {
         let mut found = Vec::new();
-        let ended = lines(BufReader::with_capacity(3, bytes), form, |line| {
+        let ended = for_each_line(BufReader::with_capacity(3, bytes), format, |line| {
             found.push(line);
             true
         });
@@ -149,12 +153,12 @@ mod tests {
     #[test]
     fn what_stands_within_a_line_stays() {
         assert_eq!(
-            read(b" a\rb \r\r\n\n\xc4\0", Form::Text(None)).0,
+            read(b" a\rb \r\r\n\n\xc4\0", InputFormat::Text(None)).0,
             [&b" a\rb "[..], b"", b"\xc4\0"]
         );
-        assert_eq!(read(b"\xff\xfea\r\n", Form::Raw).0, [b"\xff\xfea\r"]);
+        assert_eq!(read(b"\xff\xfea\r\n", InputFormat::Raw).0, [b"\xff\xfea\r"]);
         assert_eq!(
-            read(b"\xc4\n", Form::Text(Some(encoding_rs::WINDOWS_1252))).0,
+            read(b"\xc4\n", InputFormat::Text(Some(encoding_rs::WINDOWS_1252))).0,
             ["Ä".as_bytes()]
         );
     }
@@ -162,7 +166,7 @@ mod tests {
     #[test]
     fn what_is_not_of_its_encoding_ends_the_input_behind_the_lines_before() {
         for bytes in [&b"\xff\xfea\0\n\0\x00\xdcb\0\n\0"[..], b"\xff\xfea\0\n\0b"] {
-            let (found, ended) = read(bytes, Form::Text(None));
+            let (found, ended) = read(bytes, InputFormat::Text(None));
             assert_eq!(found, [b"a"]);
             assert!(ended.unwrap_err().to_string().contains("UTF-16LE"));
         }
@@ -174,7 +178,7 @@ mod tests {
             let text = typed.iter().fold("\u{feff}".to_owned(), |text, line| text + line + &end);
             let wide = |order: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(order).collect::<Vec<u8>>();
             for saved in [text.as_bytes(), &text.as_bytes()[3..], &wide(u16::to_le_bytes), &wide(u16::to_be_bytes)] {
-                prop_assert_eq!(read(saved, Form::Text(None)).0, typed.iter().map(String::as_bytes).collect::<Vec<_>>());
+                prop_assert_eq!(read(saved, InputFormat::Text(None)).0, typed.iter().map(String::as_bytes).collect::<Vec<_>>());
             }
         }
     }

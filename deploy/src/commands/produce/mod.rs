@@ -17,25 +17,25 @@ use host::{Clock, OsClock};
 use serde::Serialize;
 use tokio::sync::mpsc;
 
-use crate::cluster::{Cluster, Topic, producer_id};
+use crate::cluster::{Cluster, TopicLeaders, producer_id};
 use crate::commands::options::Acks;
-use crate::outcome::Failure;
-use crate::terminal::table::counted;
-use crate::terminal::{Style, say, say_json, tell};
+use crate::outcome::CliError;
+use crate::terminal::table::pluralize;
+use crate::terminal::{Style, eprint, print, print_json};
 
 use args::ProduceArgs;
-use deliver::{Delivery, PartitionWritten};
-use input::Form;
-use rounds::{Producer, Rounds};
+use deliver::{PartitionWritten, Sender};
+use input::InputFormat;
+use rounds::{Accumulator, IdempotentProducer};
 
 /// How many lines wait between the reader and the sender.
-const LINES_AHEAD: usize = 8192;
+const LINE_BUFFER: usize = 8192;
 
 /// How often a limited rate is caught up with.
-const PACE: Duration = Duration::from_millis(20);
+const THROTTLE_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Serialize)]
-struct Written {
+struct ProduceSummary {
     topic: String,
     records: u64,
     bytes: u64,
@@ -47,48 +47,48 @@ struct Written {
 ///
 /// # Errors
 /// When a record cannot be written, or a line has no key where one is wanted. What was written before stays.
-pub async fn run(args: &ProduceArgs, style: Style) -> Result<(), Failure> {
+pub async fn run(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
     let clock = OsClock::new();
-    let began = clock.now();
-    let mut why = "no broker answers";
-    let begun = tokio::time::timeout(args.patience(), begin(args, &mut why)).await;
-    let (cluster, topic, producer) = begun.map_err(|_| deliver::late(args.timeout, why))??;
-    let (mut lines, reading) = lines_of_input(args);
-    let mut rounds = Rounds::new(args, &topic, producer);
-    let mut delivery = Delivery::new(cluster, topic, args);
-    let (mut waiting, mut ended) = (Vec::new(), false);
+    let started = clock.now();
+    let mut reason = "no broker answers";
+    let begun = tokio::time::timeout(args.request_timeout(), connect(args, &mut reason)).await;
+    let (cluster, topic, producer) = begun.map_err(|_| deliver::timeout_error(args.timeout, reason))??;
+    let (mut lines, reading) = spawn_stdin_reader(args);
+    let mut accumulator = Accumulator::new(args, &topic, producer);
+    let mut sender = Sender::new(cluster, topic, args);
+    let (mut pending, mut ended) = (Vec::new(), false);
     let (mut records, mut bytes) = (0_u64, 0_u64);
-    while !(ended && waiting.is_empty()) {
-        if waiting.is_empty() {
+    while !(ended && pending.is_empty()) {
+        if pending.is_empty() {
             match args.throughput {
-                None => ended = lines.recv_many(&mut waiting, LINES_AHEAD).await == 0,
+                None => ended = lines.recv_many(&mut pending, LINE_BUFFER).await == 0,
                 Some(rate) => {
-                    let due = due(rate, clock.now().since(began)).saturating_sub(records);
+                    let due = records_due(rate, clock.now().since(started)).saturating_sub(records);
                     if due == 0 {
-                        tokio::time::sleep(PACE).await;
+                        tokio::time::sleep(THROTTLE_INTERVAL).await;
                         continue;
                     }
-                    let most = usize::try_from(due).unwrap_or(LINES_AHEAD).min(LINES_AHEAD);
-                    ended = lines.recv_many(&mut waiting, most).await == 0;
+                    let max_lines = usize::try_from(due).unwrap_or(LINE_BUFFER).min(LINE_BUFFER);
+                    ended = lines.recv_many(&mut pending, max_lines).await == 0;
                 }
             }
             // Taken from the end, which is cheap; so the first line stands last.
-            waiting.reverse();
+            pending.reverse();
         }
-        let batches = rounds.next(&mut waiting, clock.wall().0)?;
+        let batches = accumulator.drain(&mut pending, clock.wall().0)?;
         for batch in &batches {
             records += batch.lines.len() as u64;
-            bytes += batch.plain_bytes as u64;
+            bytes += batch.uncompressed_bytes as u64;
         }
-        delivery.send(batches).await?;
-        rounds.stay_below(delivery.refused_bytes);
+        sender.send(batches).await?;
+        accumulator.limit_batch_size(sender.min_rejected_bytes);
     }
     reading.join().expect("reading does not panic")?;
-    let seconds = clock.now().since(began).as_secs_f64();
+    let seconds = clock.now().since(started).as_secs_f64();
     let topic = args.topic.clone();
-    let partitions = delivery.written.into_values().collect();
-    show(
-        &Written {
+    let partitions = sender.written.into_values().collect();
+    print_summary(
+        &ProduceSummary {
             topic,
             records,
             bytes,
@@ -100,14 +100,14 @@ pub async fn run(args: &ProduceArgs, style: Style) -> Result<(), Failure> {
     Ok(())
 }
 
-fn show(written: &Written, style: Style) {
+fn print_summary(written: &ProduceSummary, style: Style) {
     match style {
-        Style::Json => say_json(written),
-        Style::Text => say(&format!(
+        Style::Json => print_json(written),
+        Style::Text => print(&format!(
             "{}, {} written to {} of {} in {:.3} s",
-            counted(written.records, "record"),
-            counted(written.bytes, "byte"),
-            counted(written.partitions.len(), "partition"),
+            pluralize(written.records, "record"),
+            pluralize(written.bytes, "byte"),
+            pluralize(written.partitions.len(), "partition"),
             written.topic,
             written.seconds
         )),
@@ -115,55 +115,66 @@ fn show(written: &Written, style: Style) {
 }
 
 /// How many records a rate allows after a while.
-fn due(rate: u64, passed: Duration) -> u64 {
+fn records_due(rate: u64, elapsed: Duration) -> u64 {
     // The first record goes at once.
-    1 + u64::try_from(passed.as_micros() * u128::from(rate) / 1_000_000).unwrap_or(u64::MAX - 1)
+    1 + u64::try_from(elapsed.as_micros() * u128::from(rate) / 1_000_000).unwrap_or(u64::MAX - 1)
 }
 
 /// Connections, the topic, and a producer id where one is wanted. `why` is what is waited for.
-async fn begin(args: &ProduceArgs, why: &mut &str) -> Result<(Cluster, Topic, Option<Producer>), Failure> {
-    let mut cluster = Cluster::connect(&args.at.access()?).await?;
+async fn connect(
+    args: &ProduceArgs,
+    reason: &mut &str,
+) -> Result<(Cluster, TopicLeaders, Option<IdempotentProducer>), CliError> {
+    let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
     let topic = cluster.topic(&args.topic).await?;
     if let Some(only) = args.partition {
-        topic.expect_partition(only)?;
+        topic.check_partition(only)?;
     }
     if args.acks != Acks::All || args.no_idempotence {
         return Ok((cluster, topic, None));
     }
-    *why = "no producer id; `millrace status` shows whether the controllers have a quorum";
-    let (id, epoch) = producer_id::new(&mut cluster).await?;
+    *reason = "no producer id; `millrace status` shows whether the controllers have a quorum";
+    let (id, epoch) = producer_id::init(&mut cluster).await?;
     let next = BTreeMap::new();
-    Ok((cluster, topic, Some(Producer { id, epoch, next })))
+    Ok((
+        cluster,
+        topic,
+        Some(IdempotentProducer {
+            id,
+            epoch,
+            next_sequences: next,
+        }),
+    ))
 }
 
 /// The lines of standard input, and how it ended. Read on a thread of its own, since reading blocks.
-fn lines_of_input(args: &ProduceArgs) -> (mpsc::Receiver<Vec<u8>>, JoinHandle<Result<(), Failure>>) {
-    let (sender, lines) = mpsc::channel(LINES_AHEAD);
-    let form = if args.raw {
-        Form::Raw
+fn spawn_stdin_reader(args: &ProduceArgs) -> (mpsc::Receiver<Vec<u8>>, JoinHandle<Result<(), CliError>>) {
+    let (sender, lines) = mpsc::channel(LINE_BUFFER);
+    let format = if args.raw {
+        InputFormat::Raw
     } else {
-        Form::Text(args.encoding)
+        InputFormat::Text(args.encoding)
     };
     // Both may be meant, so they are written as they are, and the first of each is named.
     let mut blank = (!args.raw && !args.skip_empty && args.key_separator.is_none())
         .then_some("is blank, and is a record like any other; --skip-empty leaves such lines out");
-    let mut foreign = (!args.raw).then_some(
+    let mut non_utf8 = (!args.raw).then_some(
         "is not UTF-8 text, and is written as it is; --encoding latin1, or another, converts the input",
     );
     let reading = std::thread::spawn(move || {
         let mut number = 1_u64;
-        let ended = input::lines(std::io::stdin().lock(), form, |line| {
-            let odd = blank.take_if(|_| line.trim_ascii().is_empty());
-            if let Some(odd) =
-                odd.or_else(|| foreign.take_if(|_| line.contains(&0) || str::from_utf8(&line).is_err()))
+        let ended = input::for_each_line(std::io::stdin().lock(), format, |line| {
+            let warning = blank.take_if(|_| line.trim_ascii().is_empty());
+            if let Some(warning) =
+                warning.or_else(|| non_utf8.take_if(|_| line.contains(&0) || str::from_utf8(&line).is_err()))
             {
-                tell(&format!("warning: line {number} {odd}"));
+                eprint(&format!("warning: line {number} {warning}"));
             }
             number += 1;
             sender.blocking_send(line).is_ok()
         });
         ended.map_err(|error| {
-            Failure::machine(
+            CliError::io(
                 &format!("standard input cannot be read from line {number} on"),
                 &error,
             )
@@ -178,8 +189,8 @@ mod tests {
 
     #[test]
     fn a_rate_lets_the_first_record_go_at_once_and_the_others_in_time() {
-        assert_eq!(due(1000, Duration::ZERO), 1);
-        assert_eq!(due(1000, Duration::from_millis(500)), 501);
-        assert_eq!(due(3, Duration::from_secs(10)), 31);
+        assert_eq!(records_due(1000, Duration::ZERO), 1);
+        assert_eq!(records_due(1000, Duration::from_millis(500)), 501);
+        assert_eq!(records_due(3, Duration::from_secs(10)), 31);
     }
 }

@@ -14,8 +14,8 @@ pub fn murmur2(bytes: &[u8]) -> u32 {
         k ^= k >> 24;
         hash = hash.wrapping_mul(M) ^ k.wrapping_mul(M);
     }
-    for (place, byte) in rest.iter().enumerate().rev() {
-        hash ^= u32::from(*byte) << (8 * place);
+    for (index, byte) in rest.iter().enumerate().rev() {
+        hash ^= u32::from(*byte) << (8 * index);
     }
     if !rest.is_empty() {
         hash = hash.wrapping_mul(M);
@@ -26,7 +26,7 @@ pub fn murmur2(bytes: &[u8]) -> u32 {
 }
 
 /// The partition of a key among `count`, which are numbered from 0.
-pub fn partition_of(key: &[u8], count: usize) -> usize {
+pub fn partition_for_key(key: &[u8], count: usize) -> usize {
     assert!(0 < count, "a topic has partitions");
     (murmur2(key) & 0x7fff_ffff) as usize % count
 }

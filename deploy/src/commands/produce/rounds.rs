@@ -8,40 +8,40 @@ use wire::batch::{Batch, BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
 use super::args::ProduceArgs;
-use super::murmur::partition_of;
-use crate::cluster::Topic;
-use crate::outcome::Failure;
+use super::murmur::partition_for_key;
+use crate::cluster::TopicLeaders;
+use crate::outcome::CliError;
 
 /// How much a batch holds before compression: far below what any broker refuses by default (1 MiB).
 const BATCH_BYTES_MAX: usize = 256 << 10;
 
 /// An idempotent producer and the next sequence of each partition.
 #[derive(Debug, Clone)]
-pub struct Producer {
+pub struct IdempotentProducer {
     /// Its id.
     pub id: i64,
     /// Its epoch.
     pub epoch: i16,
     /// By partition; 0 where there is none yet.
-    pub next: BTreeMap<i32, i32>,
+    pub next_sequences: BTreeMap<i32, i32>,
 }
 
 /// A batch that is ready to be sent.
 #[derive(Debug, Clone)]
-pub struct Ready {
+pub struct ProducerBatch {
     /// Where it goes.
     pub partition: i32,
     /// The numbers of the lines that are its records.
     pub lines: Vec<u64>,
     /// How many bytes their keys and values have.
-    pub plain_bytes: usize,
+    pub uncompressed_bytes: usize,
     /// The batch.
     pub batch: Bytes,
 }
 
-impl Ready {
+impl ProducerBatch {
     /// The same records as two batches, with the same sequences; none of a single record.
-    pub fn halves(&self) -> Option<[Self; 2]> {
+    pub fn split(&self) -> Option<[Self; 2]> {
         let middle = Some(self.lines.len() / 2).filter(|middle| 0 < *middle)?;
         let whole = Batch::parse(&self.batch).ok()?;
         let (header, body) = (&whole.header, whole.body(2 * BATCH_BYTES_MAX).ok()?);
@@ -51,9 +51,9 @@ impl Ready {
             let producer = (0 <= header.producer_id).then(|| ProducerState {
                 id: header.producer_id,
                 epoch: header.producer_epoch,
-                base_sequence: sequence_after(header.base_sequence, part.start),
+                base_sequence: increment_sequence(header.base_sequence, part.start),
             });
-            let mut open = Open::new(codec);
+            let mut open = OpenBatch::new(codec);
             for (line, record) in self.lines[part].iter().zip(&mut records) {
                 open.append(
                     *line,
@@ -69,72 +69,73 @@ impl Ready {
 
 /// What becomes of lines.
 #[derive(Debug)]
-pub struct Rounds {
+#[doc(alias = "RecordAccumulator")]
+pub struct Accumulator {
     partitions: Vec<i32>,
-    only: Option<i32>,
+    fixed_partition: Option<i32>,
     separator: Option<Vec<u8>>,
     skips_empty: bool,
     batch_bytes_max: usize,
     codec: Codec,
-    producer: Option<Producer>,
+    producer: Option<IdempotentProducer>,
     /// Where lines without a key go at present: one partition until its batch is full.
-    sticky: usize,
-    lines: u64,
+    sticky_index: usize,
+    line_count: u64,
 }
 
-struct Open {
+struct OpenBatch {
     builder: BatchBuilder,
     lines: Vec<u64>,
-    plain_bytes: usize,
+    uncompressed_bytes: usize,
 }
 
-impl Open {
+impl OpenBatch {
     fn new(codec: Codec) -> Self {
         Self {
             builder: BatchBuilder::new(codec),
             lines: Vec::new(),
-            plain_bytes: 0,
+            uncompressed_bytes: 0,
         }
     }
 
     fn append(&mut self, line: u64, now_ms: i64, key: Option<&[u8]>, value: &[u8]) {
         self.builder.append(now_ms, key, Some(value), &[]);
         self.lines.push(line);
-        self.plain_bytes += key.map_or(0, <[u8]>::len) + value.len();
+        self.uncompressed_bytes += key.map_or(0, <[u8]>::len) + value.len();
     }
 
-    fn close(self, partition: i32, producer: Option<ProducerState>) -> Ready {
+    fn close(self, partition: i32, producer: Option<ProducerState>) -> ProducerBatch {
         let builder = match producer {
             None => self.builder,
             Some(producer) => self.builder.producer(producer),
         };
-        Ready {
+        ProducerBatch {
             partition,
             lines: self.lines,
-            plain_bytes: self.plain_bytes,
+            uncompressed_bytes: self.uncompressed_bytes,
             batch: builder.build(),
         }
     }
 }
 
-impl Rounds {
+impl Accumulator {
     /// For the partitions of a topic.
-    pub fn new(args: &ProduceArgs, topic: &Topic, producer: Option<Producer>) -> Self {
+    pub fn new(args: &ProduceArgs, topic: &TopicLeaders, producer: Option<IdempotentProducer>) -> Self {
         Self {
             partitions: topic.leaders.keys().copied().collect(),
-            only: args.partition,
+            fixed_partition: args.partition,
             separator: args.key_separator.as_ref().map(|text| text.clone().into_bytes()),
             skips_empty: args.skip_empty,
             batch_bytes_max: BATCH_BYTES_MAX,
             codec: args.compression,
             producer,
-            sticky: 0,
-            lines: 0,
+            sticky_index: 0,
+            line_count: 0,
         }
     }
 
     /// The topic has refused a batch of this size.
-    pub fn stay_below(&mut self, bytes: usize) {
+    pub fn limit_batch_size(&mut self, bytes: usize) {
         self.batch_bytes_max = BATCH_BYTES_MAX.min(bytes / 2);
     }
 
@@ -143,47 +144,49 @@ impl Rounds {
     /// # Errors
     /// When the first line has no key where one is wanted, or the topic has no such partition. What stands before a
     /// later line of that kind is given first.
-    pub fn next(&mut self, lines: &mut Vec<Vec<u8>>, now_ms: i64) -> Result<Vec<Ready>, Failure> {
-        let mut open: BTreeMap<i32, Open> = BTreeMap::new();
+    pub fn drain(&mut self, lines: &mut Vec<Vec<u8>>, now_ms: i64) -> Result<Vec<ProducerBatch>, CliError> {
+        let mut open: BTreeMap<i32, OpenBatch> = BTreeMap::new();
         while let Some(line) = lines.last() {
-            if line.trim_ascii().is_empty() && (self.skips_empty || self.split(line).is_err()) {
-                self.lines += 1;
+            if line.trim_ascii().is_empty() && (self.skips_empty || self.split_key_value(line).is_err()) {
+                self.line_count += 1;
                 lines.pop();
                 continue;
             }
-            let placed = self
-                .split(line)
+            let routed = self
+                .split_key_value(line)
                 .and_then(|(key, value)| Ok((key, value, self.partition(key)?)));
-            let (key, value, partition) = match placed {
+            let (key, value, partition) = match routed {
                 // What stands before a wrong line is written first; the line is told of when its turn comes.
                 Err(_) if !open.is_empty() => break,
-                placed => placed?,
+                routed => routed?,
             };
             let size = key.map_or(0, <[u8]>::len) + value.len();
-            let batch = open.entry(partition).or_insert_with(|| Open::new(self.codec));
+            let batch = open
+                .entry(partition)
+                .or_insert_with(|| OpenBatch::new(self.codec));
             if 0 < batch.builder.count() && self.batch_bytes_max < batch.builder.body_size() + size {
-                if key.is_none() && self.only.is_none() && open.len() < self.partitions.len() {
-                    self.sticky += 1;
+                if key.is_none() && self.fixed_partition.is_none() && open.len() < self.partitions.len() {
+                    self.sticky_index += 1;
                     continue;
                 }
                 break;
             }
-            self.lines += 1;
-            batch.append(self.lines, now_ms, key, value);
+            self.line_count += 1;
+            batch.append(self.line_count, now_ms, key, value);
             lines.pop();
         }
-        self.sticky += 1;
+        self.sticky_index += 1;
         Ok(open
             .into_iter()
             .map(|(partition, open)| self.close(partition, open))
             .collect())
     }
 
-    fn close(&mut self, partition: i32, open: Open) -> Ready {
+    fn close(&mut self, partition: i32, open: OpenBatch) -> ProducerBatch {
         let producer = self.producer.as_mut().map(|producer| {
-            let next = producer.next.entry(partition).or_default();
+            let next = producer.next_sequences.entry(partition).or_default();
             let base_sequence = *next;
-            *next = sequence_after(base_sequence, open.lines.len());
+            *next = increment_sequence(base_sequence, open.lines.len());
             ProducerState {
                 id: producer.id,
                 epoch: producer.epoch,
@@ -193,7 +196,7 @@ impl Rounds {
         open.close(partition, producer)
     }
 
-    fn split<'a>(&self, line: &'a [u8]) -> Result<(Option<&'a [u8]>, &'a [u8]), Failure> {
+    fn split_key_value<'a>(&self, line: &'a [u8]) -> Result<(Option<&'a [u8]>, &'a [u8]), CliError> {
         let Some(separator) = &self.separator else {
             return Ok((None, line));
         };
@@ -201,29 +204,29 @@ impl Rounds {
             .windows(separator.len().max(1))
             .position(|part| part == separator.as_slice());
         let at = at.ok_or_else(|| {
-            Failure::Refused(format!(
+            CliError::Failed(format!(
                 "line {} has no key: the separator is not in it; what stands before it was sent, nothing after it",
-                self.lines + 1
+                self.line_count + 1
             ))
         })?;
         Ok((Some(&line[..at]), &line[at + separator.len()..]))
     }
 
-    fn partition(&self, key: Option<&[u8]>) -> Result<i32, Failure> {
-        if let Some(only) = self.only {
+    fn partition(&self, key: Option<&[u8]>) -> Result<i32, CliError> {
+        if let Some(only) = self.fixed_partition {
             return Ok(only);
         }
         let count = self.partitions.len();
         if count == 0 {
-            return Err(Failure::Refused("the topic has no partitions".to_owned()));
+            return Err(CliError::Failed("the topic has no partitions".to_owned()));
         }
-        let index = key.map_or(self.sticky % count, |key| partition_of(key, count));
+        let index = key.map_or(self.sticky_index % count, |key| partition_for_key(key, count));
         Ok(self.partitions[index])
     }
 }
 
 /// Sequences go from 0 to 2³¹−1 and begin again.
-fn sequence_after(base: i32, records: usize) -> i32 {
+fn increment_sequence(base: i32, records: usize) -> i32 {
     let next = (i64::from(base) + records as i64) % (1 << 31);
     i32::try_from(next).expect("the remainder of 2³¹ fits")
 }
@@ -232,21 +235,21 @@ fn sequence_after(base: i32, records: usize) -> i32 {
 mod tests {
     use super::*;
 
-    fn rounds(separator: Option<&str>, partitions: i32) -> Rounds {
-        Rounds {
+    fn test_accumulator(separator: Option<&str>, partitions: i32) -> Accumulator {
+        Accumulator {
             partitions: (0..partitions).collect(),
-            only: None,
+            fixed_partition: None,
             separator: separator.map(|text| text.as_bytes().to_vec()),
             skips_empty: false,
             batch_bytes_max: BATCH_BYTES_MAX,
             codec: Codec::None,
-            producer: Some(Producer {
+            producer: Some(IdempotentProducer {
                 id: 7,
                 epoch: 1,
-                next: BTreeMap::new(),
+                next_sequences: BTreeMap::new(),
             }),
-            sticky: 0,
-            lines: 0,
+            sticky_index: 0,
+            line_count: 0,
         }
     }
 
@@ -256,31 +259,31 @@ mod tests {
 
     #[test]
     fn lines_without_a_key_stay_together_and_move_on_with_the_next_round() {
-        let mut rounds = rounds(None, 3);
-        let first = rounds.next(&mut lines(&["a", "b"]), 5).unwrap();
-        let second = rounds.next(&mut lines(&["c"]), 5).unwrap();
+        let mut accumulator = test_accumulator(None, 3);
+        let first = accumulator.drain(&mut lines(&["a", "b"]), 5).unwrap();
+        let second = accumulator.drain(&mut lines(&["c"]), 5).unwrap();
         assert_eq!((first.len(), first[0].partition, first[0].lines.len()), (1, 0, 2));
         assert_eq!((second.len(), second[0].partition), (1, 1));
     }
 
     #[test]
     fn sequences_go_on_where_the_last_batch_of_the_partition_ended() {
-        let mut rounds = rounds(None, 1);
-        rounds.next(&mut lines(&["a", "b"]), 5).unwrap();
-        let second = rounds.next(&mut lines(&["c"]), 5).unwrap();
+        let mut accumulator = test_accumulator(None, 1);
+        accumulator.drain(&mut lines(&["a", "b"]), 5).unwrap();
+        let second = accumulator.drain(&mut lines(&["c"]), 5).unwrap();
         let header = Batch::parse(&second[0].batch).unwrap().header;
         assert_eq!(
             (header.producer_id, header.producer_epoch, header.base_sequence),
             (7, 1, 2)
         );
-        assert_eq!(sequence_after(i32::MAX, 1), 0);
-        assert_eq!(sequence_after(i32::MAX - 1, 3), 1);
+        assert_eq!(increment_sequence(i32::MAX, 1), 0);
+        assert_eq!(increment_sequence(i32::MAX - 1, 3), 1);
     }
 
     #[test]
     fn a_key_is_split_off_and_decides_the_partition() {
-        let mut rounds = rounds(Some(":"), 12);
-        let ready = rounds.next(&mut lines(&["21:x:y", "21:z"]), 5).unwrap();
+        let mut accumulator = test_accumulator(Some(":"), 12);
+        let ready = accumulator.drain(&mut lines(&["21:x:y", "21:z"]), 5).unwrap();
         assert_eq!((ready.len(), ready[0].lines.len()), (1, 2));
         let batch = Batch::parse(&ready[0].batch).unwrap();
         let body = batch.body(100).unwrap();
@@ -290,13 +293,13 @@ mod tests {
 
     #[test]
     fn a_line_without_its_key_is_named_after_those_before_it_were_sent() {
-        let mut rounds = rounds(Some(":"), 1);
+        let mut accumulator = test_accumulator(Some(":"), 1);
         let mut waiting = lines(&["a:b", "nothing", "c:d"]);
-        let before = rounds.next(&mut waiting, 5).unwrap();
+        let before = accumulator.drain(&mut waiting, 5).unwrap();
         assert_eq!((before.len(), before[0].lines.len()), (1, 1));
-        let refused = rounds.next(&mut waiting, 5).unwrap_err();
+        let rejected = accumulator.drain(&mut waiting, 5).unwrap_err();
         assert_eq!(
-            refused.to_string(),
+            rejected.to_string(),
             "line 2 has no key: the separator is not in it; what stands before it was sent, nothing after it"
         );
     }
@@ -304,10 +307,10 @@ mod tests {
     #[test]
     fn what_does_not_fit_waits_for_the_next_request() {
         let long = "x".repeat(BATCH_BYTES_MAX / 2 + 1);
-        let mut rounds = rounds(None, 2);
+        let mut accumulator = test_accumulator(None, 2);
         let mut waiting = lines(&[&long, &long, &long]);
-        let first = rounds.next(&mut waiting, 5).unwrap();
+        let first = accumulator.drain(&mut waiting, 5).unwrap();
         assert_eq!((first.len(), waiting.len()), (2, 1));
-        assert_eq!(rounds.next(&mut waiting, 5).unwrap().len(), 1);
+        assert_eq!(accumulator.drain(&mut waiting, 5).unwrap().len(), 1);
     }
 }

@@ -3,18 +3,18 @@
 use clap::Args;
 
 use crate::address::Address;
-use crate::commands::options::Bootstrap;
-use crate::typed::List;
+use crate::commands::options::BootstrapArgs;
+use crate::typed::CommaList;
 
 /// Options of `status`.
 #[derive(Debug, Args)]
 pub struct StatusArgs {
     /// Where the cluster is.
     #[command(flatten)]
-    pub at: Bootstrap,
+    pub at: BootstrapArgs,
     /// Controllers to ask about the quorum, HOST:PORT, separated by commas; left out, brokers are asked where they are.
     #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
-    pub controllers: Vec<List<Address>>,
+    pub controllers: Vec<CommaList<Address>>,
     /// End with exit code 1, and say why, when something is wrong or cannot be asked; with 0 when all is well.
     ///
     /// Wrong is: no controller leads, a controller is silent, still learns or serves reads only, a broker is fenced or does not answer for

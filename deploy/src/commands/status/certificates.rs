@@ -12,14 +12,14 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use super::quorum::QuorumView;
 use crate::address::Address;
-use crate::cluster::access::Access;
+use crate::cluster::access::ConnectionConfig;
 use crate::cluster::ask::BrokerView;
 
 /// How long a broker may take to show its certificate. All are asked at once, beside everything else.
-const PATIENCE: Duration = Duration::from_secs(2);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Somebody must have time to replace a certificate before it ends.
-const WARNED_DAYS: i64 = 30;
+const EXPIRY_WARNING_DAYS: i64 = 30;
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
@@ -38,7 +38,7 @@ pub struct CertificateView {
 
 impl CertificateView {
     /// When it ends, in words.
-    pub fn end(&self) -> String {
+    pub fn expiry_text(&self) -> String {
         match self.days_left {
             ..=-2 => format!("ended {} days ago", -self.days_left),
             -1 => "has ended".to_owned(),
@@ -49,55 +49,55 @@ impl CertificateView {
     }
 
     /// What is wrong with it.
-    pub fn trouble(&self) -> Option<String> {
-        let (of, end) = (self.of.join(", "), self.end());
-        (self.days_left < WARNED_DAYS).then(|| match &self.subject {
-            Some(subject) => format!("the certificate of {subject} ({of}) {end}: replace it"),
-            None => format!("a certificate of {of} {end}: replace it"),
+    pub fn problem(&self) -> Option<String> {
+        let (owner, end) = (self.of.join(", "), self.expiry_text());
+        (self.days_left < EXPIRY_WARNING_DAYS).then(|| match &self.subject {
+            Some(subject) => format!("the certificate of {subject} ({owner}) {end}: replace it"),
+            None => format!("a certificate of {owner} {end}: replace it"),
         })
     }
 }
 
 /// Certificates as they are found, each with who has it.
 #[derive(Debug, Default)]
-pub struct Found(BTreeMap<(i64, Option<String>), Vec<String>>);
+pub struct CertificateInventory(BTreeMap<(i64, Option<String>), Vec<String>>);
 
-impl Found {
+impl CertificateInventory {
     /// Those of this command's configuration.
-    pub fn here(access: &Access) -> Self {
-        let mut found = Self::default();
-        for own in access.tls.iter().flat_map(|tls| tls.certificates()) {
-            found.add(&format!("{} here", own.key), Some(own.subject), own.not_after);
+    pub fn from_client_config(conn_config: &ConnectionConfig) -> Self {
+        let mut inventory = Self::default();
+        for own in conn_config.tls.iter().flat_map(|tls| tls.certificates()) {
+            inventory.insert(&format!("{} here", own.key), Some(own.subject), own.not_after);
         }
-        found
+        inventory
     }
 
     /// Takes one in; several may have the same.
-    fn add(&mut self, of: &str, subject: Option<String>, ends_ms: i64) {
+    fn insert(&mut self, owner: &str, subject: Option<String>, ends_ms: i64) {
         let known = self.0.entry((ends_ms, subject)).or_default();
-        if !known.iter().any(|one| one == of) {
-            known.push(of.to_owned());
+        if !known.iter().any(|item| item == owner) {
+            known.push(owner.to_owned());
         }
     }
 
     /// Takes in what controllers told of theirs.
     pub fn add_controllers(&mut self, quorum: &QuorumView) {
-        for one in &quorum.controllers {
-            if let (Some(id), Some(ends_ms)) = (one.id, one.certificate_ends_ms) {
-                self.add(&format!("controller {id}"), None, ends_ms);
+        for item in &quorum.controllers {
+            if let (Some(id), Some(ends_ms)) = (item.id, item.certificate_ends_ms) {
+                self.insert(&format!("controller {id}"), None, ends_ms);
             }
         }
     }
 
     /// All of them, those that end first in front.
-    pub fn views(self) -> Vec<CertificateView> {
-        self.views_at(OsClock::new().wall().0)
+    pub fn into_views(self) -> Vec<CertificateView> {
+        self.into_views_at(OsClock::new().wall().0)
     }
 
-    fn views_at(self, now_ms: i64) -> Vec<CertificateView> {
-        let view = |((ends_ms, subject), of): ((i64, Option<String>), Vec<String>)| CertificateView {
+    fn into_views_at(self, now_ms: i64) -> Vec<CertificateView> {
+        let view = |((ends_ms, subject), owner): ((i64, Option<String>), Vec<String>)| CertificateView {
             subject,
-            of,
+            of: owner,
             ends_ms,
             days_left: ends_ms.saturating_sub(now_ms).div_euclid(DAY_MS),
         };
@@ -107,36 +107,36 @@ impl Found {
 
 /// What the brokers show and what this command has; none in plain text. A broker that cannot be reached is told of where its
 /// disks are asked for.
-pub async fn of(brokers: &[BrokerView], access: &Access) -> Found {
-    let mut found = Found::here(access);
-    let Some(tls) = &access.tls else {
-        return found;
+pub async fn collect(brokers: &[BrokerView], conn_config: &ConnectionConfig) -> CertificateInventory {
+    let mut inventory = CertificateInventory::from_client_config(conn_config);
+    let Some(tls) = &conn_config.tls else {
+        return inventory;
     };
-    let there = brokers.iter().filter(|broker| !broker.fenced);
-    let asked: Vec<_> = there
+    let present = brokers.iter().filter(|broker| !broker.fenced);
+    let tasks: Vec<_> = present
         .filter_map(|broker| Some((broker.id, broker.endpoint.parse::<Address>().ok()?)))
         .map(|(broker, address)| {
-            let access = access.clone();
-            let shown = tokio::spawn(async move { access.dial(&address, PATIENCE).await });
-            (broker, shown)
+            let conn_config = conn_config.clone();
+            let presented = tokio::spawn(async move { conn_config.dial(&address, HANDSHAKE_TIMEOUT).await });
+            (broker, presented)
         })
         .collect();
-    for (broker, shown) in asked {
-        let stream = shown.await;
+    for (broker, presented) in tasks {
+        let stream = presented.await;
         let stream = stream.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
-        for (subject, ends_ms) in stream.iter().flat_map(|stream| shown_by(stream, tls)) {
-            found.add(&format!("broker {broker}"), Some(subject), ends_ms);
+        for (subject, ends_ms) in stream.iter().flat_map(|stream| peer_certificates(stream, tls)) {
+            inventory.insert(&format!("broker {broker}"), Some(subject), ends_ms);
         }
     }
-    found
+    inventory
 }
 
 /// Subject and end of each certificate that the other end showed.
-fn shown_by(stream: &Stream, tls: &Tls) -> Vec<(String, i64)> {
+fn peer_certificates(stream: &Stream, tls: &Tls) -> Vec<(String, i64)> {
     let Stream::Tls(stream) = stream else {
         return Vec::new();
     };
-    let shown = stream.get_ref().1.peer_certificates().unwrap_or_default();
+    let presented = stream.get_ref().1.peer_certificates().unwrap_or_default();
     let read = |der: &CertificateDer<'_>| {
         let (_, certificate) = X509Certificate::from_der(der).ok()?;
         let ends_ms = certificate.validity().not_after.timestamp().saturating_mul(1000);
@@ -144,7 +144,7 @@ fn shown_by(stream: &Stream, tls: &Tls) -> Vec<(String, i64)> {
         let subject = tls.peer(Some(std::slice::from_ref(der))).ok()?.principal.name;
         Some((subject, ends_ms))
     };
-    shown.iter().filter_map(read).collect()
+    presented.iter().filter_map(read).collect()
 }
 
 #[cfg(test)]
@@ -154,19 +154,19 @@ mod tests {
     #[test]
     fn what_several_have_is_one_certificate_and_the_first_to_end_comes_first() {
         let named = |subject: &str| Some(subject.to_owned());
-        let mut found = Found::default();
-        found.add("broker 1", named("CN=ca"), 100 * DAY_MS);
-        found.add("broker 2", named("CN=ca"), 100 * DAY_MS);
-        found.add("broker 2", named("CN=ca"), 100 * DAY_MS);
-        found.add("broker 2", named("CN=two"), 41 * DAY_MS - 1);
-        found.add("broker 1", named("CN=one"), 11 * DAY_MS - 1);
-        let views = found.views_at(11 * DAY_MS);
-        let shown: Vec<_> = views
+        let mut inventory = CertificateInventory::default();
+        inventory.insert("broker 1", named("CN=ca"), 100 * DAY_MS);
+        inventory.insert("broker 2", named("CN=ca"), 100 * DAY_MS);
+        inventory.insert("broker 2", named("CN=ca"), 100 * DAY_MS);
+        inventory.insert("broker 2", named("CN=two"), 41 * DAY_MS - 1);
+        inventory.insert("broker 1", named("CN=one"), 11 * DAY_MS - 1);
+        let views = inventory.into_views_at(11 * DAY_MS);
+        let presented: Vec<_> = views
             .iter()
-            .map(|one| (one.subject.as_deref(), one.end()))
+            .map(|item| (item.subject.as_deref(), item.expiry_text()))
             .collect();
         assert_eq!(
-            shown,
+            presented,
             [
                 (Some("CN=one"), "has ended".to_owned()),
                 (Some("CN=two"), "ends in 29 days".to_owned()),
@@ -174,9 +174,9 @@ mod tests {
             ]
         );
         assert_eq!(views[2].of, ["broker 1", "broker 2"]);
-        let troubles: Vec<_> = views.iter().filter_map(CertificateView::trouble).collect();
+        let problems: Vec<_> = views.iter().filter_map(CertificateView::problem).collect();
         assert_eq!(
-            troubles,
+            problems,
             [
                 "the certificate of CN=one (broker 1) has ended: replace it",
                 "the certificate of CN=two (broker 2) ends in 29 days: replace it",

@@ -9,20 +9,20 @@ use wire::messages::DescribeLogDirsRequest;
 use wire::messages::describe_log_dirs::DescribeLogDirsResult;
 
 use crate::address::Address;
-use crate::cluster::access::Access;
+use crate::cluster::access::ConnectionConfig;
 use crate::cluster::ask::BrokerView;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse;
-use crate::outcome::{ClientError, Failure};
-use crate::terminal::table::sized;
+use crate::cluster::refusal::check_error;
+use crate::outcome::{CliError, ClientError};
+use crate::terminal::table::format_bytes;
 
 /// How long a broker may take, connecting included. All are asked at once, beside everything else.
-const PATIENCE: Duration = Duration::from_secs(2);
+const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A disk with less room than this, and less than a hundredth of its size, is full: some files still fit, a segment or a
 /// burst does not.
 const FULL_BELOW_BYTES: u64 = 64 << 20;
-const FULL_BELOW_SHARE: u64 = 100;
+const FULL_BELOW_DIVISOR: u64 = 100;
 
 /// A log directory of a broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -38,7 +38,7 @@ pub struct LogDirView {
     /// The size of its disk, in bytes, where that is told.
     pub total_bytes: Option<u64>,
     /// The logs there that cannot be compacted.
-    pub uncleanable: Vec<Uncleanable>,
+    pub uncleanable: Vec<UncleanableLog>,
     /// Whose logs lie there and can be used.
     #[serde(skip)]
     pub logs: BTreeSet<(String, i32)>,
@@ -46,7 +46,7 @@ pub struct LogDirView {
 
 /// A log whose last cleaning failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Uncleanable {
+pub struct UncleanableLog {
     /// Its topic.
     pub topic: String,
     /// Its number.
@@ -57,24 +57,26 @@ pub struct Uncleanable {
 
 impl LogDirView {
     /// The room on the disk in words, or what is in its place.
-    pub fn room(&self) -> String {
+    pub fn space_text(&self) -> String {
         match (&self.offline, self.usable_bytes, self.total_bytes) {
             (Some(_), ..) => "offline".to_owned(),
-            (None, Some(usable), Some(total)) => format!("{} of {}", sized(usable), sized(total)),
+            (None, Some(usable), Some(total)) => {
+                format!("{} of {}", format_bytes(usable), format_bytes(total))
+            }
             _ => "-".to_owned(),
         }
     }
 
     /// What is wrong with its logs, one line each.
-    pub fn troubles_of_logs(&self) -> impl Iterator<Item = String> {
+    pub fn log_problems(&self) -> impl Iterator<Item = String> {
         self.uncleanable.iter().map(
-            |Uncleanable {
+            |UncleanableLog {
                  topic,
                  partition,
-                 why,
+                 why: reason,
              }| {
                 format!(
-                    "broker {}: {topic}-{partition} is uncleanable: {why}",
+                    "broker {}: {topic}-{partition} is uncleanable: {reason}",
                     self.broker
                 )
             },
@@ -82,96 +84,104 @@ impl LogDirView {
     }
 
     /// What is wrong with it.
-    pub fn trouble(&self) -> Option<String> {
+    pub fn problem(&self) -> Option<String> {
         let (broker, path) = (self.broker, &self.path);
-        if let Some(why) = &self.offline {
-            return Some(format!("broker {broker}: {path} is offline: {why}"));
+        if let Some(reason) = &self.offline {
+            return Some(format!("broker {broker}: {path} is offline: {reason}"));
         }
         let is_full = is_full(self.usable_bytes?, self.total_bytes?);
         is_full.then(|| {
-            let room = self.room();
-            format!("broker {broker}: the disk of {path} is full: {room} can be written")
+            let space = self.space_text();
+            format!("broker {broker}: the disk of {path} is full: {space} can be written")
         })
     }
 }
 
 const fn is_full(usable_bytes: u64, total_bytes: u64) -> bool {
-    usable_bytes < FULL_BELOW_BYTES && usable_bytes < total_bytes / FULL_BELOW_SHARE
+    usable_bytes < FULL_BELOW_BYTES && usable_bytes < total_bytes / FULL_BELOW_DIVISOR
 }
 
 /// What came of asking the brokers.
 #[derive(Debug, Default)]
-pub struct Asked {
+pub struct LogDirResults {
     /// Their log directories.
-    pub found: Vec<LogDirView>,
+    pub log_dirs: Vec<LogDirView>,
     /// Who could not be asked, in sentences.
     pub unknown: Vec<String>,
     /// Who was asked, and whether it answered at all.
-    pub answers: BTreeMap<i32, bool>,
+    pub responded: BTreeMap<i32, bool>,
 }
 
 /// Asks every one of these brokers. A fenced one is not: it is named for that already, and often gone.
-pub async fn of(brokers: &[BrokerView], access: &Access) -> Asked {
-    let asked: Vec<_> = brokers
+pub async fn describe_all(brokers: &[BrokerView], conn_config: &ConnectionConfig) -> LogDirResults {
+    let tasks: Vec<_> = brokers
         .iter()
         .filter(|broker| !broker.fenced)
         .cloned()
         .map(|broker| {
-            let (number, access) = (broker.id, access.clone());
-            let answer = tokio::spawn(async move { timeout(PATIENCE, one(&broker, &access)).await });
-            (number, answer)
+            let (number, conn_config) = (broker.id, conn_config.clone());
+            let response = tokio::spawn(async move {
+                timeout(DESCRIBE_TIMEOUT, describe_broker(&broker, &conn_config)).await
+            });
+            (number, response)
         })
         .collect();
-    let mut all = Asked::default();
-    for (broker, answer) in asked {
-        let (is_there, why) = match answer.await {
+    let mut all = LogDirResults::default();
+    for (broker, response) in tasks {
+        let (responded, reason) = match response.await {
             Ok(Ok(Ok(dirs))) => {
-                all.found.extend(dirs);
+                all.log_dirs.extend(dirs);
                 (true, None)
             }
-            Ok(Ok(Err(failure))) => (is_of_somebody(&failure), Some(failure.to_string())),
-            Ok(Err(_)) => (false, Some(format!("silent for {} s", PATIENCE.as_secs()))),
+            Ok(Ok(Err(err))) => (broker_responded(&err), Some(err.to_string())),
+            Ok(Err(_)) => (
+                false,
+                Some(format!("silent for {} s", DESCRIBE_TIMEOUT.as_secs())),
+            ),
             Err(error) => std::panic::resume_unwind(error.into_panic()),
         };
-        all.answers.insert(broker, is_there);
-        let why = why.map(|why| format!("the disks of broker {broker}: {why}"));
-        all.unknown.extend(why);
+        all.responded.insert(broker, responded);
+        let reason = reason.map(|reason| format!("the disks of broker {broker}: {reason}"));
+        all.unknown.extend(reason);
     }
     all
 }
 
 /// Whether a failure is an answer, and not that there is none.
-const fn is_of_somebody(failure: &Failure) -> bool {
+const fn broker_responded(error: &CliError) -> bool {
     !matches!(
-        failure,
-        Failure::Client(ClientError::Unreachable(_) | ClientError::NoAnswer { .. })
+        error,
+        CliError::Client(ClientError::Unreachable(_) | ClientError::NoResponse { .. })
     )
 }
 
-async fn one(broker: &BrokerView, access: &Access) -> Result<Vec<LogDirView>, Failure> {
-    let address: Address = broker.endpoint.parse().map_err(Failure::Refused)?;
-    let mut client = Client::connect(&access.to(vec![address])).await?;
+async fn describe_broker(
+    broker: &BrokerView,
+    conn_config: &ConnectionConfig,
+) -> Result<Vec<LogDirView>, CliError> {
+    let address: Address = broker.endpoint.parse().map_err(CliError::Failed)?;
+    let mut client = Client::connect(&conn_config.with_brokers(vec![address])).await?;
     // All partitions.
-    let question = DescribeLogDirsRequest {
+    let request = DescribeLogDirsRequest {
         topics: None,
         ..Default::default()
     };
-    let (_, answer) = client.ask(4, &question).await?;
-    refuse(answer.error_code, None, "they cannot be described")?;
-    Ok(answer.results.iter().map(|dir| view(broker.id, dir)).collect())
+    let (_, response) = client.call(4, &request).await?;
+    check_error(response.error_code, None, "they cannot be described")?;
+    Ok(response.results.iter().map(|dir| view(broker.id, dir)).collect())
 }
 
 fn view(broker: i32, dir: &DescribeLogDirsResult) -> LogDirView {
     let logs = dir.topics.iter().flat_map(|topic| {
-        let partitions = topic.partitions.iter().filter(|one| !one.is_future_key);
-        partitions.map(|one| (topic.name.clone(), one.partition_index))
+        let partitions = topic.partitions.iter().filter(|item| !item.is_future_key);
+        partitions.map(|item| (topic.name.clone(), item.partition_index))
     });
     let uncleanable = dir.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().filter_map(|one| {
-            Some(Uncleanable {
+        topic.partitions.iter().filter_map(|item| {
+            Some(UncleanableLog {
                 topic: topic.name.clone(),
-                partition: one.partition_index,
-                why: one.uncleanable.clone()?,
+                partition: item.partition_index,
+                why: item.uncleanable.clone()?,
             })
         })
     });
@@ -215,17 +225,20 @@ mod tests {
     #[test]
     fn what_is_wrong_is_said_with_broker_and_directory() {
         let full = "broker 2: the disk of /data is full: 0 B of 20.0 MiB can be written";
-        assert_eq!(dir(0, 20 << 20).trouble().as_deref(), Some(full));
-        assert_eq!(dir(10 << 20, 20 << 20).trouble(), None);
+        assert_eq!(dir(0, 20 << 20).problem().as_deref(), Some(full));
+        assert_eq!(dir(10 << 20, 20 << 20).problem(), None);
         let offline = LogDirView {
             offline: Some("KAFKA_STORAGE_ERROR".to_owned()),
             usable_bytes: None,
             ..dir(0, 1)
         };
         let dead = "broker 2: /data is offline: KAFKA_STORAGE_ERROR";
-        assert_eq!(offline.trouble().as_deref(), Some(dead));
+        assert_eq!(offline.problem().as_deref(), Some(dead));
         assert_eq!(
-            (offline.room().as_str(), dir(1023, 3 << 30).room().as_str()),
+            (
+                offline.space_text().as_str(),
+                dir(1023, 3 << 30).space_text().as_str()
+            ),
             ("offline", "1023 B of 3.0 GiB")
         );
     }
@@ -239,6 +252,6 @@ mod tests {
             ..Default::default()
         };
         let seen = view(2, &old);
-        assert_eq!((seen.trouble(), seen.room().as_str()), (None, "-"));
+        assert_eq!((seen.problem(), seen.space_text().as_str()), (None, "-"));
     }
 }

@@ -5,40 +5,47 @@ use std::time::Duration;
 use metadata::feature::MIN_ISR_CONFIG;
 
 use super::args::StatusArgs;
-use super::partitions::{PartitionsView, judge, limits};
+use super::partitions::{PartitionsView, check_partitions, min_isr_by_topic};
 use super::quorum::{self, QuorumView};
 use super::view::StatusView;
 use super::{certificates, disks, held, leaderless, unserved};
-use crate::cluster::access::Access;
+use crate::cluster::access::ConnectionConfig;
 use crate::cluster::ask::{self, BrokerView, ClusterView, TopicView};
 use crate::cluster::client::Client;
 use crate::cluster::quorum::Quorum;
 use crate::commands::explain::{self, ExplanationView};
-use crate::outcome::{ClientError, Failure};
-use crate::typed::all;
+use crate::outcome::{CliError, ClientError};
+use crate::typed::flatten_lists;
 
 /// How long a broker that answered may then be silent: a status is asked for when things are bad.
-const PATIENCE: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Looks at a cluster once.
 ///
 /// # Errors
 /// When no broker answers, and no controller was named.
-pub async fn look(args: &StatusArgs, access: &Access) -> Result<StatusView, Failure> {
-    match Client::connect(access).await {
+pub async fn collect_status(
+    args: &StatusArgs,
+    conn_config: &ConnectionConfig,
+) -> Result<StatusView, CliError> {
+    match Client::connect(conn_config).await {
         Ok(mut client) => {
-            client.wait_at_most(PATIENCE);
-            Ok(gather(client, args).await)
+            client.set_request_timeout(REQUEST_TIMEOUT);
+            Ok(collect_from_broker(client, args).await)
         }
         Err(error) if args.controllers.is_empty() => Err(error.into()),
-        Err(error) => Ok(without_brokers(args, access, &error).await),
+        Err(error) => Ok(collect_from_controllers(args, conn_config, &error).await),
     }
 }
 
 /// What controllers alone can tell.
-async fn without_brokers(args: &StatusArgs, access: &Access, error: &ClientError) -> StatusView {
-    let quorum = quorum::by_controllers(&access.to(all(&args.controllers))).await;
-    let mut certificates = certificates::Found::here(access);
+async fn collect_from_controllers(
+    args: &StatusArgs,
+    conn_config: &ConnectionConfig,
+    error: &ClientError,
+) -> StatusView {
+    let quorum = quorum::via_controllers(&conn_config.with_brokers(flatten_lists(&args.controllers))).await;
+    let mut certificates = certificates::CertificateInventory::from_client_config(conn_config);
     certificates.add_controllers(&quorum);
     StatusView {
         cluster_id: quorum.cluster_id.clone(),
@@ -48,85 +55,96 @@ async fn without_brokers(args: &StatusArgs, access: &Access, error: &ClientError
         partitions: None,
         unserved: Vec::new(),
         transactions: None,
-        certificates: certificates.views(),
+        certificates: certificates.into_views(),
         explained: None,
         unknown: vec![format!("brokers and partitions: {error}")],
     }
 }
 
 /// What can be asked; a broker without a quorum still tells what it knows.
-async fn gather(mut client: Client, args: &StatusArgs) -> StatusView {
-    let access = client.access().clone();
+async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusView {
+    let conn_config = client.conn_config().clone();
     let mut unknown = Vec::new();
-    let cluster = known("the brokers", ask::cluster(&mut client).await, &mut unknown);
+    let cluster = ok_or_note(
+        "the brokers",
+        ask::describe_cluster(&mut client).await,
+        &mut unknown,
+    );
     if cluster.as_ref().is_some_and(|cluster| !cluster.fenced_listed) {
         unknown.push("fenced brokers are not listed: the broker is too old to be asked for them".to_owned());
     }
     let brokers = cluster.as_ref().map_or(&[][..], |cluster| &cluster.brokers);
-    let one_after_the_other = async {
+    let sequential = async {
         let quorum = quorum(&mut client, args, cluster.as_ref(), &mut unknown).await;
         let partitions = partitions(&mut client, &mut unknown).await;
         let transactions = match &partitions {
-            Some((_, topics)) => held::find(&client, topics, PATIENCE).await,
+            Some((_, topics)) => held::find(&client, topics, REQUEST_TIMEOUT).await,
             None => None,
         };
         (quorum, partitions, transactions)
     };
     let ((quorum, partitions, transactions), disks, mut certificates) = tokio::join!(
-        one_after_the_other,
-        disks::of(brokers, &access),
-        certificates::of(brokers, &access)
+        sequential,
+        disks::describe_all(brokers, &conn_config),
+        certificates::collect(brokers, &conn_config)
     );
     unknown.extend(disks.unknown);
     let (partitions, topics) = partitions.unzip();
     let topics = topics.unwrap_or_default();
-    let unserved = unserved::find(&mut client, brokers, &topics, &disks.found).await;
-    let seen = |mut broker: BrokerView| {
-        broker.answers = disks.answers.get(&broker.id).copied();
+    let offline_logs = unserved::find(&mut client, brokers, &topics, &disks.log_dirs).await;
+    let with_responded = |mut broker: BrokerView| {
+        broker.answers = disks.responded.get(&broker.id).copied();
         broker
     };
     if let Some(quorum) = &quorum {
         certificates.add_controllers(quorum);
     }
-    let explained = explained(args, &access, partitions.as_ref()).await;
+    let explained = explain_problems(args, &conn_config, partitions.as_ref()).await;
     let cluster_id = cluster.as_ref().map(|cluster| cluster.cluster_id.clone());
     StatusView {
         cluster_id,
         quorum,
-        brokers: cluster.map(|cluster| cluster.brokers.into_iter().map(seen).collect()),
-        log_dirs: disks.found,
+        brokers: cluster.map(|cluster| cluster.brokers.into_iter().map(with_responded).collect()),
+        log_dirs: disks.log_dirs,
         partitions,
-        unserved,
+        unserved: offline_logs,
         transactions,
-        certificates: certificates.views(),
+        certificates: certificates.into_views(),
         explained,
         unknown,
     }
 }
 
 /// A status is whole without it: not everybody may ask controllers.
-async fn explained(
+async fn explain_problems(
     args: &StatusArgs,
-    access: &Access,
+    conn_config: &ConnectionConfig,
     partitions: Option<&PartitionsView>,
 ) -> Option<ExplanationView> {
     partitions.filter(|it| {
-        !it.leaderless.is_empty() || it.under_min_in_sync.as_ref().is_some_and(|few| !few.is_empty())
+        !it.leaderless.is_empty()
+            || it
+                .under_min_in_sync
+                .as_ref()
+                .is_some_and(|items| !items.is_empty())
     })?;
-    let asking = async { explain::of_cluster(&Quorum::find(access, all(&args.controllers)).await?).await };
-    tokio::time::timeout(PATIENCE, asking).await.ok()?.ok()
+    let query = async {
+        explain::explain_cluster(&Quorum::discover(conn_config, flatten_lists(&args.controllers)).await?)
+            .await
+    };
+    tokio::time::timeout(REQUEST_TIMEOUT, query).await.ok()?.ok()
 }
 
 async fn partitions(
     client: &mut Client,
     unknown: &mut Vec<String>,
 ) -> Option<(PartitionsView, Vec<TopicView>)> {
-    let topics = known("the partitions", ask::all_topics(client).await, unknown)?;
+    let topics = ok_or_note("the partitions", ask::describe_all_topics(client).await, unknown)?;
     let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
     let configs = ask::topic_configs(client, &names, Some(&[MIN_ISR_CONFIG])).await;
-    let limits = known(MIN_ISR_CONFIG, configs, unknown).map(|configs| limits(&configs));
-    let mut view = judge(&topics, limits.as_ref());
-    leaderless::ask_who_may_lead(client, &mut view.leaderless).await;
+    let min_isrs = ok_or_note(MIN_ISR_CONFIG, configs, unknown).map(|configs| min_isr_by_topic(&configs));
+    let mut view = check_partitions(&topics, min_isrs.as_ref());
+    leaderless::fetch_elr(client, &mut view.leaderless).await;
     Some((view, topics))
 }
 
@@ -137,41 +155,57 @@ async fn quorum(
     cluster: Option<&ClusterView>,
     unknown: &mut Vec<String>,
 ) -> Option<QuorumView> {
-    const WHAT: &str = "the quorum";
+    const ERROR_CONTEXT: &str = "the quorum";
     let brokers = cluster.map_or(&[][..], |cluster| &cluster.brokers);
     if !args.controllers.is_empty() {
-        return Some(quorum::by_controllers(&client.access().to(all(&args.controllers))).await);
+        return Some(
+            quorum::via_controllers(
+                &client
+                    .conn_config()
+                    .with_brokers(flatten_lists(&args.controllers)),
+            )
+            .await,
+        );
     }
-    let mut refused = Vec::new();
+    let mut rejected = Vec::new();
     let cluster_id = cluster.map(|cluster| cluster.cluster_id.as_str());
-    if let Some(Some(view)) = known(WHAT, quorum::by_broker(client, cluster_id).await, &mut refused) {
+    if let Some(Some(view)) = ok_or_note(
+        ERROR_CONTEXT,
+        quorum::via_broker(client, cluster_id).await,
+        &mut rejected,
+    ) {
         return Some(view);
     }
-    let addresses = known(WHAT, ask::controllers(client, brokers).await, &mut refused).flatten();
+    let addresses = ok_or_note(
+        ERROR_CONTEXT,
+        ask::controller_addresses(client, brokers).await,
+        &mut rejected,
+    )
+    .flatten();
     let view = match addresses {
-        Some(addresses) => Some(quorum::by_controllers(&client.access().to(addresses)).await),
+        Some(addresses) => Some(quorum::via_controllers(&client.conn_config().with_brokers(addresses)).await),
         None => None,
     };
-    if view.is_none() && refused.is_empty() {
+    if view.is_none() && rejected.is_empty() {
         let line = "the quorum: brokers neither answer for it nor say where it is; name controllers with --controllers";
-        refused.push(line.to_owned());
+        rejected.push(line.to_owned());
     }
     // Whoever leads now has told everything; why the broker could not is of no use any more.
     if view.as_ref().is_none_or(|view| view.leader.is_none()) {
-        unknown.append(&mut refused);
+        unknown.append(&mut rejected);
     }
     view
 }
 
 /// An answer; none, with a line that says so, where there is none to be had.
-fn known<T>(what: &str, answer: Result<T, Failure>, unknown: &mut Vec<String>) -> Option<T> {
-    let failure = match answer {
-        Ok(answer) => return Some(answer),
-        Err(failure) => failure,
+fn ok_or_note<T>(what: &str, response: Result<T, CliError>, unknown: &mut Vec<String>) -> Option<T> {
+    let error = match response {
+        Ok(response) => return Some(response),
+        Err(error) => error,
     };
-    unknown.push(match failure {
-        Failure::Client(ClientError::NotServed { .. }) => failure.to_string(),
-        _ => format!("{what}: {failure}"),
+    unknown.push(match error {
+        CliError::Client(ClientError::UnsupportedApi { .. }) => error.to_string(),
+        _ => format!("{what}: {error}"),
     });
     None
 }

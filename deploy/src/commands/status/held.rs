@@ -9,142 +9,162 @@ use wire::ApiKey;
 
 use crate::cluster::ask::TopicView;
 use crate::cluster::client::Client;
-use crate::cluster::transactions::Brokers;
-use crate::cluster::transactions::holds::{self, Hold, Holds, Partition};
-use crate::cluster::transactions::verdict::{self, Verdict};
-use crate::commands::transaction::ending::{Ending, release_command};
-use crate::terminal::printable;
+use crate::cluster::transactions::BrokerFanOut;
+use crate::cluster::transactions::holds::{self, OpenTransaction, OpenTransactions, TopicPartition};
+use crate::cluster::transactions::verdict::{self, HangingStatus};
+use crate::commands::transaction::ending::{TransactionOutcome, abort_command};
+use crate::terminal::escape_control;
 use crate::terminal::table::table;
-use crate::terminal::times::spanned;
+use crate::terminal::times::format_duration;
 
 /// From which age on a transaction is shown. Kafka Streams commits every 100 ms, and gives up after 10 s.
-const LONG_MS: i64 = 5000;
+const LONG_RUNNING_MS: i64 = 5000;
 
 /// Where no coordinator tells an age, what still holds a partition after this time is shown. The time of a record will not do:
 /// its producer may have copied it from an old one.
-const LOOKED_AGAIN_AFTER: Duration = Duration::from_secs(1);
+const RECHECK_DELAY: Duration = Duration::from_secs(1);
 
 /// The first of many; the rest would push everything else off the screen.
-const SHOWN: usize = 20;
+const SHOWN_MAX: usize = 20;
 
 /// What readers wait for.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct HeldView {
+pub struct BlockingTransactionsView {
     /// Those that hang first, then the oldest.
-    pub open: Vec<Held>,
+    pub open: Vec<BlockingTransaction>,
     /// Where the leader does not say who holds them up.
-    pub unexplained: Vec<Unexplained>,
+    pub unexplained: Vec<BlockedPartition>,
     /// When this was seen, in ms since 1970.
     pub seen_ms: i64,
 }
 
 /// A transaction in one partition.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Held {
+pub struct BlockingTransaction {
     #[serde(flatten)]
-    hold: Hold,
+    hold: OpenTransaction,
     transactional_id: Option<String>,
     /// Its start; where no coordinator tells that, its last record.
     since_ms: Option<i64>,
-    ends: Ending,
+    ends: TransactionOutcome,
 }
 
 /// A partition that somebody holds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Unexplained {
+pub struct BlockedPartition {
     #[serde(flatten)]
-    at: Partition,
+    at: TopicPartition,
     start_offset: i64,
     why: String,
 }
 
 /// Asks the leaders of these topics; nothing where brokers cannot tell of transactions. Leaders that are missing or silent
 /// are passed over: the rest of the status names them.
-pub async fn find(client: &Client, topics: &[TopicView], patience: Duration) -> Option<HeldView> {
-    client.version(ApiKey::DescribeProducers, 0)?;
-    let access = client.access().to(vec![client.address().clone()]);
-    let mut brokers = Brokers::connect(&access, patience).await.ok()?;
-    let holds = holds::search(&mut brokers, topics).await;
-    let unexplained = unexplained(&holds);
-    let judged = verdict::on(&mut brokers, holds.found).await;
+pub async fn find(
+    client: &Client,
+    topics: &[TopicView],
+    timeout: Duration,
+) -> Option<BlockingTransactionsView> {
+    client.usable_version(ApiKey::DescribeProducers, 0)?;
+    let conn_config = client.conn_config().with_brokers(vec![client.address().clone()]);
+    let mut brokers = BrokerFanOut::connect(&conn_config, timeout).await.ok()?;
+    let open_txns = holds::find_blocking(&mut brokers, topics).await;
+    let unexplained = blocked_partitions(&open_txns);
+    let checked = verdict::classify(&mut brokers, open_txns.found).await;
     let seen_ms = OsClock::new().wall().0;
-    let mut view = HeldView {
-        open: worth_showing(judged, seen_ms),
+    let mut view = BlockingTransactionsView {
+        open: long_running_or_hanging(checked, seen_ms),
         unexplained,
         seen_ms,
     };
-    if !view.unexplained.is_empty() || view.open.iter().any(Held::is_unsure) {
-        tokio::time::sleep(LOOKED_AGAIN_AFTER).await;
-        view.drop_passing(&holds::search(&mut brokers, topics).await);
+    if !view.unexplained.is_empty() || view.open.iter().any(BlockingTransaction::is_undetermined) {
+        tokio::time::sleep(RECHECK_DELAY).await;
+        view.drop_transient(&holds::find_blocking(&mut brokers, topics).await);
     }
     Some(view)
 }
 
-fn unexplained(holds: &Holds) -> Vec<Unexplained> {
-    let gaps = holds.gaps.iter();
-    gaps.filter_map(|(at, gap)| {
-        Some(Unexplained {
-            start_offset: gap.held_from?,
-            at: at.clone(),
-            why: gap.why.clone(),
+fn blocked_partitions(open_txns: &OpenTransactions) -> Vec<BlockedPartition> {
+    let failures = open_txns.failures.iter();
+    failures
+        .filter_map(|(at, failure)| {
+            Some(BlockedPartition {
+                start_offset: failure.blocked_from?,
+                at: at.clone(),
+                why: failure.reason.clone(),
+            })
         })
-    })
-    .collect()
+        .collect()
 }
 
-fn worth_showing(judged: Vec<(Hold, Verdict)>, now_ms: i64) -> Vec<Held> {
-    let held = |(hold, verdict): (Hold, Verdict)| {
-        let (transactional_id, since_ms, ends) = match verdict {
-            Verdict::Known(known) => (Some(known.id.clone()), known.started_ms, Ending::of(&known)?),
-            Verdict::Unsure(why) => (None, hold.last_written_ms, Ending::Unknown { why }),
-            Verdict::Hanging(id) => {
-                let command = release_command(&hold);
-                (id, hold.last_written_ms, Ending::Nobody { command })
+fn long_running_or_hanging(
+    checked: Vec<(OpenTransaction, HangingStatus)>,
+    now_ms: i64,
+) -> Vec<BlockingTransaction> {
+    let blocking = |(txn, status): (OpenTransaction, HangingStatus)| {
+        let (transactional_id, since_ms, ends) = match status {
+            HangingStatus::Tracked(known) => (
+                Some(known.id.clone()),
+                known.started_ms,
+                TransactionOutcome::from_description(&known)?,
+            ),
+            HangingStatus::Undetermined(reason) => (
+                None,
+                txn.last_written_ms,
+                TransactionOutcome::Unknown { why: reason },
+            ),
+            HangingStatus::Hanging(id) => {
+                let command = abort_command(&txn);
+                (id, txn.last_written_ms, TransactionOutcome::Nobody { command })
             }
         };
-        Some(Held {
-            hold,
+        Some(BlockingTransaction {
+            hold: txn,
             transactional_id,
             since_ms,
             ends,
         })
     };
-    let is_old = |one: &Held| one.since_ms.is_none_or(|since| LONG_MS <= now_ms - since);
-    let mut shown: Vec<Held> = judged.into_iter().filter_map(held).collect();
-    shown.retain(|one| one.hangs() || is_old(one));
-    shown.sort_by_key(|one| (!one.hangs(), one.since_ms));
-    shown
+    let is_old = |item: &BlockingTransaction| {
+        item.since_ms
+            .is_none_or(|since| LONG_RUNNING_MS <= now_ms - since)
+    };
+    let mut displayed: Vec<BlockingTransaction> = checked.into_iter().filter_map(blocking).collect();
+    displayed.retain(|item| item.is_hanging() || is_old(item));
+    displayed.sort_by_key(|item| (!item.is_hanging(), item.since_ms));
+    displayed
 }
 
-impl Held {
-    const fn hangs(&self) -> bool {
-        matches!(self.ends, Ending::Nobody { .. })
+impl BlockingTransaction {
+    const fn is_hanging(&self) -> bool {
+        matches!(self.ends, TransactionOutcome::Nobody { .. })
     }
 
-    const fn is_unsure(&self) -> bool {
-        matches!(self.ends, Ending::Unknown { .. })
+    const fn is_undetermined(&self) -> bool {
+        matches!(self.ends, TransactionOutcome::Unknown { .. })
     }
 }
 
-impl HeldView {
+impl BlockingTransactionsView {
     /// Of what has no sure age, keeps what is still there `later`.
-    fn drop_passing(&mut self, later: &Holds) {
-        (self.open).retain(|one| !one.is_unsure() || later.found.iter().any(|hold| hold.is_same(&one.hold)));
-        let held_from = |at: &Partition| later.gaps.get(at)?.held_from;
-        (self.unexplained).retain(|one| held_from(&one.at) == Some(one.start_offset));
+    fn drop_transient(&mut self, later: &OpenTransactions) {
+        (self.open)
+            .retain(|item| !item.is_undetermined() || later.found.iter().any(|txn| txn.is_same(&item.hold)));
+        let blocked_from = |at: &TopicPartition| later.failures.get(at)?.blocked_from;
+        (self.unexplained).retain(|item| blocked_from(&item.at) == Some(item.start_offset));
     }
 
     /// What is wrong, one line each.
-    pub fn troubles(&self) -> impl Iterator<Item = String> {
+    pub fn problems(&self) -> impl Iterator<Item = String> {
         self.open
             .iter()
-            .filter(|one| one.hangs())
-            .map(|Held { hold, .. }| {
+            .filter(|item| item.is_hanging())
+            .map(|BlockingTransaction { hold: txn, .. }| {
                 format!(
                     "{}: a transaction of producer {} hangs; `{}` ends it",
-                    hold.at,
-                    hold.producer_id,
-                    release_command(hold)
+                    txn.at,
+                    txn.producer_id,
+                    abort_command(txn)
                 )
             })
     }
@@ -152,18 +172,18 @@ impl HeldView {
     /// For people; none where nobody waits.
     pub fn lines(&self) -> Vec<String> {
         let dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
-        let row = |one: &Held| {
+        let row = |item: &BlockingTransaction| {
             vec![
-                one.hold.at.to_string(),
-                one.hold.start_offset.to_string(),
-                one.hold.waiting.to_string(),
-                one.hold.producer_id.to_string(),
-                dash(one.transactional_id.as_deref().map(printable)),
-                dash(one.since_ms.map(|since| spanned(self.seen_ms - since))),
-                one.ends.words(self.seen_ms),
+                item.hold.at.to_string(),
+                item.hold.start_offset.to_string(),
+                item.hold.waiting.to_string(),
+                item.hold.producer_id.to_string(),
+                dash(item.transactional_id.as_deref().map(escape_control)),
+                dash(item.since_ms.map(|since| format_duration(self.seen_ms - since))),
+                item.ends.describe(self.seen_ms),
             ]
         };
-        let rows: Vec<_> = self.open.iter().take(SHOWN).map(row).collect();
+        let rows: Vec<_> = self.open.iter().take(SHOWN_MAX).map(row).collect();
         let heading = [
             "partition",
             "from offset",
@@ -178,17 +198,18 @@ impl HeldView {
         } else {
             table(&heading, &rows)
         };
-        let unexplained = |Unexplained {
+        let unexplained = |BlockedPartition {
                                at,
                                start_offset,
-                               why,
-                           }: &Unexplained| {
-            format!("{at} from offset {start_offset}, by whom is unknown: {why}")
+                               why: reason,
+                           }: &BlockedPartition| {
+            format!("{at} from offset {start_offset}, by whom is unknown: {reason}")
         };
-        lines.extend(self.unexplained.iter().take(SHOWN).map(unexplained));
-        let rest = self.open.len().saturating_sub(SHOWN) + self.unexplained.len().saturating_sub(SHOWN);
+        lines.extend(self.unexplained.iter().take(SHOWN_MAX).map(unexplained));
+        let rest =
+            self.open.len().saturating_sub(SHOWN_MAX) + self.unexplained.len().saturating_sub(SHOWN_MAX);
         lines.extend((0 < rest).then(|| format!("and {rest} more; --json shows all")));
-        lines.extend(self.troubles().take(SHOWN));
+        lines.extend(self.problems().take(SHOWN_MAX));
         if lines.is_empty() {
             return lines;
         }
@@ -206,11 +227,11 @@ impl HeldView {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::transactions::verdict::examples::{billing, hold};
+    use crate::cluster::transactions::verdict::examples::{billing, open_txn};
 
-    fn seen(judged: Vec<(Hold, Verdict)>, seen_ms: i64) -> HeldView {
-        HeldView {
-            open: worth_showing(judged, seen_ms),
+    fn seen(checked: Vec<(OpenTransaction, HangingStatus)>, seen_ms: i64) -> BlockingTransactionsView {
+        BlockingTransactionsView {
+            open: long_running_or_hanging(checked, seen_ms),
             unexplained: Vec::new(),
             seen_ms,
         }
@@ -218,16 +239,19 @@ mod tests {
 
     #[test]
     fn a_short_transaction_is_not_shown() {
-        let judged = vec![
-            (hold(5), Verdict::Known(billing("Ongoing", &[0]))),
-            (hold(6), Verdict::Unsure("moving".to_owned())),
+        let checked = vec![
+            (open_txn(5), HangingStatus::Tracked(billing("Ongoing", &[0]))),
+            (open_txn(6), HangingStatus::Undetermined("moving".to_owned())),
         ];
-        assert_eq!(seen(judged, 5999).lines(), [""; 0]);
+        assert_eq!(seen(checked, 5999).lines(), [""; 0]);
     }
 
     #[test]
     fn a_long_transaction_is_shown_and_not_wrong() {
-        let view = seen(vec![(hold(5), Verdict::Known(billing("Ongoing", &[0])))], 6000);
+        let view = seen(
+            vec![(open_txn(5), HangingStatus::Tracked(billing("Ongoing", &[0])))],
+            6000,
+        );
         assert_eq!(
             view.lines(),
             [
@@ -238,29 +262,32 @@ mod tests {
                  timeout at 1970-01-01T00:01:01Z (in 55 s)",
             ]
         );
-        assert_eq!(view.troubles().count(), 0);
+        assert_eq!(view.problems().count(), 0);
     }
 
     #[test]
     fn a_short_transaction_with_old_records_is_not_shown_to_who_may_not_see_its_id() {
-        let hidden = |offset| (hold(offset), Verdict::Unsure("hidden".to_owned()));
+        let hidden = |offset| (open_txn(offset), HangingStatus::Undetermined("hidden".to_owned()));
         let mut view = seen(vec![hidden(5), hidden(6)], 900_000);
-        view.drop_passing(&Holds {
-            found: vec![hold(6), hold(9)],
+        view.drop_transient(&OpenTransactions {
+            found: vec![open_txn(6), open_txn(9)],
             ..Default::default()
         });
         assert_eq!(
-            Vec::from_iter(view.open.iter().map(|one| one.hold.start_offset)),
+            Vec::from_iter(view.open.iter().map(|item| item.hold.start_offset)),
             [6]
         );
     }
 
     #[test]
     fn only_what_surely_hangs_is_wrong_however_young_it_is() {
-        let unsure = seen(vec![(hold(5), Verdict::Unsure("moving".to_owned()))], 900_000);
-        assert_eq!((unsure.open.len(), unsure.troubles().count()), (1, 0));
+        let unsure = seen(
+            vec![(open_txn(5), HangingStatus::Undetermined("moving".to_owned()))],
+            900_000,
+        );
+        assert_eq!((unsure.open.len(), unsure.problems().count()), (1, 0));
         assert_eq!(
-            Vec::from_iter(seen(vec![(hold(5), Verdict::Hanging(None))], 2000).troubles()),
+            Vec::from_iter(seen(vec![(open_txn(5), HangingStatus::Hanging(None))], 2000).problems()),
             [
                 "orders-0: a transaction of producer 7 hangs; `millrace transaction abort --topic orders --partition 0 \
               --start-offset 5 --execute` ends it"

@@ -2,134 +2,134 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::partitions::PartitionTrouble;
+use super::partitions::UnhealthyPartition;
 use crate::cluster::ask::{self, PartitionView};
 use crate::cluster::client::Client;
-use crate::terminal::table::numbers;
+use crate::terminal::table::format_ids;
 
 /// How many partitions a line names, and how many lines there are at most.
-const NAMED: usize = 5;
-const LINES: usize = 10;
+const LISTED_MAX: usize = 5;
+const LINES_MAX: usize = 10;
 
 /// What gives a partition a leader again.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-enum Step {
+enum Remedy {
     /// One of these may lead and is there.
     Wait(Vec<i32>),
     /// Each of these has all that is committed, and all of them are away.
-    BringBack(Vec<i32>),
+    Restore(Vec<i32>),
     /// These are away and may have it; nobody is known to have it.
-    Try(Vec<i32>),
+    TryRestore(Vec<i32>),
     /// Who has it could not be asked.
-    AskAgain,
+    Unknown,
     /// Nobody is known to have it, in this topic.
-    GiveUp(String),
+    UncleanElection(String),
 }
 
 /// Asks who may lead. A partition that has a leader by now is in no trouble any more; what cannot be asked, as of a topic
 /// that is gone by now, stays unknown.
-pub async fn ask_who_may_lead(client: &mut Client, leaderless: &mut Vec<PartitionTrouble>) {
-    let names: BTreeSet<String> = leaderless.iter().map(|one| one.topic.clone()).collect();
+pub async fn fetch_elr(client: &mut Client, leaderless: &mut Vec<UnhealthyPartition>) {
+    let names: BTreeSet<String> = leaderless.iter().map(|item| item.topic.clone()).collect();
     let names: Vec<String> = names.into_iter().collect();
     if names.is_empty() {
         return;
     }
-    let Ok(topics) = ask::topics(client, &names).await else {
+    let Ok(topics) = ask::describe_topics(client, &names).await else {
         return;
     };
     let known: BTreeMap<(&str, i32), &PartitionView> = topics
         .iter()
-        .flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
-        .map(|(topic, one)| ((topic.name.as_str(), one.partition), one))
+        .flat_map(|topic| topic.partitions.iter().map(move |item| (topic, item)))
+        .map(|(topic, item)| ((topic.name.as_str(), item.partition), item))
         .collect();
-    leaderless.retain_mut(|one| match known.get(&(one.topic.as_str(), one.partition)) {
-        Some(known) => still_leaderless(one, known),
+    leaderless.retain_mut(|item| match known.get(&(item.topic.as_str(), item.partition)) {
+        Some(known) => still_leaderless(item, known),
         None => true,
     });
 }
 
 /// Takes the later answer as a whole: what two answers say together may never have been so.
-fn still_leaderless(one: &mut PartitionTrouble, known: &PartitionView) -> bool {
-    one.in_sync.clone_from(&known.in_sync);
-    one.offline.clone_from(&known.offline);
-    one.eligible.clone_from(&known.eligible_leaders);
-    one.last_leaders.clone_from(&known.last_known_leaders);
+fn still_leaderless(item: &mut UnhealthyPartition, known: &PartitionView) -> bool {
+    item.in_sync.clone_from(&known.in_sync);
+    item.offline.clone_from(&known.offline);
+    item.eligible.clone_from(&known.eligible_leaders);
+    item.last_leaders.clone_from(&known.last_known_leaders);
     known.leader.is_none()
 }
 
 /// What to do, one line for each kind of trouble.
-pub fn next_steps(leaderless: &[PartitionTrouble]) -> Vec<String> {
-    let mut by_step: BTreeMap<Step, Vec<String>> = BTreeMap::new();
-    for one in leaderless {
-        let name = format!("{}-{}", one.topic, one.partition);
-        by_step.entry(step(one)).or_default().push(name);
+pub fn next_steps(leaderless: &[UnhealthyPartition]) -> Vec<String> {
+    let mut by_remedy: BTreeMap<Remedy, Vec<String>> = BTreeMap::new();
+    for item in leaderless {
+        let name = format!("{}-{}", item.topic, item.partition);
+        by_remedy.entry(remedy_for(item)).or_default().push(name);
     }
-    let steps = by_step.iter().take(LINES);
-    let mut lines: Vec<String> = steps
-        .map(|(step, names)| format!("{}: {}", named(names), said(step)))
+    let remedies = by_remedy.iter().take(LINES_MAX);
+    let mut lines: Vec<String> = remedies
+        .map(|(remedy, names)| format!("{}: {}", format_names(names), describe_remedy(remedy)))
         .collect();
-    let rest = by_step.len().saturating_sub(LINES);
+    let rest = by_remedy.len().saturating_sub(LINES_MAX);
     lines.extend((0 < rest).then(|| format!("and {rest} more such lines")));
     lines
 }
 
-fn step(one: &PartitionTrouble) -> Step {
-    let away = |ids: &[i32]| -> Vec<i32> {
-        let away = ids.iter().filter(|id| one.offline.contains(id));
-        away.copied().collect()
+fn remedy_for(item: &UnhealthyPartition) -> Remedy {
+    let offline = |ids: &[i32]| -> Vec<i32> {
+        let offline = ids.iter().filter(|id| item.offline.contains(id));
+        offline.copied().collect()
     };
     // Without eligible replicas in the cluster the last in-sync one stays in the set.
-    let complete = match one.in_sync.is_empty() {
-        true => one.eligible.clone().unwrap_or_default(),
-        false => one.in_sync.clone(),
+    let complete = match item.in_sync.is_empty() {
+        true => item.eligible.clone().unwrap_or_default(),
+        false => item.in_sync.clone(),
     };
     let sorted = |mut ids: Vec<i32>| {
         // The same brokers in another order are the same step.
         ids.sort_unstable();
         ids
     };
-    let (missing, there): (Vec<i32>, Vec<i32>) =
-        sorted(complete).iter().partition(|id| one.offline.contains(id));
-    if !there.is_empty() {
-        return Step::Wait(there);
+    let (missing, present): (Vec<i32>, Vec<i32>) =
+        sorted(complete).iter().partition(|id| item.offline.contains(id));
+    if !present.is_empty() {
+        return Remedy::Wait(present);
     }
     if !missing.is_empty() {
-        return Step::BringBack(missing);
+        return Remedy::Restore(missing);
     }
-    let perhaps = sorted(away(one.last_leaders.as_ref().unwrap_or(&one.replicas)));
-    match (perhaps.is_empty(), &one.eligible) {
-        (false, _) => Step::Try(perhaps),
-        (true, Some(_)) => Step::GiveUp(one.topic.clone()),
-        (true, None) => Step::AskAgain,
+    let candidates = sorted(offline(item.last_leaders.as_ref().unwrap_or(&item.replicas)));
+    match (candidates.is_empty(), &item.eligible) {
+        (false, _) => Remedy::TryRestore(candidates),
+        (true, Some(_)) => Remedy::UncleanElection(item.topic.clone()),
+        (true, None) => Remedy::Unknown,
     }
 }
 
-fn named(names: &[String]) -> String {
-    let rest = names.len().saturating_sub(NAMED);
-    let shown = names[..names.len() - rest].join(", ");
+fn format_names(names: &[String]) -> String {
+    let rest = names.len().saturating_sub(LISTED_MAX);
+    let displayed = names[..names.len() - rest].join(", ");
     match rest {
-        0 => shown,
-        _ => format!("{shown} and {rest} more"),
+        0 => displayed,
+        _ => format!("{displayed} and {rest} more"),
     }
 }
 
-fn said(step: &Step) -> String {
+fn describe_remedy(remedy: &Remedy) -> String {
     let brokers = |ids: &[i32]| match ids {
-        [one] => format!("broker {one}"),
-        many => format!("one of the brokers {}", numbers(many)),
+        [item] => format!("broker {item}"),
+        many => format!("one of the brokers {}", format_ids(many)),
     };
-    match step {
-        Step::Wait(ids) => format!("{} may lead; look again in a moment", brokers(ids)),
-        Step::BringBack(ids) => format!(
+    match remedy {
+        Remedy::Wait(ids) => format!("{} may lead; look again in a moment", brokers(ids)),
+        Remedy::Restore(ids) => format!(
             "bring back {} or its log directory: all that is committed is there",
             brokers(ids)
         ),
-        Step::Try(ids) => format!(
+        Remedy::TryRestore(ids) => format!(
             "bring back {} or its log directory: what is committed may be there",
             brokers(ids)
         ),
-        Step::AskAgain => "it is not known who may lead; look again in a moment".to_owned(),
-        Step::GiveUp(topic) => format!(
+        Remedy::Unknown => "it is not known who may lead; look again in a moment".to_owned(),
+        Remedy::UncleanElection(topic) => format!(
             "no broker is known to have all that is committed. Where a disk was replaced, put back the one with the data and \
              restart its broker. Then `millrace partition recover {topic}-N --preview` shows which log would go on, and \
              what is lost with it; --execute elects it. `millrace config set topic:{topic} \
@@ -143,47 +143,48 @@ fn said(step: &Step) -> String {
 mod tests {
     use super::*;
 
-    fn orders(
-        partition: i32,
-        offline: &[i32],
-        in_sync: &[i32],
-        eligible: Option<&[i32]>,
-    ) -> PartitionTrouble {
-        PartitionTrouble {
+    fn orders(partition: i32, offline: &[i32], isr: &[i32], elr: Option<&[i32]>) -> UnhealthyPartition {
+        UnhealthyPartition {
             topic: "orders".to_owned(),
             partition,
             replicas: vec![1, 2, 3],
-            in_sync: in_sync.to_vec(),
+            in_sync: isr.to_vec(),
             min_in_sync: None,
             offline: offline.to_vec(),
-            eligible: eligible.map(<[i32]>::to_vec),
+            eligible: elr.map(<[i32]>::to_vec),
             last_leaders: None,
         }
     }
 
     #[test]
     fn whoever_has_all_that_is_committed_is_to_be_brought_back() {
-        let eligible = [
+        let elr = [
             orders(0, &[1, 2], &[], Some(&[2])),
             orders(1, &[1, 2], &[], Some(&[2])),
         ];
         assert_eq!(
-            next_steps(&eligible),
+            next_steps(&elr),
             ["orders-0, orders-1: bring back broker 2 or its log directory: all that is committed is there"]
         );
         // As in a cluster without eligible replicas.
-        assert_eq!(step(&orders(0, &[1, 2], &[1], None)), Step::BringBack(vec![1]));
-        assert_eq!(step(&orders(0, &[1], &[], Some(&[1, 2]))), Step::Wait(vec![2]));
+        assert_eq!(
+            remedy_for(&orders(0, &[1, 2], &[1], None)),
+            Remedy::Restore(vec![1])
+        );
+        assert_eq!(
+            remedy_for(&orders(0, &[1], &[], Some(&[1, 2]))),
+            Remedy::Wait(vec![2])
+        );
     }
 
     #[test]
     fn the_last_leader_is_tried_where_nobody_is_known_to_have_everything() {
-        let mut one = orders(0, &[1, 2], &[], Some(&[]));
-        one.last_leaders = Some(vec![1]);
-        assert_eq!(step(&one), Step::Try(vec![1]));
+        let mut item = orders(0, &[1, 2], &[], Some(&[]));
+        item.last_leaders = Some(vec![1]);
+        assert_eq!(remedy_for(&item), Remedy::TryRestore(vec![1]));
         assert_eq!(
-            step(&orders(0, &[1, 2], &[], None)),
-            Step::Try(vec![1, 2]),
+            remedy_for(&orders(0, &[1, 2], &[], None)),
+            Remedy::TryRestore(vec![1, 2]),
             "nobody was asked"
         );
     }
@@ -195,22 +196,25 @@ mod tests {
             orders(1, &[2, 3], &[], Some(&[3, 2])),
         ];
         assert_eq!(next_steps(&complete).len(), 1, "{:?}", next_steps(&complete));
-        let mut perhaps = [
+        let mut candidates = [
             orders(0, &[2, 3], &[], Some(&[])),
             orders(1, &[2, 3], &[], Some(&[])),
         ];
-        perhaps[1].replicas = vec![1, 3, 2];
-        assert_eq!(next_steps(&perhaps).len(), 1, "{:?}", next_steps(&perhaps));
-        assert_eq!(step(&orders(0, &[], &[3, 2], None)), Step::Wait(vec![2, 3]));
+        candidates[1].replicas = vec![1, 3, 2];
+        assert_eq!(next_steps(&candidates).len(), 1, "{:?}", next_steps(&candidates));
+        assert_eq!(
+            remedy_for(&orders(0, &[], &[3, 2], None)),
+            Remedy::Wait(vec![2, 3])
+        );
     }
 
     /// What could not be asked is not known to be nobody: that would be told with a way to lose data.
     #[test]
     fn where_it_could_not_be_asked_who_may_lead_nothing_is_given_up() {
-        assert_eq!(step(&orders(0, &[], &[], None)), Step::AskAgain);
-        let mut one = orders(0, &[], &[], Some(&[]));
-        one.last_leaders = Some(vec![]);
-        assert_eq!(step(&one), Step::GiveUp("orders".to_owned()));
+        assert_eq!(remedy_for(&orders(0, &[], &[], None)), Remedy::Unknown);
+        let mut item = orders(0, &[], &[], Some(&[]));
+        item.last_leaders = Some(vec![]);
+        assert_eq!(remedy_for(&item), Remedy::UncleanElection("orders".to_owned()));
     }
 
     #[test]
@@ -225,18 +229,18 @@ mod tests {
             eligible_leaders: Some(vec![]),
             last_known_leaders: Some(vec![]),
         };
-        let mut one = orders(0, &[1], &[], Some(&[2]));
-        assert!(!still_leaderless(&mut one, &view(Some(2))));
-        assert!(still_leaderless(&mut one, &view(None)));
-        assert_eq!((one.in_sync, one.offline), (vec![2], vec![3]), "of one answer");
+        let mut item = orders(0, &[1], &[], Some(&[2]));
+        assert!(!still_leaderless(&mut item, &view(Some(2))));
+        assert!(still_leaderless(&mut item, &view(None)));
+        assert_eq!((item.in_sync, item.offline), (vec![2], vec![3]), "of one answer");
     }
 
     /// An empty disk had taken the place of the one with the data. That one was put back, and nothing said what to do.
     #[test]
     fn where_everybody_is_there_and_nobody_may_lead_the_last_way_is_told_with_its_price() {
-        let mut one = orders(3, &[], &[], Some(&[]));
-        one.last_leaders = Some(vec![]);
-        let lines = next_steps(&[one]);
+        let mut item = orders(3, &[], &[], Some(&[]));
+        item.last_leaders = Some(vec![]);
+        let lines = next_steps(&[item]);
         assert_eq!(lines.len(), 1);
         for part in [
             "orders-3: no broker is known",
@@ -257,7 +261,7 @@ mod tests {
             next_steps(&many)[0].starts_with("orders-0, orders-1, orders-2, orders-3, orders-4 and 3 more: ")
         );
         let topics: Vec<_> = (0..12)
-            .map(|at| PartitionTrouble {
+            .map(|at| UnhealthyPartition {
                 topic: format!("t{at}"),
                 ..orders(0, &[], &[], Some(&[]))
             })

@@ -4,13 +4,13 @@ use metadata::feature::MIN_ISR_CONFIG;
 
 use super::certificates::CertificateView;
 use super::disks::LogDirView;
-use super::held::HeldView;
+use super::held::BlockingTransactionsView;
 use super::leaderless;
-use super::partitions::{PartitionTrouble, PartitionsView};
+use super::partitions::{PartitionsView, UnhealthyPartition};
 use super::quorum::{ControllerView, QuorumView};
-use super::view::{StatusView, leadership};
+use super::view::{StatusView, no_leader_verb};
 use crate::cluster::ask::BrokerView;
-use crate::terminal::table::{numbers, table};
+use crate::terminal::table::{format_ids, table};
 
 /// The state of a cluster for people.
 pub fn lines(view: &StatusView) -> Vec<String> {
@@ -25,13 +25,13 @@ pub fn lines(view: &StatusView) -> Vec<String> {
         lines.push("  how it came to that; `millrace explain` says more:".to_owned());
         lines.extend(explained.cause_lines());
     }
-    let mut of_logs: Vec<String> = view.unserved.iter().map(|one| one.trouble()).collect();
-    of_logs.extend(view.log_dirs.iter().flat_map(LogDirView::troubles_of_logs));
-    if !of_logs.is_empty() {
+    let mut log_problems: Vec<String> = view.unserved.iter().map(|item| item.problem()).collect();
+    log_problems.extend(view.log_dirs.iter().flat_map(LogDirView::log_problems));
+    if !log_problems.is_empty() {
         lines.push(String::new());
     }
-    lines.extend(indented(&of_logs));
-    lines.extend(view.transactions.iter().flat_map(HeldView::lines));
+    lines.extend(indented(&log_problems));
+    lines.extend(view.transactions.iter().flat_map(BlockingTransactionsView::lines));
     lines.extend(certificate_lines(&view.certificates));
     if !view.unknown.is_empty() {
         lines.push(String::new());
@@ -44,28 +44,28 @@ fn broker_lines(brokers: Option<&[BrokerView]>, log_dirs: &[LogDirView]) -> Vec<
     let Some(brokers) = brokers else {
         return vec!["brokers: unknown".to_owned()];
     };
-    let broker = |one: &BrokerView| {
+    let broker = |item: &BrokerView| {
         // Who was killed stays unfenced until its session lapses.
-        let state = match (one.fenced, one.answers) {
+        let state = match (item.fenced, item.answers) {
             (true, _) => "fenced",
             (false, Some(false)) => "unfenced, does not answer",
             (false, _) => "unfenced",
         };
-        let rack = one.rack.clone().unwrap_or_else(|| "-".to_owned());
-        let mut own: Vec<&LogDirView> = log_dirs.iter().filter(|dir| dir.broker == one.id).collect();
+        let rack = item.rack.clone().unwrap_or_else(|| "-".to_owned());
+        let mut own: Vec<&LogDirView> = log_dirs.iter().filter(|dir| dir.broker == item.id).collect();
         // Of several the worst one: whoever has room elsewhere cannot use it for what lies there.
         own.sort_by_key(|dir| (dir.offline.is_none(), dir.usable_bytes));
         let offline = own.iter().filter(|dir| dir.offline.is_some()).count();
-        let room = match own.first() {
+        let space = match own.first() {
             Some(_) if 0 < offline && 1 < own.len() => format!("{offline} of {} offline", own.len()),
-            Some(worst) => worst.room(),
+            Some(worst) => worst.space_text(),
             None => "-".to_owned(),
         };
         vec![
-            one.id.to_string(),
+            item.id.to_string(),
             state.to_owned(),
-            one.endpoint.clone(),
-            room,
+            item.endpoint.clone(),
+            space,
             rack,
         ]
     };
@@ -82,17 +82,20 @@ fn partition_lines(partitions: Option<&PartitionsView>) -> Vec<String> {
     let Some(partitions) = partitions else {
         return vec!["partitions: unknown".to_owned()];
     };
-    let under = partitions.under_min_in_sync.as_deref();
+    let under_min_isr = partitions.under_min_in_sync.as_deref();
     let mut lines = vec![format!(
         "partitions: {}, without a leader {}, under {MIN_ISR_CONFIG} {}, not on all replicas {}",
         partitions.count,
         partitions.leaderless.len(),
-        under.map_or_else(|| "unknown".to_owned(), |few| few.len().to_string()),
+        under_min_isr.map_or_else(|| "unknown".to_owned(), |items| items.len().to_string()),
         partitions.under_replicated,
     )];
-    lines.extend(trouble_lines("without a leader", &partitions.leaderless));
+    lines.extend(problem_lines("without a leader", &partitions.leaderless));
     lines.extend(indented(&leaderless::next_steps(&partitions.leaderless)));
-    lines.extend(trouble_lines("too few in sync", under.unwrap_or_default()));
+    lines.extend(problem_lines(
+        "too few in sync",
+        under_min_isr.unwrap_or_default(),
+    ));
     lines
 }
 
@@ -101,7 +104,13 @@ fn certificate_lines(certificates: &[CertificateView]) -> Vec<String> {
         return Vec::new();
     }
     let text = |subject: Option<&String>| subject.map_or_else(|| "-".to_owned(), String::clone);
-    let row = |one: &CertificateView| vec![text(one.subject.as_ref()), one.end(), one.of.join(", ")];
+    let row = |item: &CertificateView| {
+        vec![
+            text(item.subject.as_ref()),
+            item.expiry_text(),
+            item.of.join(", "),
+        ]
+    };
     let rows: Vec<_> = certificates.iter().map(row).collect();
     let mut lines = vec![String::new(), format!("certificates: {}", certificates.len())];
     lines.extend(indented(&table(&["subject", "end", "of"], &rows)));
@@ -114,23 +123,23 @@ fn quorum_lines(quorum: Option<&QuorumView>) -> Vec<String> {
     };
     let text = |number: Option<String>| number.unwrap_or_else(|| "-".to_owned());
     let leader = quorum.leader.map_or_else(
-        || format!("no controller {}", leadership(quorum)),
+        || format!("no controller {}", no_leader_verb(quorum)),
         |leader| format!("controller {leader} leads"),
     );
     let term = quorum
         .term
         .map_or_else(String::new, |term| format!(", term {term}"));
-    let row = |one: &ControllerView| {
-        let state = one.quarantine.as_ref().map_or_else(
-            || one.state.clone(),
-            |why| format!("{}, reads only: {why}", one.state),
+    let row = |item: &ControllerView| {
+        let state = item.quarantine.as_ref().map_or_else(
+            || item.state.clone(),
+            |reason| format!("{}, reads only: {reason}", item.state),
         );
         vec![
-            text(one.id.map(|id| id.to_string())),
-            text(one.address.clone()),
-            text(one.log_end.map(|end| end.to_string())),
-            text(one.lag.map(|lag| lag.to_string())),
-            state + if one.learns { ", no vote yet" } else { "" },
+            text(item.id.map(|id| id.to_string())),
+            text(item.address.clone()),
+            text(item.log_end.map(|end| end.to_string())),
+            text(item.lag.map(|lag| lag.to_string())),
+            state + if item.learns { ", no vote yet" } else { "" },
         ]
     };
     let rows: Vec<_> = quorum.controllers.iter().map(row).collect();
@@ -143,29 +152,29 @@ fn quorum_lines(quorum: Option<&QuorumView>) -> Vec<String> {
 }
 
 /// The first of many; the rest would push everything else off the screen.
-pub fn trouble_lines(heading: &str, troubles: &[PartitionTrouble]) -> Vec<String> {
-    const SHOWN: usize = 20;
-    if troubles.is_empty() {
+pub fn problem_lines(heading: &str, problems: &[UnhealthyPartition]) -> Vec<String> {
+    const SHOWN_MAX: usize = 20;
+    if problems.is_empty() {
         return Vec::new();
     }
-    let row = |one: &PartitionTrouble| {
-        let limit = one
+    let row = |item: &UnhealthyPartition| {
+        let limit = item
             .min_in_sync
             .map_or_else(|| "-".to_owned(), |limit| limit.to_string());
         vec![
-            format!("{}-{}", one.topic, one.partition),
-            numbers(&one.replicas),
-            numbers(&one.in_sync),
+            format!("{}-{}", item.topic, item.partition),
+            format_ids(&item.replicas),
+            format_ids(&item.in_sync),
             limit,
         ]
     };
-    let rows: Vec<_> = troubles.iter().take(SHOWN).map(row).collect();
+    let rows: Vec<_> = problems.iter().take(SHOWN_MAX).map(row).collect();
     let mut lines = vec![String::new(), format!("{heading}:")];
     lines.extend(indented(&table(
         &["partition", "replicas", "in sync", "must be"],
         &rows,
     )));
-    let rest = troubles.len().saturating_sub(SHOWN);
+    let rest = problems.len().saturating_sub(SHOWN_MAX);
     lines.extend((0 < rest).then(|| format!("  and {rest} more; --json shows all")));
     lines
 }

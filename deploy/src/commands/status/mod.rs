@@ -17,63 +17,70 @@ mod view;
 
 use std::time::Duration;
 
-use crate::cluster::access::Access;
-use crate::outcome::Failure;
+use crate::cluster::access::ConnectionConfig;
+use crate::outcome::CliError;
 use crate::terminal::interrupt::Interrupt;
-use crate::terminal::{self, Style, say, say_json, tell, wipe};
+use crate::terminal::{self, Style, clear_screen, eprint, print, print_json};
 
 use args::StatusArgs;
-use gather::look;
+use gather::collect_status;
 use lines::lines;
 
 /// Asks and shows.
 ///
 /// # Errors
 /// When no broker answers, and with `--check` when something is wrong or unknown.
-pub async fn run(args: &StatusArgs, style: Style) -> Result<(), Failure> {
-    let access = args.at.access()?;
+pub async fn run(args: &StatusArgs, style: Style) -> Result<(), CliError> {
+    let conn_config = args.at.conn_config()?;
     match args.watch {
-        None => once(args, &access, style).await,
-        Some(seconds) => watch(args, &access, Duration::from_secs(seconds), style).await,
+        None => once(args, &conn_config, style).await,
+        Some(seconds) => watch(args, &conn_config, Duration::from_secs(seconds), style).await,
     }
 }
 
 /// Again and again. What fails now may be well the next time.
-async fn watch(args: &StatusArgs, access: &Access, period: Duration, style: Style) -> Result<(), Failure> {
+async fn watch(
+    args: &StatusArgs,
+    conn_config: &ConnectionConfig,
+    period: Duration,
+    style: Style,
+) -> Result<(), CliError> {
     let mut interrupt = Interrupt::new()?;
     loop {
-        let shown = tokio::select! {
-            shown = look(args, access) => shown,
-            () = interrupt.next() => return Ok(()),
+        let displayed = tokio::select! {
+            displayed = collect_status(args, conn_config) => displayed,
+            () = interrupt.recv() => return Ok(()),
         };
-        match (&shown, style) {
-            (Ok(view), Style::Json) => say(&serde_json::json!(view).to_string()),
+        match (&displayed, style) {
+            (Ok(view), Style::Json) => print(&serde_json::json!(view).to_string()),
             (Ok(view), Style::Text) => {
-                wipe();
-                lines(view).iter().for_each(|line| say(line));
-                say("");
-                view.troubles().iter().for_each(|line| say(&format!("! {line}")));
+                clear_screen();
+                lines(view).iter().for_each(|line| print(line));
+                print("");
+                view.problems()
+                    .iter()
+                    .for_each(|line| print(&format!("! {line}")));
             }
-            (Err(failure), _) => tell(&format!("millrace: {failure}")),
+            (Err(error), _) => eprint(&format!("millrace: {error}")),
         }
-        terminal::delivered()?;
+        terminal::check_stdout()?;
         tokio::select! {
             () = tokio::time::sleep(period) => {}
-            () = interrupt.next() => return Ok(()),
+            () = interrupt.recv() => return Ok(()),
         }
     }
 }
 
-async fn once(args: &StatusArgs, access: &Access, style: Style) -> Result<(), Failure> {
-    let view = look(args, access).await?;
+async fn once(args: &StatusArgs, conn_config: &ConnectionConfig, style: Style) -> Result<(), CliError> {
+    let view = collect_status(args, conn_config).await?;
     match style {
-        Style::Json => say_json(&view),
-        Style::Text => lines(&view).iter().for_each(|line| say(line)),
+        Style::Json => print_json(&view),
+        Style::Text => lines(&view).iter().for_each(|line| print(line)),
     }
-    let troubles = view.troubles();
-    let bad = view.brokers.is_none() || (args.check && !troubles.is_empty());
+    let problems = view.problems();
+    let bad = view.brokers.is_none() || (args.check && !problems.is_empty());
     if bad {
-        Err(Failure::Refused(troubles.join("\n")))
+        Err(CliError::Failed(problems.join("\n")))
     } else {
         Ok(())
     }

@@ -13,16 +13,16 @@ pub struct PartitionsView {
     /// How many there are.
     pub count: usize,
     /// Those that nobody leads.
-    pub leaderless: Vec<PartitionTrouble>,
+    pub leaderless: Vec<UnhealthyPartition>,
     /// Those that fewer hold than must acknowledge a write; absent where the limit cannot be asked.
-    pub under_min_in_sync: Option<Vec<PartitionTrouble>>,
+    pub under_min_in_sync: Option<Vec<UnhealthyPartition>>,
     /// How many are not held by all of their replicas.
     pub under_replicated: usize,
 }
 
 /// A partition in trouble.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct PartitionTrouble {
+pub struct UnhealthyPartition {
     /// Its topic.
     pub topic: String,
     /// Its number.
@@ -42,27 +42,28 @@ pub struct PartitionTrouble {
 }
 
 /// By topic, how many replicas must be in sync, where that is said.
-pub fn limits(configs: &BTreeMap<String, BTreeMap<String, ConfigView>>) -> BTreeMap<String, usize> {
-    let limit = |keys: &BTreeMap<String, ConfigView>| keys.get(MIN_ISR_CONFIG)?.value.as_ref()?.parse().ok();
+pub fn min_isr_by_topic(configs: &BTreeMap<String, BTreeMap<String, ConfigView>>) -> BTreeMap<String, usize> {
+    let min_isr =
+        |keys: &BTreeMap<String, ConfigView>| keys.get(MIN_ISR_CONFIG)?.value.as_ref()?.parse().ok();
     configs
         .iter()
-        .filter_map(|(topic, keys)| Some((topic.clone(), limit(keys)?)))
+        .filter_map(|(topic, keys)| Some((topic.clone(), min_isr(keys)?)))
         .collect()
 }
 
 /// Which partitions are in trouble. Without `limits` nothing is said of those with too few in-sync replicas.
-pub fn judge(topics: &[TopicView], limits: Option<&BTreeMap<String, usize>>) -> PartitionsView {
+pub fn check_partitions(topics: &[TopicView], min_isrs: Option<&BTreeMap<String, usize>>) -> PartitionsView {
     let partitions = || {
         topics
             .iter()
-            .flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
+            .flat_map(|topic| topic.partitions.iter().map(move |item| (topic, item)))
     };
     // As in Kafka, all of the replicas suffice where a topic has fewer than the limit.
-    let needed = |(topic, one): &(&TopicView, &PartitionView)| {
-        let limit = limits?.get(&topic.name).copied()?;
-        Some(limit.min(one.replicas.len()))
+    let needed = |(topic, item): &(&TopicView, &PartitionView)| {
+        let min_isr = min_isrs?.get(&topic.name).copied()?;
+        Some(min_isr.min(item.replicas.len()))
     };
-    let trouble = |found: (&TopicView, &PartitionView)| PartitionTrouble {
+    let problem = |found: (&TopicView, &PartitionView)| UnhealthyPartition {
         topic: found.0.name.clone(),
         partition: found.1.partition,
         replicas: found.1.replicas.clone(),
@@ -72,18 +73,18 @@ pub fn judge(topics: &[TopicView], limits: Option<&BTreeMap<String, usize>>) -> 
         eligible: found.1.eligible_leaders.clone(),
         last_leaders: found.1.last_known_leaders.clone(),
     };
-    let too_few = |found: &(&TopicView, &PartitionView)| {
+    let is_under_min_isr = |found: &(&TopicView, &PartitionView)| {
         needed(found).is_some_and(|needed| found.1.in_sync.len() < needed)
     };
     PartitionsView {
         count: partitions().count(),
         leaderless: partitions()
-            .filter(|(_, one)| one.leader.is_none())
-            .map(trouble)
+            .filter(|(_, item)| item.leader.is_none())
+            .map(problem)
             .collect(),
-        under_min_in_sync: limits.map(|_| partitions().filter(too_few).map(trouble).collect()),
+        under_min_in_sync: min_isrs.map(|_| partitions().filter(is_under_min_isr).map(problem).collect()),
         under_replicated: partitions()
-            .filter(|(_, one)| one.in_sync.len() < one.replicas.len())
+            .filter(|(_, item)| item.in_sync.len() < item.replicas.len())
             .count(),
     }
 }

@@ -7,24 +7,24 @@ use serde::Serialize;
 use wire::messages::describe_quorum::{Node, ResponsePartitionData};
 
 use crate::address::Address;
-use crate::cluster::access::Access;
-use crate::cluster::again::Again;
+use crate::cluster::access::ConnectionConfig;
+use crate::cluster::again::Retry;
 use crate::cluster::client::Client;
 use crate::cluster::controllers;
 use crate::cluster::voters;
-use crate::outcome::{ClientError, Failure};
+use crate::outcome::{CliError, ClientError};
 
 /// A follower that its leader has not heard for so long is silent: Kafka's `controller.quorum.fetch.timeout.ms`, after
 /// which a live one would have asked again several times.
-const SILENT_AFTER_MS: i64 = 2_000;
+const UNRESPONSIVE_AFTER_MS: i64 = 2_000;
 
 /// A leader that was just elected has not heard everybody yet: it is asked again so often, with this pause, before it is
 /// believed that somebody is silent.
-const LOOKS_AGAIN: usize = 8;
-const PAUSE: Duration = Duration::from_millis(250);
+const RETRIES_MAX: usize = 8;
+const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 
 /// The state of a member of which its leader never heard.
-const NEVER_HEARD: &str = "silent since its leader was elected";
+const NEVER_FETCHED: &str = "silent since its leader was elected";
 
 /// What a controller calls itself that leads, or believes that it does.
 const LEADER: &str = "leader";
@@ -67,8 +67,8 @@ pub struct ControllerView {
 
 impl QuorumView {
     /// Whether there is a member that its leader never heard: one that is gone, or a leader that is new.
-    fn is_unheard(&self) -> bool {
-        self.controllers.iter().any(|one| one.state == NEVER_HEARD)
+    fn has_never_fetched_member(&self) -> bool {
+        self.controllers.iter().any(|item| item.state == NEVER_FETCHED)
     }
 }
 
@@ -77,31 +77,30 @@ impl QuorumView {
 ///
 /// # Errors
 /// When the broker does not answer or refuses.
-pub async fn by_broker(client: &mut Client, cluster_id: Option<&str>) -> Result<Option<QuorumView>, Failure> {
-    let is_unheard =
-        |told: &Result<Option<QuorumView>, Failure>| matches!(told, Ok(Some(view)) if view.is_unheard());
-    let look = async || told_by_broker(client, cluster_id).await;
-    new_leader().settled(look, is_unheard).await
+pub async fn via_broker(
+    client: &mut Client,
+    cluster_id: Option<&str>,
+) -> Result<Option<QuorumView>, CliError> {
+    let has_never_fetched = |reported: &Result<Option<QuorumView>, CliError>| matches!(reported, Ok(Some(view)) if view.has_never_fetched_member());
+    let poll = async || query_broker(client, cluster_id).await;
+    new_leader_retry().poll_while(poll, has_never_fetched).await
 }
 
 /// How a leader is asked again that may just have been elected.
-const fn new_leader() -> Again {
-    Again::every(PAUSE).times(LOOKS_AGAIN)
+const fn new_leader_retry() -> Retry {
+    Retry::every(RETRY_BACKOFF).max_retries(RETRIES_MAX)
 }
 
-async fn told_by_broker(
-    client: &mut Client,
-    cluster_id: Option<&str>,
-) -> Result<Option<QuorumView>, Failure> {
-    match voters::describe(client).await {
-        Ok((log, nodes)) => Ok(Some(described(&log, &nodes, cluster_id))),
-        Err(Failure::Client(ClientError::NotServed { .. })) => Ok(None),
-        Err(failure) => Err(failure),
+async fn query_broker(client: &mut Client, cluster_id: Option<&str>) -> Result<Option<QuorumView>, CliError> {
+    match voters::describe_quorum(client).await {
+        Ok((log, nodes)) => Ok(Some(from_describe_quorum(&log, &nodes, cluster_id))),
+        Err(CliError::Client(ClientError::UnsupportedApi { .. })) => Ok(None),
+        Err(error) => Err(error),
     }
 }
 
 /// What the leader says of all. Who is silent is judged by its own clock: this machine's may be another.
-fn described(log: &ResponsePartitionData, nodes: &[Node], cluster_id: Option<&str>) -> QuorumView {
+fn from_describe_quorum(log: &ResponsePartitionData, nodes: &[Node], cluster_id: Option<&str>) -> QuorumView {
     let own = log
         .current_voters
         .iter()
@@ -112,13 +111,14 @@ fn described(log: &ResponsePartitionData, nodes: &[Node], cluster_id: Option<&st
     let learners = log
         .observers
         .iter()
-        .filter(|one| nodes.iter().any(|node| node.node_id == one.replica_id));
-    let members = (log.current_voters.iter().map(|one| (one, false))).chain(learners.map(|one| (one, true)));
-    let controllers = members.map(|(voter, learns)| {
-        let heard_at = Some(voter.last_fetch_timestamp).filter(|at| 0 <= *at);
-        let ago_ms = |now: i64| heard_at.map(|at| now.saturating_sub(at));
-        let silence = now_ms.and_then(|now| silence(ago_ms(now)));
-        let role = match (learns, voter.replica_id == log.leader_id) {
+        .filter(|item| nodes.iter().any(|node| node.node_id == item.replica_id));
+    let members =
+        (log.current_voters.iter().map(|item| (item, false))).chain(learners.map(|item| (item, true)));
+    let controllers = members.map(|(voter, is_learner)| {
+        let last_fetch = Some(voter.last_fetch_timestamp).filter(|at| 0 <= *at);
+        let ago_ms = |now: i64| last_fetch.map(|at| now.saturating_sub(at));
+        let unresponsive = now_ms.and_then(|now| unresponsive_state(ago_ms(now)));
+        let role = match (is_learner, voter.replica_id == log.leader_id) {
             (true, _) => "learner",
             (false, true) => LEADER,
             (false, false) => "follower",
@@ -126,9 +126,9 @@ fn described(log: &ResponsePartitionData, nodes: &[Node], cluster_id: Option<&st
         ControllerView {
             id: Some(voter.replica_id),
             address: address_of(voter.replica_id, nodes),
-            learns,
-            answers: silence.is_none(),
-            state: silence.unwrap_or_else(|| role.to_owned()),
+            learns: is_learner,
+            answers: unresponsive.is_none(),
+            state: unresponsive.unwrap_or_else(|| role.to_owned()),
             log_end: Some(voter.log_end_offset).filter(|end| 0 <= *end),
             lag: own.map(|own| own.log_end_offset.saturating_sub(voter.log_end_offset).max(0)),
             quarantine: None,
@@ -144,10 +144,10 @@ fn described(log: &ResponsePartitionData, nodes: &[Node], cluster_id: Option<&st
 }
 
 /// How long a member has been silent towards its leader, in words; none where it was heard just now.
-fn silence(ago_ms: Option<i64>) -> Option<String> {
+fn unresponsive_state(ago_ms: Option<i64>) -> Option<String> {
     match ago_ms {
-        None => Some(NEVER_HEARD.to_owned()),
-        Some(ago) if SILENT_AFTER_MS <= ago => Some(format!("silent for {} s", ago / 1_000)),
+        None => Some(NEVER_FETCHED.to_owned()),
+        Some(ago) if UNRESPONSIVE_AFTER_MS <= ago => Some(format!("silent for {} s", ago / 1_000)),
         Some(_) => None,
     }
 }
@@ -160,47 +160,53 @@ fn address_of(id: i32, nodes: &[Node]) -> Option<String> {
 }
 
 /// Asks every one of these controllers, all at once.
-pub async fn by_controllers(controllers: &Access) -> QuorumView {
-    let look = async || told_by_controllers(controllers).await;
-    new_leader().settled(look, QuorumView::is_unheard).await
+pub async fn via_controllers(controllers: &ConnectionConfig) -> QuorumView {
+    let poll = async || query_controllers(controllers).await;
+    new_leader_retry()
+        .poll_while(poll, QuorumView::has_never_fetched_member)
+        .await
 }
 
-async fn told_by_controllers(named: &Access) -> QuorumView {
-    let mut answers = controllers::statuses(named).await;
-    if !answers
+async fn query_controllers(config: &ConnectionConfig) -> QuorumView {
+    let mut responses = controllers::query_statuses(config).await;
+    if !responses
         .iter()
-        .any(|(_, answer)| answer.as_ref().is_ok_and(|reply| reply.active))
+        .any(|(_, response)| response.as_ref().is_ok_and(|reply| reply.active))
     {
-        controllers::ask_the_rest(named, &mut answers).await;
+        controllers::query_discovered(config, &mut responses).await;
     }
     // A list of controllers outlives those that were removed.
-    let removed = answers
+    let removed = responses
         .iter()
-        .flat_map(|(_, answer)| answer)
+        .flat_map(|(_, response)| response)
         .flat_map(|reply| &reply.removed);
-    let removed: Vec<String> = removed.map(|one| one.address.clone()).collect();
-    answers.retain(|(address, answer)| answer.is_ok() || !removed.contains(&address.to_string()));
-    judge(answers)
+    let removed: Vec<String> = removed.map(|item| item.address.clone()).collect();
+    responses.retain(|(address, response)| response.is_ok() || !removed.contains(&address.to_string()));
+    merge_statuses(responses)
 }
 
 /// One view of what each controller says of itself and the leader says of all.
-fn judge(answers: Vec<(Address, Result<StatusReply, String>)>) -> QuorumView {
-    let replies = || answers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
+fn merge_statuses(responses: Vec<(Address, Result<StatusReply, String>)>) -> QuorumView {
+    let replies = || {
+        responses
+            .iter()
+            .filter_map(|(_, response)| response.as_ref().ok())
+    };
     let term = replies().map(|reply| reply.term).max();
     // An old leader that does not know yet that it was deposed answers with an older term.
     let leader = replies().find(|reply| reply.active && Some(reply.term) == term);
-    let leading = Leading(leader);
-    let mut controllers: Vec<ControllerView> = answers
+    let leader_status = LeaderStatus(leader);
+    let mut controllers: Vec<ControllerView> = responses
         .iter()
-        .map(|(address, answer)| leading.view_of(address, answer))
+        .map(|(address, response)| leader_status.view_of(address, response))
         .collect();
-    let unasked: Vec<ControllerView> = leading
+    let unqueried: Vec<ControllerView> = leader_status
         .members()
         .filter(|voter| !controllers.iter().any(|known| known.id == Some(voter.id)))
-        .map(|voter| leading.view_of_unasked(voter))
+        .map(|voter| leader_status.view_of_unqueried(voter))
         .collect();
-    controllers.extend(unasked);
-    controllers.sort_by_key(|one| (one.id.is_none(), one.id));
+    controllers.extend(unqueried);
+    controllers.sort_by_key(|item| (item.id.is_none(), item.id));
     QuorumView {
         cluster_id: leader
             .or_else(|| replies().next())
@@ -212,53 +218,53 @@ fn judge(answers: Vec<(Address, Result<StatusReply, String>)>) -> QuorumView {
 }
 
 /// What the leader says of all, where there is one.
-struct Leading<'a>(Option<&'a StatusReply>);
+struct LeaderStatus<'a>(Option<&'a StatusReply>);
 
-impl<'a> Leading<'a> {
+impl<'a> LeaderStatus<'a> {
     fn members(&self) -> impl Iterator<Item = &'a VoterStatus> {
         self.0
             .into_iter()
             .flat_map(|leader| leader.voters.iter().chain(&leader.learners))
     }
 
-    fn learns(&self, id: i32) -> bool {
+    fn is_learner(&self, id: i32) -> bool {
         self.0
-            .is_some_and(|leader| leader.learners.iter().any(|one| one.id == id))
+            .is_some_and(|leader| leader.learners.iter().any(|item| item.id == id))
     }
 
-    fn is(&self, id: i32) -> bool {
+    fn is_leader(&self, id: i32) -> bool {
         self.0.is_some_and(|leader| leader.id == id)
     }
 
-    fn end_of(&self, id: i32) -> Option<i64> {
+    fn log_end_of(&self, id: i32) -> Option<i64> {
         self.members().find(|voter| voter.id == id)?.log_end
     }
 
     /// How far an end is behind the leader's own.
     fn lag(&self, log_end: Option<i64>) -> Option<i64> {
         let leader = self.0?;
-        let own = self.end_of(leader.id).unwrap_or(leader.committed_end);
+        let own = self.log_end_of(leader.id).unwrap_or(leader.committed_end);
         log_end.map(|end| (own - end).max(0))
     }
 
-    fn view_of(&self, address: &Address, answer: &Result<StatusReply, String>) -> ControllerView {
-        let told = answer.as_ref().ok();
+    fn view_of(&self, address: &Address, response: &Result<StatusReply, String>) -> ControllerView {
+        let reported = response.as_ref().ok();
         let by_address = || {
             self.members()
                 .find(|voter| voter.address == address.to_string())
                 .map(|voter| voter.id)
         };
-        let id = told.map(|reply| reply.id).or_else(by_address);
+        let id = reported.map(|reply| reply.id).or_else(by_address);
         let log_end = id
-            .and_then(|id| self.end_of(id))
-            .or_else(|| told.map(|reply| reply.applied_end));
+            .and_then(|id| self.log_end_of(id))
+            .or_else(|| reported.map(|reply| reply.applied_end));
         ControllerView {
             id,
             address: Some(address.to_string()),
-            answers: told.is_some(),
-            learns: id.is_some_and(|id| self.learns(id)),
-            state: match answer {
-                Ok(reply) if reply.role == LEADER && !self.is(reply.id) => {
+            answers: reported.is_some(),
+            learns: id.is_some_and(|id| self.is_learner(id)),
+            state: match response {
+                Ok(reply) if reply.role == LEADER && !self.is_leader(reply.id) => {
                     format!("{LEADER} (deposed or without a quorum)")
                 }
                 Ok(reply) => reply.role.clone(),
@@ -266,19 +272,19 @@ impl<'a> Leading<'a> {
             },
             log_end,
             lag: self.lag(log_end),
-            quarantine: told.and_then(|reply| reply.quarantine.clone()),
-            certificate_ends_ms: told.and_then(|reply| reply.certificate_end_ms),
+            quarantine: reported.and_then(|reply| reply.quarantine.clone()),
+            certificate_ends_ms: reported.and_then(|reply| reply.certificate_end_ms),
         }
     }
 
-    fn view_of_unasked(&self, voter: &VoterStatus) -> ControllerView {
-        let silence = silence(voter.last_fetch_ms);
+    fn view_of_unqueried(&self, voter: &VoterStatus) -> ControllerView {
+        let unresponsive = unresponsive_state(voter.last_fetch_ms);
         ControllerView {
             id: Some(voter.id),
             address: Some(voter.address.clone()),
-            learns: self.learns(voter.id),
-            answers: silence.is_none(),
-            state: silence.unwrap_or_else(|| "was not asked".to_owned()),
+            learns: self.is_learner(voter.id),
+            answers: unresponsive.is_none(),
+            state: unresponsive.unwrap_or_else(|| "was not asked".to_owned()),
             log_end: voter.log_end,
             lag: self.lag(voter.log_end),
             quarantine: None,
@@ -324,7 +330,7 @@ mod tests {
 
     #[test]
     fn the_leader_says_how_far_the_others_are_behind() {
-        let view = judge(vec![
+        let view = merge_statuses(vec![
             (at(92), Ok(reply(2, "follower", 7))),
             (at(91), Ok(reply(1, "leader", 7))),
         ]);
@@ -332,7 +338,7 @@ mod tests {
         let seen: Vec<_> = view
             .controllers
             .iter()
-            .map(|one| (one.id, one.state.as_str(), one.lag))
+            .map(|item| (item.id, item.state.as_str(), item.lag))
             .collect();
         assert_eq!(
             seen,
@@ -346,7 +352,7 @@ mod tests {
 
     #[test]
     fn a_leader_of_an_older_term_does_not_lead() {
-        let view = judge(vec![
+        let view = merge_statuses(vec![
             (at(91), Ok(reply(1, "leader", 6))),
             (at(92), Ok(reply(2, "follower", 7))),
         ]);
@@ -356,23 +362,23 @@ mod tests {
 
     #[test]
     fn a_silent_controller_is_named_by_what_the_leader_knows_of_its_address() {
-        let view = judge(vec![
+        let view = merge_statuses(vec![
             (at(91), Ok(reply(1, "leader", 7))),
             (at(93), Err("refused".to_owned())),
         ]);
-        let silent = view.controllers.iter().find(|one| one.id == Some(3)).unwrap();
+        let silent = view.controllers.iter().find(|item| item.id == Some(3)).unwrap();
         assert_eq!(silent.state, "does not answer: refused");
     }
 
     #[test]
     fn when_nobody_answers_nobody_leads() {
-        let view = judge(vec![(at(91), Err("refused".to_owned()))]);
+        let view = merge_statuses(vec![(at(91), Err("refused".to_owned()))]);
         assert_eq!((view.leader, view.term), (None, None));
         assert_eq!(view.controllers[0].id, None);
     }
 
     /// A leader of clock 90 000 and its followers, which it heard at these moments.
-    fn told(heard_ms: [i64; 3]) -> QuorumView {
+    fn view_with_fetch_times(last_fetch_ms: [i64; 3]) -> QuorumView {
         let voter = |(index, at): (i32, i64)| ReplicaState {
             replica_id: 101 + index,
             log_end_offset: 50,
@@ -382,7 +388,7 @@ mod tests {
         let log = ResponsePartitionData {
             leader_id: 101,
             leader_epoch: 3,
-            current_voters: (0..).zip(heard_ms).map(voter).collect(),
+            current_voters: (0..).zip(last_fetch_ms).map(voter).collect(),
             ..Default::default()
         };
         let listener = Listener {
@@ -394,23 +400,25 @@ mod tests {
             node_id: 102,
             listeners: vec![listener],
         };
-        described(&log, &[node], Some("c"))
+        from_describe_quorum(&log, &[node], Some("c"))
     }
 
     fn states(view: &QuorumView) -> Vec<(&str, bool)> {
         let controllers = view.controllers.iter();
-        controllers.map(|one| (one.state.as_str(), one.answers)).collect()
+        controllers
+            .map(|item| (item.state.as_str(), item.answers))
+            .collect()
     }
 
     /// A killed follower was shown as a follower like any other.
     #[test]
     fn a_follower_that_its_leader_does_not_hear_is_silent() {
         assert_eq!(
-            states(&told([90_000, 88_001, 43_000])),
+            states(&view_with_fetch_times([90_000, 88_001, 43_000])),
             [("leader", true), ("follower", true), ("silent for 47 s", false)]
         );
         assert_eq!(
-            states(&told([90_000, -1, 89_990])),
+            states(&view_with_fetch_times([90_000, -1, 89_990])),
             [
                 ("leader", true),
                 ("silent since its leader was elected", false),
@@ -423,12 +431,14 @@ mod tests {
     #[tokio::test]
     async fn a_follower_that_a_new_leader_has_not_heard_yet_is_asked_after_again() {
         let looks = std::cell::Cell::new(0);
-        let look = async || {
+        let poll = async || {
             looks.set(looks.get() + 1);
-            let heard_at = if looks.get() < 3 { -1 } else { 89_990 };
-            told([90_000, heard_at, 89_990])
+            let last_fetch = if looks.get() < 3 { -1 } else { 89_990 };
+            view_with_fetch_times([90_000, last_fetch, 89_990])
         };
-        let seen = new_leader().settled(look, QuorumView::is_unheard).await;
+        let seen = new_leader_retry()
+            .poll_while(poll, QuorumView::has_never_fetched_member)
+            .await;
         assert_eq!(
             states(&seen),
             [("leader", true), ("follower", true), ("follower", true)]
@@ -439,7 +449,7 @@ mod tests {
     #[test]
     fn where_no_times_are_told_nobody_is_called_silent() {
         assert_eq!(
-            states(&told([-1, -1, -1])),
+            states(&view_with_fetch_times([-1, -1, -1])),
             [("leader", true), ("follower", true), ("follower", true)]
         );
     }
@@ -447,12 +457,12 @@ mod tests {
     /// It was null in JSON, although the broker tells it.
     #[test]
     fn a_quorum_is_that_of_the_brokers_cluster() {
-        assert_eq!(told([0, 0, 0]).cluster_id.as_deref(), Some("c"));
+        assert_eq!(view_with_fetch_times([0, 0, 0]).cluster_id.as_deref(), Some("c"));
     }
 
     #[test]
     fn the_addresses_that_the_broker_tells_are_shown() {
-        let view = told([0, 0, 0]);
+        let view = view_with_fetch_times([0, 0, 0]);
         assert_eq!(view.controllers[1].address.as_deref(), Some("127.0.0.1:9096"));
         assert_eq!(view.controllers[2].address, None);
     }

@@ -3,27 +3,27 @@
 use std::collections::BTreeMap;
 
 use super::disks::LogDirView;
-use super::lines::{lines, trouble_lines};
-use super::partitions::{PartitionTrouble, judge};
+use super::lines::{lines, problem_lines};
+use super::partitions::{UnhealthyPartition, check_partitions};
 use super::quorum::{ControllerView, QuorumView};
-use super::unserved::Unserved;
+use super::unserved::OfflineLogs;
 use super::view::StatusView;
 use crate::cluster::ask::{BrokerView, PartitionView, TopicView};
 
-fn partition(number: i32, leader: Option<i32>, in_sync: &[i32]) -> PartitionView {
+fn partition(number: i32, leader: Option<i32>, isr: &[i32]) -> PartitionView {
     PartitionView {
         partition: number,
         leader,
         leader_epoch: Some(0),
         replicas: vec![1, 2, 3],
-        in_sync: in_sync.to_vec(),
+        in_sync: isr.to_vec(),
         offline: vec![],
         eligible_leaders: None,
         last_known_leaders: None,
     }
 }
 
-fn seen(limits: Option<&BTreeMap<String, usize>>, unknown: &[&str]) -> StatusView {
+fn status_view(limits: Option<&BTreeMap<String, usize>>, unknown: &[&str]) -> StatusView {
     let partitions = vec![
         partition(0, Some(1), &[1, 2, 3]),
         partition(1, Some(2), &[2]),
@@ -48,7 +48,7 @@ fn seen(limits: Option<&BTreeMap<String, usize>>, unknown: &[&str]) -> StatusVie
         quorum: None,
         brokers: Some(vec![broker(1, false), broker(2, true)]),
         log_dirs: vec![],
-        partitions: Some(judge(&topics, limits)),
+        partitions: Some(check_partitions(&topics, limits)),
         unserved: vec![],
         transactions: None,
         certificates: vec![],
@@ -58,13 +58,13 @@ fn seen(limits: Option<&BTreeMap<String, usize>>, unknown: &[&str]) -> StatusVie
 
 #[test]
 fn partitions_in_trouble_are_found_and_named() {
-    let view = seen(Some(&BTreeMap::from([("orders".to_owned(), 2)])), &[]);
+    let view = status_view(Some(&BTreeMap::from([("orders".to_owned(), 2)])), &[]);
     let partitions = view.partitions.as_ref().unwrap();
     assert_eq!(
         partitions
             .leaderless
             .iter()
-            .map(|one| one.partition)
+            .map(|item| item.partition)
             .collect::<Vec<_>>(),
         [2]
     );
@@ -75,26 +75,30 @@ fn partitions_in_trouble_are_found_and_named() {
         "1 partition without a leader",
         "2 partitions with too few in-sync replicas",
     ];
-    assert_eq!(view.troubles(), expected);
+    assert_eq!(view.problems(), expected);
 }
 
 #[test]
 fn a_topic_with_fewer_replicas_than_the_limit_needs_all_of_them() {
-    let topic = |in_sync: &[i32]| TopicView {
+    let topic = |isr: &[i32]| TopicView {
         name: "orders".to_owned(),
         id: "x".to_owned(),
         internal: false,
-        partitions: vec![partition(0, Some(1), in_sync)],
+        partitions: vec![partition(0, Some(1), isr)],
     };
     let limits = BTreeMap::from([("orders".to_owned(), 4)]);
-    let found = |in_sync: &[i32]| judge(&[topic(in_sync)], Some(&limits)).under_min_in_sync.unwrap();
+    let found = |isr: &[i32]| {
+        check_partitions(&[topic(isr)], Some(&limits))
+            .under_min_in_sync
+            .unwrap()
+    };
     assert_eq!(found(&[1, 2, 3]), []);
     assert_eq!(found(&[1, 2])[0].min_in_sync, Some(3));
 }
 
 #[test]
 fn what_cannot_be_asked_is_unknown_and_not_well() {
-    let mut view = seen(None, &["min.insync.replicas cannot be asked"]);
+    let mut view = status_view(None, &["min.insync.replicas cannot be asked"]);
     let text = lines(&view).join("\n");
     assert!(text.contains("quorum: unknown"), "{text}");
     assert!(text.contains("under min.insync.replicas unknown"), "{text}");
@@ -103,7 +107,7 @@ fn what_cannot_be_asked_is_unknown_and_not_well() {
         "{text}"
     );
     assert!(
-        view.troubles()
+        view.problems()
             .contains(&"min.insync.replicas cannot be asked".to_owned())
     );
     (view.brokers, view.partitions) = (None, None);
@@ -114,13 +118,13 @@ fn what_cannot_be_asked_is_unknown_and_not_well() {
     );
 }
 
-fn controller(id: i32, state: &str, answers: bool) -> ControllerView {
+fn controller(id: i32, state: &str, responses: bool) -> ControllerView {
     ControllerView {
         learns: false,
         id: Some(id),
         address: Some(format!("127.0.0.1:{id}")),
         state: state.to_owned(),
-        answers,
+        answers: responses,
         log_end: Some(7),
         lag: Some(0),
         quarantine: None,
@@ -130,7 +134,7 @@ fn controller(id: i32, state: &str, answers: bool) -> ControllerView {
 
 #[test]
 fn a_silent_controller_is_trouble_and_named() {
-    let mut view = seen(None, &[]);
+    let mut view = status_view(None, &[]);
     (view.brokers, view.partitions) = (Some(vec![]), None);
     view.quorum = Some(QuorumView {
         cluster_id: None,
@@ -141,14 +145,14 @@ fn a_silent_controller_is_trouble_and_named() {
             controller(102, "silent for 47 s", false),
         ],
     });
-    assert_eq!(view.troubles(), ["controller 102: silent for 47 s"]);
+    assert_eq!(view.problems(), ["controller 102: silent for 47 s"]);
     let text = lines(&view).join("\n");
     assert!(text.contains("127.0.0.1:102"), "{text}");
 }
 
 #[test]
 fn a_controller_in_quarantine_is_trouble_and_named_with_the_reason() {
-    let mut view = seen(None, &[]);
+    let mut view = status_view(None, &[]);
     (view.brokers, view.partitions) = (Some(vec![]), None);
     let held = ControllerView {
         quarantine: Some("offset 7 cannot be replayed".to_owned()),
@@ -162,7 +166,7 @@ fn a_controller_in_quarantine_is_trouble_and_named_with_the_reason() {
         controllers: vec![controller(101, "leader", true), held],
     });
     let expected = ["controller 102: serves reads only: offset 7 cannot be replayed"];
-    assert_eq!(view.troubles(), expected);
+    assert_eq!(view.problems(), expected);
 }
 
 #[test]
@@ -176,7 +180,7 @@ fn of_several_directories_the_one_with_least_room_is_shown() {
         total_bytes: Some(4 << 30),
         logs: Default::default(),
     };
-    let mut view = seen(None, &[]);
+    let mut view = status_view(None, &[]);
     let mut gone = dir("/c", 0);
     gone.offline = Some("KAFKA_STORAGE_ERROR".to_owned());
     view.log_dirs = vec![dir("/a", 2 << 30), dir("/b", 0), gone.clone()];
@@ -190,16 +194,16 @@ fn of_several_directories_the_one_with_least_room_is_shown() {
     assert!(text.contains("127.0.0.1:9091  0 B of 4.0 GiB"), "{text}");
     let full = "broker 1: the disk of /b is full: 0 B of 4.0 GiB can be written";
     assert!(
-        view.troubles().contains(&full.to_owned()),
+        view.problems().contains(&full.to_owned()),
         "{:?}",
-        view.troubles()
+        view.problems()
     );
 }
 
 /// Who was killed was shown as unfenced and no more until its session lapsed.
 #[test]
 fn a_broker_that_does_not_answer_is_shown_so_before_it_is_fenced() {
-    let mut view = seen(None, &[]);
+    let mut view = status_view(None, &[]);
     for broker in view.brokers.iter_mut().flatten() {
         broker.answers = Some(false);
     }
@@ -214,49 +218,49 @@ fn a_broker_that_does_not_answer_is_shown_so_before_it_is_fenced() {
 /// It said that nobody leads, which nobody knew.
 #[test]
 fn where_no_controller_answers_it_is_not_said_that_none_leads() {
-    let mut view = seen(None, &[]);
+    let mut view = status_view(None, &[]);
     (view.brokers, view.partitions) = (Some(vec![]), None);
-    let quorum = |answers| QuorumView {
+    let quorum = |responses| QuorumView {
         cluster_id: None,
         leader: None,
         term: None,
-        controllers: vec![controller(101, "s", false), controller(102, "s", answers)],
+        controllers: vec![controller(101, "s", false), controller(102, "s", responses)],
     };
     view.quorum = Some(quorum(false));
-    assert_eq!(view.troubles()[0], "no controller answers");
+    assert_eq!(view.problems()[0], "no controller answers");
     assert!(lines(&view).contains(&"quorum: no controller answers".to_owned()));
     view.quorum = Some(quorum(true));
-    assert_eq!(view.troubles()[0], "no controller leads");
+    assert_eq!(view.problems()[0], "no controller leads");
 }
 
 #[test]
 fn what_a_leader_cannot_serve_is_trouble_and_named() {
-    let mut view = seen(None, &[]);
-    view.unserved = vec![Unserved {
+    let mut view = status_view(None, &[]);
+    view.unserved = vec![OfflineLogs {
         broker: 1,
         partitions: ["orders-0".to_owned()].into(),
     }];
-    let told = "broker 1: leads orders-0 and has no log there that works";
+    let reported = "broker 1: leads orders-0 and has no log there that works";
     let text = lines(&view).join("\n");
-    assert!(text.contains(told), "{text}");
+    assert!(text.contains(reported), "{text}");
     assert!(
-        view.troubles().iter().any(|one| one.starts_with(told)),
+        view.problems().iter().any(|item| item.starts_with(reported)),
         "{:?}",
-        view.troubles()
+        view.problems()
     );
 }
 
 #[test]
 fn a_healthy_cluster_has_no_trouble() {
-    let mut view = seen(None, &[]);
+    let mut view = status_view(None, &[]);
     view.brokers = Some(vec![]);
-    view.partitions = Some(judge(&[], Some(&BTreeMap::new())));
-    assert_eq!(view.troubles(), Vec::<String>::new());
+    view.partitions = Some(check_partitions(&[], Some(&BTreeMap::new())));
+    assert_eq!(view.problems(), Vec::<String>::new());
 }
 
 #[test]
 fn of_many_partitions_the_first_are_shown() {
-    let trouble = |number| PartitionTrouble {
+    let problem = |number| UnhealthyPartition {
         topic: "t".to_owned(),
         partition: number,
         replicas: vec![1],
@@ -266,7 +270,7 @@ fn of_many_partitions_the_first_are_shown() {
         eligible: None,
         last_leaders: None,
     };
-    let lines = trouble_lines("without a leader", &(0..25).map(trouble).collect::<Vec<_>>());
+    let lines = problem_lines("without a leader", &(0..25).map(problem).collect::<Vec<_>>());
     assert_eq!(
         lines.last().map(String::as_str),
         Some("  and 5 more; --json shows all")

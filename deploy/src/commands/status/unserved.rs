@@ -11,24 +11,29 @@ use crate::cluster::ask::{self, BrokerView, TopicView};
 use crate::cluster::client::Client;
 
 /// A broker that has just heard of a partition opens its log in this time, or it is asked about once too early.
-const LOOKED_AGAIN_AFTER: Duration = Duration::from_millis(500);
+const RECHECK_DELAY: Duration = Duration::from_millis(500);
 /// How many partitions a line names.
-const NAMED: usize = 5;
+const LISTED_MAX: usize = 5;
 
 /// What one broker leads and cannot serve.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Unserved {
+pub struct OfflineLogs {
     /// The broker.
     pub broker: i32,
     /// The partitions, as topic-number.
     pub partitions: BTreeSet<String>,
 }
 
-impl Unserved {
+impl OfflineLogs {
     /// What is wrong.
-    pub fn trouble(&self) -> String {
-        let named: Vec<&str> = self.partitions.iter().take(NAMED).map(String::as_str).collect();
-        let rest = match self.partitions.len().saturating_sub(NAMED) {
+    pub fn problem(&self) -> String {
+        let named: Vec<&str> = self
+            .partitions
+            .iter()
+            .take(LISTED_MAX)
+            .map(String::as_str)
+            .collect();
+        let rest = match self.partitions.len().saturating_sub(LISTED_MAX) {
             0 => String::new(),
             rest => format!(" and {rest} more"),
         };
@@ -47,54 +52,57 @@ pub async fn find(
     brokers: &[BrokerView],
     topics: &[TopicView],
     log_dirs: &[LogDirView],
-) -> Vec<Unserved> {
-    let suspected = compared(topics, log_dirs);
+) -> Vec<OfflineLogs> {
+    let suspected = find_missing_logs(topics, log_dirs);
     if suspected.is_empty() {
         return suspected;
     }
-    tokio::time::sleep(LOOKED_AGAIN_AFTER).await;
-    let Ok(topics) = ask::all_topics(client).await else {
+    tokio::time::sleep(RECHECK_DELAY).await;
+    let Ok(topics) = ask::describe_all_topics(client).await else {
         return Vec::new();
     };
-    let disks = disks::of(brokers, client.access()).await;
-    in_both(&suspected, &compared(&topics, &disks.found))
+    let disks = disks::describe_all(brokers, client.conn_config()).await;
+    intersect(&suspected, &find_missing_logs(&topics, &disks.log_dirs))
 }
 
-fn compared(topics: &[TopicView], log_dirs: &[LogDirView]) -> Vec<Unserved> {
-    let mut held: BTreeMap<i32, BTreeSet<(&str, i32)>> = BTreeMap::new();
+fn find_missing_logs(topics: &[TopicView], log_dirs: &[LogDirView]) -> Vec<OfflineLogs> {
+    let mut hosted: BTreeMap<i32, BTreeSet<(&str, i32)>> = BTreeMap::new();
     for dir in log_dirs {
         let logs = dir
             .logs
             .iter()
             .map(|(topic, partition)| (topic.as_str(), *partition));
-        held.entry(dir.broker).or_default().extend(logs);
+        hosted.entry(dir.broker).or_default().extend(logs);
     }
     let mut found: BTreeMap<i32, BTreeSet<String>> = BTreeMap::new();
-    for (topic, one) in topics
+    for (topic, item) in topics
         .iter()
-        .flat_map(|topic| topic.partitions.iter().map(move |one| (&topic.name, one)))
+        .flat_map(|topic| topic.partitions.iter().map(move |item| (&topic.name, item)))
     {
         // Who could not be asked is not known to lack anything.
-        let Some((leader, logs)) = one.leader.and_then(|leader| Some((leader, held.get(&leader)?))) else {
+        let Some((leader, logs)) = item
+            .leader
+            .and_then(|leader| Some((leader, hosted.get(&leader)?)))
+        else {
             continue;
         };
-        if !logs.contains(&(topic.as_str(), one.partition)) {
-            let name = format!("{topic}-{}", one.partition);
+        if !logs.contains(&(topic.as_str(), item.partition)) {
+            let name = format!("{topic}-{}", item.partition);
             found.entry(leader).or_default().insert(name);
         }
     }
     found
         .into_iter()
-        .map(|(broker, partitions)| Unserved { broker, partitions })
+        .map(|(broker, partitions)| OfflineLogs { broker, partitions })
         .collect()
 }
 
-fn in_both(before: &[Unserved], now: &[Unserved]) -> Vec<Unserved> {
-    let still = |one: &Unserved| {
-        let again = now.iter().find(|other| other.broker == one.broker)?;
-        let partitions: BTreeSet<String> = one.partitions.intersection(&again.partitions).cloned().collect();
-        (!partitions.is_empty()).then_some(Unserved {
-            broker: one.broker,
+fn intersect(before: &[OfflineLogs], now: &[OfflineLogs]) -> Vec<OfflineLogs> {
+    let still = |item: &OfflineLogs| {
+        let later = now.iter().find(|other| other.broker == item.broker)?;
+        let partitions: BTreeSet<String> = item.partitions.intersection(&later.partitions).cloned().collect();
+        (!partitions.is_empty()).then_some(OfflineLogs {
+            broker: item.broker,
             partitions,
         })
     };
@@ -133,12 +141,15 @@ mod tests {
             offline: None,
             usable_bytes: None,
             total_bytes: None,
-            logs: partitions.iter().map(|one| ("orders".to_owned(), *one)).collect(),
+            logs: partitions
+                .iter()
+                .map(|item| ("orders".to_owned(), *item))
+                .collect(),
         }
     }
 
-    fn of(broker: i32, partitions: &[&str]) -> Unserved {
-        Unserved {
+    fn offline_logs(broker: i32, partitions: &[&str]) -> OfflineLogs {
+        OfflineLogs {
             broker,
             partitions: partitions.iter().map(|name| (*name).to_owned()).collect(),
         }
@@ -151,27 +162,30 @@ mod tests {
         let topics = [orders(&[Some(1), Some(1), Some(2), Some(3), None])];
         let dirs = [dir(1, &[]), dir(1, &[1, 2]), dir(2, &[0, 1])];
         assert_eq!(
-            compared(&topics, &dirs),
-            [of(1, &["orders-0"]), of(2, &["orders-2"])],
+            find_missing_logs(&topics, &dirs),
+            [offline_logs(1, &["orders-0"]), offline_logs(2, &["orders-2"])],
             "broker 3 was not asked"
         );
     }
 
     #[test]
     fn what_was_only_just_made_is_not_told() {
-        let before = [of(1, &["orders-0", "orders-1"]), of(2, &["orders-2"])];
-        let now = [of(1, &["orders-1", "orders-3"])];
-        assert_eq!(in_both(&before, &now), [of(1, &["orders-1"])]);
+        let before = [
+            offline_logs(1, &["orders-0", "orders-1"]),
+            offline_logs(2, &["orders-2"]),
+        ];
+        let now = [offline_logs(1, &["orders-1", "orders-3"])];
+        assert_eq!(intersect(&before, &now), [offline_logs(1, &["orders-1"])]);
     }
 
     #[test]
     fn of_many_partitions_the_first_are_named() {
         let names: Vec<String> = (0..8).map(|at| format!("t-{at}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let told = of(1, &names).trouble();
+        let reported = offline_logs(1, &names).problem();
         assert!(
-            told.starts_with("broker 1: leads t-0, t-1, t-2, t-3, t-4 and 3 more and has no log"),
-            "{told}"
+            reported.starts_with("broker 1: leads t-0, t-1, t-2, t-3, t-4 and 3 more and has no log"),
+            "{reported}"
         );
     }
 }

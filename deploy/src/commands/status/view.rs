@@ -4,13 +4,13 @@ use serde::Serialize;
 
 use super::certificates::CertificateView;
 use super::disks::LogDirView;
-use super::held::HeldView;
+use super::held::BlockingTransactionsView;
 use super::partitions::PartitionsView;
 use super::quorum::{ControllerView, QuorumView};
-use super::unserved::Unserved;
+use super::unserved::OfflineLogs;
 use crate::cluster::ask::BrokerView;
 use crate::commands::explain::ExplanationView;
-use crate::terminal::table::{counted, numbers};
+use crate::terminal::table::{format_ids, pluralize};
 
 /// The state of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -26,9 +26,9 @@ pub struct StatusView {
     /// The partitions; absent where they could not be asked for.
     pub partitions: Option<PartitionsView>,
     /// What brokers lead and have no log of that works.
-    pub unserved: Vec<Unserved>,
+    pub unserved: Vec<OfflineLogs>,
     /// What readers of committed records wait for; absent where brokers do not tell of transactions.
-    pub transactions: Option<HeldView>,
+    pub transactions: Option<BlockingTransactionsView>,
     /// Certificates in use, those that end first in front; none in plain text.
     pub certificates: Vec<CertificateView>,
     /// How partitions came to be without a leader or under their minimum; absent where none is, or no controller tells.
@@ -39,25 +39,25 @@ pub struct StatusView {
 
 impl StatusView {
     /// What is wrong or unknown, one line each.
-    pub fn troubles(&self) -> Vec<String> {
+    pub fn problems(&self) -> Vec<String> {
         let mut found = self.unknown.clone();
         if let Some(quorum) = &self.quorum {
             if quorum.leader.is_none() {
-                found.push(format!("no controller {}", leadership(quorum)));
+                found.push(format!("no controller {}", no_leader_verb(quorum)));
             }
-            let silent = quorum.controllers.iter().filter(|one| !one.answers);
-            found.extend(silent.map(|one| format!("{} {}", called(one), one.state)));
-            let learners = quorum.controllers.iter().filter(|one| one.learns);
-            found.extend(learners.map(|one| {
+            let unresponsive = quorum.controllers.iter().filter(|item| !item.answers);
+            found.extend(unresponsive.map(|item| format!("{} {}", controller_label(item), item.state)));
+            let learners = quorum.controllers.iter().filter(|item| item.learns);
+            found.extend(learners.map(|item| {
                 format!(
                     "{} has no vote until it has caught up; stop no other before",
-                    called(one)
+                    controller_label(item)
                 )
             }));
-            let held = quorum.controllers.iter();
-            found.extend(held.filter_map(|one| {
-                let why = one.quarantine.as_ref()?;
-                Some(format!("{} serves reads only: {why}", called(one)))
+            let quarantined = quorum.controllers.iter();
+            found.extend(quarantined.filter_map(|item| {
+                let reason = item.quarantine.as_ref()?;
+                Some(format!("{} serves reads only: {reason}", controller_label(item)))
             }));
         }
         let brokers = self.brokers.iter().flatten();
@@ -67,39 +67,46 @@ impl StatusView {
             .collect();
         found.extend(match fenced.as_slice() {
             [] => None,
-            [one] => Some(format!("broker {one} is fenced")),
-            many => Some(format!("brokers {} are fenced", numbers(many))),
+            [item] => Some(format!("broker {item} is fenced")),
+            many => Some(format!("brokers {} are fenced", format_ids(many))),
         });
-        found.extend(self.log_dirs.iter().filter_map(LogDirView::trouble));
-        found.extend(self.log_dirs.iter().flat_map(LogDirView::troubles_of_logs));
-        found.extend(self.unserved.iter().map(Unserved::trouble));
-        found.extend(self.transactions.iter().flat_map(HeldView::troubles));
-        found.extend(self.certificates.iter().filter_map(CertificateView::trouble));
+        found.extend(self.log_dirs.iter().filter_map(LogDirView::problem));
+        found.extend(self.log_dirs.iter().flat_map(LogDirView::log_problems));
+        found.extend(self.unserved.iter().map(OfflineLogs::problem));
+        found.extend(
+            self.transactions
+                .iter()
+                .flat_map(BlockingTransactionsView::problems),
+        );
+        found.extend(self.certificates.iter().filter_map(CertificateView::problem));
         let Some(partitions) = &self.partitions else {
             return found;
         };
         let leaderless = partitions.leaderless.len();
         found.extend(
-            (0 < leaderless).then(|| format!("{} without a leader", counted(leaderless, "partition"))),
+            (0 < leaderless).then(|| format!("{} without a leader", pluralize(leaderless, "partition"))),
         );
-        let under = partitions.under_min_in_sync.as_ref().map_or(0, Vec::len);
-        found.extend(
-            (0 < under).then(|| format!("{} with too few in-sync replicas", counted(under, "partition"))),
-        );
+        let under_min_isr = partitions.under_min_in_sync.as_ref().map_or(0, Vec::len);
+        found.extend((0 < under_min_isr).then(|| {
+            format!(
+                "{} with too few in-sync replicas",
+                pluralize(under_min_isr, "partition")
+            )
+        }));
         found
     }
 }
 
 /// A controller by its number or, where that is not known, by its address.
-fn called(one: &ControllerView) -> String {
-    let name = one.id.map(|id| id.to_string()).or_else(|| one.address.clone());
+fn controller_label(item: &ControllerView) -> String {
+    let name = item.id.map(|id| id.to_string()).or_else(|| item.address.clone());
     format!("controller {}:", name.as_deref().unwrap_or("of unknown number"))
 }
 
 /// What no controller does, where none leads: nobody knows who leads when nobody answers.
-pub fn leadership(quorum: &QuorumView) -> &'static str {
-    let somebody = quorum.controllers.iter().any(|one| one.answers);
-    match somebody || quorum.controllers.is_empty() {
+pub fn no_leader_verb(quorum: &QuorumView) -> &'static str {
+    let any_responded = quorum.controllers.iter().any(|item| item.answers);
+    match any_responded || quorum.controllers.is_empty() {
         true => "leads",
         false => "answers",
     }

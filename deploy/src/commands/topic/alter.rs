@@ -6,19 +6,19 @@ use wire::messages::create_partitions::CreatePartitionsTopic;
 
 use crate::cluster::Cluster;
 use crate::cluster::ask::CHANGE_TIMEOUT_MS;
-use crate::cluster::refusal::refuse_change;
-use crate::commands::options::Bootstrap;
-use crate::outcome::Failure;
-use crate::terminal::{Style, say, say_json, tell};
+use crate::cluster::refusal::check_write_error;
+use crate::commands::options::BootstrapArgs;
+use crate::outcome::CliError;
+use crate::terminal::{Style, eprint, print, print_json};
 
 /// The topics in which coordinators find a group or a transaction by the number of partitions.
-const OF_COORDINATORS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
+const COORDINATOR_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
 /// Options of `topic alter`.
 #[derive(Debug, Args)]
 pub struct AlterArgs {
     #[command(flatten)]
-    at: Bootstrap,
+    at: BootstrapArgs,
     /// Its name.
     name: String,
     /// How many partitions it is to have in all; there is no way back to fewer.
@@ -33,40 +33,40 @@ pub struct AlterArgs {
 ///
 /// # Errors
 /// When the cluster refuses or cannot be asked.
-pub async fn run(args: &AlterArgs, style: Style) -> Result<(), Failure> {
+pub async fn run(args: &AlterArgs, style: Style) -> Result<(), CliError> {
     let (name, count, validate_only) = (&args.name, args.partitions, args.validate_only);
-    if OF_COORDINATORS.contains(&name.as_str()) {
-        return Err(Failure::Refused(format!(
+    if COORDINATOR_TOPICS.contains(&name.as_str()) {
+        return Err(CliError::Failed(format!(
             "{name} keeps its number of partitions: with another, coordinators would not find what they wrote"
         )));
     }
-    let mut cluster = Cluster::connect(&args.at.access()?).await?;
+    let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
     let before = cluster.topic(name).await?.leaders.len();
     let topics = vec![CreatePartitionsTopic {
         name: name.clone(),
         count,
         assignments: None,
     }];
-    let question = CreatePartitionsRequest {
+    let request = CreatePartitionsRequest {
         topics,
         timeout_ms: CHANGE_TIMEOUT_MS,
         validate_only,
     };
-    let (_, answer) = cluster.any().ask(3, &question).await?;
-    let result = answer
+    let (_, response) = cluster.any().call(3, &request).await?;
+    let result = response
         .results
         .first()
-        .ok_or_else(|| Failure::Refused(format!("{name}: the answer is empty")))?;
-    refuse_change(result.error_code, result.error_message.as_deref(), name)?;
-    tell(
+        .ok_or_else(|| CliError::Failed(format!("{name}: the answer is empty")))?;
+    check_write_error(result.error_code, result.error_message.as_deref(), name)?;
+    eprint(
         "warning: with more partitions a key may go to another one than before; what is written stays where it is",
     );
     let has = if validate_only { "would have" } else { "has" };
     match style {
-        Style::Json => say_json(&serde_json::json!({
+        Style::Json => print_json(&serde_json::json!({
             "topic": name, "partitions": count, "partitions_before": before, "validated_only": validate_only,
         })),
-        Style::Text => say(&format!("{name} {has} {count} partitions instead of {before}")),
+        Style::Text => print(&format!("{name} {has} {count} partitions instead of {before}")),
     }
     Ok(())
 }

@@ -8,21 +8,21 @@ use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
 
 use crate::cluster::ask::CHANGE_TIMEOUT_MS;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse_change;
+use crate::cluster::refusal::check_write_error;
 use crate::commands::config::spelling::with_suggestion;
-use crate::commands::config::target::Target;
+use crate::commands::config::target::ConfigTarget;
 use crate::commands::config::warnings;
-use crate::commands::options::{Bootstrap, pair};
-use crate::outcome::Failure;
-use crate::terminal::table::counted;
-use crate::terminal::{Style, say, say_json, tell};
+use crate::commands::options::{BootstrapArgs, parse_key_value};
+use crate::outcome::CliError;
+use crate::terminal::table::pluralize;
+use crate::terminal::{Style, eprint, print, print_json};
 
 /// Options of `topic create`.
 #[derive(Debug, Args)]
-pub struct CreateArgs {
+pub struct CreateTopicArgs {
     /// Where the cluster is.
     #[command(flatten)]
-    pub at: Bootstrap,
+    pub at: BootstrapArgs,
     /// Its name.
     pub name: String,
     /// How many partitions; left out, the cluster's default.
@@ -32,7 +32,7 @@ pub struct CreateArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     pub replication_factor: Option<i16>,
     /// A configuration of the topic; may be repeated.
-    #[arg(long = "config", value_name = "KEY=VALUE", value_parser = pair)]
+    #[arg(long = "config", value_name = "KEY=VALUE", value_parser = parse_key_value)]
     pub configs: Vec<(String, String)>,
     /// Succeed where the topic exists already.
     #[arg(long)]
@@ -40,7 +40,7 @@ pub struct CreateArgs {
 }
 
 #[derive(Debug, Serialize)]
-struct Created {
+struct CreatedTopic {
     topic: String,
     id: Option<String>,
     partitions: Option<i32>,
@@ -52,9 +52,9 @@ struct Created {
 ///
 /// # Errors
 /// When the cluster refuses or cannot be asked.
-pub async fn run(args: &CreateArgs, style: Style) -> Result<(), Failure> {
+pub async fn run(args: &CreateTopicArgs, style: Style) -> Result<(), CliError> {
     let (name, configs) = (&args.name, &args.configs);
-    let mut client = Client::connect(&args.at.access()?).await?;
+    let mut client = Client::connect(&args.at.conn_config()?).await?;
     let config = |(key, value): &(String, String)| CreatableTopicConfig {
         name: key.clone(),
         value: Some(value.clone()),
@@ -66,48 +66,50 @@ pub async fn run(args: &CreateArgs, style: Style) -> Result<(), Failure> {
         assignments: Vec::new(),
         configs: configs.iter().map(config).collect(),
     };
-    let question = CreateTopicsRequest {
+    let request = CreateTopicsRequest {
         topics: vec![topic],
         timeout_ms: CHANGE_TIMEOUT_MS,
         validate_only: false,
     };
-    let (version, answer) = client.ask(7, &question).await?;
-    let result = answer
+    let (version, response) = client.call(7, &request).await?;
+    let result = response
         .topics
         .first()
-        .ok_or_else(|| Failure::Refused(format!("{name}: the answer is empty")))?;
+        .ok_or_else(|| CliError::Failed(format!("{name}: the answer is empty")))?;
     let exists = result.error_code == ErrorCode::TOPIC_ALREADY_EXISTS && args.if_not_exists;
     if !exists {
-        let refused = refuse_change(result.error_code, result.error_message.as_deref(), name);
+        let rejected = check_write_error(result.error_code, result.error_message.as_deref(), name);
         let keys = configs.iter().map(|(key, _)| key);
-        with_suggestion(refused, &Target::Topic(name.clone()), keys)?;
+        with_suggestion(rejected, &ConfigTarget::Topic(name.clone()), keys)?;
     }
-    let told = !exists && version.0 >= 5;
-    let created = Created {
+    let has_details = !exists && version.0 >= 5;
+    let created = CreatedTopic {
         topic: name.clone(),
-        id: (told && version.0 >= 7).then(|| result.topic_id.to_string()),
-        partitions: told.then_some(result.num_partitions).filter(|count| 0 < *count),
-        replication_factor: told
+        id: (has_details && version.0 >= 7).then(|| result.topic_id.to_string()),
+        partitions: has_details
+            .then_some(result.num_partitions)
+            .filter(|count| 0 < *count),
+        replication_factor: has_details
             .then_some(result.replication_factor)
             .filter(|count| 0 < *count),
         created: !exists,
     };
     if !exists {
-        let warnings = warnings::of(&mut client, &Target::Topic(name.clone()), configs).await;
-        warnings.iter().for_each(|one| tell(&one.to_string()));
+        let warnings = warnings::collect(&mut client, &ConfigTarget::Topic(name.clone()), configs).await;
+        warnings.iter().for_each(|item| eprint(&item.to_string()));
     }
     match style {
-        Style::Json => say_json(&created),
-        Style::Text if exists => say(&format!("{name} exists already")),
-        Style::Text => say(&created_line(&created)),
+        Style::Json => print_json(&created),
+        Style::Text if exists => print(&format!("{name} exists already")),
+        Style::Text => print(&created_line(&created)),
     }
     Ok(())
 }
 
-fn created_line(created: &Created) -> String {
+fn created_line(created: &CreatedTopic) -> String {
     let mut line = format!("created {}", created.topic);
     if let (Some(partitions), Some(factor)) = (created.partitions, created.replication_factor) {
-        let partitions = counted(partitions, "partition");
+        let partitions = pluralize(partitions, "partition");
         line += &format!(": {partitions}, replication factor {factor}");
     }
     if let Some(id) = &created.id {
@@ -122,7 +124,7 @@ mod tests {
 
     #[test]
     fn a_created_topic_tells_what_the_broker_told() {
-        let mut created = Created {
+        let mut created = CreatedTopic {
             topic: "orders".to_owned(),
             id: Some("x".to_owned()),
             partitions: Some(12),

@@ -7,23 +7,23 @@ use wire::messages::delete_topics::DeleteTopicState;
 
 use crate::cluster::ask::{self, CHANGE_TIMEOUT_MS};
 use crate::cluster::client::Client;
-use crate::cluster::refusal::refuse_change;
+use crate::cluster::refusal::check_write_error;
 use crate::cluster::{Cluster, sizes};
-use crate::outcome::Failure;
-use crate::terminal::table::{counted, numbers, sized};
-use crate::terminal::{Style, say, say_json, tell};
+use crate::outcome::CliError;
+use crate::terminal::table::{format_bytes, format_ids, pluralize};
+use crate::terminal::{Style, eprint, print, print_json};
 
 /// What a topic that does not exist means to a deletion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Missing {
+pub enum IfMissing {
     /// It is gone, as it should be.
-    IsFine,
+    Ignore,
     /// It was misspelt, perhaps.
-    IsRefused,
+    Fail,
 }
 
 #[derive(Debug, Serialize)]
-struct Deleted {
+struct DeletedTopic {
     topic: String,
     deleted: bool,
 }
@@ -35,48 +35,49 @@ struct Deleted {
 pub async fn run(
     client: &mut Client,
     names: &[String],
-    missing: Missing,
+    missing: IfMissing,
     style: Style,
-) -> Result<(), Failure> {
+) -> Result<(), CliError> {
     let state = |name: &String| DeleteTopicState {
         name: Some(name.clone()),
         ..Default::default()
     };
-    let question = DeleteTopicsRequest {
+    let request = DeleteTopicsRequest {
         topics: names.iter().map(state).collect(),
         topic_names: names.to_vec(),
         timeout_ms: CHANGE_TIMEOUT_MS,
     };
     // Up to version 5 the names stand in one field, from 6 on in the other; what a version lacks is left out.
-    let (_, answer) = client.ask(6, &question).await?;
+    let (_, response) = client.call(6, &request).await?;
     let mut deleted = Vec::new();
-    let mut refused = Vec::new();
-    for result in &answer.responses {
+    let mut rejected = Vec::new();
+    for result in &response.responses {
         let name = result.name.clone().unwrap_or_default();
-        let absent = result.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION && missing == Missing::IsFine;
-        match refuse_change(result.error_code, result.error_message.as_deref(), &name) {
-            Err(failure) if !absent => refused.push(failure.to_string()),
-            _ => deleted.push(Deleted {
+        let absent =
+            result.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION && missing == IfMissing::Ignore;
+        match check_write_error(result.error_code, result.error_message.as_deref(), &name) {
+            Err(error) if !absent => rejected.push(error.to_string()),
+            _ => deleted.push(DeletedTopic {
                 topic: name,
                 deleted: !absent,
             }),
         }
     }
-    deleted.sort_by(|one, other| one.topic.cmp(&other.topic));
+    deleted.sort_by(|item, other| item.topic.cmp(&other.topic));
     match style {
-        Style::Json => say_json(&deleted),
-        Style::Text => deleted.iter().for_each(|one| {
-            say(&format!(
+        Style::Json => print_json(&deleted),
+        Style::Text => deleted.iter().for_each(|item| {
+            print(&format!(
                 "{} {}",
-                if one.deleted { "deleted" } else { "there is no" },
-                one.topic
+                if item.deleted { "deleted" } else { "there is no" },
+                item.topic
             ));
         }),
     }
-    if refused.is_empty() {
+    if rejected.is_empty() {
         Ok(())
     } else {
-        Err(Failure::Refused(refused.join("\n")))
+        Err(CliError::Failed(rejected.join("\n")))
     }
 }
 
@@ -89,18 +90,18 @@ pub async fn dry_run(
     names: &[String],
     if_exists: bool,
     style: Style,
-) -> Result<(), Failure> {
+) -> Result<(), CliError> {
     cluster.metadata(&[]).await?;
     let all = match if_exists {
-        true => ask::all_topics(cluster.any()).await?,
-        false => ask::topics(cluster.any(), names).await?,
+        true => ask::describe_all_topics(cluster.any()).await?,
+        false => ask::describe_topics(cluster.any(), names).await?,
     };
     let topics: Vec<_> = all.iter().filter(|topic| names.contains(&topic.name)).collect();
-    let sizes = sizes::of(cluster, &topics, None, None).await;
-    if !sizes.untold.is_empty() {
-        tell(&format!(
+    let sizes = sizes::query(cluster, &topics, None, None).await;
+    if !sizes.unreported_brokers.is_empty() {
+        eprint(&format!(
             "what brokers {} hold is not counted: they do not say it",
-            numbers(&sizes.untold)
+            format_ids(&sizes.unreported_brokers)
         ));
     }
     let each = topics.iter().map(|it| {
@@ -111,9 +112,9 @@ pub async fn dry_run(
         )
     });
     match style {
-        Style::Json => say_json(&each.map(|(topic, partitions, bytes)| serde_json::json!({ "topic": topic, "deleted": false, "partitions": partitions, "bytes": bytes })).collect::<Vec<_>>()),
+        Style::Json => print_json(&each.map(|(topic, partitions, bytes)| serde_json::json!({ "topic": topic, "deleted": false, "partitions": partitions, "bytes": bytes })).collect::<Vec<_>>()),
         Style::Text => each.for_each(|(topic, partitions, bytes)| {
-            say(&format!("would delete {topic}: {}, {} on all replicas together", counted(partitions, "partition"), sized(bytes)));
+            print(&format!("would delete {topic}: {}, {} on all replicas together", pluralize(partitions, "partition"), format_bytes(bytes)));
         }),
     }
     Ok(())

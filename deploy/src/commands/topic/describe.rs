@@ -6,12 +6,12 @@ use serde::Serialize;
 
 use crate::cluster::ask::{self, TopicView};
 use crate::cluster::client::Client;
-use crate::outcome::{ClientError, Failure};
-use crate::terminal::table::{numbers, table};
-use crate::terminal::{Style, say, say_json};
+use crate::outcome::{CliError, ClientError};
+use crate::terminal::table::{format_ids, table};
+use crate::terminal::{Style, print, print_json};
 
 #[derive(Debug, Serialize)]
-struct Described<'a> {
+struct TopicDescription<'a> {
     #[serde(flatten)]
     topic: &'a TopicView,
     /// Values that the topic itself sets; absent where the broker cannot be asked.
@@ -22,9 +22,9 @@ struct Described<'a> {
 ///
 /// # Errors
 /// When the cluster refuses or cannot be asked.
-pub async fn run(client: &mut Client, names: &[String], style: Style) -> Result<(), Failure> {
+pub async fn run(client: &mut Client, names: &[String], style: Style) -> Result<(), CliError> {
     let names = if names.is_empty() {
-        ask::all_topics(client)
+        ask::describe_all_topics(client)
             .await?
             .into_iter()
             .map(|topic| topic.name)
@@ -35,51 +35,52 @@ pub async fn run(client: &mut Client, names: &[String], style: Style) -> Result<
     let topics = if names.is_empty() {
         Vec::new()
     } else {
-        ask::topics(client, &names).await?
+        ask::describe_topics(client, &names).await?
     };
     let configs = match ask::topic_configs(client, &names, None).await {
         Ok(configs) => Some(configs),
-        Err(Failure::Client(ClientError::NotServed { .. })) => None,
-        Err(failure) => return Err(failure),
+        Err(CliError::Client(ClientError::UnsupportedApi { .. })) => None,
+        Err(error) => return Err(error),
     };
     let overrides = |name: &str| {
-        let own = configs
+        let overridden = configs
             .as_ref()?
             .get(name)?
             .iter()
             .filter(|(_, config)| config.overridden);
         Some(
-            own.map(|(key, config)| (key.clone(), config.value.clone().unwrap_or_default()))
+            overridden
+                .map(|(key, config)| (key.clone(), config.value.clone().unwrap_or_default()))
                 .collect(),
         )
     };
     let described: Vec<_> = topics
         .iter()
-        .map(|topic| Described {
+        .map(|topic| TopicDescription {
             topic,
             overrides: overrides(&topic.name),
         })
         .collect();
     if style == Style::Json {
-        say_json(&described);
+        print_json(&described);
         return Ok(());
     }
     if described.is_empty() {
-        say("no topics");
+        print("no topics");
     }
     described
         .iter()
-        .flat_map(described_lines)
-        .for_each(|line| say(&line));
+        .flat_map(description_lines)
+        .for_each(|line| print(&line));
     Ok(())
 }
 
-fn described_lines(described: &Described<'_>) -> Vec<String> {
+fn description_lines(described: &TopicDescription<'_>) -> Vec<String> {
     let topic = described.topic;
     let configs = match &described.overrides {
         None => "configurations cannot be asked".to_owned(),
-        Some(own) if own.is_empty() => "no configuration of its own".to_owned(),
-        Some(own) => own
+        Some(overridden) if overridden.is_empty() => "no configuration of its own".to_owned(),
+        Some(overridden) => overridden
             .iter()
             .map(|(key, value)| format!("{key}={value}"))
             .collect::<Vec<_>>()
@@ -90,14 +91,14 @@ fn described_lines(described: &Described<'_>) -> Vec<String> {
     let rows: Vec<Vec<String>> = topic
         .partitions
         .iter()
-        .map(|one| {
+        .map(|item| {
             vec![
-                one.partition.to_string(),
-                one.leader.map_or_else(none, |leader| leader.to_string()),
-                one.leader_epoch.map_or_else(none, |epoch| epoch.to_string()),
-                numbers(&one.replicas),
-                numbers(&one.in_sync),
-                numbers(&one.offline),
+                item.partition.to_string(),
+                item.leader.map_or_else(none, |leader| leader.to_string()),
+                item.leader_epoch.map_or_else(none, |epoch| epoch.to_string()),
+                format_ids(&item.replicas),
+                format_ids(&item.in_sync),
+                format_ids(&item.offline),
             ]
         })
         .collect();
@@ -130,7 +131,7 @@ mod tests {
             partitions: vec![partition],
         };
         let overrides = Some(BTreeMap::from([("segment.ms".to_owned(), "5".to_owned())]));
-        let lines = described_lines(&Described {
+        let lines = description_lines(&TopicDescription {
             topic: &topic,
             overrides,
         });

@@ -4,12 +4,12 @@ use serde::Serialize;
 
 use crate::cluster::ask::{self, TopicView};
 use crate::cluster::client::Client;
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 use crate::terminal::table::table;
-use crate::terminal::{Style, say, say_json};
+use crate::terminal::{Style, print, print_json};
 
 #[derive(Debug, Serialize)]
-struct Listed<'a> {
+struct TopicListing<'a> {
     topic: &'a str,
     id: &'a str,
     internal: bool,
@@ -21,33 +21,33 @@ struct Listed<'a> {
 ///
 /// # Errors
 /// When the cluster refuses or cannot be asked.
-pub async fn run(client: &mut Client, style: Style) -> Result<(), Failure> {
-    let topics = ask::all_topics(client).await?;
+pub async fn run(client: &mut Client, style: Style) -> Result<(), CliError> {
+    let topics = ask::describe_all_topics(client).await?;
     if style == Style::Json {
-        say_json(&topics.iter().map(listed).collect::<Vec<_>>());
+        print_json(&topics.iter().map(to_listing).collect::<Vec<_>>());
         return Ok(());
     }
     if topics.is_empty() {
-        say("no topics");
+        print("no topics");
         return Ok(());
     }
-    let row = |one: Listed<'_>| {
+    let row = |item: TopicListing<'_>| {
         vec![
-            one.topic.to_owned(),
-            one.partitions.to_string(),
-            one.replication_factor.to_string(),
-            one.id.to_owned(),
+            item.topic.to_owned(),
+            item.partitions.to_string(),
+            item.replication_factor.to_string(),
+            item.id.to_owned(),
         ]
     };
-    let rows: Vec<_> = topics.iter().map(listed).map(row).collect();
+    let rows: Vec<_> = topics.iter().map(to_listing).map(row).collect();
     table(&["topic", "partitions", "replicas", "id"], &rows)
         .iter()
-        .for_each(|line| say(line));
+        .for_each(|line| print(line));
     Ok(())
 }
 
-fn listed(topic: &TopicView) -> Listed<'_> {
-    Listed {
+fn to_listing(topic: &TopicView) -> TopicListing<'_> {
+    TopicListing {
         topic: &topic.name,
         id: &topic.id,
         internal: topic.internal,

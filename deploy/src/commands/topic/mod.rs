@@ -10,30 +10,30 @@ use clap::Subcommand;
 
 use crate::cluster::Cluster;
 use crate::cluster::client::Client;
-use crate::commands::options::Bootstrap;
-use crate::outcome::Failure;
+use crate::commands::options::BootstrapArgs;
+use crate::outcome::CliError;
 pub use crate::terminal::Style;
 
 use alter::AlterArgs;
-use create::CreateArgs;
-use delete::Missing;
+use create::CreateTopicArgs;
+use delete::IfMissing;
 
 /// What to do with topics.
 #[derive(Debug, Subcommand)]
 pub enum TopicCommand {
     /// Create a topic.
-    Create(CreateArgs),
+    Create(CreateTopicArgs),
     /// List topics.
     List {
         /// Where the cluster is.
         #[command(flatten)]
-        at: Bootstrap,
+        at: BootstrapArgs,
     },
     /// Show partitions, replicas and configurations of topics.
     Describe {
         /// Where the cluster is.
         #[command(flatten)]
-        at: Bootstrap,
+        at: BootstrapArgs,
         /// Their names; none means all.
         names: Vec<String>,
     },
@@ -43,7 +43,7 @@ pub enum TopicCommand {
     Delete {
         /// Where the cluster is.
         #[command(flatten)]
-        at: Bootstrap,
+        at: BootstrapArgs,
         /// Their names.
         #[arg(required = true)]
         names: Vec<String>,
@@ -60,16 +60,16 @@ pub enum TopicCommand {
 ///
 /// # Errors
 /// When the cluster refuses or cannot be asked.
-pub async fn run(command: &TopicCommand, style: Style) -> Result<(), Failure> {
+pub async fn run(command: &TopicCommand, style: Style) -> Result<(), CliError> {
     match command {
         TopicCommand::Create(args) => create::run(args, style).await,
         TopicCommand::Alter(args) => alter::run(args, style).await,
         TopicCommand::List { at } => {
-            let mut client = Client::connect(&at.access()?).await?;
+            let mut client = Client::connect(&at.conn_config()?).await?;
             list::run(&mut client, style).await
         }
         TopicCommand::Describe { at, names } => {
-            let mut client = Client::connect(&at.access()?).await?;
+            let mut client = Client::connect(&at.conn_config()?).await?;
             describe::run(&mut client, names, style).await
         }
         TopicCommand::Delete {
@@ -79,7 +79,7 @@ pub async fn run(command: &TopicCommand, style: Style) -> Result<(), Failure> {
             dry_run: true,
         } => {
             delete::dry_run(
-                &mut Cluster::connect(&at.access()?).await?,
+                &mut Cluster::connect(&at.conn_config()?).await?,
                 names,
                 *if_exists,
                 style,
@@ -89,11 +89,11 @@ pub async fn run(command: &TopicCommand, style: Style) -> Result<(), Failure> {
         TopicCommand::Delete {
             at, names, if_exists, ..
         } => {
-            let mut client = Client::connect(&at.access()?).await?;
+            let mut client = Client::connect(&at.conn_config()?).await?;
             let missing = if *if_exists {
-                Missing::IsFine
+                IfMissing::Ignore
             } else {
-                Missing::IsRefused
+                IfMissing::Fail
             };
             delete::run(&mut client, names, missing, style).await
         }

@@ -5,19 +5,19 @@ use host::{Clock as _, OsClock};
 use serde_json::json;
 
 use super::describe;
-use super::ending::as_argument;
-use super::fence::{self, Outcome};
-use super::release::{self, Which};
-use crate::cluster::transactions::Brokers;
-use crate::cluster::transactions::holds::Partition;
-use crate::cluster::transactions::known::Stage;
-use crate::commands::options::Bootstrap;
-use crate::outcome::Failure;
-use crate::terminal::table::counted;
-use crate::terminal::times::dated;
-use crate::terminal::{Style, printable, say, say_json, tell};
+use super::ending::quote_id;
+use super::fence::{self, FenceOutcome};
+use super::release::{self, TxnSelector};
+use crate::cluster::transactions::BrokerFanOut;
+use crate::cluster::transactions::holds::TopicPartition;
+use crate::cluster::transactions::known::TxnPhase;
+use crate::commands::options::BootstrapArgs;
+use crate::outcome::CliError;
+use crate::terminal::table::pluralize;
+use crate::terminal::times::format_time;
+use crate::terminal::{Style, eprint, escape_control, print, print_json};
 
-const DRY_RUN: &str = "This was a dry run; --execute aborts it.";
+const DRY_RUN_MESSAGE: &str = "This was a dry run; --execute aborts it.";
 
 /// Options of `transaction abort`.
 #[derive(Debug, Args)]
@@ -25,7 +25,7 @@ const DRY_RUN: &str = "This was a dry run; --execute aborts it.";
 #[command(group = ArgGroup::new("which").args(["start_offset", "producer_id"]).conflicts_with("id"))]
 pub struct AbortArgs {
     #[command(flatten)]
-    pub at: Bootstrap,
+    pub at: BootstrapArgs,
     /// Its transactional id: its coordinator fences the producer, and aborts it in all partitions.
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     id: Option<String>,
@@ -53,91 +53,97 @@ pub struct AbortArgs {
 ///
 /// # Errors
 /// When there is no such transaction, it must not be aborted, or the cluster refuses or cannot be asked.
-pub async fn run(brokers: &mut Brokers, args: &AbortArgs, style: Style) -> Result<(), Failure> {
+pub async fn run(brokers: &mut BrokerFanOut, args: &AbortArgs, style: Style) -> Result<(), CliError> {
     if let Some(id) = &args.id {
-        return by_id(brokers, id, args, style).await;
+        return abort_by_id(brokers, id, args, style).await;
     }
     let at = args.topic.as_deref().zip(args.partition);
-    let which = (args.start_offset.map(Which::StartOffset)).or(args.producer_id.map(Which::Producer));
-    let ((topic, partition), which) = at
-        .zip(which)
+    let selector =
+        (args.start_offset.map(TxnSelector::StartOffset)).or(args.producer_id.map(TxnSelector::Producer));
+    let ((topic, partition), selector) = at
+        .zip(selector)
         .expect("the command line has an id or a whole place");
-    let hold = release::find(brokers, &Partition::new(topic, partition), which).await?;
+    let txn = release::find(brokers, &TopicPartition::new(topic, partition), selector).await?;
     if args.execute {
-        release::write_marker(brokers, &hold).await?;
+        release::write_marker(brokers, &txn).await?;
     }
     if style == Style::Json {
-        say_json(&json!({ "hanging": hold, "executed": args.execute, "aborted": args.execute }));
+        print_json(&json!({ "hanging": txn, "executed": args.execute, "aborted": args.execute }));
         return Ok(());
     }
     let written =
-        (hold.last_written_ms).map_or_else(String::new, |at| format!(", last written at {}", dated(at)));
-    say(&format!(
+        (txn.last_written_ms).map_or_else(String::new, |at| format!(", last written at {}", format_time(at)));
+    print(&format!(
         "{}  hanging from offset {}, producer {}, epoch {}{written}, {} waiting",
-        hold.at,
-        hold.start_offset,
-        hold.producer_id,
-        hold.producer_epoch,
-        counted(hold.waiting, "record")
+        txn.at,
+        txn.start_offset,
+        txn.producer_id,
+        txn.producer_epoch,
+        pluralize(txn.waiting, "record")
     ));
-    say(&match args.execute {
-        true => format!("aborted it with a marker in {}", hold.at),
-        false => DRY_RUN.to_owned(),
+    print(&match args.execute {
+        true => format!("aborted it with a marker in {}", txn.at),
+        false => DRY_RUN_MESSAGE.to_owned(),
     });
     Ok(())
 }
 
-async fn by_id(brokers: &mut Brokers, id: &str, args: &AbortArgs, style: Style) -> Result<(), Failure> {
-    let (known, view) = describe::ask(brokers, id).await?;
-    let (name, stage) = (printable(id), known.stage());
-    let next = format!("`millrace transaction describe {}`", as_argument(id));
-    if stage == Stage::Committing {
-        return Err(Failure::Refused(format!(
+async fn abort_by_id(
+    brokers: &mut BrokerFanOut,
+    id: &str,
+    args: &AbortArgs,
+    style: Style,
+) -> Result<(), CliError> {
+    let (description, view) = describe::describe_one(brokers, id).await?;
+    let (name, phase) = (escape_control(id), description.phase());
+    let next = format!("`millrace transaction describe {}`", quote_id(id));
+    if phase == TxnPhase::Committing {
+        return Err(CliError::Failed(format!(
             "{name}: it is committed, and cannot be aborted; {next} shows which partitions still wait for their markers"
         )));
     }
     if style == Style::Text {
-        (describe::lines(&view, OsClock::new().wall().0).iter()).for_each(|line| say(line));
+        (describe::lines(&view, OsClock::new().wall().0).iter()).for_each(|line| print(line));
     }
-    if stage == Stage::Open && known.is_two_phase() {
-        tell(
+    if phase == TxnPhase::Ongoing && description.is_two_phase() {
+        eprint(
             "warning: its external coordinator may have committed its other parts; an abort here does not undo them",
         );
     }
-    let executed = args.execute && stage == Stage::Open;
-    let words = match stage {
-        Stage::Open if !executed => DRY_RUN.to_owned(),
-        Stage::Open => match fence::run(&mut brokers.cluster, &known).await? {
-            Outcome::Aborted => format!(
+    let executed = args.execute && phase == TxnPhase::Ongoing;
+    let message = match phase {
+        TxnPhase::Ongoing if !executed => DRY_RUN_MESSAGE.to_owned(),
+        TxnPhase::Ongoing => match fence::run(&mut brokers.cluster, &description).await? {
+            FenceOutcome::Aborted => format!(
                 "aborted it in {}; producer {} is fenced at epoch {}",
-                counted(known.partitions.len(), "partition"),
-                known.producer_id,
-                known.producer_epoch
+                pluralize(description.partitions.len(), "partition"),
+                description.producer_id,
+                description.producer_epoch
             ),
-            Outcome::Aborting => {
+            FenceOutcome::Aborting => {
                 format!("aborted it; its markers are not all written yet: {next} shows where")
             }
-            Outcome::Committed => {
-                return Err(Failure::Refused(format!(
+            FenceOutcome::Committed => {
+                return Err(CliError::Failed(format!(
                     "{name}: its producer has committed it meanwhile"
                 )));
             }
-            Outcome::Superseded => {
-                return Err(Failure::Refused(format!(
+            FenceOutcome::Superseded => {
+                return Err(CliError::Failed(format!(
                     "{name}: it has ended, and its producer has gone on before it could be seen how; {next} shows what is \
                      open now"
                 )));
             }
         },
-        Stage::Aborting => "Nothing was changed: it is being aborted already.".to_owned(),
+        TxnPhase::Aborting => "Nothing was changed: it is being aborted already.".to_owned(),
         _ => "Nothing was changed. `millrace transaction list --hanging` shows what no coordinator knows."
             .to_owned(),
     };
     match style {
         Style::Json => {
-            say_json(&json!({ "transaction": view, "executed": args.execute, "aborted": executed }))
+            print_json(&json!({ "transaction": view, "executed": args.execute, "aborted": executed }))
         }
-        Style::Text => say(&words),
+        Style::Text => print(&message),
     }
     Ok(())
 }

@@ -3,14 +3,14 @@
 use host::{Clock as _, OsClock};
 use serde::Serialize;
 
-use super::ending::Ending;
-use crate::cluster::transactions::Brokers;
-use crate::cluster::transactions::holds::{self, Holds, Partition};
-use crate::cluster::transactions::known::{self, Transaction};
-use crate::outcome::Failure;
+use super::ending::TransactionOutcome;
+use crate::cluster::transactions::BrokerFanOut;
+use crate::cluster::transactions::holds::{self, OpenTransactions, TopicPartition};
+use crate::cluster::transactions::known::{self, TxnDescription};
+use crate::outcome::CliError;
 use crate::terminal::table::table;
-use crate::terminal::times::{dated, spanned};
-use crate::terminal::{Style, printable, say, say_json};
+use crate::terminal::times::{format_duration, format_time};
+use crate::terminal::{Style, escape_control, print, print_json};
 
 /// A transactional id and its transaction.
 #[derive(Debug, Serialize)]
@@ -23,14 +23,14 @@ pub struct TransactionView {
     /// Absent in a two-phase commit.
     timeout_ms: Option<i32>,
     open_since_ms: Option<i64>,
-    ends: Option<Ending>,
-    partitions: Vec<PartitionView>,
+    ends: Option<TransactionOutcome>,
+    partitions: Vec<TxnPartitionView>,
 }
 
 #[derive(Debug, Serialize)]
-struct PartitionView {
+struct TxnPartitionView {
     #[serde(flatten)]
-    at: Partition,
+    at: TopicPartition,
     /// Absent before its first record, and after its marker.
     start_offset: Option<i64>,
     waiting: Option<i64>,
@@ -42,47 +42,51 @@ struct PartitionView {
 ///
 /// # Errors
 /// When an id does not exist, or cannot be asked for.
-pub async fn run(brokers: &mut Brokers, ids: &[String], style: Style) -> Result<(), Failure> {
+pub async fn run(brokers: &mut BrokerFanOut, ids: &[String], style: Style) -> Result<(), CliError> {
     let mut views = Vec::new();
     for id in ids {
-        views.push(ask(brokers, id).await?.1);
+        views.push(describe_one(brokers, id).await?.1);
     }
     let now_ms = OsClock::new().wall().0;
     match style {
-        Style::Json => say_json(&views),
-        Style::Text => (views.iter().flat_map(|view| lines(view, now_ms))).for_each(|line| say(&line)),
+        Style::Json => print_json(&views),
+        Style::Text => (views.iter().flat_map(|view| lines(view, now_ms))).for_each(|line| print(&line)),
     }
     Ok(())
 }
 
 /// What the coordinator of an id says, and that together with what leaders say.
-pub async fn ask(brokers: &mut Brokers, id: &str) -> Result<(Transaction, TransactionView), Failure> {
-    let (known, coordinator) = known::by_id(&mut brokers.cluster, id).await?;
-    let holds = holds::of(brokers, &known.partitions).await;
-    let view = view(&known, coordinator, &holds);
-    Ok((known, view))
+pub async fn describe_one(
+    brokers: &mut BrokerFanOut,
+    id: &str,
+) -> Result<(TxnDescription, TransactionView), CliError> {
+    let (description, coordinator) = known::describe(&mut brokers.cluster, id).await?;
+    let open_txns = holds::find_in_partitions(brokers, &description.partitions).await;
+    let view = view(&description, coordinator, &open_txns);
+    Ok((description, view))
 }
 
-fn view(known: &Transaction, coordinator: String, holds: &Holds) -> TransactionView {
-    let partition = |at: &Partition| {
-        let own = (holds.found.iter()).find(|hold| hold.producer_id == known.producer_id && hold.at == *at);
-        PartitionView {
+fn view(description: &TxnDescription, coordinator: String, open_txns: &OpenTransactions) -> TransactionView {
+    let partition = |at: &TopicPartition| {
+        let own =
+            (open_txns.found.iter()).find(|txn| txn.producer_id == description.producer_id && txn.at == *at);
+        TxnPartitionView {
             at: at.clone(),
-            start_offset: own.map(|hold| hold.start_offset),
-            waiting: own.map(|hold| hold.waiting),
-            unknown: holds.gaps.get(at).map(|gap| gap.why.clone()),
+            start_offset: own.map(|txn| txn.start_offset),
+            waiting: own.map(|txn| txn.waiting),
+            unknown: open_txns.failures.get(at).map(|failure| failure.reason.clone()),
         }
     };
     TransactionView {
-        transactional_id: known.id.clone(),
-        state: known.state.clone(),
-        producer_id: known.producer_id,
-        producer_epoch: known.producer_epoch,
+        transactional_id: description.id.clone(),
+        state: description.state.clone(),
+        producer_id: description.producer_id,
+        producer_epoch: description.producer_epoch,
         coordinator,
-        timeout_ms: (!known.is_two_phase()).then_some(known.timeout_ms),
-        open_since_ms: known.open_since_ms(),
-        ends: Ending::of(known),
-        partitions: known.partitions.iter().map(partition).collect(),
+        timeout_ms: (!description.is_two_phase()).then_some(description.timeout_ms),
+        open_since_ms: description.open_since_ms(),
+        ends: TransactionOutcome::from_description(description),
+        partitions: description.partitions.iter().map(partition).collect(),
     }
 }
 
@@ -90,31 +94,37 @@ fn view(known: &Transaction, coordinator: String, holds: &Holds) -> TransactionV
 pub fn lines(view: &TransactionView, now_ms: i64) -> Vec<String> {
     let timeout = match view.timeout_ms {
         None => "no timeout".to_owned(),
-        Some(millis) if millis % 1000 == 0 => format!("timeout {}", spanned(millis.into())),
+        Some(millis) if millis % 1000 == 0 => format!("timeout {}", format_duration(millis.into())),
         Some(millis) => format!("timeout {millis} ms"),
     };
     let mut lines = vec![format!(
         "{}  {}, producer {}, epoch {}, {timeout}, coordinator {}",
-        printable(&view.transactional_id),
+        escape_control(&view.transactional_id),
         view.state,
         view.producer_id,
         view.producer_epoch,
         view.coordinator
     )];
-    let open = |since| format!("  open since {}, for {}", dated(since), spanned(now_ms - since));
+    let open = |since| {
+        format!(
+            "  open since {}, for {}",
+            format_time(since),
+            format_duration(now_ms - since)
+        )
+    };
     lines.extend(view.open_since_ms.map(open));
     lines.push(match &view.ends {
-        Some(ending) => format!("  ends {}", ending.words(now_ms)),
+        Some(outcome) => format!("  ends {}", outcome.describe(now_ms)),
         None => "  no transaction is open".to_owned(),
     });
-    let row = |one: &PartitionView| {
-        let absent = if one.unknown.is_some() { "unknown" } else { "-" };
+    let row = |item: &TxnPartitionView| {
+        let absent = if item.unknown.is_some() { "unknown" } else { "-" };
         let number = |number: Option<i64>| number.map_or_else(|| absent.to_owned(), |it| it.to_string());
         vec![
-            one.at.topic.clone(),
-            one.at.partition.to_string(),
-            number(one.start_offset),
-            number(one.waiting),
+            item.at.topic.clone(),
+            item.at.partition.to_string(),
+            number(item.start_offset),
+            number(item.waiting),
         ]
     };
     let rows: Vec<_> = view.partitions.iter().map(row).collect();
@@ -122,7 +132,7 @@ pub fn lines(view: &TransactionView, now_ms: i64) -> Vec<String> {
         let heading = ["topic", "partition", "start offset", "waiting"];
         lines.extend(table(&heading, &rows).iter().map(|line| format!("  {line}")));
     }
-    let unknown = |one: &PartitionView| Some(format!("  {}: {}", one.at, one.unknown.as_ref()?));
+    let unknown = |item: &TxnPartitionView| Some(format!("  {}: {}", item.at, item.unknown.as_ref()?));
     lines.extend(view.partitions.iter().filter_map(unknown));
     lines
 }
@@ -130,22 +140,33 @@ pub fn lines(view: &TransactionView, now_ms: i64) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::transactions::holds::{Gap, Hold};
-    use crate::cluster::transactions::verdict::examples::{billing, hold};
+    use crate::cluster::transactions::holds::{LookupFailure, OpenTransaction};
+    use crate::cluster::transactions::verdict::examples::{billing, open_txn};
 
     #[test]
     fn a_partition_shows_what_this_producer_holds_there_and_no_other() {
-        let of_another = Hold {
-            at: Partition::new("orders", 1),
+        let of_another = OpenTransaction {
+            at: TopicPartition::new("orders", 1),
             producer_id: 8,
-            ..hold(2)
+            ..open_txn(2)
         };
-        let (why, held_from) = ("no leader".to_owned(), None);
-        let holds = Holds {
-            found: vec![hold(5), of_another],
-            gaps: [(Partition::new("orders", 2), Gap { why, held_from })].into(),
+        let (reason, held_from) = ("no leader".to_owned(), None);
+        let open_txns = OpenTransactions {
+            found: vec![open_txn(5), of_another],
+            failures: [(
+                TopicPartition::new("orders", 2),
+                LookupFailure {
+                    reason,
+                    blocked_from: held_from,
+                },
+            )]
+            .into(),
         };
-        let view = view(&billing("Ongoing", &[0, 1, 2]), "host:9092".to_owned(), &holds);
+        let view = view(
+            &billing("Ongoing", &[0, 1, 2]),
+            "host:9092".to_owned(),
+            &open_txns,
+        );
         assert_eq!(
             lines(&view, 11_000),
             [

@@ -4,18 +4,18 @@ use wire::ErrorCode;
 use wire::messages::{InitProducerIdRequest, InitProducerIdResponse};
 
 use crate::cluster::Cluster;
-use crate::cluster::again::{Again, PAUSE};
-use crate::cluster::coordinator::{self, Key, LIMIT};
-use crate::cluster::transactions::known::{self, Stage, Transaction, refuse_of_coordinator};
-use crate::outcome::{ClientError, Failure, STILL_OPEN};
-use crate::terminal::printable;
+use crate::cluster::again::{RETRY_BACKOFF, Retry};
+use crate::cluster::coordinator::{self, COORDINATOR_TIMEOUT, CoordinatorKey};
+use crate::cluster::transactions::known::{self, TxnDescription, TxnPhase, check_coordinator_error};
+use crate::outcome::{CliError, ClientError, MAY_STILL_APPLY};
+use crate::terminal::escape_control;
 
 /// Timeouts to name where brokers refuse its own, as that of a two-phase commit: the default of clients, and next to none.
-const OTHER_TIMEOUTS_MS: [i32; 2] = [60_000, 1000];
+const FALLBACK_TIMEOUTS_MS: [i32; 2] = [60_000, 1000];
 
 /// What became of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outcome {
+pub enum FenceOutcome {
     /// In all of its partitions.
     Aborted,
     /// It is decided, and markers are missing.
@@ -33,74 +33,75 @@ pub enum Outcome {
 ///
 /// # Errors
 /// When the coordinator refuses or cannot be asked.
-pub async fn run(cluster: &mut Cluster, open: &Transaction) -> Result<Outcome, Failure> {
-    let name = printable(&open.id);
-    let unsettled = |failure: Failure| Failure::Refused(format!("{failure}{STILL_OPEN}"));
-    let mut again = Again::every(PAUSE).within(LIMIT);
+pub async fn run(cluster: &mut Cluster, open: &TxnDescription) -> Result<FenceOutcome, CliError> {
+    let name = escape_control(&open.id);
+    let indeterminate = |error: CliError| CliError::Failed(format!("{error}{MAY_STILL_APPLY}"));
+    let mut retry = Retry::every(RETRY_BACKOFF).with_timeout(COORDINATOR_TIMEOUT);
     let mut seen = None;
     loop {
         if seen.is_none() {
-            match ask(cluster, open).await {
+            match fence_producer(cluster, open).await {
                 Ok(ErrorCode::CONCURRENT_TRANSACTIONS | ErrorCode::PRODUCER_FENCED) => {}
-                Ok(code) if coordinator::is_moving(code) => {
-                    refuse_of_coordinator(code, &name).map_err(unsettled)?;
+                Ok(code) if coordinator::is_unavailable(code) => {
+                    check_coordinator_error(code, &name).map_err(indeterminate)?;
                 }
-                Ok(code) => refuse_of_coordinator(code, &name)?,
-                Err(failure @ Failure::Client(ClientError::NoAnswer { .. })) => {
-                    return Err(unsettled(failure));
+                Ok(code) => check_coordinator_error(code, &name)?,
+                Err(error @ CliError::Client(ClientError::NoResponse { .. })) => {
+                    return Err(indeterminate(error));
                 }
-                Err(failure) => return Err(failure),
+                Err(error) => return Err(error),
             }
         }
-        let (now, _) = known::by_id(cluster, &open.id).await.map_err(unsettled)?;
+        let (now, _) = known::describe(cluster, &open.id).await.map_err(indeterminate)?;
         seen = match (seen, outcome(open, &now)) {
             // The next one begins only when all markers are written.
-            (Some(Outcome::Aborting), Some(Outcome::Superseded)) => Some(Outcome::Aborted),
+            (Some(FenceOutcome::Aborting), Some(FenceOutcome::Superseded)) => Some(FenceOutcome::Aborted),
             (_, outcome) => outcome,
         };
-        let why = match seen {
+        let reason = match seen {
             None => format!("{name}: its coordinator is busy with it"),
-            Some(Outcome::Aborting) => format!("{name}: its markers are being written"),
-            Some(settled) => return Ok(settled),
+            Some(FenceOutcome::Aborting) => format!("{name}: its markers are being written"),
+            Some(done) => return Ok(done),
         };
-        if again.is_over() {
-            return seen.ok_or_else(|| unsettled(Failure::Refused(why)));
+        if retry.is_exhausted() {
+            return seen.ok_or_else(|| indeterminate(CliError::Failed(reason)));
         }
-        again.after(async || why).await;
+        retry.backoff_with_reason(async || reason).await;
     }
 }
 
-async fn ask(cluster: &mut Cluster, open: &Transaction) -> Result<ErrorCode, Failure> {
-    for transaction_timeout_ms in [open.timeout_ms].into_iter().chain(OTHER_TIMEOUTS_MS) {
+async fn fence_producer(cluster: &mut Cluster, open: &TxnDescription) -> Result<ErrorCode, CliError> {
+    for transaction_timeout_ms in [open.timeout_ms].into_iter().chain(FALLBACK_TIMEOUTS_MS) {
         // With the producer and its epoch, so that an id that has moved on since it was looked at is left alone.
-        let question = InitProducerIdRequest {
+        let request = InitProducerIdRequest {
             transactional_id: Some(open.id.clone()),
             transaction_timeout_ms,
             producer_id: open.producer_id,
             producer_epoch: open.producer_epoch,
             ..Default::default()
         };
-        let code = |_, answer: &InitProducerIdResponse| answer.error_code;
-        let asked = coordinator::ask(cluster, Key::Transaction(&open.id), 5, &question, code).await?;
-        if asked.answer.error_code != ErrorCode::INVALID_TRANSACTION_TIMEOUT {
-            return Ok(asked.answer.error_code);
+        let code = |_, response: &InitProducerIdResponse| response.error_code;
+        let reply =
+            coordinator::call(cluster, CoordinatorKey::Transaction(&open.id), 5, &request, code).await?;
+        if reply.response.error_code != ErrorCode::INVALID_TRANSACTION_TIMEOUT {
+            return Ok(reply.response.error_code);
         }
     }
     Ok(ErrorCode::INVALID_TRANSACTION_TIMEOUT)
 }
 
 /// What became of `open` by what its coordinator says `now`; nothing while it is still open.
-fn outcome(open: &Transaction, now: &Transaction) -> Option<Outcome> {
+fn outcome(open: &TxnDescription, now: &TxnDescription) -> Option<FenceOutcome> {
     // Producer id and epoch may change with the end of a transaction; its start stays until the next begins.
     if now.started_ms != open.started_ms {
-        return Some(Outcome::Superseded);
+        return Some(FenceOutcome::Superseded);
     }
-    match now.stage() {
-        Stage::Open => None,
-        Stage::Aborting => Some(Outcome::Aborting),
-        Stage::Aborted => Some(Outcome::Aborted),
-        Stage::Committing | Stage::Committed => Some(Outcome::Committed),
-        Stage::Idle => Some(Outcome::Superseded),
+    match now.phase() {
+        TxnPhase::Ongoing => None,
+        TxnPhase::Aborting => Some(FenceOutcome::Aborting),
+        TxnPhase::Aborted => Some(FenceOutcome::Aborted),
+        TxnPhase::Committing | TxnPhase::Committed => Some(FenceOutcome::Committed),
+        TxnPhase::Idle => Some(FenceOutcome::Superseded),
     }
 }
 
@@ -113,20 +114,20 @@ mod tests {
     fn a_commit_that_came_first_is_not_called_an_abort() {
         let after = |state| outcome(&billing("Ongoing", &[0]), &billing(state, &[]));
         assert_eq!(after("Ongoing"), None);
-        assert_eq!(after("PrepareAbort"), Some(Outcome::Aborting));
-        assert_eq!(after("CompleteAbort"), Some(Outcome::Aborted));
-        assert_eq!(after("PrepareCommit"), Some(Outcome::Committed));
+        assert_eq!(after("PrepareAbort"), Some(FenceOutcome::Aborting));
+        assert_eq!(after("CompleteAbort"), Some(FenceOutcome::Aborted));
+        assert_eq!(after("PrepareCommit"), Some(FenceOutcome::Committed));
     }
 
     #[test]
     fn the_next_transaction_is_not_fenced_too() {
-        let next = Transaction {
+        let next = TxnDescription {
             started_ms: Some(5000),
             ..billing("Ongoing", &[0])
         };
         assert_eq!(
             outcome(&billing("Ongoing", &[0]), &next),
-            Some(Outcome::Superseded)
+            Some(FenceOutcome::Superseded)
         );
     }
 }

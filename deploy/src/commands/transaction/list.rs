@@ -8,30 +8,30 @@ use host::{Clock as _, OsClock};
 use serde::Serialize;
 use wire::messages::ListTransactionsRequest;
 
-use super::ending::{Ending, release_command};
-use crate::cluster::again::{Again, PAUSE};
+use super::ending::{TransactionOutcome, abort_command};
+use crate::cluster::again::{RETRY_BACKOFF, Retry};
 use crate::cluster::ask::{self, TopicView};
 use crate::cluster::client::Client;
-use crate::cluster::coordinator::{LIMIT, TRANSACTIONS};
-use crate::cluster::transactions::Brokers;
-use crate::cluster::transactions::holds::{self, Hold, Partition};
-use crate::cluster::transactions::known::{self, Transaction};
-use crate::cluster::transactions::verdict::{self, Verdict};
-use crate::commands::options::Bootstrap;
-use crate::outcome::Failure;
+use crate::cluster::coordinator::{COORDINATOR_TIMEOUT, TXN_STATE_TOPIC};
+use crate::cluster::transactions::BrokerFanOut;
+use crate::cluster::transactions::holds::{self, OpenTransaction, TopicPartition};
+use crate::cluster::transactions::known::{self, TxnDescription};
+use crate::cluster::transactions::verdict::{self, HangingStatus};
+use crate::commands::options::BootstrapArgs;
+use crate::outcome::CliError;
 use crate::terminal::table::table;
-use crate::terminal::times::spanned;
-use crate::terminal::{Style, printable, say, say_json, tell};
-use crate::typed::seconds;
+use crate::terminal::times::format_duration;
+use crate::terminal::{Style, eprint, escape_control, print, print_json};
+use crate::typed::parse_duration;
 
 /// How many partitions a line names.
-const NAMED: usize = 3;
+const LISTED_MAX: usize = 3;
 
 /// Options of `transaction list`.
 #[derive(Debug, Args)]
-pub struct ListArgs {
+pub struct ListTransactionsArgs {
     #[command(flatten)]
-    pub at: Bootstrap,
+    pub at: BootstrapArgs,
     /// Only those in this state; may be repeated.
     #[arg(
         long = "state",
@@ -45,7 +45,7 @@ pub struct ListArgs {
     #[arg(long, conflicts_with = "states")]
     hanging: bool,
     /// Only those that have been open for so long, such as 30 or 15m.
-    #[arg(long, value_name = "SPAN", value_parser = seconds)]
+    #[arg(long, value_name = "SPAN", value_parser = parse_duration)]
     older_than: Option<Duration>,
     /// Only this transactional id; 'billing-*' is all that begin so. May be repeated.
     #[arg(long = "id", value_name = "ID")]
@@ -65,7 +65,7 @@ enum State {
     Hanging,
 }
 
-impl ListArgs {
+impl ListTransactionsArgs {
     fn states(&self) -> Vec<String> {
         let states = if self.hanging {
             &[State::Hanging][..]
@@ -75,22 +75,22 @@ impl ListArgs {
         states.iter().map(|state| format!("{state:?}")).collect()
     }
 
-    fn lets_through(&self, one: &Listed) -> bool {
-        let fits = |pattern: &String| {
-            let Some(id) = &one.transactional_id else {
+    fn matches(&self, item: &TransactionListing) -> bool {
+        let matches_id = |pattern: &String| {
+            let Some(id) = &item.transactional_id else {
                 return false;
             };
-            (pattern.strip_suffix('*')).map_or(id == pattern, |beginning| id.starts_with(beginning))
+            (pattern.strip_suffix('*')).map_or(id == pattern, |prefix| id.starts_with(prefix))
         };
-        let is_as_old = |span: Duration| {
-            (one.open_ms).is_some_and(|open| span <= Duration::from_millis(open.unsigned_abs()))
+        let is_old_enough = |span: Duration| {
+            (item.open_ms).is_some_and(|open| span <= Duration::from_millis(open.unsigned_abs()))
         };
-        (self.ids.is_empty() || self.ids.iter().any(fits)) && self.older_than.is_none_or(is_as_old)
+        (self.ids.is_empty() || self.ids.iter().any(matches_id)) && self.older_than.is_none_or(is_old_enough)
     }
 }
 
 #[derive(Debug, Serialize)]
-struct Listed {
+struct TransactionListing {
     transactional_id: Option<String>,
     state: String,
     producer_id: i64,
@@ -98,141 +98,171 @@ struct Listed {
     coordinator: Option<i32>,
     /// Of one that hangs: since its last record.
     open_ms: Option<i64>,
-    partitions: BTreeSet<Partition>,
-    ends: Option<Ending>,
+    partitions: BTreeSet<TopicPartition>,
+    ends: Option<TransactionOutcome>,
     /// What its leader says of one that hangs.
-    hanging: Option<Hold>,
+    hanging: Option<OpenTransaction>,
 }
 
 /// Asks all brokers and shows.
 ///
 /// # Errors
 /// When something that was asked for may be missing; after what was found is shown.
-pub async fn run(brokers: &mut Brokers, args: &ListArgs, style: Style) -> Result<(), Failure> {
-    let topics = ask::all_topics(brokers.cluster.any()).await?;
+pub async fn run(
+    brokers: &mut BrokerFanOut,
+    args: &ListTransactionsArgs,
+    style: Style,
+) -> Result<(), CliError> {
+    let topics = ask::describe_all_topics(brokers.cluster.any()).await?;
     let mut states = args.states();
     let (is_all, hanging) = (states.is_empty(), format!("{:?}", State::Hanging));
     let wants_hanging = states.contains(&hanging);
     states.retain(|state| *state != hanging);
     let (mut listed, mut missing) = (Vec::new(), Vec::new());
     if is_all || !states.is_empty() {
-        listed = of_coordinators(brokers, &topics, states, &mut missing).await;
+        listed = list_from_coordinators(brokers, &topics, states, &mut missing).await;
     }
     if wants_hanging {
-        listed.extend(of_nobody(brokers, &topics, &mut missing).await);
+        listed.extend(list_hanging(brokers, &topics, &mut missing).await);
     } else if is_all {
         // Who may only see his own ids still gets his list.
         let mut unsearched = Vec::new();
-        listed.extend(of_nobody(brokers, &topics, &mut unsearched).await);
+        listed.extend(list_hanging(brokers, &topics, &mut unsearched).await);
         unsearched
             .iter()
-            .for_each(|line| tell(&format!("warning: {line}")));
+            .for_each(|line| eprint(&format!("warning: {line}")));
     }
     let is_filtered = !is_all || args.older_than.is_some() || !args.ids.is_empty();
-    listed.retain(|one| args.lets_through(one));
+    listed.retain(|item| args.matches(item));
     match style {
-        Style::Json => say_json(&listed),
+        Style::Json => print_json(&listed),
         Style::Text if listed.is_empty() && !missing.is_empty() => {}
-        Style::Text if listed.is_empty() && is_filtered => say("no such transactions"),
-        Style::Text if listed.is_empty() => say("no transactions"),
-        Style::Text => lines(&listed).iter().for_each(|line| say(line)),
+        Style::Text if listed.is_empty() && is_filtered => print("no such transactions"),
+        Style::Text if listed.is_empty() => print("no transactions"),
+        Style::Text => lines(&listed).iter().for_each(|line| print(line)),
     }
     match missing.is_empty() {
         true => Ok(()),
-        false => Err(Failure::Refused(missing.join("\n"))),
+        false => Err(CliError::Failed(missing.join("\n"))),
     }
 }
 
-async fn of_coordinators(
-    brokers: &mut Brokers,
+async fn list_from_coordinators(
+    brokers: &mut BrokerFanOut,
     topics: &[TopicView],
     state_filters: Vec<String>,
     missing: &mut Vec<String>,
-) -> Vec<Listed> {
-    let own = topics.iter().filter(|topic| topic.name == TRANSACTIONS);
-    let unled = own
+) -> Vec<TransactionListing> {
+    let own = topics.iter().filter(|topic| topic.name == TXN_STATE_TOPIC);
+    let leaderless = own
         .flat_map(|topic| &topic.partitions)
-        .filter(|one| one.leader.is_none());
-    let unled: Vec<Partition> = unled
-        .map(|one| Partition::new(TRANSACTIONS, one.partition))
+        .filter(|item| item.leader.is_none());
+    let leaderless: Vec<TopicPartition> = leaderless
+        .map(|item| TopicPartition::new(TXN_STATE_TOPIC, item.partition))
         .collect();
-    if !unled.is_empty() {
-        let unled = named(&unled);
+    if !leaderless.is_empty() {
+        let leaderless = format_partitions(&leaderless);
         missing.push(format!(
-            "ids may be missing: nobody leads {unled}; `millrace status` shows more"
+            "ids may be missing: nobody leads {leaderless}; `millrace status` shows more"
         ));
     }
-    let question = ListTransactionsRequest {
+    let request = ListTransactionsRequest {
         state_filters,
         ..Default::default()
     };
-    let ask = async |_, client: &mut Client| {
-        known::of_broker(client, &question, Again::every(PAUSE).within(LIMIT)).await
+    let send = async |_, client: &mut Client| {
+        known::list_on_broker(
+            client,
+            &request,
+            Retry::every(RETRY_BACKOFF).with_timeout(COORDINATOR_TIMEOUT),
+        )
+        .await
     };
-    let told = brokers.each(brokers.all(), ask).await;
+    let results = brokers.call_each(brokers.broker_ids(), send).await;
     let (mut listed, now_ms) = (Vec::new(), OsClock::new().wall().0);
-    for (broker, told) in told {
-        match told {
-            Ok(known) => listed.extend(known.into_iter().map(|one| kept(one, broker, now_ms))),
-            Err(why) => missing.push(format!("ids may be missing: {why}")),
+    for (broker, results) in results {
+        match results {
+            Ok(description) => listed.extend(
+                description
+                    .into_iter()
+                    .map(|item| tracked_listing(item, broker, now_ms)),
+            ),
+            Err(reason) => missing.push(format!("ids may be missing: {reason}")),
         }
     }
-    listed.sort_by(|one, other| one.transactional_id.cmp(&other.transactional_id));
+    listed.sort_by(|item, other| item.transactional_id.cmp(&other.transactional_id));
     listed
 }
 
-async fn of_nobody(brokers: &mut Brokers, topics: &[TopicView], missing: &mut Vec<String>) -> Vec<Listed> {
-    let holds = holds::search(brokers, topics).await;
-    let mut by_reason: BTreeMap<String, BTreeSet<Partition>> = BTreeMap::new();
-    for (at, gap) in holds.gaps {
-        by_reason.entry(gap.why).or_default().insert(at);
+async fn list_hanging(
+    brokers: &mut BrokerFanOut,
+    topics: &[TopicView],
+    missing: &mut Vec<String>,
+) -> Vec<TransactionListing> {
+    let open_txns = holds::find_blocking(brokers, topics).await;
+    let mut by_reason: BTreeMap<String, BTreeSet<TopicPartition>> = BTreeMap::new();
+    for (at, failure) in open_txns.failures {
+        by_reason.entry(failure.reason).or_default().insert(at);
     }
-    let judged = verdict::on(brokers, holds.found).await;
+    let checked = verdict::classify(brokers, open_txns.found).await;
     let (mut listed, now_ms) = (Vec::new(), OsClock::new().wall().0);
-    for (hold, verdict) in judged {
-        match verdict {
-            Verdict::Known(_) => {}
-            Verdict::Hanging(id) => listed.push(hanging(hold, id, now_ms)),
-            Verdict::Unsure(why) => drop(by_reason.entry(why).or_default().insert(hold.at)),
+    for (txn, status) in checked {
+        match status {
+            HangingStatus::Tracked(_) => {}
+            HangingStatus::Hanging(id) => listed.push(hanging_listing(txn, id, now_ms)),
+            HangingStatus::Undetermined(reason) => drop(by_reason.entry(reason).or_default().insert(txn.at)),
         }
     }
-    let line = |(why, at)| format!("whether a transaction hangs in {} is unknown: {why}", named(at));
+    let line = |(reason, at)| {
+        format!(
+            "whether a transaction hangs in {} is unknown: {reason}",
+            format_partitions(at)
+        )
+    };
     missing.extend(by_reason.iter().map(line));
     listed
 }
 
-fn kept(known: Transaction, broker: i32, now_ms: i64) -> Listed {
-    Listed {
-        open_ms: known.open_since_ms().map(|since| (now_ms - since).max(0)),
-        ends: Ending::of(&known),
-        transactional_id: Some(known.id),
-        state: known.state,
-        producer_id: known.producer_id,
-        producer_epoch: known.producer_epoch.into(),
+fn tracked_listing(description: TxnDescription, broker: i32, now_ms: i64) -> TransactionListing {
+    TransactionListing {
+        open_ms: description.open_since_ms().map(|since| (now_ms - since).max(0)),
+        ends: TransactionOutcome::from_description(&description),
+        transactional_id: Some(description.id),
+        state: description.state,
+        producer_id: description.producer_id,
+        producer_epoch: description.producer_epoch.into(),
         coordinator: Some(broker),
-        partitions: known.partitions,
+        partitions: description.partitions,
         hanging: None,
     }
 }
 
-fn hanging(hold: Hold, transactional_id: Option<String>, now_ms: i64) -> Listed {
-    let command = release_command(&hold);
-    Listed {
+fn hanging_listing(
+    txn: OpenTransaction,
+    transactional_id: Option<String>,
+    now_ms: i64,
+) -> TransactionListing {
+    let command = abort_command(&txn);
+    TransactionListing {
         transactional_id,
         state: format!("{:?}", State::Hanging),
-        producer_id: hold.producer_id,
-        producer_epoch: hold.producer_epoch,
+        producer_id: txn.producer_id,
+        producer_epoch: txn.producer_epoch,
         coordinator: None,
-        open_ms: hold.last_written_ms.map(|since| (now_ms - since).max(0)),
-        partitions: BTreeSet::from([hold.at.clone()]),
-        ends: Some(Ending::Nobody { command }),
-        hanging: Some(hold),
+        open_ms: txn.last_written_ms.map(|since| (now_ms - since).max(0)),
+        partitions: BTreeSet::from([txn.at.clone()]),
+        ends: Some(TransactionOutcome::Nobody { command }),
+        hanging: Some(txn),
     }
 }
 
-fn named<'a>(partitions: impl IntoIterator<Item = &'a Partition>) -> String {
+fn format_partitions<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition>) -> String {
     let mut partitions = partitions.into_iter();
-    let first: Vec<String> = partitions.by_ref().take(NAMED).map(ToString::to_string).collect();
+    let first: Vec<String> = partitions
+        .by_ref()
+        .take(LISTED_MAX)
+        .map(ToString::to_string)
+        .collect();
     match partitions.count() {
         0 if first.is_empty() => "-".to_owned(),
         0 => first.join(", "),
@@ -240,16 +270,16 @@ fn named<'a>(partitions: impl IntoIterator<Item = &'a Partition>) -> String {
     }
 }
 
-fn lines(listed: &[Listed]) -> Vec<String> {
+fn lines(listed: &[TransactionListing]) -> Vec<String> {
     let dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
-    let row = |one: &Listed| {
+    let row = |item: &TransactionListing| {
         vec![
-            dash(one.transactional_id.as_deref().map(printable)),
-            one.state.clone(),
-            one.producer_id.to_string(),
-            dash(one.coordinator.map(|broker| broker.to_string())),
-            dash(one.open_ms.map(spanned)),
-            named(&one.partitions),
+            dash(item.transactional_id.as_deref().map(escape_control)),
+            item.state.clone(),
+            item.producer_id.to_string(),
+            dash(item.coordinator.map(|broker| broker.to_string())),
+            dash(item.open_ms.map(format_duration)),
+            format_partitions(&item.partitions),
         ]
     };
     let rows: Vec<_> = listed.iter().map(row).collect();
@@ -262,10 +292,8 @@ fn lines(listed: &[Listed]) -> Vec<String> {
         "partitions",
     ];
     let mut lines = table(&heading, &rows);
-    let hanging = listed.iter().filter_map(|one| one.hanging.as_ref());
-    let commands: Vec<String> = hanging
-        .map(|hold| format!("  {}", release_command(hold)))
-        .collect();
+    let hanging = listed.iter().filter_map(|item| item.hanging.as_ref());
+    let commands: Vec<String> = hanging.map(|txn| format!("  {}", abort_command(txn))).collect();
     if !commands.is_empty() {
         lines.extend([
             String::new(),
@@ -281,15 +309,15 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::cluster::transactions::verdict::examples::{billing, hold};
+    use crate::cluster::transactions::verdict::examples::{billing, open_txn};
 
     #[derive(Parser)]
     struct Line {
         #[command(flatten)]
-        args: ListArgs,
+        args: ListTransactionsArgs,
     }
 
-    fn args(line: &str) -> ListArgs {
+    fn args(line: &str) -> ListTransactionsArgs {
         Line::parse_from(line.split(' ')).args
     }
 
@@ -304,25 +332,25 @@ mod tests {
 
     #[test]
     fn an_id_is_whole_unless_it_ends_in_a_star() {
-        let one = kept(billing("Ongoing", &[0]), 1, 1000);
+        let item = tracked_listing(billing("Ongoing", &[0]), 1, 1000);
         let through =
-            ["billing", "bill*", "bill", "b.*"].map(|id| args(&format!("list --id {id}")).lets_through(&one));
+            ["billing", "bill*", "bill", "b.*"].map(|id| args(&format!("list --id {id}")).matches(&item));
         assert_eq!(through, [true, true, false, false]);
     }
 
     #[test]
     fn what_has_ended_has_no_age() {
         let older = args("list --older-than 1m");
-        assert!(older.lets_through(&kept(billing("Ongoing", &[0]), 1, 61_000)));
-        assert!(!older.lets_through(&kept(billing("Ongoing", &[0]), 1, 60_999)));
-        assert!(!older.lets_through(&kept(billing("CompleteCommit", &[]), 1, 61_000)));
+        assert!(older.matches(&tracked_listing(billing("Ongoing", &[0]), 1, 61_000)));
+        assert!(!older.matches(&tracked_listing(billing("Ongoing", &[0]), 1, 60_999)));
+        assert!(!older.matches(&tracked_listing(billing("CompleteCommit", &[]), 1, 61_000)));
     }
 
     #[test]
     fn what_hangs_is_listed_with_the_command_that_ends_it() {
         let listed = [
-            kept(billing("Ongoing", &[1, 2, 3, 4]), 2, 9000),
-            hanging(hold(5), None, 9000),
+            tracked_listing(billing("Ongoing", &[1, 2, 3, 4]), 2, 9000),
+            hanging_listing(open_txn(5), None, 9000),
         ];
         assert_eq!(
             lines(&listed),

@@ -7,19 +7,19 @@ use wire::ErrorCode;
 use wire::messages::WriteTxnMarkersRequest;
 use wire::messages::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic};
 
-use super::ending::as_argument;
-use crate::cluster::refusal::refuse_change;
-use crate::cluster::transactions::Brokers;
-use crate::cluster::transactions::holds::{self, Hold, Partition};
-use crate::cluster::transactions::verdict::{self, Verdict};
-use crate::outcome::{Failure, STILL_OPEN};
-use crate::terminal::printable;
+use super::ending::quote_id;
+use crate::cluster::refusal::check_write_error;
+use crate::cluster::transactions::BrokerFanOut;
+use crate::cluster::transactions::holds::{self, OpenTransaction, TopicPartition};
+use crate::cluster::transactions::verdict::{self, HangingStatus};
+use crate::outcome::{CliError, MAY_STILL_APPLY};
+use crate::terminal::escape_control;
 
-const LIST: &str = "`millrace transaction list --hanging` shows what hangs";
+const LIST_HINT: &str = "`millrace transaction list --hanging` shows what hangs";
 
 /// Which of the transactions in a partition is meant.
 #[derive(Debug, Clone, Copy)]
-pub enum Which {
+pub enum TxnSelector {
     /// The one that begins here.
     StartOffset(i64),
     /// That of this producer.
@@ -30,56 +30,62 @@ pub enum Which {
 ///
 /// # Errors
 /// When there is none, or it is not sure that it hangs.
-pub async fn find(brokers: &mut Brokers, at: &Partition, which: Which) -> Result<Hold, Failure> {
+pub async fn find(
+    brokers: &mut BrokerFanOut,
+    at: &TopicPartition,
+    selector: TxnSelector,
+) -> Result<OpenTransaction, CliError> {
     brokers
         .cluster
         .topic(&at.topic)
         .await?
-        .expect_partition(at.partition)?;
-    let mut holds = holds::of(brokers, &BTreeSet::from([at.clone()])).await;
-    if let Some(gap) = holds.gaps.get(at) {
-        return Err(Failure::Refused(format!("{at}: {}", gap.why)));
+        .check_partition(at.partition)?;
+    let mut open_txns = holds::find_in_partitions(brokers, &BTreeSet::from([at.clone()])).await;
+    if let Some(failure) = open_txns.failures.get(at) {
+        return Err(CliError::Failed(format!("{at}: {}", failure.reason)));
     }
-    holds.found.retain(|hold| match which {
-        Which::StartOffset(offset) => hold.start_offset == offset,
-        Which::Producer(id) => hold.producer_id == id,
+    open_txns.found.retain(|txn| match selector {
+        TxnSelector::StartOffset(offset) => txn.start_offset == offset,
+        TxnSelector::Producer(id) => txn.producer_id == id,
     });
-    let why = match (verdict::on(brokers, holds.found).await.pop(), which) {
-        (Some((hold, Verdict::Hanging(_))), _) => return Ok(hold),
-        (Some((_, Verdict::Known(known))), _) => format!(
+    let reason = match (verdict::classify(brokers, open_txns.found).await.pop(), selector) {
+        (Some((txn, HangingStatus::Hanging(_))), _) => return Ok(txn),
+        (Some((_, HangingStatus::Tracked(description))), _) => format!(
             "this transaction does not hang: the coordinator of {} will end it, and a marker in one partition would tear \
              it; `millrace transaction abort {}` aborts all of it",
-            printable(&known.id),
-            as_argument(&known.id)
+            escape_control(&description.id),
+            quote_id(&description.id)
         ),
-        (Some((_, Verdict::Unsure(why))), _) => {
-            format!("this transaction is left alone, for a coordinator may still know it: {why}")
+        (Some((_, HangingStatus::Undetermined(reason))), _) => {
+            format!("this transaction is left alone, for a coordinator may still know it: {reason}")
         }
-        (None, Which::StartOffset(offset)) => {
-            format!("no open transaction begins at offset {offset}; {LIST}")
+        (None, TxnSelector::StartOffset(offset)) => {
+            format!("no open transaction begins at offset {offset}; {LIST_HINT}")
         }
-        (None, Which::Producer(id)) => format!("producer {id} has no open transaction there; {LIST}"),
+        (None, TxnSelector::Producer(id)) => {
+            format!("producer {id} has no open transaction there; {LIST_HINT}")
+        }
     };
-    Err(Failure::Refused(format!("{at}: {why}")))
+    Err(CliError::Failed(format!("{at}: {reason}")))
 }
 
 /// Has its leader write the marker, which all in-sync replicas have when this returns.
 ///
 /// # Errors
 /// When the leader refuses or cannot be asked.
-pub async fn write_marker(brokers: &mut Brokers, hold: &Hold) -> Result<(), Failure> {
-    let at = &hold.at;
-    let odd = |_| {
-        Failure::Refused(format!(
+pub async fn write_marker(brokers: &mut BrokerFanOut, txn: &OpenTransaction) -> Result<(), CliError> {
+    let at = &txn.at;
+    let invalid_epoch = |_| {
+        CliError::Failed(format!(
             "{at}: its leader tells of an epoch {}",
-            hold.producer_epoch
+            txn.producer_epoch
         ))
     };
     // The epochs that the partition knows: higher ones would fence a producer or a coordinator that lives.
     let marker = WritableTxnMarker {
-        producer_id: hold.producer_id,
-        producer_epoch: hold.producer_epoch.try_into().map_err(odd)?,
-        coordinator_epoch: hold.coordinator_epoch.unwrap_or(0),
+        producer_id: txn.producer_id,
+        producer_epoch: txn.producer_epoch.try_into().map_err(invalid_epoch)?,
+        coordinator_epoch: txn.coordinator_epoch.unwrap_or(0),
         transaction_result: false,
         topics: vec![WritableTxnMarkerTopic {
             name: at.topic.clone(),
@@ -87,21 +93,26 @@ pub async fn write_marker(brokers: &mut Brokers, hold: &Hold) -> Result<(), Fail
         }],
         ..Default::default()
     };
-    let question = WriteTxnMarkersRequest {
+    let request = WriteTxnMarkersRequest {
         markers: vec![marker],
     };
-    let (_, answer) = brokers.cluster.take(hold.leader).await?.ask(1, &question).await?;
-    let topics = answer.markers.iter().flat_map(|marker| &marker.topics);
+    let (_, response) = brokers
+        .cluster
+        .checkout(txn.leader)
+        .await?
+        .call(1, &request)
+        .await?;
+    let topics = response.markers.iter().flat_map(|marker| &marker.topics);
     let code = topics
         .flat_map(|topic| &topic.partitions)
         .next()
-        .map(|one| one.error_code);
-    match code.ok_or_else(|| Failure::Refused(format!("{at}: the answer is empty{STILL_OPEN}")))? {
+        .map(|item| item.error_code);
+    match code.ok_or_else(|| CliError::Failed(format!("{at}: the answer is empty{MAY_STILL_APPLY}")))? {
         code @ (ErrorCode::INVALID_PRODUCER_EPOCH
         | ErrorCode::TRANSACTION_COORDINATOR_FENCED
-        | ErrorCode::NOT_LEADER_OR_FOLLOWER) => Err(Failure::Refused(format!(
-            "{at}: {code}: the partition has changed since it was looked at; {LIST} now"
+        | ErrorCode::NOT_LEADER_OR_FOLLOWER) => Err(CliError::Failed(format!(
+            "{at}: {code}: the partition has changed since it was looked at; {LIST_HINT} now"
         ))),
-        code => refuse_change(code, None, &at.to_string()),
+        code => check_write_error(code, None, &at.to_string()),
     }
 }

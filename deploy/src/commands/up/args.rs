@@ -4,12 +4,12 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-use crate::commands::options::pair;
+use crate::commands::options::parse_key_value;
 
 /// Where everything is kept unless somebody says it.
-pub const DIR: &str = "./millrace-data";
+pub const DEFAULT_DIR: &str = "./millrace-data";
 /// What is held there while the command runs.
-pub const LOCK: &str = "up.lock";
+pub const UP_LOCK_FILE: &str = "up.lock";
 
 /// Options of `up`.
 #[derive(Clone, Debug, Args)]
@@ -22,7 +22,7 @@ pub struct UpArgs {
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=99))]
     pub brokers: u8,
     /// Where everything is kept.
-    #[arg(long, value_name = "DIR", default_value = DIR)]
+    #[arg(long, value_name = "DIR", default_value = DEFAULT_DIR)]
     pub dir: PathBuf,
     /// Port of the first broker; the other brokers and then the controllers follow, then as many for their metrics, and with
     /// --secure one of each broker for logins with a password.
@@ -34,6 +34,6 @@ pub struct UpArgs {
     pub secure: bool,
     /// A configuration key for every node; may be repeated. `min.insync.replicas` is taken at the first start only, and
     /// changed with `millrace config set brokers` afterwards.
-    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = pair)]
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_key_value)]
     pub sets: Vec<(String, String)>,
 }

@@ -18,14 +18,14 @@ use host::{Disk, Entropy, LockGuard, OsClock, OsDisk, OsEntropy, replace_file, r
 use ids::properties::{parse_properties, render_property};
 use metadata::config::ConfigWarning;
 
-use super::args::{LOCK, UpArgs};
-use super::found::{self, Found};
-use super::plan::{FIRST_START_KEYS, Node, Plan, Role};
+use super::args::{UP_LOCK_FILE, UpArgs};
+use super::found::{self, ForeignNode};
+use super::plan::{ClusterPlan, FIRST_START_KEYS, Node, Role};
 use super::{protection, user};
 use crate::address::Address;
-use crate::outcome::Failure;
-use crate::terminal::table::{counted, numbers};
-use crate::terminal::tell;
+use crate::outcome::CliError;
+use crate::terminal::eprint;
+use crate::terminal::table::{format_ids, pluralize};
 
 /// Larger than any that this command writes.
 const CLUSTER_FILE_BYTES_MAX: u64 = 64 << 10;
@@ -43,7 +43,7 @@ pub struct Binaries {
 #[derive(Debug)]
 pub struct Layout {
     /// What is to be begun.
-    pub plan: Plan,
+    pub plan: ClusterPlan,
     /// With what.
     pub binaries: Binaries,
     /// The quorum may have other voters than were asked for: the plan has the controllers of both.
@@ -55,38 +55,38 @@ pub struct Layout {
 ///
 /// # Errors
 /// With exit code 2; nothing is begun then.
-pub fn open(args: &UpArgs) -> Result<Layout, Failure> {
+pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
     let disk = OsDisk;
-    let at_start = |what: &str, error: &std::io::Error| Failure::Usage(vec![format!("{what}: {error}")]);
-    let here = std::env::current_dir().map_err(|error| at_start("the current directory", &error))?;
+    let usage_error = |what: &str, error: &std::io::Error| CliError::Usage(vec![format!("{what}: {error}")]);
+    let here = std::env::current_dir().map_err(|error| usage_error("the current directory", &error))?;
     let dir: PathBuf = here.join(&args.dir).components().collect();
-    let binaries = binaries(&disk)?;
+    let binaries = find_binaries(&disk)?;
     // Options are judged before the directory is made, so that a mistake leaves nothing behind.
-    let trial = Plan::new(args, dir.clone(), "unborn".to_owned()).map_err(Failure::Usage)?;
-    let warnings = trial.check(&host::env_vars()).map_err(Failure::Usage)?;
-    let shown = dir.display().to_string();
+    let draft = ClusterPlan::new(args, dir.clone(), "unborn".to_owned()).map_err(CliError::Usage)?;
+    let warnings = draft.check(&host::env_vars()).map_err(CliError::Usage)?;
+    let displayed = dir.display().to_string();
     // Where nobody ever ran, a refusal leaves nothing behind, not even a lock.
-    let lock_path = dir.join(LOCK);
+    let lock_path = dir.join(UP_LOCK_FILE);
     if !disk
         .exists(&lock_path)
-        .map_err(|error| at_start(&shown, &error))?
+        .map_err(|error| usage_error(&displayed, &error))?
     {
-        known_cluster(&disk, &trial, args)?;
+        load_and_check_cluster(&disk, &draft, args)?;
     }
     disk.create_dir_all(&dir)
-        .map_err(|error| at_start(&shown, &error))?;
+        .map_err(|error| usage_error(&displayed, &error))?;
     // That another one runs there is said before that its ports are taken.
     let lock = disk.lock(&lock_path).map_err(|error| match error.kind() {
-        ErrorKind::WouldBlock => Failure::Usage(vec![format!(
-            "{shown}: another `millrace up` runs there; use another --dir"
+        ErrorKind::WouldBlock => CliError::Usage(vec![format!(
+            "{displayed}: another `millrace up` runs there; use another --dir"
         )]),
-        _ => at_start(&shown, &error),
+        _ => usage_error(&displayed, &error),
     })?;
-    let known = known_cluster(&disk, &trial, args)?;
-    let was_begun = known.is_some();
-    let cluster = cluster_for(known, &dir, args.controllers)?;
+    let existing = load_and_check_cluster(&disk, &draft, args)?;
+    let was_started = existing.is_some();
+    let cluster = cluster_for(existing, &dir, args.controllers)?;
     let controllers = cluster.controllers;
-    let mut plan = Plan::new(
+    let mut plan = ClusterPlan::new(
         &UpArgs {
             controllers,
             ..args.clone()
@@ -94,8 +94,8 @@ pub fn open(args: &UpArgs) -> Result<Layout, Failure> {
         dir,
         cluster.id,
     )
-    .map_err(Failure::Usage)?;
-    let protection = protection::prepare(&plan, &OsClock::new())?;
+    .map_err(CliError::Usage)?;
+    let tls_notes = protection::prepare(&plan, &OsClock::new())?;
     user::prepare(&mut plan, &OsEntropy)?;
     for node in &plan.nodes {
         let (path, text) = (node.config_path(), plan.properties(node));
@@ -105,13 +105,13 @@ pub fn open(args: &UpArgs) -> Result<Layout, Failure> {
             None => replace_file(&disk, &path, text.as_bytes()),
         };
         let written = disk.create_dir_all(&node.dir).and_then(|()| write());
-        written.map_err(|error| at_start(&node.config_path().display().to_string(), &error))?;
+        written.map_err(|error| usage_error(&node.config_path().display().to_string(), &error))?;
     }
-    protection.iter().for_each(|line| tell(line));
+    tls_notes.iter().for_each(|line| eprint(line));
     if cluster.is_resizing {
-        no_node_runs(&plan)?;
+        check_no_node_running(&plan)?;
     } else {
-        warn(&plan, &warnings, was_begun);
+        print_warnings(&plan, &warnings, was_started);
     }
     Ok(Layout {
         plan,
@@ -121,61 +121,66 @@ pub fn open(args: &UpArgs) -> Result<Layout, Failure> {
     })
 }
 
-fn warn(plan: &Plan, warnings: &[ConfigWarning], was_begun: bool) {
+fn print_warnings(plan: &ClusterPlan, warnings: &[ConfigWarning], was_started: bool) {
     warnings
         .iter()
-        .for_each(|warning| tell(&format!("warning: {warning}")));
-    let (mut late, mut high) = (Vec::new(), plan.out_of_reach(&host::env_vars()));
-    if was_begun {
-        late = plan.too_late();
+        .for_each(|warning| eprint(&format!("warning: {warning}")));
+    let (mut ignored, mut unsatisfiable) = (Vec::new(), plan.unsatisfiable_settings(&host::env_vars()));
+    if was_started {
+        ignored = plan.ignored_overrides();
         // What has no effect has none at all.
-        high.retain(|line| !FIRST_START_KEYS.iter().any(|key| line.starts_with(key)));
+        unsatisfiable.retain(|line| !FIRST_START_KEYS.iter().any(|key| line.starts_with(key)));
     }
-    late.iter()
-        .chain(&high)
-        .for_each(|line| tell(&format!("warning: {line}")));
+    ignored
+        .iter()
+        .chain(&unsatisfiable)
+        .for_each(|line| eprint(&format!("warning: {line}")));
 }
 
 /// The cluster that a directory holds, if it may be started there.
-fn known_cluster(disk: &dyn Disk, trial: &Plan, args: &UpArgs) -> Result<Option<Cluster>, Failure> {
-    let known = read_cluster(disk, &trial.dir)?;
-    if known.is_some() {
-        no_broker_is_left_out(disk, trial, args)?;
-        no_node_runs(trial)?;
+fn load_and_check_cluster(
+    disk: &dyn Disk,
+    draft: &ClusterPlan,
+    args: &UpArgs,
+) -> Result<Option<ClusterFile>, CliError> {
+    let existing = read_cluster(disk, &draft.dir)?;
+    if existing.is_some() {
+        check_no_broker_omitted(disk, draft, args)?;
+        check_no_node_running(draft)?;
     }
-    check_ports(trial)?;
-    Ok(known)
+    check_ports(draft)?;
+    Ok(existing)
 }
 
 /// Refuses to begin without brokers that hold data: their partitions would silently have fewer replicas, or none.
-fn no_broker_is_left_out(disk: &dyn Disk, trial: &Plan, args: &UpArgs) -> Result<(), Failure> {
-    let data = |id: u8| trial.dir.join(format!("{}-{id}/data", Role::Broker.word()));
-    let mut left_out = Vec::new();
+fn check_no_broker_omitted(disk: &dyn Disk, draft: &ClusterPlan, args: &UpArgs) -> Result<(), CliError> {
+    let data = |id: u8| draft.dir.join(format!("{}-{id}/data", Role::Broker.as_str()));
+    let mut omitted = Vec::new();
     for id in (1..=u8::MAX).filter(|id| args.brokers < *id) {
         let path = data(id);
-        let holds = disk
+        let has_data = disk
             .exists(&path)
-            .map(|exists| exists && !was_emptied(disk, &path));
-        if holds.map_err(|error| Failure::Usage(vec![format!("{}: {error}", path.display())]))? {
-            left_out.push(id);
+            .map(|exists| exists && !was_drained(disk, &path));
+        if has_data.map_err(|error| CliError::Usage(vec![format!("{}: {error}", path.display())]))? {
+            omitted.push(id);
         }
     }
-    let Some(last) = left_out.last() else {
+    let Some(last) = omitted.last() else {
         return Ok(());
     };
     let line = format!(
         "{} holds data of {}, and --brokers {} would leave {} out; use --brokers {last} or another --dir. \
          `millrace broker drain` empties a broker",
-        trial.dir.display(),
-        counted(*last, "broker"),
+        draft.dir.display(),
+        pluralize(*last, "broker"),
         args.brokers,
-        numbers(&left_out.iter().map(|id| i32::from(*id)).collect::<Vec<_>>()),
+        format_ids(&omitted.iter().map(|id| i32::from(*id)).collect::<Vec<_>>()),
     );
-    Err(Failure::Usage(vec![line]))
+    Err(CliError::Usage(vec![line]))
 }
 
 /// Whether a broker has run on a directory and left no partition there, as after a drain.
-fn was_emptied(disk: &dyn Disk, data: &Path) -> bool {
+fn was_drained(disk: &dyn Disk, data: &Path) -> bool {
     let entries = disk.list(data).unwrap_or_default();
     let is_partition = |name: &str| {
         name.rsplit_once('-')
@@ -185,32 +190,31 @@ fn was_emptied(disk: &dyn Disk, data: &Path) -> bool {
 }
 
 /// Refuses to begin beside processes of the same cluster: they hold ports and directories, whichever ports are asked for.
-fn no_node_runs(trial: &Plan) -> Result<(), Failure> {
-    let found = found::running(trial);
+fn check_no_node_running(draft: &ClusterPlan) -> Result<(), CliError> {
+    let found = found::find_running(draft);
     if found.is_empty() {
         return Ok(());
     }
-    let named = |one: &Found<'_>| format!("{} (process {})", one.node.name(), one.pid);
+    let named = |item: &ForeignNode<'_>| format!("{} (process {})", item.node.name(), item.pid);
     let names: Vec<String> = found.iter().map(named).collect();
-    let pids: Vec<String> = found.iter().map(|one| one.pid.to_string()).collect();
+    let pids: Vec<String> = found.iter().map(|item| item.pid.to_string()).collect();
     let line = format!(
         "{}: still running without a `millrace up`: {}; what a killed one left stops by itself within seconds, what was \
          started by hand with `kill {}`",
-        trial.dir.display(),
+        draft.dir.display(),
         names.join(", "),
         pids.join(" "),
     );
-    Err(Failure::Usage(vec![line]))
+    Err(CliError::Usage(vec![line]))
 }
 
 /// The programs, which lie beside this one.
-fn binaries(disk: &OsDisk) -> Result<Binaries, Failure> {
-    let own =
-        std::env::current_exe().map_err(|error| Failure::machine("the path of this program", &error))?;
-    let beside = |role: Role| own.with_file_name(role.program());
+fn find_binaries(disk: &OsDisk) -> Result<Binaries, CliError> {
+    let own = std::env::current_exe().map_err(|error| CliError::io("the path of this program", &error))?;
+    let sibling = |role: Role| own.with_file_name(role.program());
     let found = Binaries {
-        controller: beside(Role::Controller),
-        broker: beside(Role::Broker),
+        controller: sibling(Role::Controller),
+        broker: sibling(Role::Broker),
     };
     let missing = [&found.controller, &found.broker]
         .into_iter()
@@ -226,59 +230,66 @@ fn binaries(disk: &OsDisk) -> Result<Binaries, Failure> {
     if lines.is_empty() {
         Ok(found)
     } else {
-        Err(Failure::Usage(lines))
+        Err(CliError::Usage(lines))
     }
 }
 
 /// Refuses to begin where a port is taken. It could still be taken afterwards; then the node says so.
-fn check_ports(plan: &Plan) -> Result<(), Failure> {
+fn check_ports(plan: &ClusterPlan) -> Result<(), CliError> {
     let mut taken = Vec::new();
-    let wanted = |node: &Node| {
-        let addresses = [Some(&node.address), node.login.as_ref(), Some(&node.metrics)];
+    let requested = |node: &Node| {
+        let addresses = [
+            Some(&node.address),
+            node.sasl_address.as_ref(),
+            Some(&node.metrics),
+        ];
         let named = |address: &Address| (node.name(), address.clone());
         addresses.into_iter().flatten().map(named).collect::<Vec<_>>()
     };
-    for (name, address) in plan.nodes.iter().flat_map(wanted) {
+    for (name, address) in plan.nodes.iter().flat_map(requested) {
         if let Err(error) = TcpListener::bind((address.host.as_str(), address.port)) {
-            let why = match error.kind() {
-                ErrorKind::AddrInUse => format!("another process listens there{}", holders(address.port)),
+            let reason = match error.kind() {
+                ErrorKind::AddrInUse => format!(
+                    "another process listens there{}",
+                    describe_port_owners(address.port)
+                ),
                 _ => error.to_string(),
             };
             taken.push(format!(
-                "{address} for {name}: {why}; choose other ports with --port"
+                "{address} for {name}: {reason}; choose other ports with --port"
             ));
         }
     }
     if taken.is_empty() {
         Ok(())
     } else {
-        Err(Failure::Usage(taken))
+        Err(CliError::Usage(taken))
     }
 }
 
 /// Who listens at a port, where that can be seen. It may be a node that has just begun, and holds no lock yet.
-fn holders(port: u16) -> String {
+fn describe_port_owners(port: u16) -> String {
     let sockets = host::listening_sockets(&[port]);
-    let holders = host::Process::all()
+    let owners = host::Process::all()
         .into_iter()
         .filter(|process| process.owns_any_socket(&sockets));
-    holders
+    owners
         .map(|process| format!(" (process {})", process.pid()))
         .collect()
 }
 
 /// What a directory says of its cluster.
 #[derive(Debug, PartialEq, Eq)]
-struct Cluster {
+struct ClusterFile {
     id: String,
     controllers: u8,
     /// Not all of them need have a vote.
     is_resizing: bool,
 }
 
-fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<Cluster>, Failure> {
+fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<ClusterFile>, CliError> {
     let path = dir.join("cluster.properties");
-    let broken = |why: String| Failure::Usage(vec![format!("{}: {why}", path.display())]);
+    let broken = |reason: String| CliError::Usage(vec![format!("{}: {reason}", path.display())]);
     let bytes = match disk.read_file(&path, CLUSTER_FILE_BYTES_MAX) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
@@ -296,7 +307,7 @@ fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<Cluster>, Failure>
     let id = value("cluster.id").filter(|id| !id.is_empty());
     let controllers = value("controllers").and_then(|count| count.parse().ok());
     match (id, controllers) {
-        (Some(id), Some(controllers)) => Ok(Some(Cluster {
+        (Some(id), Some(controllers)) => Ok(Some(ClusterFile {
             id,
             controllers,
             is_resizing: value("resizing").is_some(),
@@ -306,15 +317,15 @@ fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<Cluster>, Failure>
 }
 
 /// The cluster that is begun now. A change of its size is noted before it begins, so that the next start finishes it.
-fn cluster_for(known: Option<Cluster>, dir: &Path, controllers: u8) -> Result<Cluster, Failure> {
-    let cluster = match known {
-        Some(known) if known.controllers == controllers => return Ok(known),
-        Some(known) => Cluster {
-            controllers: controllers.max(known.controllers),
+fn cluster_for(existing: Option<ClusterFile>, dir: &Path, controllers: u8) -> Result<ClusterFile, CliError> {
+    let cluster = match existing {
+        Some(existing) if existing.controllers == controllers => return Ok(existing),
+        Some(existing) => ClusterFile {
+            controllers: controllers.max(existing.controllers),
             is_resizing: true,
-            ..known
+            ..existing
         },
-        None => Cluster {
+        None => ClusterFile {
             id: new_cluster_id(&OsEntropy),
             controllers,
             is_resizing: false,
@@ -323,7 +334,7 @@ fn cluster_for(known: Option<Cluster>, dir: &Path, controllers: u8) -> Result<Cl
     write_cluster(dir, &cluster).map(|()| cluster)
 }
 
-fn write_cluster(dir: &Path, cluster: &Cluster) -> Result<(), Failure> {
+fn write_cluster(dir: &Path, cluster: &ClusterFile) -> Result<(), CliError> {
     let text = format!(
         "# Kept by `millrace up`; the data beside it belongs to this cluster.\n{}\n{}\n{}",
         render_property("cluster.id", &cluster.id),
@@ -336,7 +347,7 @@ fn write_cluster(dir: &Path, cluster: &Cluster) -> Result<(), Failure> {
     );
     let path = dir.join("cluster.properties");
     replace_file(&OsDisk, &path, text.as_bytes())
-        .map_err(|error| Failure::Usage(vec![format!("{}: {error}", path.display())]))
+        .map_err(|error| CliError::Usage(vec![format!("{}: {error}", path.display())]))
 }
 
 impl Layout {
@@ -344,8 +355,8 @@ impl Layout {
     ///
     /// # Errors
     /// When that cannot be written down.
-    pub fn resized(self, controllers: u8) -> Result<(), Failure> {
-        let cluster = Cluster {
+    pub fn finish_resize(self, controllers: u8) -> Result<(), CliError> {
+        let cluster = ClusterFile {
             id: self.plan.cluster_id,
             controllers,
             is_resizing: false,
@@ -371,7 +382,7 @@ fn new_cluster_id(entropy: &dyn Entropy) -> String {
 
 impl Binaries {
     /// The program of a role.
-    pub fn of(&self, role: Role) -> &Path {
+    pub fn for_role(&self, role: Role) -> &Path {
         match role {
             Role::Controller => &self.controller,
             Role::Broker => &self.broker,
@@ -396,12 +407,12 @@ mod tests {
     #[test]
     fn a_change_of_size_that_was_cut_short_is_remembered_with_all_its_controllers() {
         let dir = tempfile::tempdir().unwrap();
-        let begun = [3, 5, 3, 5].map(|wanted| {
+        let started = [3, 5, 3, 5].map(|requested| {
             let cluster =
-                cluster_for(read_cluster(&OsDisk, dir.path()).unwrap(), dir.path(), wanted).unwrap();
+                cluster_for(read_cluster(&OsDisk, dir.path()).unwrap(), dir.path(), requested).unwrap();
             (cluster.controllers, cluster.is_resizing)
         });
-        assert_eq!(begun, [(3, false), (5, true), (5, true), (5, true)]);
+        assert_eq!(started, [(3, false), (5, true), (5, true), (5, true)]);
     }
 
     #[test]
@@ -409,11 +420,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("cluster.properties");
         replace_file(&OsDisk, &path, b"cluster.id=x\n").unwrap();
-        let failure = read_cluster(&OsDisk, dir.path()).unwrap_err();
-        assert_eq!(failure.code(), 2);
+        let error = read_cluster(&OsDisk, dir.path()).unwrap_err();
+        assert_eq!(error.exit_code(), 2);
         assert!(
-            failure.to_string().contains("cluster.properties: it must give"),
-            "{failure}"
+            error.to_string().contains("cluster.properties: it must give"),
+            "{error}"
         );
     }
 
@@ -438,10 +449,10 @@ mod tests {
             secure: false,
             sets: vec![],
         };
-        let plan = Plan::new(&args, PathBuf::new(), String::new()).unwrap();
-        let failure = check_ports(&plan).unwrap_err();
-        assert_eq!(failure.code(), 2);
+        let plan = ClusterPlan::new(&args, PathBuf::new(), String::new()).unwrap();
+        let error = check_ports(&plan).unwrap_err();
+        assert_eq!(error.exit_code(), 2);
         let line = format!("127.0.0.1:{port} for ");
-        assert!(failure.to_string().contains(&line), "{failure}");
+        assert!(error.to_string().contains(&line), "{error}");
     }
 }

@@ -17,171 +17,171 @@ mod user;
 
 use std::time::Duration;
 
-use crate::cluster::access::Access;
+use crate::cluster::access::ConnectionConfig;
 use crate::cluster::ask;
 use crate::cluster::client::Client;
-use crate::commands::options::by_file;
-use crate::outcome::Failure;
+use crate::commands::options::config_from_file;
+use crate::outcome::CliError;
 use crate::terminal::interrupt::Interrupt;
-use crate::terminal::{self, Style, say, tell};
+use crate::terminal::{self, Style, eprint, print};
 
 use args::UpArgs;
 use layout::Layout;
-use nodes::{Ended, Nodes};
-use plan::{Plan, Role};
+use nodes::{NodeExit, Supervisor};
+use plan::{ClusterPlan, Role};
 
 /// The topic of the things to try.
 const TOPIC: &str = "orders";
 
 /// How long a broker may take to say which topics there are.
-const PATIENCE: Duration = Duration::from_secs(2);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Starts the cluster, says how to use it, and stops it when it is told to.
 ///
 /// # Errors
 /// With exit code 2 when it cannot begin, with 1 when a node ends before all serve or has to be killed at the end.
-pub async fn run(args: &UpArgs, style: Style) -> Result<(), Failure> {
+pub async fn run(args: &UpArgs, style: Style) -> Result<(), CliError> {
     let mut layout = layout::open(args)?;
-    let mut signals = Interrupt::of_nodes()?;
+    let mut signals = Interrupt::for_supervisor()?;
     if layout.is_resizing {
-        if !resize::to(args.controllers, &layout, &mut signals).await? {
+        if !resize::resize_quorum(args.controllers, &layout, &mut signals).await? {
             return Ok(());
         }
-        layout.resized(args.controllers)?;
+        layout.finish_resize(args.controllers)?;
         layout = layout::open(args)?;
     }
     let plan = &layout.plan;
-    let access = access(plan)?;
-    terminal::wait_for_nobody();
+    let config = conn_config(plan)?;
+    terminal::set_non_blocking();
     // The nodes would do it themselves; a hard limit that is low is told by them.
     let _ = host::raise_fd_limit();
     observe::install_panic_hook();
-    tell(&format!("cluster {} in {}", plan.cluster_id, plan.dir.display()));
-    let mut nodes = Nodes::start(plan, &layout.binaries)?;
-    let begun = tokio::select! {
-        () = ready::all_serve(plan, &access) => Begun::Serving,
-        ended = nodes.next_end() => Begun::Ended(ended),
-        () = signals.next() => Begun::Stopped,
+    eprint(&format!("cluster {} in {}", plan.cluster_id, plan.dir.display()));
+    let mut nodes = Supervisor::start(plan, &layout.binaries)?;
+    let startup = tokio::select! {
+        () = ready::wait_all_serving(plan, &config) => StartupOutcome::Serving,
+        exited = nodes.next_exit() => StartupOutcome::Exited(exited),
+        () = signals.recv() => StartupOutcome::Interrupted,
     };
-    let served = match begun {
-        Begun::Serving => {
-            announce(plan, &access, &nodes, style).await;
-            watch(&layout, &mut nodes, &mut signals).await
+    let served = match startup {
+        StartupOutcome::Serving => {
+            announce(plan, &config, &nodes, style).await;
+            supervise(&layout, &mut nodes, &mut signals).await
         }
-        Begun::Ended(ended) => {
-            report(&ended);
+        StartupOutcome::Exited(exited) => {
+            report_exit(&exited);
             let line = format!(
                 "{} ended before all nodes served; mend what its log says and start again",
-                ended.name
+                exited.name
             );
-            Err(Failure::Refused(line))
+            Err(CliError::Failed(line))
         }
-        Begun::Stopped => Ok(()),
+        StartupOutcome::Interrupted => Ok(()),
     };
     nodes.adopt(plan, &layout.binaries);
-    stop::in_order(&mut nodes, &mut signals).await?;
+    stop::graceful_shutdown(&mut nodes, &mut signals).await?;
     served
 }
 
 /// How a client reaches the brokers, by what it is told in a protected cluster.
-fn access(plan: &Plan) -> Result<Access, Failure> {
-    let told = by_file(plan.client_properties().as_deref())?;
+fn conn_config(plan: &ClusterPlan) -> Result<ConnectionConfig, CliError> {
+    let base = config_from_file(plan.client_properties().as_deref())?;
     let brokers = plan.nodes.iter().filter(|node| node.role == Role::Broker);
-    Ok(told.to(brokers.map(|node| node.address.clone()).collect()))
+    Ok(base.with_brokers(brokers.map(|node| node.address.clone()).collect()))
 }
 
-enum Begun {
+enum StartupOutcome {
     Serving,
-    Ended(Ended),
-    Stopped,
+    Exited(NodeExit),
+    Interrupted,
 }
 
 /// Stays until it is told to stop, or no node is left. A node that ends is reported, and the others go on: that is what
 /// they are for. Those that were begun by hand count as well, so their ends are waited for too.
-async fn watch(layout: &Layout, nodes: &mut Nodes, signals: &mut Interrupt) -> Result<(), Failure> {
+async fn supervise(layout: &Layout, nodes: &mut Supervisor, signals: &mut Interrupt) -> Result<(), CliError> {
     loop {
-        let ended = tokio::select! {
-            ended = nodes.next_end() => ended,
-            () = signals.next() => return Ok(()),
+        let exited = tokio::select! {
+            exited = nodes.next_exit() => exited,
+            () = signals.recv() => return Ok(()),
         };
-        report(&ended);
+        report_exit(&exited);
         nodes.adopt(&layout.plan, &layout.binaries);
         if nodes.running().is_empty() {
-            return Err(Failure::Refused("no node is left".to_owned()));
+            return Err(CliError::Failed("no node is left".to_owned()));
         }
-        tell(&format!(
+        eprint(&format!(
             "the others go on; this starts it again, and Ctrl-C here stops it with them: {}",
-            ended.command
+            exited.command
         ));
     }
 }
 
-fn report(ended: &Ended) {
-    let (name, how) = (&ended.name, &ended.how);
-    match &ended.log {
-        Some(log) => tell(&format!(
-            "{name} ended by itself: {how}; the end of {}:",
+fn report_exit(exited: &NodeExit) {
+    let (name, status) = (&exited.name, &exited.status);
+    match &exited.log {
+        Some(log) => eprint(&format!(
+            "{name} ended by itself: {status}; the end of {}:",
             log.display()
         )),
-        None => tell(&format!("{name} ended by itself: {how}")),
+        None => eprint(&format!("{name} ended by itself: {status}")),
     }
-    for line in &ended.last_lines {
-        tell(&format!("  | {line}"));
+    for line in &exited.last_lines {
+        eprint(&format!("  | {line}"));
     }
 }
 
-async fn announce(plan: &Plan, access: &Access, nodes: &Nodes, style: Style) {
+async fn announce(plan: &ClusterPlan, conn_config: &ConnectionConfig, nodes: &Supervisor, style: Style) {
     match style {
-        Style::Json => say(&serving_json(plan, nodes).to_string()),
+        Style::Json => print(&serving_json(plan, nodes).to_string()),
         Style::Text => {
             // As it was typed, so that the lines can be pasted.
-            let own = std::env::args_os().next().unwrap_or_else(|| "millrace".into());
-            let own = own.to_string_lossy();
-            let mut lines = serving_lines(plan, &own, &topics(access).await);
+            let program = std::env::args_os().next().unwrap_or_else(|| "millrace".into());
+            let program = program.to_string_lossy();
+            let mut lines = serving_lines(plan, &program, &topics(conn_config).await);
             if plan.password.is_some() {
-                lines.extend(match user::expect_let_in(plan).await {
-                    Ok(()) => rule_lines(plan, &own),
-                    Err(failure) => lost_lines(plan, &failure),
+                lines.extend(match user::verify_authentication(plan).await {
+                    Ok(()) => acl_example_lines(plan, &program),
+                    Err(error) => auth_failure_lines(plan, &error),
                 });
             }
             lines.extend([String::new(), "Ctrl-C stops everything in order.".to_owned()]);
-            lines.iter().for_each(|line| say(line));
+            lines.iter().for_each(|line| print(line));
         }
     }
 }
 
 /// The topics that are there, as after a start on data; none, where that cannot be asked.
-async fn topics(access: &Access) -> Vec<String> {
-    let Ok(mut client) = Client::connect(access).await else {
+async fn topics(conn_config: &ConnectionConfig) -> Vec<String> {
+    let Ok(mut client) = Client::connect(conn_config).await else {
         return Vec::new();
     };
-    client.wait_at_most(PATIENCE);
-    let topics = ask::all_topics(&mut client).await.unwrap_or_default();
+    client.set_request_timeout(REQUEST_TIMEOUT);
+    let topics = ask::describe_all_topics(&mut client).await.unwrap_or_default();
     topics.into_iter().map(|topic| topic.name).collect()
 }
 
-fn serving_json(plan: &Plan, nodes: &Nodes) -> serde_json::Value {
+fn serving_json(plan: &ClusterPlan, nodes: &Supervisor) -> serde_json::Value {
     let pids: serde_json::Map<String, serde_json::Value> = nodes
         .pids()
         .into_iter()
         .map(|(name, pid)| (name, pid.into()))
         .collect();
-    let mut answer = serde_json::json!({
+    let mut response = serde_json::json!({
         "cluster_id": plan.cluster_id,
         "bootstrap": plan.addresses(Role::Broker),
         "controllers": plan.addresses(Role::Controller),
         "pids": pids,
     });
     if let Some(path) = plan.client_properties() {
-        answer["command_config"] = path.display().to_string().into();
+        response["command_config"] = path.display().to_string().into();
     }
     if let Some(path) = plan.user_properties() {
-        answer["user_config"] = path.display().to_string().into();
+        response["user_config"] = path.display().to_string().into();
     }
-    answer
+    response
 }
 
-fn serving_lines(plan: &Plan, own: &str, topics: &[String]) -> Vec<String> {
+fn serving_lines(plan: &ClusterPlan, program: &str, topics: &[String]) -> Vec<String> {
     let bootstrap = plan.addresses(Role::Broker);
     let first = bootstrap.split(',').next().unwrap_or_default();
     let at = if first == "127.0.0.1:9092" {
@@ -189,11 +189,11 @@ fn serving_lines(plan: &Plan, own: &str, topics: &[String]) -> Vec<String> {
     } else {
         format!(" --bootstrap {first}")
     };
-    let at = format!("{at}{}", plan.with_certificate());
-    let copies = plan.copies();
+    let at = format!("{at}{}", plan.certificate_args());
+    let replication_factor = plan.replication_factor();
     let first_try = match topics.iter().any(|topic| topic == TOPIC) {
         true => format!("topic describe {TOPIC}"),
-        false => format!("topic create {TOPIC} --partitions 12 --replication-factor {copies}"),
+        false => format!("topic create {TOPIC} --partitions 12 --replication-factor {replication_factor}"),
     };
     let mut lines = vec![String::new(), format!("Serving. Bootstrap address: {bootstrap}")];
     if let Some(path) = plan.client_properties() {
@@ -205,40 +205,40 @@ fn serving_lines(plan: &Plan, own: &str, topics: &[String]) -> Vec<String> {
     lines.extend([
         String::new(),
         "Three things to try:".to_owned(),
-        format!("  {own} {first_try}{at}"),
+        format!("  {program} {first_try}{at}"),
         format!(
-            "  seq 1000 | {own} produce {TOPIC}{at}; {own} consume {TOPIC} --from-beginning --exit-at-end{at} | wc -l"
+            "  seq 1000 | {program} produce {TOPIC}{at}; {program} consume {TOPIC} --from-beginning --exit-at-end{at} | wc -l"
         ),
-        format!("  {own} status{at}"),
+        format!("  {program} status{at}"),
     ]);
     lines
 }
 
 /// Somebody with a password, and a rule to try on him. What no rule names is open to him, too.
-fn rule_lines(plan: &Plan, own: &str) -> Vec<String> {
+fn acl_example_lines(plan: &ClusterPlan, program: &str) -> Vec<String> {
     let first = plan.addresses(Role::Broker);
     let at = format!(
         " --bootstrap {}{}",
         first.split(',').next().unwrap_or_default(),
-        plan.with_certificate()
+        plan.certificate_args()
     );
-    let (name, with) = (password::NAME, plan.with_password());
+    let (name, with) = (password::USER_NAME, plan.password_args());
     vec![
         String::new(),
         format!("User:{name} logs in with a password instead. A rule lets {name} read, and no longer write:"),
-        format!("  {own} acl add --allow User:{name} --to read --topic {TOPIC}{at}"),
-        format!("  echo hello | {own} produce {TOPIC}{with}"),
-        format!("  {own} acl explain User:{name} write --topic {TOPIC}{at}"),
+        format!("  {program} acl add --allow User:{name} --to read --topic {TOPIC}{at}"),
+        format!("  echo hello | {program} produce {TOPIC}{with}"),
+        format!("  {program} acl explain User:{name} write --topic {TOPIC}{at}"),
     ]
 }
 
 /// What is proposed must work as it stands, and does not when the password was changed elsewhere.
-fn lost_lines(plan: &Plan, failure: &Failure) -> Vec<String> {
-    let (name, mechanism) = (password::NAME, password::MECHANISM);
+fn auth_failure_lines(plan: &ClusterPlan, error: &CliError) -> Vec<String> {
+    let (name, mechanism) = (password::USER_NAME, password::MECHANISM);
     let path = plan.user_properties().unwrap_or_default();
     vec![
         String::new(),
-        format!("User:{name} cannot log in as {} says: {failure}", path.display()),
+        format!("User:{name} cannot log in as {} says: {error}", path.display()),
         format!(
             "Put his password into that file, or give him the one that stands there: kafka-configs --alter --entity-type users \
              --entity-name {name} --add-config '{mechanism}=[password=…]'"
@@ -261,7 +261,7 @@ mod tests {
             secure: false,
             sets: vec![],
         };
-        let plan = Plan::new(&args, "/d".into(), "c".to_owned()).unwrap();
+        let plan = ClusterPlan::new(&args, "/d".into(), "c".to_owned()).unwrap();
         let tried = |topics: &[String]| serving_lines(&plan, "millrace", topics)[4].clone();
         assert_eq!(
             tried(&[]),

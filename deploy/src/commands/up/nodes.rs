@@ -13,12 +13,12 @@ use rustix::process::{Signal, pidfd_send_signal};
 use tokio::process::Command;
 use tokio::sync::mpsc;
 
-use super::found::{self, Found};
+use super::found::{self, ForeignNode};
 use super::layout::Binaries;
-use super::orphans::end_with_parent;
-use super::plan::{Node, Plan, Role};
-use crate::outcome::Failure;
-use crate::terminal::tell;
+use super::orphans::exit_with_parent;
+use super::plan::{ClusterPlan, Node, Role};
+use crate::outcome::CliError;
+use crate::terminal::eprint;
 
 /// How much of a log is read for its last lines, and how many of them are shown.
 const TAIL_BYTES: u64 = 16 << 10;
@@ -26,11 +26,11 @@ const TAIL_LINES: usize = 12;
 
 /// A node that ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ended {
+pub struct NodeExit {
     /// Which.
     pub name: String,
     /// With which exit code, or by which signal.
-    pub how: String,
+    pub status: String,
     /// Where it wrote, if this command began it.
     pub log: Option<PathBuf>,
     /// What it wrote last there.
@@ -40,22 +40,22 @@ pub struct Ended {
 }
 
 #[derive(Debug)]
-struct Running {
+struct NodeProcess {
     role: Role,
     pid: u32,
     /// Signalled by this: the number may be another process's as soon as the parent knows of the end.
-    handle: Arc<OwnedFd>,
+    pidfd: Arc<OwnedFd>,
     /// Where it writes; whoever begins one by hand chooses that.
     log: Option<PathBuf>,
     command: String,
 }
 
-impl Running {
-    fn of(node: &Node, program: &Path, pid: u32, handle: Arc<OwnedFd>) -> Self {
+impl NodeProcess {
+    fn new(node: &Node, program: &Path, pid: u32, pidfd: Arc<OwnedFd>) -> Self {
         Self {
             role: node.role,
             pid,
-            handle,
+            pidfd,
             log: Some(node.log_path()),
             command: format!("{} --config {}", program.display(), node.config_path().display()),
         }
@@ -64,87 +64,90 @@ impl Running {
 
 /// The processes of a cluster that have not ended.
 #[derive(Debug)]
-pub struct Nodes {
-    running: BTreeMap<String, Running>,
+pub struct Supervisor {
+    running: BTreeMap<String, NodeProcess>,
     /// How many controllers were begun: a majority of them must run to decide anything.
     controllers: usize,
     /// Which node ended, and how.
-    ends: mpsc::UnboundedReceiver<(String, String)>,
-    ended: mpsc::UnboundedSender<(String, String)>,
+    exit_rx: mpsc::UnboundedReceiver<(String, String)>,
+    exit_tx: mpsc::UnboundedSender<(String, String)>,
 }
 
-impl Nodes {
+impl Supervisor {
     /// Begins every node of a plan, controllers first.
     ///
     /// # Errors
     /// When a process cannot be begun; those that were are killed then.
-    pub fn start(plan: &Plan, binaries: &Binaries) -> Result<Self, Failure> {
-        let (ended, ends) = mpsc::unbounded_channel();
+    pub fn start(plan: &ClusterPlan, binaries: &Binaries) -> Result<Self, CliError> {
+        let (exit_tx, exit_rx) = mpsc::unbounded_channel();
         let mut running = BTreeMap::new();
         for node in &plan.nodes {
-            let program = binaries.of(node.role);
-            let mut child = begin(node, program)
-                .map_err(|error| Failure::machine(&format!("{} cannot be begun", node.name()), &error))?;
+            let program = binaries.for_role(node.role);
+            let mut child = spawn_node(node, program)
+                .map_err(|error| CliError::io(&format!("{} cannot be begun", node.name()), &error))?;
             let pid = child
                 .id()
-                .ok_or_else(|| Failure::Refused(format!("{} has no process id", node.name())))?;
+                .ok_or_else(|| CliError::Failed(format!("{} has no process id", node.name())))?;
             // Before anything waits for it: its number is its own until then.
-            let handle = found::handle(pid)
-                .map_err(|error| Failure::machine(&format!("{} cannot be watched", node.name()), &error))?;
-            let (name, ended) = (node.name(), ended.clone());
-            tell(&format!("started {name} at {} (process {pid})", node.address));
-            running.insert(name.clone(), Running::of(node, program, pid, Arc::new(handle)));
+            let pidfd = found::open_pidfd(pid)
+                .map_err(|error| CliError::io(&format!("{} cannot be watched", node.name()), &error))?;
+            let (name, exit_tx) = (node.name(), exit_tx.clone());
+            eprint(&format!("started {name} at {} (process {pid})", node.address));
+            running.insert(
+                name.clone(),
+                NodeProcess::new(node, program, pid, Arc::new(pidfd)),
+            );
             // The child is killed with its task, so nothing outlives a command that fails.
             tokio::spawn(async move {
-                let how = child.wait().await;
-                let how = how.map_or_else(|error| error.to_string(), description);
-                let _ = ended.send((name, how));
+                let status = child.wait().await;
+                let status = status.map_or_else(|error| error.to_string(), describe_exit);
+                let _ = exit_tx.send((name, status));
             });
         }
         let controllers = plan.nodes.iter().filter(|node| node.role == Role::Controller);
         Ok(Self {
             controllers: controllers.count(),
             running,
-            ends,
-            ended,
+            exit_rx,
+            exit_tx,
         })
     }
 
     /// Takes in nodes that ended and were begun again by hand, so that they are stopped with the others.
-    pub fn adopt(&mut self, plan: &Plan, binaries: &Binaries) {
-        for Found { node, pid, handle } in found::running(plan) {
+    pub fn adopt(&mut self, plan: &ClusterPlan, binaries: &Binaries) {
+        for ForeignNode { node, pid, pidfd } in found::find_running(plan) {
             let name = node.name();
             if self.running.contains_key(&name) {
                 continue;
             }
-            let handle = Arc::new(handle);
-            tell(&format!(
+            let pidfd = Arc::new(pidfd);
+            eprint(&format!(
                 "{name} was begun by hand (process {pid}), and is stopped as well"
             ));
-            let program = binaries.of(node.role);
-            let mut running = Running::of(node, program, pid, Arc::clone(&handle));
+            let program = binaries.for_role(node.role);
+            let mut running = NodeProcess::new(node, program, pid, Arc::clone(&pidfd));
             running.log = None;
             self.running.insert(name.clone(), running);
-            let ended = self.ended.clone();
+            let exit_tx = self.exit_tx.clone();
             // Detached: a node that stays does not hold this command up.
             std::thread::spawn(move || {
-                let how = match found::await_end(&handle) {
+                let status = match found::wait_exit(&pidfd) {
                     Ok(_) => "begun by hand".to_owned(),
                     Err(error) => error.to_string(),
                 };
-                let _ = ended.send((name, how));
+                let _ = exit_tx.send((name, status));
             });
         }
     }
 
     /// The next node that ends. Waits for ever where none is left.
-    pub async fn next_end(&mut self) -> Ended {
+    pub async fn next_exit(&mut self) -> NodeExit {
         loop {
-            let (name, how) = self.ends.recv().await.expect("this holds a sender of its own");
+            let (name, status) = self.exit_rx.recv().await.expect("this holds a sender of its own");
             if let Some(node) = self.running.remove(&name) {
-                return Ended {
+                return NodeExit {
                     name,
-                    how,
+                    status,
                     last_lines: node.log.as_deref().map(last_lines).unwrap_or_default(),
                     log: node.log,
                     command: node.command,
@@ -159,7 +162,7 @@ impl Nodes {
     }
 
     /// The names of the nodes of a role that run.
-    pub fn running_as(&self, role: Role) -> Vec<String> {
+    pub fn running_with_role(&self, role: Role) -> Vec<String> {
         self.running
             .iter()
             .filter(|(_, node)| node.role == role)
@@ -168,13 +171,13 @@ impl Nodes {
     }
 
     /// Why brokers cannot hand their leaderships over, if so: too few controllers run.
-    pub fn without_quorum(&self) -> Option<String> {
-        let (running, begun) = (self.running_as(Role::Controller).len(), self.controllers);
+    pub fn no_quorum_reason(&self) -> Option<String> {
+        let (running, started) = (self.running_with_role(Role::Controller).len(), self.controllers);
         match running {
             0 => Some("no controller runs".to_owned()),
-            _ if begun < 2 * running => None,
-            1 => Some(format!("only 1 of {begun} controllers runs")),
-            _ => Some(format!("only {running} of {begun} controllers run")),
+            _ if started < 2 * running => None,
+            1 => Some(format!("only 1 of {started} controllers runs")),
+            _ => Some(format!("only {running} of {started} controllers run")),
         }
     }
 
@@ -190,17 +193,17 @@ impl Nodes {
     pub fn signal(&self, role: Role, signal: Signal) {
         for (name, node) in self.running.iter().filter(|(_, node)| node.role == role) {
             // One that has just ended cannot be told any more, and need not be.
-            if let Err(error) = pidfd_send_signal(&*node.handle, signal)
+            if let Err(error) = pidfd_send_signal(&*node.pidfd, signal)
                 && error != rustix::io::Errno::SRCH
             {
-                tell(&format!("{name} cannot be signalled: {error}"));
+                eprint(&format!("{name} cannot be signalled: {error}"));
             }
         }
     }
 }
 
 /// In a process group of its own: Ctrl-C must reach this command only, which then stops the nodes in order.
-fn begin(node: &Node, program: &Path) -> std::io::Result<tokio::process::Child> {
+fn spawn_node(node: &Node, program: &Path) -> std::io::Result<tokio::process::Child> {
     let log = OsDisk.open(&node.log_path(), OpenMode::CreateOrWrite)?;
     let mut command = Command::new(program);
     command
@@ -209,15 +212,15 @@ fn begin(node: &Node, program: &Path) -> std::io::Result<tokio::process::Child> 
         // What is written to a file should be plain.
         .env("NO_COLOR", "1")
         .stdin(Stdio::null())
-        .stdout(appending(log.as_ref())?)
-        .stderr(appending(log.as_ref())?)
+        .stdout(append_stdio(log.as_ref())?)
+        .stderr(append_stdio(log.as_ref())?)
         .process_group(0)
         .kill_on_drop(true);
-    end_with_parent(&mut command).spawn()
+    exit_with_parent(&mut command).spawn()
 }
 
 /// A file as the output of a process that writes behind what stands there.
-pub fn appending(file: &dyn File) -> std::io::Result<Stdio> {
+pub fn append_stdio(file: &dyn File) -> std::io::Result<Stdio> {
     let descriptor = file
         .as_fd()
         .ok_or_else(|| std::io::Error::other("a log needs a descriptor"))?;
@@ -226,7 +229,7 @@ pub fn appending(file: &dyn File) -> std::io::Result<Stdio> {
     Ok(Stdio::from(descriptor.try_clone_to_owned()?))
 }
 
-fn description(status: ExitStatus) -> String {
+fn describe_exit(status: ExitStatus) -> String {
     match (status.code(), status.signal()) {
         (Some(code), _) => format!("exit code {code}"),
         (None, Some(signal)) => format!("killed by signal {signal}"),
@@ -269,7 +272,7 @@ mod tests {
         Node {
             role: Role::Broker,
             id: 1,
-            login: None,
+            sasl_address: None,
             metrics: address.clone(),
             address,
             dir: dir.to_owned(),
@@ -281,7 +284,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let node = node(dir.path());
         for _ in 0..2 {
-            let mut child = begin(&node, Path::new("/bin/echo")).unwrap();
+            let mut child = spawn_node(&node, Path::new("/bin/echo")).unwrap();
             assert!(child.wait().await.unwrap().success());
         }
         let line = format!("--config {}", node.config_path().display());
@@ -309,12 +312,12 @@ mod tests {
             .status()
             .await
             .unwrap();
-        assert_eq!(description(failed), "exit code 2");
+        assert_eq!(describe_exit(failed), "exit code 2");
         let killed = Command::new("/bin/sh")
             .args(["-c", "kill -9 $$"])
             .status()
             .await
             .unwrap();
-        assert_eq!(description(killed), "killed by signal 9");
+        assert_eq!(describe_exit(killed), "killed by signal 9");
     }
 }

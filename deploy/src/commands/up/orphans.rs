@@ -10,7 +10,7 @@ use rustix::process::{Signal, set_parent_process_death_signal};
 use tokio::process::Command;
 
 /// Lets the system send SIGTERM to the process when the thread that begins it ends. That thread must be the main one.
-pub fn end_with_parent(command: &mut Command) -> &mut Command {
+pub fn exit_with_parent(command: &mut Command) -> &mut Command {
     let before_exec = || set_parent_process_death_signal(Some(Signal::TERM)).map_err(std::io::Error::from);
     // SAFETY: between fork and exec only one system call is made. It allocates nothing and takes no lock.
     unsafe { command.pre_exec(before_exec) }

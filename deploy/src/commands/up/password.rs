@@ -6,7 +6,7 @@ use host::Entropy;
 use metadata::config::Secret;
 
 /// His name.
-pub const NAME: &str = "alice";
+pub const USER_NAME: &str = "alice";
 
 /// By which mechanism he logs in.
 pub const MECHANISM: &str = "SCRAM-SHA-512";
@@ -15,7 +15,7 @@ pub const MECHANISM: &str = "SCRAM-SHA-512";
 pub const INITIAL_CREDENTIALS: &str = "initial.scram.credentials";
 
 /// A new password.
-pub fn drawn(entropy: &dyn Entropy) -> Secret {
+pub fn generate(entropy: &dyn Entropy) -> Secret {
     let mut bytes = [0; 16];
     entropy.fill(&mut bytes);
     // Letters, digits, '-' and '_' only: they mean nothing to any of the files.
@@ -23,18 +23,18 @@ pub fn drawn(entropy: &dyn Entropy) -> Secret {
 }
 
 /// The value of that key.
-pub fn initial(password: &Secret) -> String {
-    let (before, after) = around();
+pub fn format_initial_credentials(password: &Secret) -> String {
+    let (before, after) = credential_affixes();
     format!("{before}{}{after}", password.reveal())
 }
 
 /// The password in such a value.
-pub fn in_initial(value: &str) -> Option<Secret> {
-    let (before, after) = around();
+pub fn parse_initial_credentials(value: &str) -> Option<Secret> {
+    let (before, after) = credential_affixes();
     let password = value.strip_prefix(&before)?.strip_suffix(after)?;
     Some(Secret::new(password))
 }
 
-fn around() -> (String, &'static str) {
-    (format!("{MECHANISM}=[name={NAME},password="), "]")
+fn credential_affixes() -> (String, &'static str) {
+    (format!("{MECHANISM}=[name={USER_NAME},password="), "]")
 }

@@ -12,32 +12,34 @@ use metadata::config::{
 use super::args::UpArgs;
 use super::password::{self, INITIAL_CREDENTIALS};
 use crate::address::Address;
-use crate::commands::certificates::holder::Holder;
+use crate::commands::certificates::holder::Subject;
 use crate::commands::certificates::texts;
-use crate::terminal::quoted;
-use crate::terminal::table::counted;
+use crate::terminal::shell_quote;
+use crate::terminal::table::pluralize;
 
 /// Controllers are numbered from here, brokers from 1: every node of a cluster has a number of its own.
-const CONTROLLERS_FROM: i32 = 101;
+const FIRST_CONTROLLER_ID: i32 = 101;
 
 /// The client of a protected cluster whose certificate is made with those of the nodes.
 pub const OPERATOR: &str = "operator";
 
 /// Where a node writes, beside its configuration.
-pub const LOG: &str = "node.log";
+pub const LOG_FILE: &str = "node.log";
 
-const CERTIFICATES: &str = "certificates";
+const CERTIFICATES_DIR: &str = "certificates";
 
 /// What the operator's clients are told in a protected cluster with this directory.
 pub fn client_properties_in(dir: &Path) -> PathBuf {
-    dir.join(CERTIFICATES).join(OPERATOR).join("client.properties")
+    dir.join(CERTIFICATES_DIR)
+        .join(OPERATOR)
+        .join("client.properties")
 }
 
 /// Who decides who may do what.
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 /// Keys that tell one node from another; they are given here and nowhere else.
-const OWN_KEYS: [&str; 10] = [
+const RESERVED_KEYS: [&str; 10] = [
     "process.roles",
     "node.id",
     "broker.id",
@@ -64,7 +66,7 @@ pub enum Role {
 
 impl Role {
     /// The word for it in names and configurations.
-    pub const fn word(self) -> &'static str {
+    pub const fn as_str(self) -> &'static str {
         match self {
             Self::Controller => "controller",
             Self::Broker => "broker",
@@ -90,7 +92,7 @@ pub struct Node {
     /// Where it listens.
     pub address: Address,
     /// Where users log in with a password: at a broker of a protected cluster.
-    pub login: Option<Address>,
+    pub sasl_address: Option<Address>,
     /// Where it is watched.
     pub metrics: Address,
     /// Everything of it is in here.
@@ -100,7 +102,7 @@ pub struct Node {
 impl Node {
     /// What it is called: `broker-1`.
     pub fn name(&self) -> String {
-        format!("{}-{}", self.role.word(), self.id)
+        format!("{}-{}", self.role.as_str(), self.id)
     }
 
     /// Its configuration.
@@ -109,28 +111,28 @@ impl Node {
     }
 
     /// Its log directory.
-    pub fn data(&self) -> PathBuf {
+    pub fn data_dir(&self) -> PathBuf {
         self.dir.join("data")
     }
 
     /// Whose certificate it shows, where it has one.
-    pub fn holder(&self) -> Holder {
+    pub fn subject(&self) -> Subject {
         let role = match self.role {
             Role::Controller => metadata::config::Role::Controller,
             Role::Broker => metadata::config::Role::Broker,
         };
-        Holder::node(role, NodeId(self.id))
+        Subject::node(role, NodeId(self.id))
     }
 
     /// What it says.
     pub fn log_path(&self) -> PathBuf {
-        self.dir.join(LOG)
+        self.dir.join(LOG_FILE)
     }
 }
 
 /// The whole cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Plan {
+pub struct ClusterPlan {
     /// Where everything is kept, as an absolute path.
     pub dir: PathBuf,
     /// The cluster's id.
@@ -141,10 +143,10 @@ pub struct Plan {
     pub certificates: Option<PathBuf>,
     /// What the user of a protected cluster logs in with, once it is known.
     pub password: Option<Secret>,
-    sets: Vec<(String, String)>,
+    overrides: Vec<(String, String)>,
 }
 
-impl Plan {
+impl ClusterPlan {
     /// The cluster that these options ask for, in `dir`.
     ///
     /// # Errors
@@ -153,11 +155,11 @@ impl Plan {
         let (brokers, controllers) = (u16::from(args.brokers), u16::from(args.controllers));
         // One for each node to serve on, and one to be watched at; one more of a protected broker for passwords.
         let nodes = brokers + controllers;
-        let logins = if args.secure { brokers } else { 0 };
-        let wanted = 2 * nodes + logins;
-        if args.port.checked_add(wanted - 1).is_none() {
+        let sasl_ports = if args.secure { brokers } else { 0 };
+        let requested = 2 * nodes + sasl_ports;
+        if args.port.checked_add(requested - 1).is_none() {
             return Err(vec![format!(
-                "--port {}: {wanted} ports from there on are needed, up to 65535",
+                "--port {}: {requested} ports from there on are needed, up to 65535",
                 args.port
             )]);
         }
@@ -170,29 +172,29 @@ impl Plan {
                 role,
                 id,
                 address: on_loopback(port),
-                login: (args.secure && role == Role::Broker).then(|| on_loopback(port + 2 * nodes)),
+                sasl_address: (args.secure && role == Role::Broker).then(|| on_loopback(port + 2 * nodes)),
                 metrics: on_loopback(port + nodes),
-                dir: dir.join(format!("{}-{id}", role.word())),
+                dir: dir.join(format!("{}-{id}", role.as_str())),
             }
         };
-        let of = |role, first_id: i32, first_port: u16, count: u16| {
+        let nodes_for = |role, first_id: i32, first_port: u16, count: u16| {
             (0..count).map(move |index| node(role, first_id + i32::from(index), first_port + index))
         };
-        let nodes = of(
+        let nodes = nodes_for(
             Role::Controller,
-            CONTROLLERS_FROM,
+            FIRST_CONTROLLER_ID,
             args.port + brokers,
             controllers,
         )
-        .chain(of(Role::Broker, 1, args.port, brokers))
+        .chain(nodes_for(Role::Broker, 1, args.port, brokers))
         .collect();
         Ok(Self {
             dir: dir.clone(),
             cluster_id,
             nodes,
-            certificates: args.secure.then(|| dir.join(CERTIFICATES)),
+            certificates: args.secure.then(|| dir.join(CERTIFICATES_DIR)),
             password: None,
-            sets: args.sets.clone(),
+            overrides: args.sets.clone(),
         })
     }
 
@@ -206,9 +208,9 @@ impl Plan {
     }
 
     /// Where users log in with a password, separated by commas.
-    pub fn logins(&self) -> String {
-        let logins = self.nodes.iter().filter_map(|node| node.login.as_ref());
-        logins.map(ToString::to_string).collect::<Vec<_>>().join(",")
+    pub fn sasl_addresses(&self) -> String {
+        let sasl_ports = self.nodes.iter().filter_map(|node| node.sasl_address.as_ref());
+        sasl_ports.map(ToString::to_string).collect::<Vec<_>>().join(",")
     }
 
     /// What the user of a protected cluster is told, a file for `--command-config` with his password.
@@ -217,7 +219,7 @@ impl Plan {
         Some(
             self.dir
                 .join("users")
-                .join(password::NAME)
+                .join(password::USER_NAME)
                 .join("client.properties"),
         )
     }
@@ -230,26 +232,28 @@ impl Plan {
     }
 
     /// What a command line needs besides an address, to be pasted into a shell.
-    pub fn with_certificate(&self) -> String {
-        self.client_properties().map(with).unwrap_or_default()
+    pub fn certificate_args(&self) -> String {
+        self.client_properties()
+            .map(command_config_arg)
+            .unwrap_or_default()
     }
 
     /// The same with the user's password, which stands in the file; no address is needed then.
-    pub fn with_password(&self) -> String {
-        self.user_properties().map(with).unwrap_or_default()
+    pub fn password_args(&self) -> String {
+        self.user_properties().map(command_config_arg).unwrap_or_default()
     }
 
     /// How many replicas a topic gets by default: three, where there are brokers enough.
-    pub fn copies(&self) -> usize {
-        self.brokers().min(3)
+    pub fn replication_factor(&self) -> usize {
+        self.broker_count().min(3)
     }
 
     /// How many of them must be in sync so that one broker may be away.
-    fn copies_but_one(&self) -> usize {
-        self.copies().saturating_sub(1).max(1)
+    fn min_isr(&self) -> usize {
+        self.replication_factor().saturating_sub(1).max(1)
     }
 
-    fn brokers(&self) -> usize {
+    fn broker_count(&self) -> usize {
         let brokers = self.nodes.iter().filter(|node| node.role == Role::Broker);
         brokers.count()
     }
@@ -264,10 +268,10 @@ impl Plan {
         let voters: Vec<String> = voters
             .map(|voter| format!("{}@{}", voter.id, voter.address))
             .collect();
-        let copies = self.copies().to_string();
-        let (id, dir) = (node.id.to_string(), node.data().display().to_string());
+        let replication_factor = self.replication_factor().to_string();
+        let (id, dir) = (node.id.to_string(), node.data_dir().display().to_string());
         let mut pairs = vec![
-            ("process.roles", node.role.word().to_owned()),
+            ("process.roles", node.role.as_str().to_owned()),
             ("node.id", id),
             ("cluster.id", self.cluster_id.clone()),
             ("controller.quorum.voters", voters.join(",")),
@@ -278,8 +282,8 @@ impl Plan {
             Role::Broker => {
                 let protocol = self.certificates.as_ref().map_or("PLAINTEXT", |_| "SSL");
                 let mut listeners = format!("{protocol}://{}", node.address);
-                if let Some(login) = &node.login {
-                    listeners = format!("{listeners},SASL_SSL://{login}");
+                if let Some(sasl_address) = &node.sasl_address {
+                    listeners = format!("{listeners},SASL_SSL://{sasl_address}");
                 }
                 pairs.push(("listeners", listeners.clone()));
                 pairs.push(("advertised.listeners", listeners));
@@ -288,28 +292,28 @@ impl Plan {
         pairs.extend([
             ("metrics.listener", node.metrics.to_string()),
             ("log.dirs", dir),
-            ("default.replication.factor", copies.clone()),
-            ("offsets.topic.replication.factor", copies.clone()),
-            ("transaction.state.log.replication.factor", copies),
-            ("transaction.state.log.min.isr", self.copies_but_one().to_string()),
+            ("default.replication.factor", replication_factor.clone()),
+            ("offsets.topic.replication.factor", replication_factor.clone()),
+            ("transaction.state.log.replication.factor", replication_factor),
+            ("transaction.state.log.min.isr", self.min_isr().to_string()),
         ]);
         if let Some(certificates) = &self.certificates {
-            let mut holders: Vec<Holder> = self.nodes.iter().map(Node::holder).collect();
+            let mut subjects: Vec<Subject> = self.nodes.iter().map(Node::subject).collect();
             // Whoever makes the rules must not be able to shut himself out.
-            holders.extend(OPERATOR.parse::<Holder>());
-            let own = node.holder();
-            let place = certificates.join(own.name());
-            pairs.extend(texts::of_node(&own, &place, &holders));
-            pairs.extend(self.access(node.role));
+            subjects.extend(OPERATOR.parse::<Subject>());
+            let own = node.subject();
+            let install_dir = certificates.join(own.name());
+            pairs.extend(texts::node_properties(&own, &install_dir, &subjects));
+            pairs.extend(self.authorizer_properties(node.role));
         }
         let mut line =
             |text_line: &str| writeln!(text, "{text_line}").expect("writing to a string cannot fail");
         pairs
             .iter()
             .for_each(|(key, value)| line(&render_property(key, value)));
-        if !self.sets.is_empty() {
+        if !self.overrides.is_empty() {
             line("# Given with --set:");
-            self.sets
+            self.overrides
                 .iter()
                 .for_each(|(key, value)| line(&render_property(key, value)));
         }
@@ -317,7 +321,7 @@ impl Plan {
     }
 
     /// Who may do what in a protected cluster. What no rule names is open, so that rules can be tried one by one.
-    fn access(&self, role: Role) -> Vec<(&'static str, String)> {
+    fn authorizer_properties(&self, role: Role) -> Vec<(&'static str, String)> {
         let mut pairs = vec![
             ("authorizer.class.name", AUTHORIZER.to_owned()),
             ("allow.everyone.if.no.acl.found", "true".to_owned()),
@@ -325,7 +329,7 @@ impl Plan {
         match role {
             Role::Broker => pairs.push(("sasl.enabled.mechanisms", password::MECHANISM.to_owned())),
             Role::Controller => {
-                let initial = self.password.as_ref().map(password::initial);
+                let initial = self.password.as_ref().map(password::format_initial_credentials);
                 pairs.extend(initial.map(|initial| (INITIAL_CREDENTIALS, initial)));
             }
         }
@@ -333,22 +337,22 @@ impl Plan {
     }
 
     /// Settings that come too late for a cluster that was begun before, each with the command that does change it.
-    pub fn too_late(&self) -> Vec<String> {
-        let given = |key: &&str| self.sets.iter().rfind(|(set, _)| set == *key);
+    pub fn ignored_overrides(&self) -> Vec<String> {
+        let provided = |key: &&str| self.overrides.iter().rfind(|(set, _)| set == *key);
         let line = |(key, value): &(String, String)| {
             format!(
                 "--set {key}={value} has no effect: the cluster keeps the value of its first start; change it with \
                  `millrace config set brokers {key}={value} --bootstrap {}{}`",
                 self.addresses(Role::Broker),
-                self.with_certificate()
+                self.certificate_args()
             )
         };
-        FIRST_START_KEYS.iter().filter_map(given).map(line).collect()
+        FIRST_START_KEYS.iter().filter_map(provided).map(line).collect()
     }
 
     /// Numbers of replicas that so few brokers can never reach, each with the next step. `environment` reaches every node
     /// alike.
-    pub fn out_of_reach(&self, environment: &[(String, String)]) -> Vec<String> {
+    pub fn unsatisfiable_settings(&self, environment: &[(String, String)]) -> Vec<String> {
         let config = self
             .nodes
             .last()
@@ -356,29 +360,29 @@ impl Plan {
         let Some(config) = config else {
             return Vec::new();
         };
-        let there = i64::try_from(self.brokers()).unwrap_or(i64::MAX);
-        let line = |key: &str, effect: &str, instead: &dyn Fn() -> String| {
-            let wanted = config.integer(key);
-            (there < wanted).then(|| {
-                let with = counted(self.brokers(), "broker");
+        let available = i64::try_from(self.broker_count()).unwrap_or(i64::MAX);
+        let line = |key: &str, effect: &str, alternative: &dyn Fn() -> String| {
+            let requested = config.integer(key);
+            (available < requested).then(|| {
+                let with = pluralize(self.broker_count(), "broker");
                 format!(
-                    "{key}={wanted}: with {with} {effect}; use --brokers {wanted}, or {}",
-                    instead()
+                    "{key}={requested}: with {with} {effect}; use --brokers {requested}, or {}",
+                    alternative()
                 )
             })
         };
-        let minimum = FIRST_START_KEYS[0];
+        let min_isr_key = FIRST_START_KEYS[0];
         let lower = || {
-            let value = self.copies_but_one();
-            let (at, with) = (self.addresses(Role::Broker), self.with_certificate());
-            format!("`millrace config set brokers {minimum}={value} --bootstrap {at}{with}`")
+            let value = self.min_isr();
+            let (at, with) = (self.addresses(Role::Broker), self.certificate_args());
+            format!("`millrace config set brokers {min_isr_key}={value} --bootstrap {at}{with}`")
         };
         let every = "a write with acks=all needs every replica, and waits while one is away";
         let [factor, groups] = ["default.replication.factor", "offsets.topic.replication.factor"];
         let transactions = "transaction.state.log.replication.factor";
-        let fewer = |key: &'static str| move || format!("--set {key}={there}");
+        let fewer = |key: &'static str| move || format!("--set {key}={available}");
         [
-            line(minimum, every, &lower),
+            line(min_isr_key, every, &lower),
             line(
                 factor,
                 "a topic must be created with a factor of its own",
@@ -405,27 +409,27 @@ impl Plan {
         let mut errors: Vec<String> = Vec::new();
         let mut warnings = Vec::new();
         for (key, value) in self
-            .sets
+            .overrides
             .iter()
-            .filter(|(key, _)| OWN_KEYS.contains(&key.as_str()))
+            .filter(|(key, _)| RESERVED_KEYS.contains(&key.as_str()))
         {
             errors.push(format!(
                 "--set {key}={value}: `millrace up` gives this key to each node itself"
             ));
         }
-        for name in OWN_KEYS.map(env_var_name) {
+        for name in RESERVED_KEYS.map(env_var_name) {
             if environment
                 .iter()
-                .any(|(given, value)| *given == name && is_env_var_set(given, value))
+                .any(|(provided, value)| *provided == name && is_env_var_set(provided, value))
             {
                 errors.push(format!("{name}: unset it, for it would reach every node"));
             }
         }
-        let judged: &[Node] = if errors.is_empty() { &self.nodes } else { &[] };
-        for node in judged {
+        let to_check: &[Node] = if errors.is_empty() { &self.nodes } else { &[] };
+        for node in to_check {
             match resolve(&self.properties(node), environment, node.role) {
                 Ok(config) => warnings.extend_from_slice(config.warnings()),
-                Err(refused) => errors.extend(refused.iter().map(ToString::to_string)),
+                Err(rejected) => errors.extend(rejected.iter().map(ToString::to_string)),
             }
         }
         errors.dedup();
@@ -439,8 +443,8 @@ impl Plan {
     }
 }
 
-fn with(path: PathBuf) -> String {
-    format!(" --command-config {}", quoted(&path.display().to_string()))
+fn command_config_arg(path: PathBuf) -> String {
+    format!(" --command-config {}", shell_quote(&path.display().to_string()))
 }
 
 fn resolve(text: &str, environment: &[(String, String)], role: Role) -> Result<NodeConfig, Vec<ConfigError>> {
@@ -454,7 +458,7 @@ fn resolve(text: &str, environment: &[(String, String)], role: Role) -> Result<N
 
 /// One controller and two brokers, for tests of what is made for them.
 #[cfg(test)]
-pub fn planned(dir: &std::path::Path, secure: bool) -> Plan {
+pub fn test_plan(dir: &std::path::Path, secure: bool) -> ClusterPlan {
     let args = UpArgs {
         controllers: 1,
         brokers: 2,
@@ -463,7 +467,7 @@ pub fn planned(dir: &std::path::Path, secure: bool) -> Plan {
         secure,
         sets: vec![],
     };
-    Plan::new(&args, dir.to_owned(), "c".to_owned()).expect("the plan holds together")
+    ClusterPlan::new(&args, dir.to_owned(), "c".to_owned()).expect("the plan holds together")
 }
 
 #[cfg(test)]
@@ -485,8 +489,8 @@ mod tests {
         }
     }
 
-    fn plan(args: &UpArgs) -> Plan {
-        Plan::new(
+    fn plan(args: &UpArgs) -> ClusterPlan {
+        ClusterPlan::new(
             args,
             PathBuf::from("/tmp/a b"),
             "gOeqsRAGSZaV0SeZXRAmdA".to_owned(),
@@ -501,7 +505,7 @@ mod tests {
             ("num.partitions", "4"),
             ("min.insync.replicas", "2"),
         ];
-        let lines = plan(&args(1, 2, 9092, &sets)).too_late();
+        let lines = plan(&args(1, 2, 9092, &sets)).ignored_overrides();
         assert_eq!(
             lines,
             [
@@ -510,7 +514,7 @@ mod tests {
             ]
         );
         assert_eq!(
-            plan(&args(1, 1, 9092, &[("num.partitions", "4")])).too_late(),
+            plan(&args(1, 1, 9092, &[("num.partitions", "4")])).ignored_overrides(),
             [""; 0]
         );
     }
@@ -524,7 +528,7 @@ mod tests {
             ("transaction.state.log.replication.factor", "4"),
         ];
         assert_eq!(
-            plan(&args(1, 3, 9092, &sets)).out_of_reach(&[]),
+            plan(&args(1, 3, 9092, &sets)).unsatisfiable_settings(&[]),
             [
                 "min.insync.replicas=5: with 3 brokers a write with acks=all needs every replica, and waits while one is \
                  away; use --brokers 5, or `millrace config set brokers min.insync.replicas=2 --bootstrap \
@@ -538,9 +542,12 @@ mod tests {
             ]
         );
         let sets = [("min.insync.replicas", "3")];
-        assert_eq!(plan(&args(1, 3, 9092, &sets)).out_of_reach(&[]), [""; 0]);
+        assert_eq!(
+            plan(&args(1, 3, 9092, &sets)).unsatisfiable_settings(&[]),
+            [""; 0]
+        );
         let environment = [("MILLRACE_CONF_MIN_INSYNC_REPLICAS".to_owned(), "2".to_owned())];
-        let lines = plan(&args(1, 1, 9092, &[])).out_of_reach(&environment);
+        let lines = plan(&args(1, 1, 9092, &[])).unsatisfiable_settings(&environment);
         assert_eq!(lines.len(), 1, "{lines:?}");
         assert!(
             lines[0].starts_with("min.insync.replicas=2: with 1 broker "),
@@ -567,17 +574,17 @@ mod tests {
                 "broker-2"
             ]
         );
-        assert_eq!(plan.copies(), 2);
+        assert_eq!(plan.replication_factor(), 2);
     }
 
     #[test]
     fn ports_must_suffice() {
-        let errors = Plan::new(&args(3, 3, 65525, &[]), PathBuf::new(), String::new()).unwrap_err();
+        let errors = ClusterPlan::new(&args(3, 3, 65525, &[]), PathBuf::new(), String::new()).unwrap_err();
         assert_eq!(
             errors,
             ["--port 65525: 12 ports from there on are needed, up to 65535"]
         );
-        assert!(Plan::new(&args(3, 3, 65524, &[]), PathBuf::new(), String::new()).is_ok());
+        assert!(ClusterPlan::new(&args(3, 3, 65524, &[]), PathBuf::new(), String::new()).is_ok());
     }
 
     #[test]
@@ -649,8 +656,11 @@ mod tests {
             assert!(to_controllers.is_some());
             assert!(listeners.iter().all(Option::is_some), "{listeners:?}");
         }
-        assert_eq!(plan.logins(), "127.0.0.1:9104,127.0.0.1:9105,127.0.0.1:9106");
-        let with = plan.with_certificate();
+        assert_eq!(
+            plan.sasl_addresses(),
+            "127.0.0.1:9104,127.0.0.1:9105,127.0.0.1:9106"
+        );
+        let with = plan.certificate_args();
         assert_eq!(
             with,
             " --command-config '/tmp/a b/certificates/operator/client.properties'"

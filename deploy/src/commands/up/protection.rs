@@ -7,21 +7,21 @@ use std::time::Duration;
 
 use host::{Clock, Disk as _, OsDisk, WallMs};
 
-use super::plan::{OPERATOR, Plan, Role};
-use crate::commands::certificates::folders::Folders;
-use crate::commands::certificates::holder::Holder;
-use crate::commands::certificates::list::is_soon;
-use crate::commands::certificates::machine::Machine;
-use crate::outcome::Failure;
+use super::plan::{ClusterPlan, OPERATOR, Role};
+use crate::commands::certificates::folders::PkiDir;
+use crate::commands::certificates::holder::Subject;
+use crate::commands::certificates::list::expires_within;
+use crate::commands::certificates::machine::SubjectAltName;
+use crate::outcome::CliError;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// For how long certificates hold, and the authority that signs them.
-const VALID: Duration = DAY.saturating_mul(365);
-const AUTHORITY_VALID: Duration = DAY.saturating_mul(3_650);
+const VALIDITY: Duration = DAY.saturating_mul(365);
+const CA_VALIDITY: Duration = DAY.saturating_mul(3_650);
 
 /// What ends so soon is renewed: a cluster may run for a while until its next start.
-const SOON: Duration = DAY.saturating_mul(90);
+const RENEW_BEFORE: Duration = DAY.saturating_mul(90);
 
 /// Larger than any that this command writes.
 const CONFIGURATION_BYTES_MAX: u64 = 1 << 20;
@@ -30,18 +30,21 @@ const CONFIGURATION_BYTES_MAX: u64 = 1 << 20;
 ///
 /// # Errors
 /// With exit code 2, when certificates cannot be read or written.
-pub fn prepare(plan: &Plan, clock: &impl Clock) -> Result<Vec<String>, Failure> {
-    let was = was_protected(plan);
+pub fn prepare(plan: &ClusterPlan, clock: &impl Clock) -> Result<Vec<String>, CliError> {
+    let was_tls = was_tls_enabled(plan);
     let Some(path) = plan.client_properties() else {
         let line = "warning: the last start was with --secure; now everything is in plain text, and clients must not use \
                     their certificates";
-        return Ok((was == Some(true)).then(|| line.to_owned()).into_iter().collect());
+        return Ok((was_tls == Some(true))
+            .then(|| line.to_owned())
+            .into_iter()
+            .collect());
     };
-    let mut lines = certificates(plan, clock.wall()).map_err(|failure| match failure {
-        Failure::Refused(line) => Failure::Usage(vec![line]),
+    let mut lines = ensure_certificates(plan, clock.wall()).map_err(|error| match error {
+        CliError::Failed(line) => CliError::Usage(vec![line]),
         other => other,
     })?;
-    if was == Some(false) {
+    if was_tls == Some(false) {
         lines.push(format!(
             "warning: until now this cluster was in plain text; clients need a certificate from now on, as in {}",
             path.display()
@@ -51,7 +54,7 @@ pub fn prepare(plan: &Plan, clock: &impl Clock) -> Result<Vec<String>, Failure> 
 }
 
 /// How the brokers spoke at the last start, if there was one.
-fn was_protected(plan: &Plan) -> Option<bool> {
+fn was_tls_enabled(plan: &ClusterPlan) -> Option<bool> {
     let broker = plan.nodes.iter().find(|node| node.role == Role::Broker)?;
     let text = OsDisk
         .read_file(&broker.config_path(), CONFIGURATION_BYTES_MAX)
@@ -60,46 +63,48 @@ fn was_protected(plan: &Plan) -> Option<bool> {
     Some(text.lines().any(|line| line.starts_with("listeners=SSL:")))
 }
 
-fn certificates(plan: &Plan, now: WallMs) -> Result<Vec<String>, Failure> {
+fn ensure_certificates(plan: &ClusterPlan, now: WallMs) -> Result<Vec<String>, CliError> {
     let Some(dir) = &plan.certificates else {
         return Ok(Vec::new());
     };
-    let mut folders = Folders::found(dir, now, AUTHORITY_VALID)?;
+    let mut pki = PkiDir::open_or_create(dir, now, CA_VALIDITY)?;
     let mut lines = Vec::new();
-    if is_soon(folders.authority.certificate.ends, now, SOON) {
-        if folders.next.is_none() {
-            folders.add_next(now, AUTHORITY_VALID)?;
+    if expires_within(pki.ca.certificate.not_after, now, RENEW_BEFORE) {
+        if pki.next_ca.is_none() {
+            pki.create_next_ca(now, CA_VALIDITY)?;
         }
-        for held in folders.held.clone() {
-            folders.issue_by_next(&held, now, VALID)?;
+        for issued in pki.issued.clone() {
+            pki.issue_by_next_ca(&issued, now, VALIDITY)?;
         }
-        folders.forget_former()?;
+        pki.promote_next_ca()?;
         lines.push(format!(
             "the authority in {} would have ended soon and was exchanged; clients elsewhere need their folders again",
             dir.display()
         ));
     }
-    let nodes = plan.nodes.iter().map(|node| node.holder());
-    let operator: Holder = OPERATOR.parse().map_err(Failure::Refused)?;
-    let mut made = 0_usize;
-    for holder in nodes.chain([operator]) {
-        if folders.find(&holder).is_none() {
-            let machines = match holder.role() {
-                Some(_) => Machine::read("localhost").map_err(Failure::Refused)?,
+    let nodes = plan.nodes.iter().map(|node| node.subject());
+    let operator: Subject = OPERATOR.parse().map_err(CliError::Failed)?;
+    let mut created = 0_usize;
+    for subject in nodes.chain([operator]) {
+        if pki.find(&subject).is_none() {
+            let sans = match subject.role() {
+                Some(_) => SubjectAltName::expand("localhost").map_err(CliError::Failed)?,
                 None => Vec::new(),
             };
-            folders.issue(&holder, &machines, now, VALID)?;
-            made += 1;
+            pki.issue(&subject, &sans, now, VALIDITY)?;
+            created += 1;
         }
     }
-    if 0 < made {
-        lines.push(format!("made {made} certificates in {}", dir.display()));
+    if 0 < created {
+        lines.push(format!("made {created} certificates in {}", dir.display()));
     }
     let mut renewed = Vec::new();
-    for held in folders.held.clone() {
-        if is_soon(held.certificate.ends, now, SOON) && folders.has_signed(&held.certificate) {
-            folders.issue(&held.holder, &held.certificate.machines, now, VALID)?;
-            renewed.push(held.holder.to_string());
+    for issued in pki.issued.clone() {
+        if expires_within(issued.certificate.not_after, now, RENEW_BEFORE)
+            && pki.has_signed(&issued.certificate)
+        {
+            pki.issue(&issued.subject, &issued.certificate.sans, now, VALIDITY)?;
+            renewed.push(issued.subject.to_string());
         }
     }
     if !renewed.is_empty() {
@@ -109,19 +114,19 @@ fn certificates(plan: &Plan, now: WallMs) -> Result<Vec<String>, Failure> {
         ));
     }
     // The directory may have been moved since; clients that were added may have theirs anywhere.
-    let dir = folders.dir().to_owned();
-    let is_own = |holder: &Holder| holder.role().is_some() || holder.name() == OPERATOR;
-    for held in folders.held.iter_mut().filter(|held| is_own(&held.holder)) {
-        held.place = dir.join(held.holder.name());
+    let dir = pki.dir().to_owned();
+    let is_own = |subject: &Subject| subject.role().is_some() || subject.name() == OPERATOR;
+    for issued in pki.issued.iter_mut().filter(|issued| is_own(&issued.subject)) {
+        issued.install_dir = dir.join(issued.subject.name());
     }
-    folders.settle()?;
+    pki.sync_derived_files()?;
     Ok(lines)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::up::plan::planned as plan;
+    use crate::commands::up::plan::test_plan as plan;
     use host::{SimClock, replace_file};
     use std::path::Path;
 
@@ -141,12 +146,12 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let clock = SimClock::new(WallMs(1_800_000_000_000));
         let certificates = dir.path().join("certificates");
-        let made = start(dir.path(), true, &clock);
+        let created = start(dir.path(), true, &clock);
         assert_eq!(
-            made,
+            created,
             [format!("made 4 certificates in {}", certificates.display())]
         );
-        let authority = Folders::look(&certificates).unwrap().authority.certificate;
+        let authority = PkiDir::open_read_only(&certificates).unwrap().ca.certificate;
 
         clock.advance(DAY * 200);
         assert_eq!(start(dir.path(), true, &clock), [""; 0]);
@@ -158,20 +163,19 @@ mod tests {
             ]
         );
         assert_eq!(
-            Folders::look(&certificates).unwrap().authority.certificate,
+            PkiDir::open_read_only(&certificates).unwrap().ca.certificate,
             authority
         );
 
-        clock.advance(AUTHORITY_VALID);
+        clock.advance(CA_VALIDITY);
         let exchanged = start(dir.path(), true, &clock);
         assert!(exchanged[0].starts_with("the authority in "), "{exchanged:?}");
-        let folders = Folders::look(&certificates).unwrap();
-        assert_ne!(folders.authority.certificate, authority);
+        let pki = PkiDir::open_read_only(&certificates).unwrap();
+        assert_ne!(pki.ca.certificate, authority);
         assert!(
-            folders
-                .held
+            pki.issued
                 .iter()
-                .all(|held| folders.has_signed(&held.certificate))
+                .all(|issued| pki.has_signed(&issued.certificate))
         );
     }
 
@@ -206,8 +210,8 @@ mod tests {
         start(&before, true, &clock);
         OsDisk.rename(&before, &after).unwrap();
         start(&after, true, &clock);
-        let told = plan(&after, true).client_properties().unwrap();
-        let told = String::from_utf8(OsDisk.read_file(&told, 1 << 16).unwrap()).unwrap();
-        assert!(!told.contains(&*before.to_string_lossy()), "{told}");
+        let reported = plan(&after, true).client_properties().unwrap();
+        let reported = String::from_utf8(OsDisk.read_file(&reported, 1 << 16).unwrap()).unwrap();
+        assert!(!reported.contains(&*before.to_string_lossy()), "{reported}");
     }
 }

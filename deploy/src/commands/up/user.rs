@@ -11,48 +11,48 @@ use host::{Disk as _, Entropy, OsDisk, replace_private_file};
 use ids::properties::{parse_properties, render_property};
 use metadata::config::{ClientSettings, SaslCredentials, Secret};
 
-use super::password::{INITIAL_CREDENTIALS, MECHANISM, NAME, drawn, in_initial};
-use super::plan::{OPERATOR, Plan, Role};
-use crate::cluster::again::{Again, PAUSE};
+use super::password::{INITIAL_CREDENTIALS, MECHANISM, USER_NAME, generate, parse_initial_credentials};
+use super::plan::{ClusterPlan, OPERATOR, Role};
+use crate::cluster::again::{RETRY_BACKOFF, Retry};
 use crate::cluster::client::Client;
 use crate::commands::certificates::texts::TRUSTSTORE;
-use crate::commands::options::by_file;
-use crate::outcome::Failure;
+use crate::commands::options::config_from_file;
+use crate::outcome::CliError;
 
 /// Larger than any file that is read here.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// How long brokers may take to hear of him.
-const LIMIT: Duration = Duration::from_secs(5);
+const AUTH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Gives a protected cluster its user, with the password that he has or a new one, and writes his file.
 ///
 /// # Errors
 /// With exit code 2, when his file cannot be read or written.
-pub fn prepare(plan: &mut Plan, entropy: &dyn Entropy) -> Result<(), Failure> {
+pub fn prepare(plan: &mut ClusterPlan, entropy: &dyn Entropy) -> Result<(), CliError> {
     let Some(path) = plan.user_properties() else {
         return Ok(());
     };
-    let failed = |why: String| Failure::Usage(vec![format!("{}: {why}", path.display())]);
-    let told = OsDisk.exists(&path).map_err(|error| failed(error.to_string()))?;
-    let known = match told {
-        true => Some(told_before(plan).ok_or_else(|| {
+    let failed = |reason: String| CliError::Usage(vec![format!("{}: {reason}", path.display())]);
+    let file_exists = OsDisk.exists(&path).map_err(|error| failed(error.to_string()))?;
+    let existing = match file_exists {
+        true => Some(password_from_user_file(plan).ok_or_else(|| {
             failed("it names no password of his; mend its sasl.jaas.config, or remove the file".to_owned())
         })?),
-        false => begun_with(plan),
+        false => password_from_controller(plan),
     };
-    plan.password = Some(known.unwrap_or_else(|| drawn(entropy)));
+    plan.password = Some(existing.unwrap_or_else(|| generate(entropy)));
     let folder = path
         .parent()
         .map_or(Ok(()), |folder| OsDisk.create_dir_all(folder));
     folder
-        .and_then(|()| replace_private_file(&path, file(plan).as_bytes()))
+        .and_then(|()| replace_private_file(&path, render_properties(plan).as_bytes()))
         .map_err(|error| failed(error.to_string()))
 }
 
 /// As it stands in his file, where he may have changed it.
-fn told_before(plan: &Plan) -> Option<Secret> {
-    let text = text_of(plan.user_properties()?)?;
+fn password_from_user_file(plan: &ClusterPlan) -> Option<Secret> {
+    let text = read_text(plan.user_properties()?)?;
     match ClientSettings::parse(&text).ok()?.sasl?.credentials {
         SaslCredentials::Password { password, .. } => Some(password),
         SaslCredentials::Token(_) => None,
@@ -60,28 +60,28 @@ fn told_before(plan: &Plan) -> Option<Secret> {
 }
 
 /// As the controllers were told at the last start: what a cluster has begun with it takes no second time.
-fn begun_with(plan: &Plan) -> Option<Secret> {
+fn password_from_controller(plan: &ClusterPlan) -> Option<Secret> {
     let controller = plan.nodes.iter().find(|node| node.role == Role::Controller)?;
-    let pairs = parse_properties(&text_of(controller.config_path())?).ok()?;
+    let pairs = parse_properties(&read_text(controller.config_path())?).ok()?;
     let (_, value) = pairs.iter().rfind(|(key, _)| key == INITIAL_CREDENTIALS)?;
-    in_initial(value)
+    parse_initial_credentials(value)
 }
 
-fn text_of(path: PathBuf) -> Option<String> {
+fn read_text(path: PathBuf) -> Option<String> {
     let text = OsDisk.read_file(&path, FILE_BYTES_MAX).ok()?;
     host::decode_text(&text).ok()
 }
 
 /// What he logs in with.
-fn file(plan: &Plan) -> String {
+fn render_properties(plan: &ClusterPlan) -> String {
     let mut text = format!(
-        "# User:{NAME}, who logs in with a password: for --command-config of Kafka's tools and of `millrace`, and for any client\n\
-         # in Java. Whoever can read it can be {NAME}.\n"
+        "# User:{USER_NAME}, who logs in with a password: for --command-config of Kafka's tools and of `millrace`, and for any client\n\
+         # in Java. Whoever can read it can be {USER_NAME}.\n"
     );
     let mut line = |line: String| writeln!(text, "{line}").expect("writing to a string cannot fail");
     let secret = plan.password.as_ref().map_or("", Secret::reveal);
     let jaas = format!(
-        "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"{NAME}\" password=\"{secret}\";"
+        "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"{USER_NAME}\" password=\"{secret}\";"
     );
     let trusted = plan
         .certificates
@@ -89,7 +89,7 @@ fn file(plan: &Plan) -> String {
         .map(|dir| dir.join(OPERATOR).join(TRUSTSTORE));
     let trusted = trusted.unwrap_or_default().display().to_string();
     for (key, value) in [
-        ("bootstrap.servers", plan.logins()),
+        ("bootstrap.servers", plan.sasl_addresses()),
         ("security.protocol", "SASL_SSL".to_owned()),
         ("sasl.mechanism", MECHANISM.to_owned()),
         ("sasl.jaas.config", jaas),
@@ -99,7 +99,7 @@ fn file(plan: &Plan) -> String {
         line(render_property(key, &value));
     }
     line("# The same for kcat and whatever else uses librdkafka, beside the first lines:".to_owned());
-    line(format!("#   sasl.username={NAME}"));
+    line(format!("#   sasl.username={USER_NAME}"));
     line(format!("#   sasl.password={secret}"));
     line(format!("#   ssl.ca.location={trusted}"));
     text
@@ -109,17 +109,19 @@ fn file(plan: &Plan) -> String {
 ///
 /// # Errors
 /// Why not.
-pub async fn expect_let_in(plan: &Plan) -> Result<(), Failure> {
-    let access = by_file(plan.user_properties().as_deref())?;
-    let look = async || Client::connect(&access).await;
-    let connected = Again::every(PAUSE).within(LIMIT).settled(look, Result::is_err);
-    connected.await.map(drop).map_err(Failure::from)
+pub async fn verify_authentication(plan: &ClusterPlan) -> Result<(), CliError> {
+    let conn_config = config_from_file(plan.user_properties().as_deref())?;
+    let poll = async || Client::connect(&conn_config).await;
+    let connected = Retry::every(RETRY_BACKOFF)
+        .with_timeout(AUTH_TIMEOUT)
+        .poll_while(poll, Result::is_err);
+    connected.await.map(drop).map_err(CliError::from)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::up::plan::planned as plan;
+    use crate::commands::up::plan::test_plan as plan;
     use host::{SeededEntropy, replace_file};
     use std::path::Path;
 
@@ -145,15 +147,17 @@ mod tests {
         OsDisk.remove_file(&path).unwrap();
         assert!(start(dir.path(), 3) == first, "the cluster takes no other one");
 
-        let text = text_of(path.clone()).unwrap().replace(first.reveal(), "changed");
+        let text = read_text(path.clone())
+            .unwrap()
+            .replace(first.reveal(), "changed");
         replace_file(&OsDisk, &path, text.as_bytes()).unwrap();
         assert_eq!(start(dir.path(), 4).reveal(), "changed");
 
         replace_file(&OsDisk, &path, b"security.protocol=PLAINTEXT\n").unwrap();
-        let refused = prepare(&mut plan(dir.path(), true), &SeededEntropy::new(5)).unwrap_err();
+        let rejected = prepare(&mut plan(dir.path(), true), &SeededEntropy::new(5)).unwrap_err();
         assert!(
-            refused.code() == 2 && refused.to_string().contains("client.properties: "),
-            "{refused}"
+            rejected.exit_code() == 2 && rejected.to_string().contains("client.properties: "),
+            "{rejected}"
         );
     }
 

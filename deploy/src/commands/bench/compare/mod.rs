@@ -15,229 +15,253 @@ use std::path::PathBuf;
 
 use host::{Disk as _, OsDisk};
 
-use super::args::{CompareArgs, ShapeArgs};
+use super::args::{CompareArgs, LoadShapeArgs};
 use super::floor;
-use super::load::{self, Load, Measured};
-use super::process::Watched;
-use super::report::{described, figures};
+use super::load::{self, LoadResult, LoadSpec};
+use super::process::UsageSource;
+use super::report::{describe_load, measurements};
 use crate::cluster::scratch;
-use crate::outcome::Failure;
-use crate::terminal::table::counted;
-use crate::terminal::{Style, say, say_json, tell};
+use crate::outcome::CliError;
+use crate::terminal::table::pluralize;
+use crate::terminal::{Style, eprint, print, print_json};
 
-use cells::{CELLS, Cell, Drive, PARTITIONS, Protocol};
-use outcome::{Comparison, Start};
-use runs::{Run, Runner};
-use systems::{Ground, KAFKA, Running, System};
+use cells::{LoadMode, PARTITIONS, SCENARIOS, Scenario, SecurityProtocol};
+use outcome::{Comparison, StartupSample};
+use runs::{Contender, ScenarioRun};
+use systems::{BenchEnv, KAFKA_VERSION, RunningCluster, System};
 
 /// The order of the first round; each later one begins with the next. Apache Kafka is first, for half of what it takes must be known.
-const ORDER: [Runner; 3] = [
-    Runner::System(System::Kafka),
-    Runner::System(System::Millrace),
-    Runner::Floor,
+const ORDER: [Contender; 3] = [
+    Contender::System(System::Kafka),
+    Contender::System(System::Millrace),
+    Contender::Floor,
 ];
 
 /// Compares and shows.
 ///
 /// # Errors
 /// With exit code 2 where Apache Kafka's jars are missing; else when a cluster does not serve or loses a record.
-pub async fn run(args: &CompareArgs, style: Style) -> Result<(), Failure> {
-    let here = std::env::current_dir().map_err(|error| Failure::machine("the current directory", &error))?;
-    let ground = Ground {
-        jars: jars(args)?,
+pub async fn run(args: &CompareArgs, style: Style) -> Result<(), CliError> {
+    let here = std::env::current_dir().map_err(|error| CliError::io("the current directory", &error))?;
+    let env = BenchEnv {
+        jars: find_kafka_jars(args)?,
         dir: here.join(&args.dir),
         port: args.port,
     };
-    let chosen: Vec<Cell> = match args.cells.is_empty() {
-        true => CELLS.to_vec(),
-        false => CELLS
+    let chosen: Vec<Scenario> = match args.cells.is_empty() {
+        true => SCENARIOS.to_vec(),
+        false => SCENARIOS
             .iter()
-            .filter(|cell| args.cells.iter().any(|some| some.contains(cell)))
+            .filter(|scenario| args.cells.iter().any(|chunk| chunk.contains(scenario)))
             .copied()
             .collect(),
     };
     let mut comparison = Comparison::new(&chosen, &args.shape, args.rounds);
-    let mut ended = Ok(());
+    let mut outcome = Ok(());
     // Cells of one cluster stand together; a restart has one to itself.
-    for cells in chosen.chunk_by(|one, next| one.setup == next.setup && next.drive != Drive::Restart) {
-        let mut rounds = Rounds {
-            ground: &ground,
-            cells,
+    for scenarios in chosen.chunk_by(|item, next| item.setup == next.setup && next.mode != LoadMode::Restart)
+    {
+        let mut rounds = RoundRunner {
+            env: &env,
+            scenarios,
             shape: &args.shape,
-            halves: BTreeMap::new(),
+            half_rates: BTreeMap::new(),
             comparison: &mut comparison,
         };
-        ended = rounds.run(args.rounds).await;
-        if ended.is_err() {
+        outcome = rounds.run(args.rounds).await;
+        if outcome.is_err() {
             break;
         }
     }
-    ground.keys().remove()?;
-    ended?;
+    env.tls_keys().remove()?;
+    outcome?;
     match style {
-        Style::Json => say_json(&comparison.json()),
-        Style::Text => comparison.lines().iter().for_each(|line| say(line)),
+        Style::Json => print_json(&comparison.json()),
+        Style::Text => comparison.lines().iter().for_each(|line| print(line)),
     }
     Ok(())
 }
 
 /// The rounds of cells that need the same cluster.
-struct Rounds<'a> {
-    ground: &'a Ground,
-    cells: &'a [Cell],
-    shape: &'a ShapeArgs,
+struct RoundRunner<'a> {
+    env: &'a BenchEnv,
+    scenarios: &'a [Scenario],
+    shape: &'a LoadShapeArgs,
     /// Half of what Apache Kafka took in the first round, by the size of a record.
-    halves: BTreeMap<usize, u64>,
+    half_rates: BTreeMap<usize, u64>,
     comparison: &'a mut Comparison,
 }
 
-impl Rounds<'_> {
-    async fn run(&mut self, rounds: u8) -> Result<(), Failure> {
-        let setup = self.cells[0].setup;
-        if setup.protocol == Protocol::Tls {
-            self.ground.keys().make()?;
+impl RoundRunner<'_> {
+    async fn run(&mut self, rounds: u8) -> Result<(), CliError> {
+        let setup = self.scenarios[0].setup;
+        if setup.protocol == SecurityProtocol::Tls {
+            self.env.tls_keys().generate()?;
         }
         for system in [System::Kafka, System::Millrace] {
-            let configuration = self.ground.configuration(system, setup)?;
-            self.comparison.configured(system, setup, configuration);
+            let configuration = self.env.configuration(system, setup)?;
+            self.comparison.record_config(system, setup, configuration);
         }
         for round in 0..usize::from(rounds) {
             for runner in ORDER.into_iter().cycle().skip(round).take(ORDER.len()) {
-                let brokers = counted(setup.nodes, "broker");
-                tell(&format!(
+                let brokers = pluralize(setup.nodes, "broker");
+                eprint(&format!(
                     "round {} of {rounds}, {brokers}: {}",
                     round + 1,
                     runner.name()
                 ));
                 match runner {
-                    Runner::System(system) => self.of_system(system).await?,
-                    Runner::Floor => self.of_floor().await?,
+                    Contender::System(system) => self.run_system(system).await?,
+                    Contender::Floor => self.run_floor().await?,
                 }
             }
         }
         Ok(())
     }
 
-    async fn of_system(&mut self, system: System) -> Result<(), Failure> {
-        let first = self.cells[0];
-        let mut running = self.ground.start(system, first.setup).await?;
-        let everything = Watched::Processes(running.eyes().everything);
-        self.comparison.starts.push(Start {
+    async fn run_system(&mut self, system: System) -> Result<(), CliError> {
+        let first = self.scenarios[0];
+        let mut cluster = self.env.start(system, first.setup).await?;
+        let all_processes = UsageSource::Processes(cluster.monitors().all_processes);
+        self.comparison.startups.push(StartupSample {
             system,
             setup: first.setup,
-            seconds: running.start_seconds,
-            rss_bytes: everything.usage().map(|usage| usage.rss_bytes),
+            seconds: cluster.start_seconds,
+            rss_bytes: all_processes.usage().map(|usage| usage.rss_bytes),
         });
-        let ended = match first.drive {
-            Drive::Restart => {
-                let figures = restart::run(self.ground, &mut running, first.record_size).await;
-                let run = |figures| Run::new(Runner::System(system), figures, None);
-                figures.map(|figures| self.add(&first, vec![restart::DESCRIBED.to_owned()], run(figures)))
+        let outcome = match first.mode {
+            LoadMode::Restart => {
+                let measurements = restart::run(self.env, &mut cluster, first.record_size).await;
+                let run = |measurements| ScenarioRun::new(Contender::System(system), measurements, None);
+                measurements.map(|measurements| {
+                    self.record_run(&first, vec![restart::DESCRIPTION.to_owned()], run(measurements))
+                })
             }
-            _ => self.loads(&running, system).await,
+            _ => self.run_loads(&cluster, system).await,
         };
-        running.stop().await?;
-        ended
+        cluster.stop().await?;
+        outcome
     }
 
-    async fn loads(&mut self, running: &Running, system: System) -> Result<(), Failure> {
+    async fn run_loads(&mut self, cluster: &RunningCluster, system: System) -> Result<(), CliError> {
         // Large and small requests, written and read, before anything counts: a JVM compiles what it has run for a while.
-        for drive in [Drive::Full, Drive::Calm] {
-            let rehearsal = Cell {
-                drive,
-                ..self.cells[0]
+        for mode in [LoadMode::Full, LoadMode::Calm] {
+            let warm_up = Scenario {
+                mode,
+                ..self.scenarios[0]
             };
-            on_cluster(running, &rehearsal, &self.load(&rehearsal)).await?;
+            run_on_cluster(cluster, &warm_up, &self.load(&warm_up)).await?;
         }
-        for cell in self.cells {
-            if cell.drive == Drive::Half && !self.halves.contains_key(&cell.record_size) {
+        for scenario in self.scenarios {
+            if scenario.mode == LoadMode::Half && !self.half_rates.contains_key(&scenario.record_size) {
                 // Its full load was not asked for, but half of it must be known.
-                let full = Cell {
-                    drive: Drive::Full,
-                    ..*cell
+                let full = Scenario {
+                    mode: LoadMode::Full,
+                    ..*scenario
                 };
-                self.note_half(&full, &on_cluster(running, &full, &self.load(&full)).await?);
+                self.record_half_rate(&full, &run_on_cluster(cluster, &full, &self.load(&full)).await?);
             }
-            let load = self.load(cell);
-            let measured = on_cluster(running, cell, &load).await?;
-            self.note_half(cell, &measured);
-            let run = Run::new(Runner::System(system), figures(&load, &measured), measured.stages);
-            self.add(cell, described(&load), run);
+            let load = self.load(scenario);
+            let result = run_on_cluster(cluster, scenario, &load).await?;
+            self.record_half_rate(scenario, &result);
+            let run = ScenarioRun::new(
+                Contender::System(system),
+                measurements(&load, &result),
+                result.stages,
+            );
+            self.record_run(scenario, describe_load(&load), run);
         }
         Ok(())
     }
 
-    async fn of_floor(&mut self) -> Result<(), Failure> {
-        for cell in self.cells.iter().filter(|cell| cell.drive != Drive::Restart) {
-            let (load, files) = (self.load(cell), (PARTITIONS, i16::from(cell.setup.nodes)));
+    async fn run_floor(&mut self) -> Result<(), CliError> {
+        for scenario in self
+            .scenarios
+            .iter()
+            .filter(|scenario| scenario.mode != LoadMode::Restart)
+        {
+            let (load, files) = (self.load(scenario), (PARTITIONS, i16::from(scenario.setup.nodes)));
             rustix::fs::sync();
-            let measured = floor::run(&self.ground.dir, files, &load).await?;
-            self.add(
-                cell,
-                described(&load),
-                Run::new(Runner::Floor, figures(&load, &measured), None),
+            let result = floor::run(&self.env.dir, files, &load).await?;
+            self.record_run(
+                scenario,
+                describe_load(&load),
+                ScenarioRun::new(Contender::Floor, measurements(&load, &result), None),
             );
         }
         Ok(())
     }
 
-    fn load(&self, cell: &Cell) -> Load {
-        let (rate, linger_ms) = match cell.drive {
-            Drive::Full | Drive::Restart => (None, self.shape.linger_ms),
-            Drive::Half => (self.halves.get(&cell.record_size).copied(), self.shape.linger_ms),
-            Drive::Small => (Some(10_000), 0.0),
-            Drive::Calm => (Some(1000), 0.0),
+    fn load(&self, scenario: &Scenario) -> LoadSpec {
+        let (rate, linger_ms) = match scenario.mode {
+            LoadMode::Full | LoadMode::Restart => (None, self.shape.linger_ms),
+            LoadMode::Half => (
+                self.half_rates.get(&scenario.record_size).copied(),
+                self.shape.linger_ms,
+            ),
+            LoadMode::Small => (Some(10_000), 0.0),
+            LoadMode::Calm => (Some(1000), 0.0),
         };
-        Load {
-            record_size: cell.record_size,
+        LoadSpec {
+            record_size: scenario.record_size,
             rate,
-            reads: cell.drive != Drive::Small,
-            shape: ShapeArgs {
+            reads: scenario.mode != LoadMode::Small,
+            shape: LoadShapeArgs {
                 linger_ms,
                 ..self.shape.clone()
             },
         }
     }
 
-    fn note_half(&mut self, cell: &Cell, measured: &Measured) {
-        if cell.drive == Drive::Full {
-            let half = (measured.records as f64 / measured.seconds / 2.0) as u64;
-            self.halves.entry(cell.record_size).or_insert(half.max(1));
+    fn record_half_rate(&mut self, scenario: &Scenario, result: &LoadResult) {
+        if scenario.mode == LoadMode::Full {
+            let half = (result.records as f64 / result.seconds / 2.0) as u64;
+            self.half_rates.entry(scenario.record_size).or_insert(half.max(1));
         }
     }
 
-    fn add(&mut self, cell: &Cell, load: Vec<String>, run: Run) {
-        tell(&format!("  {}: {}", cell.name, run.brief()));
-        self.comparison.add(cell, load, run);
+    fn record_run(&mut self, scenario: &Scenario, load: Vec<String>, run: ScenarioRun) {
+        eprint(&format!("  {}: {}", scenario.name, run.brief()));
+        self.comparison.record_run(scenario, load, run);
     }
 }
 
-async fn on_cluster(running: &Running, cell: &Cell, load: &Load) -> Result<Measured, Failure> {
-    let name = scratch::create(&running.access, "bench", PARTITIONS, i16::from(cell.setup.nodes)).await?;
+async fn run_on_cluster(
+    cluster: &RunningCluster,
+    scenario: &Scenario,
+    load: &LoadSpec,
+) -> Result<LoadResult, CliError> {
+    let name = scratch::create(
+        &cluster.conn_config,
+        "bench",
+        PARTITIONS,
+        i16::from(scenario.setup.nodes),
+    )
+    .await?;
     rustix::fs::sync();
-    let measured = load::run(&running.access, &name, load, &running.eyes()).await?;
-    scratch::delete(&running.access, &name).await?;
-    Ok(measured)
+    let result = load::run(&cluster.conn_config, &name, load, &cluster.monitors()).await?;
+    scratch::delete(&cluster.conn_config, &name).await?;
+    Ok(result)
 }
 
 /// The folder with Apache Kafka's jars.
-fn jars(args: &CompareArgs) -> Result<PathBuf, Failure> {
+fn find_kafka_jars(args: &CompareArgs) -> Result<PathBuf, CliError> {
     let folder = |name| host::env_var(name).map(PathBuf::from);
     let cache = folder("XDG_CACHE_HOME").or_else(|| Some(folder("HOME")?.join(".cache")));
-    let cached = || cache.map(|cache| cache.join(format!("millrace/kafka-{KAFKA}")));
-    let missing = |line: String| Failure::Usage(vec![line]);
+    let cached = || cache.map(|cache| cache.join(format!("millrace/kafka-{KAFKA_VERSION}")));
+    let missing = |line: String| CliError::Usage(vec![line]);
     let folder = args.kafka_lib.clone().or_else(cached);
     let folder =
         folder.ok_or_else(|| missing("--kafka-lib: name the folder with Apache Kafka's jars".into()))?;
-    let wanted = format!("kafka_2.13-{KAFKA}.jar");
+    let requested = format!("kafka_2.13-{KAFKA_VERSION}.jar");
     let found = OsDisk
         .list(&folder)
-        .is_ok_and(|entries| entries.iter().any(|entry| entry.name == wanted));
+        .is_ok_and(|entries| entries.iter().any(|entry| entry.name == requested));
     if found {
         return Ok(folder);
     }
     Err(missing(format!(
-        "{wanted} is not in {folder}; name its folder with --kafka-lib or KAFKA_LIB, or fetch it and what it needs, in \
+        "{requested} is not in {folder}; name its folder with --kafka-lib or KAFKA_LIB, or fetch it and what it needs, in \
          Millrace's source: mvn -f tests/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory={folder}",
         folder = folder.display()
     )))

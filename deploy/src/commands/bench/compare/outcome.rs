@@ -2,22 +2,22 @@
 
 use serde_json::{Value, json};
 
-use super::cells::{Cell, Drive, PARTITIONS, Protocol, Setup};
+use super::cells::{ClusterSetup, LoadMode, PARTITIONS, Scenario, SecurityProtocol};
 use super::restart;
-use super::runs::{Compared, Run, Runs};
+use super::runs::{MetricComparison, ScenarioRun, ScenarioRuns};
 use super::systems::System;
-use crate::commands::bench::args::ShapeArgs;
-use crate::commands::bench::report::number;
-use crate::commands::bench::stages::Stages;
-use crate::terminal::table::{counted, table};
+use crate::commands::bench::args::LoadShapeArgs;
+use crate::commands::bench::report::format_number;
+use crate::commands::bench::stages::ProduceStages;
+use crate::terminal::table::{pluralize, table};
 
 /// One start of a cluster.
 #[derive(Debug, Clone)]
-pub struct Start {
+pub struct StartupSample {
     /// Whose.
     pub system: System,
     /// Of which cluster.
-    pub setup: Setup,
+    pub setup: ClusterSetup,
     /// How long it took.
     pub seconds: f64,
     /// Memory of all its processes together, when it served.
@@ -27,50 +27,50 @@ pub struct Start {
 /// Everything that was measured.
 #[derive(Debug)]
 pub struct Comparison {
-    shape: ShapeArgs,
+    shape: LoadShapeArgs,
     rounds: u8,
-    cells: Vec<CellOutcome>,
+    scenarios: Vec<ScenarioResult>,
     /// All starts, in order.
-    pub starts: Vec<Start>,
+    pub startups: Vec<StartupSample>,
     /// What each system's broker was told, by cluster.
-    configurations: Vec<(System, Setup, Vec<String>)>,
+    configurations: Vec<(System, ClusterSetup, Vec<String>)>,
 }
 
 #[derive(Debug)]
-struct CellOutcome {
-    cell: Cell,
+struct ScenarioResult {
+    scenario: Scenario,
     load: Vec<String>,
-    runs: Runs,
+    runs: ScenarioRuns,
 }
 
 impl Comparison {
     /// Of these cells; nothing is measured yet.
-    pub fn new(cells: &[Cell], shape: &ShapeArgs, rounds: u8) -> Self {
-        let cells = cells.iter().map(|cell| CellOutcome {
-            cell: *cell,
+    pub fn new(scenarios: &[Scenario], shape: &LoadShapeArgs, rounds: u8) -> Self {
+        let scenarios = scenarios.iter().map(|scenario| ScenarioResult {
+            scenario: *scenario,
             load: Vec::new(),
-            runs: Runs::default(),
+            runs: ScenarioRuns::default(),
         });
         Self {
             shape: shape.clone(),
             rounds,
-            cells: cells.collect(),
-            starts: Vec::new(),
+            scenarios: scenarios.collect(),
+            startups: Vec::new(),
             configurations: Vec::new(),
         }
     }
 
     /// Takes what a system's broker is told.
-    pub fn configured(&mut self, system: System, setup: Setup, lines: Vec<String>) {
-        let told = (system, setup, lines);
-        if !self.configurations.contains(&told) {
-            self.configurations.push(told);
+    pub fn record_config(&mut self, system: System, setup: ClusterSetup, lines: Vec<String>) {
+        let config = (system, setup, lines);
+        if !self.configurations.contains(&config) {
+            self.configurations.push(config);
         }
     }
 
     /// Takes a run of this load.
-    pub fn add(&mut self, cell: &Cell, load: Vec<String>, run: Run) {
-        if let Some(outcome) = self.cells.iter_mut().find(|one| one.cell == *cell) {
+    pub fn record_run(&mut self, scenario: &Scenario, load: Vec<String>, run: ScenarioRun) {
+        if let Some(outcome) = self.scenarios.iter_mut().find(|item| item.scenario == *scenario) {
             outcome.load = load;
             outcome.runs.0.push(run);
         }
@@ -79,8 +79,8 @@ impl Comparison {
     /// As lines.
     pub fn lines(&self) -> Vec<String> {
         let mut lines = self.configuration_lines();
-        lines.extend(self.start_lines());
-        for outcome in &self.cells {
+        lines.extend(self.startup_lines());
+        for outcome in &self.scenarios {
             lines.push(String::new());
             lines.extend(outcome.lines());
         }
@@ -95,15 +95,15 @@ impl Comparison {
             lines.push(format!(
                 "{}, {} and {}; broker 1:",
                 system.name(),
-                counted(setup.nodes, "broker"),
-                counted(setup.nodes, "controller")
+                pluralize(setup.nodes, "broker"),
+                pluralize(setup.nodes, "controller")
             ));
             lines.extend(configuration.iter().map(|line| format!("  {line}")));
         }
         lines.push(format!(
             "{} in changing order, each system alone, on an empty disk and warmed by two loads; before each cell dirty pages are \
              written back, then {} s of its load come before {} s that count",
-            counted(self.rounds, "round"),
+            pluralize(self.rounds, "round"),
             self.shape.warm_up,
             self.shape.seconds
         ));
@@ -111,23 +111,23 @@ impl Comparison {
         lines
     }
 
-    fn start_lines(&self) -> Vec<String> {
-        let row = |start: &Start| {
+    fn startup_lines(&self) -> Vec<String> {
+        let row = |start: &StartupSample| {
             let memory = start.rss_bytes.map_or_else(
                 || "-".to_owned(),
-                |bytes| number(bytes as f64 / f64::from(1 << 20)),
+                |bytes| format_number(bytes as f64 / f64::from(1 << 20)),
             );
             vec![
                 match start.setup.protocol {
-                    Protocol::Plain => start.system.name().to_owned(),
-                    Protocol::Tls => format!("{}, TLS", start.system.name()),
+                    SecurityProtocol::Plaintext => start.system.name().to_owned(),
+                    SecurityProtocol::Tls => format!("{}, TLS", start.system.name()),
                 },
                 start.setup.nodes.to_string(),
-                number(start.seconds),
+                format_number(start.seconds),
                 memory,
             ]
         };
-        let rows: Vec<_> = self.starts.iter().map(row).collect();
+        let rows: Vec<_> = self.startups.iter().map(row).collect();
         table(
             &[
                 "start of",
@@ -140,10 +140,17 @@ impl Comparison {
     }
 
     fn summary(&self) -> Vec<String> {
-        let mut ranked: Vec<_> = self.cells.iter().filter_map(CellOutcome::headline).collect();
-        ranked.sort_by(|(.., one), (.., other)| one.total_cmp(other));
-        let line = |what: &str, (cell, figure, ratio): &(&str, &str, f64)| {
-            format!("{what} cell: {cell}, {figure} {} times better", number(*ratio))
+        let mut ranked: Vec<_> = self
+            .scenarios
+            .iter()
+            .filter_map(ScenarioResult::headline)
+            .collect();
+        ranked.sort_by(|(.., item), (.., other)| item.total_cmp(other));
+        let line = |what: &str, (scenario, measurement, ratio): &(&str, &str, f64)| {
+            format!(
+                "{what} cell: {scenario}, {measurement} {} times better",
+                format_number(*ratio)
+            )
         };
         match ranked.as_slice() {
             [] => Vec::new(),
@@ -154,26 +161,26 @@ impl Comparison {
 
     /// As JSON.
     pub fn json(&self) -> Value {
-        let cells = self.cells.iter().map(|outcome| {
-            let figures: Vec<Value> = outcome.runs.compared().iter().map(Compared::json).collect();
-            let stages = outcome.runs.stages().as_ref().map(Stages::json);
-            json!({ "cell": outcome.cell.name, "load": outcome.load, "figures": figures, "stages": stages })
+        let scenarios = self.scenarios.iter().map(|outcome| {
+            let measurements: Vec<Value> = outcome.runs.comparisons().iter().map(MetricComparison::json).collect();
+            let stages = outcome.runs.stages().as_ref().map(ProduceStages::json);
+            json!({ "cell": outcome.scenario.name, "load": outcome.load, "figures": measurements, "stages": stages })
         });
-        let starts = self.starts.iter().map(|start| {
+        let starts = self.startups.iter().map(|start| {
             json!({
                 "system": start.system.name(),
                 "brokers": start.setup.nodes,
-                "tls": start.setup.protocol == Protocol::Tls,
+                "tls": start.setup.protocol == SecurityProtocol::Tls,
                 "seconds": start.seconds,
                 "rss_bytes": start.rss_bytes,
             })
         });
         let configurations = self.configurations.iter().map(|(system, setup, lines)| {
-            let tls = setup.protocol == Protocol::Tls;
+            let tls = setup.protocol == SecurityProtocol::Tls;
             json!({ "system": system.name(), "brokers": setup.nodes, "tls": tls, "configuration": lines })
         });
         json!({
-            "cells": cells.collect::<Vec<_>>(),
+            "cells": scenarios.collect::<Vec<_>>(),
             "starts": starts.collect::<Vec<_>>(),
             "configurations": configurations.collect::<Vec<_>>(),
             "summary": self.summary(),
@@ -181,41 +188,55 @@ impl Comparison {
     }
 }
 
-impl CellOutcome {
+impl ScenarioResult {
     fn lines(&self) -> Vec<String> {
-        let brokers = counted(self.cell.setup.nodes, "broker");
-        let title = match self.cell.drive {
-            Drive::Restart => format!("{}: {brokers}", self.cell.name),
-            _ => format!("{}: {PARTITIONS} partitions, {brokers}", self.cell.name),
+        let brokers = pluralize(self.scenario.setup.nodes, "broker");
+        let title = match self.scenario.mode {
+            LoadMode::Restart => format!("{}: {brokers}", self.scenario.name),
+            _ => format!("{}: {PARTITIONS} partitions, {brokers}", self.scenario.name),
         };
-        let rows: Vec<Vec<String>> = self.runs.compared().iter().map(Compared::row).collect();
+        let rows: Vec<Vec<String>> = self
+            .runs
+            .comparisons()
+            .iter()
+            .map(MetricComparison::row)
+            .collect();
         let stages = self
             .runs
             .stages()
             .map(|stages| stages.lines())
             .unwrap_or_default();
-        let body = [self.load.clone(), table(&Compared::HEADING, &rows), stages].concat();
+        let body = [
+            self.load.clone(),
+            table(&MetricComparison::HEADING, &rows),
+            stages,
+        ]
+        .concat();
         let body = body.iter().map(|line| format!("  {line}"));
         std::iter::once(title).chain(body).collect()
     }
 
     /// The cell, the figure by which it is put in order, and how many times better ours is.
     fn headline(&self) -> Option<(&'static str, &'static str, f64)> {
-        let wanted = match self.cell.drive {
-            Drive::Full => "records/s acknowledged",
-            Drive::Half | Drive::Calm => "end to end p99 ms",
-            Drive::Small => "ack p99 ms, from due",
-            Drive::Restart => restart::CLEAN,
+        let requested = match self.scenario.mode {
+            LoadMode::Full => "records/s acknowledged",
+            LoadMode::Half | LoadMode::Calm => "end to end p99 ms",
+            LoadMode::Small => "ack p99 ms, from due",
+            LoadMode::Restart => restart::CLEAN_RESTART_METRIC,
         };
-        let compared = self.runs.compared().into_iter().find(|one| one.name == wanted)?;
-        Some((self.cell.name, wanted, compared.times_better()?))
+        let compared = self
+            .runs
+            .comparisons()
+            .into_iter()
+            .find(|item| item.name == requested)?;
+        Some((self.scenario.name, requested, compared.speedup()?))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::bench::compare::cells::CELLS;
+    use crate::commands::bench::compare::cells::SCENARIOS;
     use crate::commands::bench::report::Better;
 
     #[test]
@@ -224,10 +245,14 @@ mod tests {
         let crate::args::Command::Bench(args) = shape.command else {
             panic!("bench is bench")
         };
-        let mut comparison = Comparison::new(&CELLS[..2], &args.run.load.shape, 1);
-        comparison.cells[0].runs =
-            Runs::of_one("records/s acknowledged", Better::More, [&[100.0], &[300.0], &[]]);
-        comparison.cells[1].runs = Runs::of_one("end to end p99 ms", Better::Less, [&[5.0], &[10.0], &[]]);
+        let mut comparison = Comparison::new(&SCENARIOS[..2], &args.run.load.shape, 1);
+        comparison.scenarios[0].runs = ScenarioRuns::from_values(
+            "records/s acknowledged",
+            Better::Higher,
+            [&[100.0], &[300.0], &[]],
+        );
+        comparison.scenarios[1].runs =
+            ScenarioRuns::from_values("end to end p99 ms", Better::Lower, [&[5.0], &[10.0], &[]]);
         assert_eq!(
             comparison.summary(),
             [

@@ -11,59 +11,82 @@ use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::produce::{PartitionProduceData, TopicProduceData};
 use wire::messages::{ListOffsetsRequest, ProduceRequest};
 
-use super::systems::{Ground, LIMIT, Running};
-use crate::cluster::access::Access;
-use crate::cluster::again::Again;
+use super::systems::{BenchEnv, CLUSTER_TIMEOUT, RunningCluster};
+use crate::cluster::access::ConnectionConfig;
+use crate::cluster::again::Retry;
 use crate::cluster::client::Client;
-use crate::cluster::offsets::LATEST;
-use crate::cluster::refusal::refuse;
+use crate::cluster::offsets::LATEST_TIMESTAMP;
+use crate::cluster::refusal::check_error;
 use crate::cluster::scratch;
-use crate::commands::bench::batch::{Stamp, Template};
-use crate::commands::bench::report::{Better, Figure, figure, memory};
-use crate::outcome::Failure;
+use crate::commands::bench::batch::{BatchTemplate, DueTimes};
+use crate::commands::bench::report::{Better, Measurement, measurement, memory_measurement};
+use crate::outcome::CliError;
 
 /// Kafka makes fewer than 10,000 partitions in one request.
 const TOPICS: usize = 10;
 const PARTITIONS: i32 = 1000;
 /// Between two looks; a start is so much late at most.
-const PAUSE: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// What is done, in words.
-pub const DESCRIBED: &str =
+pub const DESCRIPTION: &str =
     "10 topics of 1,000 partitions with one record each; from the start of the broker until it has them all";
 /// The figure by which this cell is judged.
-pub const CLEAN: &str = "s to start after a stop";
+pub const CLEAN_RESTART_METRIC: &str = "s to start after a stop";
 
 /// Measures on a cluster with one broker.
 ///
 /// # Errors
 /// When the broker does not come back, or has lost a record.
-pub async fn run(ground: &Ground, running: &mut Running, record_size: usize) -> Result<Vec<Figure>, Failure> {
+pub async fn run(
+    env: &BenchEnv,
+    cluster: &mut RunningCluster,
+    record_size: usize,
+) -> Result<Vec<Measurement>, CliError> {
     let mut topics = Vec::new();
     for number in 0..TOPICS {
-        topics.push(scratch::create(&running.access, &format!("bench-{number}"), PARTITIONS, 1).await?);
+        topics.push(scratch::create(&cluster.conn_config, &format!("bench-{number}"), PARTITIONS, 1).await?);
     }
-    all_end_at(&running.access, &topics, 0).await?;
+    await_end_offsets(&cluster.conn_config, &topics, 0).await?;
     for topic in &topics {
-        fill(&running.access, topic, record_size).await?;
+        produce_one_per_partition(&cluster.conn_config, topic, record_size).await?;
     }
-    let (clock, mut figures) = (OsClock::new(), Vec::new());
-    for (name, signal) in [(CLEAN, Signal::TERM), ("s to start after a kill", Signal::KILL)] {
-        running.end_a_broker(signal).await?;
+    let (clock, mut measurements) = (OsClock::new(), Vec::new());
+    for (name, signal) in [
+        (CLEAN_RESTART_METRIC, Signal::TERM),
+        ("s to start after a kill", Signal::KILL),
+    ] {
+        cluster.stop_last_broker(signal).await?;
         rustix::fs::sync();
-        let began = clock.now();
-        ground.start_again(running)?;
-        all_end_at(&running.access, &topics, 1).await?;
-        figures.push(figure(name, clock.now().since(began).as_secs_f64(), Better::Less));
+        let started = clock.now();
+        env.restart_broker(cluster)?;
+        await_end_offsets(&cluster.conn_config, &topics, 1).await?;
+        measurements.push(measurement(
+            name,
+            clock.now().since(started).as_secs_f64(),
+            Better::Lower,
+        ));
     }
-    let rss = running.eyes().brokers.usage().map(|usage| usage.rss_bytes);
-    figures.extend(memory("brokers' memory MiB", rss));
-    Ok(figures)
+    let rss = cluster.monitors().brokers.usage().map(|usage| usage.rss_bytes);
+    measurements.extend(memory_measurement("brokers' memory MiB", rss));
+    Ok(measurements)
 }
 
-async fn fill(access: &Access, topic: &str, record_size: usize) -> Result<(), Failure> {
+async fn produce_one_per_partition(
+    conn_config: &ConnectionConfig,
+    topic: &str,
+    record_size: usize,
+) -> Result<(), CliError> {
     let WallMs(now) = OsClock::new().wall();
-    let batch = Template::new(record_size, 0).batch(1, now, None, Stamp { first: 0, step: 0 });
+    let batch = BatchTemplate::new(record_size, 0).build(
+        1,
+        now,
+        None,
+        DueTimes {
+            first_ns: 0,
+            step_ns: 0,
+        },
+    );
     let partition = |index| PartitionProduceData {
         index,
         records: Records::Bytes(batch.clone()),
@@ -78,50 +101,59 @@ async fn fill(access: &Access, topic: &str, record_size: usize) -> Result<(), Fa
             ..Default::default()
         }],
     };
-    let mut client = Client::connect(access).await?;
-    client.wait_at_most(LIMIT);
-    let (_, answer) = client.ask(12, &request).await?;
-    let mut results = answer
+    let mut client = Client::connect(conn_config).await?;
+    client.set_request_timeout(CLUSTER_TIMEOUT);
+    let (_, response) = client.call(12, &request).await?;
+    let mut results = response
         .responses
         .iter()
         .flat_map(|topic| &topic.partition_responses);
-    results.try_for_each(|result| refuse(result.error_code, None, topic))
+    results.try_for_each(|result| check_error(result.error_code, None, topic))
 }
 
 /// Comes back when the broker says so of every partition.
-async fn all_end_at(access: &Access, topics: &[String], end: i64) -> Result<(), Failure> {
+async fn await_end_offsets(
+    conn_config: &ConnectionConfig,
+    topics: &[String],
+    end: i64,
+) -> Result<(), CliError> {
     // Whoever asks for all of them every few milliseconds keeps a broker from starting.
     let last = &topics[topics.len() - 1..];
     for (topics, from) in [(last, PARTITIONS - 1), (topics, 0)] {
-        let look = async || ends_at(access, topics, from, end).await;
-        let again = Again::every(PAUSE).within(LIMIT);
-        again.settled(look, Result::is_err).await?;
+        let poll = async || check_end_offsets(conn_config, topics, from, end).await;
+        let retry = Retry::every(POLL_INTERVAL).with_timeout(CLUSTER_TIMEOUT);
+        retry.poll_while(poll, Result::is_err).await?;
     }
     Ok(())
 }
 
-async fn ends_at(access: &Access, topics: &[String], from: i32, end: i64) -> Result<(), Failure> {
+async fn check_end_offsets(
+    conn_config: &ConnectionConfig,
+    topics: &[String],
+    from: i32,
+    end: i64,
+) -> Result<(), CliError> {
     let partition = |partition_index| ListOffsetsPartition {
         partition_index,
-        timestamp: LATEST,
+        timestamp: LATEST_TIMESTAMP,
         ..Default::default()
     };
     let topic = |name: &String| ListOffsetsTopic {
         name: name.clone(),
         partitions: (from..PARTITIONS).map(partition).collect(),
     };
-    let question = ListOffsetsRequest {
+    let request = ListOffsetsRequest {
         replica_id: -1,
         topics: topics.iter().map(topic).collect(),
         ..Default::default()
     };
-    let (_, answer) = Client::connect(access).await?.ask(9, &question).await?;
-    let results = answer.topics.iter().flat_map(|topic| &topic.partitions);
-    let right = results.filter(|result| !result.error_code.is_error() && result.offset == end);
-    match topics.len() * (from..PARTITIONS).len() - right.count() {
+    let (_, response) = Client::connect(conn_config).await?.call(9, &request).await?;
+    let results = response.topics.iter().flat_map(|topic| &topic.partitions);
+    let matching = results.filter(|result| !result.error_code.is_error() && result.offset == end);
+    match topics.len() * (from..PARTITIONS).len() - matching.count() {
         0 => Ok(()),
-        wrong => Err(Failure::Refused(format!(
-            "{wrong} partitions do not end at offset {end}"
+        mismatched => Err(CliError::Failed(format!(
+            "{mismatched} partitions do not end at offset {end}"
         ))),
     }
 }

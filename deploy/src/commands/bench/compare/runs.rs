@@ -3,19 +3,19 @@
 use serde_json::{Value, json};
 
 use super::systems::System;
-use crate::commands::bench::report::{BROKERS_CPU, Better, Figure, number};
-use crate::commands::bench::stages::Stages;
+use crate::commands::bench::report::{BROKERS_CPU, Better, Measurement, format_number};
+use crate::commands::bench::stages::ProduceStages;
 
 /// What a load is put on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Runner {
+pub enum Contender {
     /// A cluster.
     System(System),
     /// The least that this machine needs.
     Floor,
 }
 
-impl Runner {
+impl Contender {
     /// What it is called.
     pub const fn name(self) -> &'static str {
         match self {
@@ -27,18 +27,22 @@ impl Runner {
 
 /// One cell, once.
 #[derive(Debug, Clone)]
-pub struct Run {
-    runner: Runner,
-    figures: Vec<Figure>,
-    stages: Option<Stages>,
+pub struct ScenarioRun {
+    contender: Contender,
+    measurements: Vec<Measurement>,
+    stages: Option<ProduceStages>,
 }
 
-impl Run {
+impl ScenarioRun {
     /// What was measured on whom.
-    pub const fn new(runner: Runner, figures: Vec<Figure>, stages: Option<Stages>) -> Run {
-        Run {
-            runner,
-            figures,
+    pub const fn new(
+        contender: Contender,
+        measurements: Vec<Measurement>,
+        stages: Option<ProduceStages>,
+    ) -> ScenarioRun {
+        ScenarioRun {
+            contender,
+            measurements,
             stages,
         }
     }
@@ -50,21 +54,21 @@ impl Run {
                 .iter()
                 .any(|part| name.contains(part))
         };
-        let few = self.figures.iter().filter(|one| is_short(one.name));
-        let few: Vec<String> = few
-            .map(|one| format!("{} {}", number(one.value), one.name))
+        let items = self.measurements.iter().filter(|item| is_short(item.name));
+        let items: Vec<String> = items
+            .map(|item| format!("{} {}", format_number(item.value), item.name))
             .collect();
-        few.join(", ")
+        items.join(", ")
     }
 }
 
 /// All runs of a cell.
 #[derive(Debug, Clone, Default)]
-pub struct Runs(pub Vec<Run>);
+pub struct ScenarioRuns(pub Vec<ScenarioRun>);
 
 /// One figure of all of them.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Compared {
+pub struct MetricComparison {
     /// What it is.
     pub name: &'static str,
     better: Better,
@@ -73,42 +77,42 @@ pub struct Compared {
     floor: Vec<f64>,
 }
 
-impl Runs {
+impl ScenarioRuns {
     /// Every figure that the systems have.
-    pub fn compared(&self) -> Vec<Compared> {
-        let first = self.0.iter().find(|run| run.runner != Runner::Floor);
-        let figures = first.into_iter().flat_map(|run| &run.figures);
-        let compared = |figure: &Figure| Compared {
-            name: figure.name,
-            better: figure.better,
-            kafka: self.values(Runner::System(System::Kafka), figure.name),
-            millrace: self.values(Runner::System(System::Millrace), figure.name),
-            floor: self.values(Runner::Floor, figure.name),
+    pub fn comparisons(&self) -> Vec<MetricComparison> {
+        let first = self.0.iter().find(|run| run.contender != Contender::Floor);
+        let measurements = first.into_iter().flat_map(|run| &run.measurements);
+        let compared = |measurement: &Measurement| MetricComparison {
+            name: measurement.name,
+            better: measurement.better,
+            kafka: self.values(Contender::System(System::Kafka), measurement.name),
+            millrace: self.values(Contender::System(System::Millrace), measurement.name),
+            floor: self.values(Contender::Floor, measurement.name),
         };
-        figures.map(compared).collect()
+        measurements.map(compared).collect()
     }
 
-    fn values(&self, runner: Runner, name: &str) -> Vec<f64> {
-        let figures = self
+    fn values(&self, contender: Contender, name: &str) -> Vec<f64> {
+        let measurements = self
             .0
             .iter()
-            .filter(|run| run.runner == runner)
-            .flat_map(|run| &run.figures);
-        figures
-            .filter(|one| one.name == name)
-            .map(|one| one.value)
+            .filter(|run| run.contender == contender)
+            .flat_map(|run| &run.measurements);
+        measurements
+            .filter(|item| item.name == name)
+            .map(|item| item.value)
             .collect()
     }
 
     /// The stages of all runs that have any.
-    pub fn stages(&self) -> Option<Stages> {
+    pub fn stages(&self) -> Option<ProduceStages> {
         let each = self.0.iter().filter_map(|run| run.stages.clone());
-        each.reduce(|all, one| all.and(&one))
+        each.reduce(|all, item| all.merge(&item))
     }
 }
 
-impl Compared {
-    /// What stands above [`Compared::row`].
+impl MetricComparison {
+    /// What stands above [`MetricComparison::row`].
     pub const HEADING: [&str; 6] = [
         "median / worst",
         "Apache Kafka",
@@ -119,26 +123,26 @@ impl Compared {
     ];
 
     /// How many times better our median is than Apache Kafka's; below 1 it is worse.
-    pub fn times_better(&self) -> Option<f64> {
+    pub fn speedup(&self) -> Option<f64> {
         let (ours, theirs) = (median(&self.millrace)?, median(&self.kafka)?);
         let (good, bad) = match self.better {
-            Better::More => (ours, theirs),
-            Better::Less => (theirs, ours),
+            Better::Higher => (ours, theirs),
+            Better::Lower => (theirs, ours),
         };
         // The client's own cost says how much the figures are worth, not which system is better.
         (!self.name.starts_with("this client") && 0.0 < bad).then_some(good / bad)
     }
 
     /// How many times the floor's CPU ours is.
-    fn times_the_floor(&self) -> Option<f64> {
+    fn floor_ratio(&self) -> Option<f64> {
         let floor = median(&self.floor).filter(|floor| self.name == BROKERS_CPU && 0.0 < *floor)?;
         Some(median(&self.millrace)? / floor)
     }
 
     fn worst(&self, values: &[f64]) -> Option<f64> {
         values.iter().copied().reduce(match self.better {
-            Better::More => f64::min,
-            Better::Less => f64::max,
+            Better::Higher => f64::min,
+            Better::Lower => f64::max,
         })
     }
 
@@ -148,16 +152,16 @@ impl Compared {
         let both = |values: &[f64]| {
             let both = median(values).zip(self.worst(values));
             both.map_or_else(dash, |(median, worst)| {
-                format!("{} / {}", number(median), number(worst))
+                format!("{} / {}", format_number(median), format_number(worst))
             })
         };
         vec![
             self.name.to_owned(),
             both(&self.kafka),
             both(&self.millrace),
-            self.times_better().map_or_else(dash, number),
+            self.speedup().map_or_else(dash, format_number),
             both(&self.floor),
-            self.times_the_floor().map_or_else(dash, number),
+            self.floor_ratio().map_or_else(dash, format_number),
         ]
     }
 
@@ -168,8 +172,8 @@ impl Compared {
             "kafka": self.kafka,
             "millrace": self.millrace,
             "floor": self.floor,
-            "times_better": self.times_better(),
-            "times_the_floor": self.times_the_floor(),
+            "times_better": self.speedup(),
+            "times_the_floor": self.floor_ratio(),
         })
     }
 }
@@ -182,20 +186,23 @@ fn median(values: &[f64]) -> Option<f64> {
 }
 
 #[cfg(test)]
-impl Runs {
+impl ScenarioRuns {
     /// One figure with these values of Apache Kafka, Millrace and the floor.
-    pub fn of_one(name: &'static str, better: Better, values: [&[f64]; 3]) -> Runs {
-        let runners = [
-            Runner::System(System::Kafka),
-            Runner::System(System::Millrace),
-            Runner::Floor,
+    pub fn from_values(name: &'static str, better: Better, values: [&[f64]; 3]) -> ScenarioRuns {
+        let contenders = [
+            Contender::System(System::Kafka),
+            Contender::System(System::Millrace),
+            Contender::Floor,
         ];
-        let runs = runners.into_iter().zip(values).flat_map(|(runner, values)| {
-            values
-                .iter()
-                .map(move |&value| Run::new(runner, vec![Figure { name, value, better }], None))
-        });
-        Runs(runs.collect())
+        let runs = contenders
+            .into_iter()
+            .zip(values)
+            .flat_map(|(contender, values)| {
+                values.iter().map(move |&value| {
+                    ScenarioRun::new(contender, vec![Measurement { name, value, better }], None)
+                })
+            });
+        ScenarioRuns(runs.collect())
     }
 }
 
@@ -204,19 +211,19 @@ mod tests {
     use super::*;
 
     fn row(name: &'static str, better: Better, values: [&[f64]; 3]) -> String {
-        Runs::of_one(name, better, values).compared()[0].row()[1..].join(" | ")
+        ScenarioRuns::from_values(name, better, values).comparisons()[0].row()[1..].join(" | ")
     }
 
     #[test]
     fn medians_are_compared_and_the_worst_is_the_least_where_more_is_better() {
         assert_eq!(
-            row("records/s", Better::More, [&[1.0, 3.0], &[4.0, 90.0, 2.0], &[]]),
+            row("records/s", Better::Higher, [&[1.0, 3.0], &[4.0, 90.0, 2.0], &[]]),
             "2.00 / 1.00 | 4.00 / 2.00 | 2.00 | - | -"
         );
         assert_eq!(
             row(
                 BROKERS_CPU,
-                Better::Less,
+                Better::Lower,
                 [&[3.0], &[6.0, 9.0, 5.0], &[4.0, 1.0, 5.0]]
             ),
             "3.00 / 3.00 | 6.00 / 9.00 | 0.50 | 4.00 / 5.00 | 1.50"
@@ -226,7 +233,7 @@ mod tests {
     #[test]
     fn the_clients_own_cost_is_shown_and_not_judged() {
         assert_eq!(
-            row("this client's CPU", Better::Less, [&[1.0], &[2.0], &[1.0]]),
+            row("this client's CPU", Better::Lower, [&[1.0], &[2.0], &[1.0]]),
             "1.00 / 1.00 | 2.00 / 2.00 | - | 1.00 / 1.00 | -"
         );
     }

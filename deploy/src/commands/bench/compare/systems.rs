@@ -9,28 +9,28 @@ use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
-use super::cells::{Protocol, Setup};
-use super::keys::Keys;
-use crate::cluster::access::Access;
-use crate::commands::bench::load::Eyes;
-use crate::commands::bench::process::Watched;
+use super::cells::{ClusterSetup, SecurityProtocol};
+use super::keys::TlsKeys;
+use crate::cluster::access::ConnectionConfig;
+use crate::commands::bench::load::Monitors;
+use crate::commands::bench::process::UsageSource;
 use crate::commands::up::args::UpArgs;
-use crate::commands::up::orphans::end_with_parent;
-use crate::commands::up::plan::{Node, Plan, Role};
+use crate::commands::up::orphans::exit_with_parent;
+use crate::commands::up::plan::{ClusterPlan, Node, Role};
 use crate::commands::up::ready;
-use crate::outcome::Failure;
+use crate::outcome::CliError;
 
 /// The release that is compared with.
-pub const KAFKA: &str = "4.4.0";
+pub const KAFKA_VERSION: &str = "4.4.0";
 
 /// How long a cluster may take to serve, or to stop.
-pub const LIMIT: Duration = Duration::from_secs(300);
+pub const CLUSTER_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The id of a cluster that lives for a minute.
 const CLUSTER_ID: &str = "bWlsbHJhY2UtYmVuY2gtMQ";
 
 /// What `kafka-server-start` gives the JVM.
-const JVM: [&str; 9] = [
+const JVM_OPTIONS: [&str; 9] = [
     "-Xms1G",
     "-Xmx1G",
     "-server",
@@ -43,10 +43,11 @@ const JVM: [&str; 9] = [
 ];
 
 /// What only Apache Kafka must be told on loopback.
-const KAFKA_ONLY: &str = "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n";
+const KAFKA_ONLY_PROPERTIES: &str =
+    "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n";
 
 /// What both are told over TLS, where only clients and brokers speak it: so the quorum is as in the other cells.
-const OVER_TLS: &str = "listener.security.protocol.map=CONTROLLER:PLAINTEXT,SSL:SSL\n";
+const TLS_PROPERTIES: &str = "listener.security.protocol.map=CONTROLLER:PLAINTEXT,SSL:SSL\n";
 
 /// Which system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,7 +70,7 @@ impl System {
 
 /// Where and with what.
 #[derive(Debug, Clone)]
-pub struct Ground {
+pub struct BenchEnv {
     /// Apache Kafka's jars.
     pub jars: PathBuf,
     /// Where clusters keep their files.
@@ -79,26 +80,26 @@ pub struct Ground {
 }
 
 /// A cluster that serves.
-pub struct Running {
+pub struct RunningCluster {
     /// How its brokers are reached.
-    pub access: Access,
+    pub conn_config: ConnectionConfig,
     /// From the start of the first process until every broker says that it serves, in seconds.
     pub start_seconds: f64,
     system: System,
-    plan: Plan,
+    plan: ClusterPlan,
     /// In the order of the plan's nodes.
     children: Vec<Child>,
 }
 
-impl Ground {
+impl BenchEnv {
     /// What protects connections, where they are protected.
-    pub fn keys(&self) -> Keys {
-        Keys::below(&self.dir)
+    pub fn tls_keys(&self) -> TlsKeys {
+        TlsKeys::in_dir(&self.dir)
     }
 
-    fn plan(&self, system: System, nodes: u8) -> Result<Plan, Failure> {
+    fn plan(&self, system: System, nodes: u8) -> Result<ClusterPlan, CliError> {
         let args = self.up_args(system, nodes);
-        Plan::new(&args, args.dir.clone(), CLUSTER_ID.to_owned()).map_err(Failure::Usage)
+        ClusterPlan::new(&args, args.dir.clone(), CLUSTER_ID.to_owned()).map_err(CliError::Usage)
     }
 
     fn up_args(&self, system: System, nodes: u8) -> UpArgs {
@@ -121,14 +122,17 @@ impl Ground {
     ///
     /// # Errors
     /// When the ports do not suffice.
-    pub fn configuration(&self, system: System, setup: Setup) -> Result<Vec<String>, Failure> {
+    pub fn configuration(&self, system: System, setup: ClusterSetup) -> Result<Vec<String>, CliError> {
         let plan = self.plan(system, setup.nodes)?;
         let broker = plan.nodes.iter().find(|node| node.role == Role::Broker);
         let text = broker
             .map(|broker| self.properties(system, setup.protocol, &plan, broker))
             .unwrap_or_default();
         let mut lines = vec![match system {
-            System::Kafka => format!("java {} kafka.Kafka, release {KAFKA}", JVM.join(" ")),
+            System::Kafka => format!(
+                "java {} kafka.Kafka, release {KAFKA_VERSION}",
+                JVM_OPTIONS.join(" ")
+            ),
             System::Millrace => format!("millrace-broker {}", env!("CARGO_PKG_VERSION")),
         }];
         lines.extend(
@@ -139,18 +143,24 @@ impl Ground {
         Ok(lines)
     }
 
-    fn properties(&self, system: System, protocol: Protocol, plan: &Plan, node: &Node) -> String {
-        let same = plan.properties(node);
+    fn properties(
+        &self,
+        system: System,
+        protocol: SecurityProtocol,
+        plan: &ClusterPlan,
+        node: &Node,
+    ) -> String {
+        let common = plan.properties(node);
         match (protocol, system) {
-            (Protocol::Plain, System::Millrace) => same,
-            (Protocol::Plain, System::Kafka) => format!("{same}{KAFKA_ONLY}"),
-            (Protocol::Tls, _) => {
-                let same = same.replace("=PLAINTEXT://", "=SSL://");
+            (SecurityProtocol::Plaintext, System::Millrace) => common,
+            (SecurityProtocol::Plaintext, System::Kafka) => format!("{common}{KAFKA_ONLY_PROPERTIES}"),
+            (SecurityProtocol::Tls, _) => {
+                let common = common.replace("=PLAINTEXT://", "=SSL://");
                 let own = match node.role {
                     Role::Controller => String::new(),
-                    Role::Broker => self.keys().of_broker(),
+                    Role::Broker => self.tls_keys().broker_properties(),
                 };
-                format!("{same}{OVER_TLS}{own}")
+                format!("{common}{TLS_PROPERTIES}{own}")
             }
         }
     }
@@ -159,57 +169,57 @@ impl Ground {
     ///
     /// # Errors
     /// When a process cannot be started or ends, or the cluster does not serve in time.
-    pub async fn start(&self, system: System, setup: Setup) -> Result<Running, Failure> {
+    pub async fn start(&self, system: System, setup: ClusterSetup) -> Result<RunningCluster, CliError> {
         let args = self.up_args(system, setup.nodes);
-        empty(&args.dir)?;
-        let began = timeout(LIMIT, self.start_nodes(system, setup));
-        let late = |_| {
-            Failure::Refused(format!(
+        remove_dir(&args.dir)?;
+        let started = timeout(CLUSTER_TIMEOUT, self.start_nodes(system, setup));
+        let timed_out = |_| {
+            CliError::Failed(format!(
                 "{} does not serve after {} s",
                 system.name(),
-                LIMIT.as_secs()
+                CLUSTER_TIMEOUT.as_secs()
             ))
         };
-        began.await.map_err(late)?
+        started.await.map_err(timed_out)?
     }
 
     /// One process after the other, each with a configuration written here.
-    async fn start_nodes(&self, system: System, setup: Setup) -> Result<Running, Failure> {
+    async fn start_nodes(&self, system: System, setup: ClusterSetup) -> Result<RunningCluster, CliError> {
         let plan = self.plan(system, setup.nodes)?;
         for node in &plan.nodes {
             let text = self.properties(system, setup.protocol, &plan, node);
-            write(&node.config_path(), &text)?;
+            write_file(&node.config_path(), &text)?;
             if system == System::Kafka {
-                self.format(node).await?;
+                self.format_storage(node).await?;
             }
         }
         let brokers = plan.nodes.iter().filter(|node| node.role == Role::Broker);
         let brokers = brokers.map(|node| node.address.clone()).collect();
-        let access = match setup.protocol {
-            Protocol::Plain => Access::plain(brokers),
-            Protocol::Tls => self.keys().access()?.to(brokers),
+        let conn_config = match setup.protocol {
+            SecurityProtocol::Plaintext => ConnectionConfig::plaintext(brokers),
+            SecurityProtocol::Tls => self.tls_keys().conn_config()?.with_brokers(brokers),
         };
         let clock = OsClock::new();
-        let began = clock.now();
+        let started = clock.now();
         let children = plan.nodes.iter().map(|node| self.spawn(system, node));
         let children = children.collect::<Result<_, _>>()?;
-        ready::all_serve(&plan, &access).await;
-        Ok(Running {
-            access,
-            start_seconds: clock.now().since(began).as_secs_f64(),
+        ready::wait_all_serving(&plan, &conn_config).await;
+        Ok(RunningCluster {
+            conn_config,
+            start_seconds: clock.now().since(started).as_secs_f64(),
             system,
             plan,
             children,
         })
     }
 
-    fn spawn(&self, system: System, node: &Node) -> Result<Child, Failure> {
+    fn spawn(&self, system: System, node: &Node) -> Result<Child, CliError> {
         let log = OsDisk.open(&node.log_path(), OpenMode::CreateOrWrite);
         let log = log.and_then(|file| file.as_fd().map(|fd| fd.try_clone_to_owned()).transpose());
         let log = log.ok().flatten().map_or_else(Stdio::null, Stdio::from);
         let (mut process, out, err) = match system {
-            System::Kafka => (self.java(&JVM, "kafka.Kafka"), log, Stdio::null()),
-            System::Millrace => (program_of(node)?, Stdio::null(), log),
+            System::Kafka => (self.java(&JVM_OPTIONS, "kafka.Kafka"), log, Stdio::null()),
+            System::Millrace => (node_command(node)?, Stdio::null(), log),
         };
         process
             .arg(node.config_path())
@@ -217,33 +227,33 @@ impl Ground {
             .stdout(out)
             .stderr(err);
         process.process_group(0).kill_on_drop(true);
-        let child = end_with_parent(&mut process).spawn();
-        child.map_err(|error| Failure::machine(&node.name(), &error))
+        let child = exit_with_parent(&mut process).spawn();
+        child.map_err(|error| CliError::io(&node.name(), &error))
     }
 
     /// Starts the last broker again, which has ended.
     ///
     /// # Errors
     /// The machine's.
-    pub fn start_again(&self, running: &mut Running) -> Result<(), Failure> {
-        let node = running.plan.nodes.last().expect("a cluster has a broker");
-        running.children.push(self.spawn(running.system, node)?);
+    pub fn restart_broker(&self, cluster: &mut RunningCluster) -> Result<(), CliError> {
+        let node = cluster.plan.nodes.last().expect("a cluster has a broker");
+        cluster.children.push(self.spawn(cluster.system, node)?);
         Ok(())
     }
 
-    async fn format(&self, node: &Node) -> Result<(), Failure> {
+    async fn format_storage(&self, node: &Node) -> Result<(), CliError> {
         let mut java = self.java(&["-Xmx256m"], "kafka.tools.StorageTool");
         java.args(["format", "-t", CLUSTER_ID, "-c"])
             .arg(node.config_path());
         let output = java
             .output()
             .await
-            .map_err(|error| Failure::machine("java", &error))?;
+            .map_err(|error| CliError::io("java", &error))?;
         match output.status.success() {
             true => Ok(()),
             false => {
                 let text = String::from_utf8_lossy(&output.stderr).into_owned();
-                Err(Failure::Refused(format!(
+                Err(CliError::Failed(format!(
                     "{} cannot be formatted: {text}",
                     node.name()
                 )))
@@ -263,25 +273,24 @@ impl Ground {
 }
 
 /// The program of a node beside this one, up to where its configuration stands.
-fn program_of(node: &Node) -> Result<Command, Failure> {
-    let own =
-        std::env::current_exe().map_err(|error| Failure::machine("the path of this program", &error))?;
+fn node_command(node: &Node) -> Result<Command, CliError> {
+    let own = std::env::current_exe().map_err(|error| CliError::io("the path of this program", &error))?;
     let mut program = Command::new(own.with_file_name(node.role.program()));
     program.env("NO_COLOR", "1").arg("--config");
     Ok(program)
 }
 
-impl Running {
+impl RunningCluster {
     /// What is looked at during a load.
-    pub fn eyes(&self) -> Eyes {
+    pub fn monitors(&self) -> Monitors {
         let nodes = || self.plan.nodes.iter().zip(&self.children);
         let brokers = || nodes().filter(|(node, _)| node.role == Role::Broker);
         let process = |(_, child): (&Node, &Child)| child.id().map(Process::from_pid);
-        let pages = brokers().filter(|_| self.system == System::Millrace);
-        Eyes {
-            brokers: Watched::Processes(brokers().filter_map(process).collect()),
-            pages: pages.map(|(node, _)| node.metrics.clone()).collect(),
-            everything: nodes().filter_map(process).collect(),
+        let endpoints = brokers().filter(|_| self.system == System::Millrace);
+        Monitors {
+            brokers: UsageSource::Processes(brokers().filter_map(process).collect()),
+            metrics_endpoints: endpoints.map(|(node, _)| node.metrics.clone()).collect(),
+            all_processes: nodes().filter_map(process).collect(),
         }
     }
 
@@ -289,41 +298,44 @@ impl Running {
     ///
     /// # Errors
     /// When it does not end.
-    pub async fn end_a_broker(&mut self, signal: Signal) -> Result<(), Failure> {
+    pub async fn stop_last_broker(&mut self, signal: Signal) -> Result<(), CliError> {
         let mut child = self.children.pop().expect("a cluster has a broker");
         let pid = child.id().and_then(|pid| Pid::from_raw(pid.try_into().ok()?));
         // One that has ended cannot be told any more.
         let _ = pid.map(|pid| kill_process(pid, signal));
-        let late = |_| Failure::Refused(format!("a broker of {} does not end", self.system.name()));
-        timeout(LIMIT, child.wait()).await.map(drop).map_err(late)
+        let timed_out = |_| CliError::Failed(format!("a broker of {} does not end", self.system.name()));
+        timeout(CLUSTER_TIMEOUT, child.wait())
+            .await
+            .map(drop)
+            .map_err(timed_out)
     }
 
     /// Ends it and removes what it kept.
     ///
     /// # Errors
     /// When its files cannot be removed.
-    pub async fn stop(mut self) -> Result<(), Failure> {
+    pub async fn stop(mut self) -> Result<(), CliError> {
         for child in &mut self.children {
             // Nothing of it is needed any more, and it may have ended.
             let _ = child.kill().await;
         }
-        empty(&self.plan.dir)
+        remove_dir(&self.plan.dir)
     }
 }
 
-fn empty(dir: &Path) -> Result<(), Failure> {
+fn remove_dir(dir: &Path) -> Result<(), CliError> {
     match OsDisk.remove_dir_all(dir) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(Failure::machine(&dir.display().to_string(), &error))
+            Err(CliError::io(&dir.display().to_string(), &error))
         }
         _ => Ok(()),
     }
 }
 
-fn write(path: &Path, text: &str) -> Result<(), Failure> {
+fn write_file(path: &Path, text: &str) -> Result<(), CliError> {
     let dir = path.parent().unwrap_or(path);
     let written = OsDisk
         .create_dir_all(dir)
         .and_then(|()| replace_file(&OsDisk, path, text.as_bytes()));
-    written.map_err(|error| Failure::machine(&path.display().to_string(), &error))
+    written.map_err(|error| CliError::io(&path.display().to_string(), &error))
 }

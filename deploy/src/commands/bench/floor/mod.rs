@@ -14,82 +14,89 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 use wire::ApiVersion;
 
-use super::batch::Template;
-use super::link::Links;
-use super::load::{self, Eyes, Load, Measured};
-use super::process::Watched;
-use super::target::{Leader, Target};
+use super::batch::BatchTemplate;
+use super::link::Connector;
+use super::load::{self, LoadResult, LoadSpec, Monitors};
+use super::process::UsageSource;
+use super::target::{LeaderPartitions, LoadTarget};
 use crate::address::Address;
-use crate::cluster::access::Access;
-use crate::commands::up::orphans::end_with_parent;
-use crate::outcome::Failure;
+use crate::cluster::access::ConnectionConfig;
+use crate::commands::up::orphans::exit_with_parent;
+use crate::outcome::CliError;
 
 /// Measures with so many partitions and replicas, whose files lie below `dir` meanwhile.
 ///
 /// # Errors
 /// When the program cannot be started, or cannot write.
-pub async fn run(dir: &Path, (partitions, replicas): (i32, i16), load: &Load) -> Result<Measured, Failure> {
-    load::expect_answers(load)?;
+pub async fn run(
+    dir: &Path,
+    (partitions, replicas): (i32, i16),
+    load: &LoadSpec,
+) -> Result<LoadResult, CliError> {
+    load::require_acks(load)?;
     let dir = dir.join(format!("floor-{}", std::process::id()));
-    let of_dir = |error| Failure::machine(&dir.display().to_string(), &error);
-    OsDisk.create_dir_all(&dir).map_err(of_dir)?;
-    let measured = measure(&dir, (partitions, replicas), load).await;
-    OsDisk.remove_dir_all(&dir).map_err(of_dir)?;
-    measured
+    let dir_error = |error| CliError::io(&dir.display().to_string(), &error);
+    OsDisk.create_dir_all(&dir).map_err(dir_error)?;
+    let result = measure(&dir, (partitions, replicas), load).await;
+    OsDisk.remove_dir_all(&dir).map_err(dir_error)?;
+    result
 }
 
-async fn measure(dir: &Path, (partitions, replicas): (i32, i16), load: &Load) -> Result<Measured, Failure> {
+async fn measure(
+    dir: &Path,
+    (partitions, replicas): (i32, i16),
+    load: &LoadSpec,
+) -> Result<LoadResult, CliError> {
     // As many brokers as replicas, among which the partitions are shared out.
     let brokers = i32::from(replicas).min(partitions);
     let led = |broker: i32| {
         (0..partitions)
-            .filter(|one| one % brokers == broker)
+            .filter(|item| item % brokers == broker)
             .collect::<Vec<_>>()
     };
-    let batch = Template::new(load.record_size, load.shape.batch_size as usize);
+    let batch = BatchTemplate::new(load.record_size, load.shape.batch_size as usize);
     let numbers = [led(0).len(), replicas.unsigned_abs().into(), batch.bytes_max()];
-    let (mut child, address) = start(dir, numbers).await?;
-    let leader = |broker| Leader {
+    let (mut child, address) = spawn_sink(dir, numbers).await?;
+    let leader = |broker| LeaderPartitions {
         address: address.clone(),
         partitions: led(broker),
     };
-    let target = Target {
-        links: Links::new(Access::plain(vec![address.clone()])),
+    let target = LoadTarget {
+        connector: Connector::new(ConnectionConfig::plaintext(vec![address.clone()])),
         topic: String::new(),
         topic_id: Uuid::default(),
         leaders: (0..brokers).map(leader).collect(),
-        produce: sink::PRODUCE,
-        fetch: ApiVersion(0),
+        produce_version: sink::PRODUCE_VERSION,
+        fetch_version: ApiVersion(0),
         producer: None,
     };
-    let eyes = Eyes {
-        brokers: Watched::Processes(child.id().map(Process::from_pid).into_iter().collect()),
-        pages: Vec::new(),
-        everything: Vec::new(),
+    let monitors = Monitors {
+        brokers: UsageSource::Processes(child.id().map(Process::from_pid).into_iter().collect()),
+        metrics_endpoints: Vec::new(),
+        all_processes: Vec::new(),
     };
-    let load = Load {
+    let load = LoadSpec {
         reads: false,
         ..load.clone()
     };
-    let measured = load::write(&target, &load, &BTreeMap::new(), &eyes).await;
+    let result = load::write(&target, &load, &BTreeMap::new(), &monitors).await;
     // It may have ended by itself.
     let _ = child.kill().await;
-    measured
+    result
 }
 
-async fn start(dir: &Path, numbers: [usize; 3]) -> Result<(Child, Address), Failure> {
-    let own =
-        std::env::current_exe().map_err(|error| Failure::machine("the path of this program", &error))?;
+async fn spawn_sink(dir: &Path, numbers: [usize; 3]) -> Result<(Child, Address), CliError> {
+    let own = std::env::current_exe().map_err(|error| CliError::io("the path of this program", &error))?;
     let mut sink = Command::new(own);
     sink.args(["bench", "sink", "--"]).arg(dir);
     sink.args(numbers.map(|number| number.to_string()));
     sink.stdin(Stdio::null())
         .stdout(Stdio::piped())
         .kill_on_drop(true);
-    let child = end_with_parent(&mut sink).spawn();
-    let mut child = child.map_err(|error| Failure::machine("the program of the floor", &error))?;
+    let child = exit_with_parent(&mut sink).spawn();
+    let mut child = child.map_err(|error| CliError::io("the program of the floor", &error))?;
     let out = child.stdout.take().expect("it was asked for");
-    let told = BufReader::new(out).lines().next_line().await.ok().flatten();
-    let told = told.ok_or_else(|| Failure::Refused("the program of the floor did not begin".to_owned()))?;
-    Ok((child, told.parse().map_err(Failure::Refused)?))
+    let line = BufReader::new(out).lines().next_line().await.ok().flatten();
+    let line = line.ok_or_else(|| CliError::Failed("the program of the floor did not begin".to_owned()))?;
+    Ok((child, line.parse().map_err(CliError::Failed)?))
 }

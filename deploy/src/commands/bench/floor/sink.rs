@@ -13,11 +13,11 @@ use wire::messages::ProduceResponse;
 use wire::{ApiKey, ApiVersion, CorrelationId, Part, frame};
 
 use crate::commands::bench::args::SinkArgs;
-use crate::outcome::Failure;
-use crate::terminal::{self, say, tell};
+use crate::outcome::CliError;
+use crate::terminal::{self, eprint, print};
 
 /// The version in which it answers.
-pub const PRODUCE: ApiVersion = ApiVersion(13);
+pub const PRODUCE_VERSION: ApiVersion = ApiVersion(13);
 /// Twice the largest request of a load.
 const BUFFER_BYTES: usize = 2 << 20;
 
@@ -25,17 +25,19 @@ const BUFFER_BYTES: usize = 2 << 20;
 ///
 /// # Errors
 /// When it cannot listen.
-pub fn run(args: &SinkArgs) -> Result<(), Failure> {
-    let of_socket = |error| Failure::machine("a port on loopback", &error);
-    let listener = TcpListener::bind("127.0.0.1:0").map_err(of_socket)?;
-    say(&listener.local_addr().map_err(of_socket)?.to_string());
-    terminal::delivered()?;
+pub fn run(args: &SinkArgs) -> Result<(), CliError> {
+    let socket_error = |error| CliError::io("a port on loopback", &error);
+    let listener = TcpListener::bind("127.0.0.1:0").map_err(socket_error)?;
+    print(&listener.local_addr().map_err(socket_error)?.to_string());
+    terminal::check_stdout()?;
     thread::scope(|scope| {
         for (number, stream) in listener.incoming().enumerate() {
-            let stream = stream.map_err(of_socket)?;
+            let stream = stream.map_err(socket_error)?;
             scope.spawn(move || {
-                if let Err(error) = Files::create(args, number).and_then(|files| serve(stream, files)) {
-                    tell(&format!("the floor, in {}: {error}", args.dir.display()));
+                if let Err(error) =
+                    PartitionFiles::create(args, number).and_then(|files| serve(stream, files))
+                {
+                    eprint(&format!("the floor, in {}: {error}", args.dir.display()));
                 }
             });
         }
@@ -44,20 +46,20 @@ pub fn run(args: &SinkArgs) -> Result<(), Failure> {
 }
 
 /// The partitions of one connection, each with its copies and their length.
-struct Files {
+struct PartitionFiles {
     partitions: Vec<(Vec<Arc<dyn File>>, u64)>,
     next: usize,
     batch_bytes: usize,
 }
 
-impl Files {
-    fn create(args: &SinkArgs, connection: usize) -> io::Result<Files> {
+impl PartitionFiles {
+    fn create(args: &SinkArgs, connection: usize) -> io::Result<PartitionFiles> {
         let partition = |partition| {
             let name = |copy| args.dir.join(format!("{connection}-{partition}-{copy}"));
             let copies = (0..args.copies).map(|copy| OsDisk.open(&name(copy), OpenMode::CreateNew));
             Ok((copies.collect::<io::Result<_>>()?, 0))
         };
-        Ok(Files {
+        Ok(PartitionFiles {
             partitions: (0..args.partitions.max(1))
                 .map(partition)
                 .collect::<io::Result<_>>()?,
@@ -79,41 +81,41 @@ impl Files {
     }
 }
 
-fn serve(mut stream: TcpStream, mut files: Files) -> io::Result<()> {
+fn serve(mut stream: TcpStream, mut files: PartitionFiles) -> io::Result<()> {
     stream.set_nodelay(true)?;
-    let answer = answer()?;
-    let (mut buffer, mut held, mut answers) = (vec![0; BUFFER_BYTES], 0, Vec::new());
+    let response = empty_response()?;
+    let (mut buffer, mut buffered, mut responses) = (vec![0; BUFFER_BYTES], 0, Vec::new());
     // Of large requests one is read at a time, so that it is still in the processor's cache when it is written.
-    let mut wanted = 4096;
+    let mut read_limit = 4096;
     loop {
-        match stream.read(&mut buffer[held..wanted])? {
+        match stream.read(&mut buffer[buffered..read_limit])? {
             0 => return Ok(()),
-            came => held += came,
+            count => buffered += count,
         }
-        let mut rest = &buffer[..held];
-        while let Some(whole) = whole_size(rest).filter(|whole| *whole <= rest.len()) {
-            files.write(&rest[..whole])?;
-            answers.extend_from_slice(&answer);
-            rest = &rest[whole..];
+        let mut rest = &buffer[..buffered];
+        while let Some(frame_len) = frame_size(rest).filter(|frame_len| *frame_len <= rest.len()) {
+            files.write(&rest[..frame_len])?;
+            responses.extend_from_slice(&response);
+            rest = &rest[frame_len..];
         }
-        stream.write_all(&answers)?;
-        answers.clear();
-        wanted = whole_size(rest).unwrap_or(0).clamp(4096, BUFFER_BYTES);
-        let taken = held - rest.len();
-        buffer.copy_within(taken..held, 0);
-        held -= taken;
+        stream.write_all(&responses)?;
+        responses.clear();
+        read_limit = frame_size(rest).unwrap_or(0).clamp(4096, BUFFER_BYTES);
+        let taken = buffered - rest.len();
+        buffer.copy_within(taken..buffered, 0);
+        buffered -= taken;
     }
 }
 
-fn whole_size(bytes: &[u8]) -> Option<usize> {
+fn frame_size(bytes: &[u8]) -> Option<usize> {
     Some(frame::PREFIX + u32::from_be_bytes(*bytes.first_chunk()?) as usize)
 }
 
 /// One that names no partition; the load counts by itself what it has sent.
-fn answer() -> io::Result<Vec<u8>> {
+fn empty_response() -> io::Result<Vec<u8>> {
     let empty = frame::response(
         ApiKey::Produce,
-        PRODUCE,
+        PRODUCE_VERSION,
         CorrelationId(0),
         &ProduceResponse::default(),
     );
@@ -140,7 +142,10 @@ mod tests {
         };
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-        let (stream, files) = (listener.accept().unwrap().0, Files::create(&args, 0).unwrap());
+        let (stream, files) = (
+            listener.accept().unwrap().0,
+            PartitionFiles::create(&args, 0).unwrap(),
+        );
         let served = thread::spawn(move || serve(stream, files).unwrap());
         for size in [40_100_u32, 100, 100, 100, 100] {
             let mut request = (size - 4).to_be_bytes().to_vec();
@@ -148,11 +153,11 @@ mod tests {
             client.write_all(&request).unwrap();
         }
         client.shutdown(std::net::Shutdown::Write).unwrap();
-        let mut answers = Vec::new();
-        client.read_to_end(&mut answers).unwrap();
+        let mut responses = Vec::new();
+        client.read_to_end(&mut responses).unwrap();
         served.join().unwrap();
 
-        assert_eq!(answers, answer().unwrap().repeat(5));
+        assert_eq!(responses, empty_response().unwrap().repeat(5));
         let sizes = OsDisk
             .list(dir.path())
             .unwrap()

@@ -10,122 +10,126 @@ use self::hook::Hook;
 use self::pods::Pods;
 use self::processes::Processes;
 use super::args::DrillArgs;
-use super::health::Healthy;
-use super::plan::{Blow, Cast, Node};
-use crate::cluster::access::Access;
-use crate::outcome::Failure;
+use super::health::HealthyCluster;
+use super::plan::{DrillNode, FaultKind, Topology};
+use crate::cluster::access::ConnectionConfig;
+use crate::outcome::CliError;
 
 /// One of the three, and whom it has taken away.
-pub struct Hands {
-    way: Way,
-    away: BTreeMap<Node, Blow>,
+pub struct FaultInjector {
+    backend: Backend,
+    faulted: BTreeMap<DrillNode, FaultKind>,
 }
 
-enum Way {
+enum Backend {
     Processes(Processes),
     Hook(Hook),
     Pods(Pods),
 }
 
-impl Hands {
+impl FaultInjector {
     /// How the cluster is reached: as the options say, else as the directory of a `millrace up` does.
-    pub fn access(args: &DrillArgs) -> Result<Access, Failure> {
+    pub fn conn_config(args: &DrillArgs) -> Result<ConnectionConfig, CliError> {
         match args.hook.is_some() || args.pods {
-            true => args.at.bootstrap.access(),
-            false => processes::access(args.dir.as_deref(), &args.at.bootstrap),
+            true => args.at.bootstrap.conn_config(),
+            false => processes::conn_config(args.dir.as_deref(), &args.at.bootstrap),
         }
     }
 
     /// Those that the options name.
-    pub fn of(args: &DrillArgs, cluster: &Healthy) -> Result<Self, Failure> {
-        let way = match &args.hook {
-            Some(program) => Way::Hook(Hook::at(program)?),
-            None if args.pods => Way::Pods(Pods::of(hosts(cluster), args.limit)?),
-            None => Way::Processes(Processes::of(
+    pub fn from_args(args: &DrillArgs, cluster: &HealthyCluster) -> Result<Self, CliError> {
+        let backend = match &args.hook {
+            Some(program) => Backend::Hook(Hook::from_program(program)?),
+            None if args.pods => Backend::Pods(Pods::new(node_hosts(cluster), args.limit)?),
+            None => Backend::Processes(Processes::discover(
                 args.dir.as_deref(),
                 &cluster.cluster_id,
-                hosts(cluster).into_keys(),
+                node_hosts(cluster).into_keys(),
             )?),
         };
         Ok(Self {
-            way,
-            away: BTreeMap::new(),
+            backend,
+            faulted: BTreeMap::new(),
         })
     }
 
     /// Who runs on which machine.
-    pub async fn cast(&self, cluster: &Healthy) -> Result<Cast, Failure> {
-        let mut machines = hosts(cluster);
-        if let Way::Pods(pods) = &self.way {
-            for (node, machine) in &mut machines {
-                *machine = pods.machine(*node).await?;
+    pub async fn topology(&self, cluster: &HealthyCluster) -> Result<Topology, CliError> {
+        let mut machines = node_hosts(cluster);
+        if let Backend::Pods(pods) = &self.backend {
+            for (node, host) in &mut machines {
+                *host = pods.worker_node(*node).await?;
             }
         }
-        let on = |node: Node| (node.id, machines[&node].clone());
-        Ok(Cast {
+        let on = |node: DrillNode| (node.id, machines[&node].clone());
+        Ok(Topology {
             controllers: cluster
                 .controllers
                 .keys()
-                .map(|id| on(Node::controller(*id)))
+                .map(|id| on(DrillNode::controller(*id)))
                 .collect(),
-            brokers: cluster.brokers.keys().map(|id| on(Node::broker(*id))).collect(),
+            brokers: cluster
+                .brokers
+                .keys()
+                .map(|id| on(DrillNode::broker(*id)))
+                .collect(),
             active: cluster.active,
         })
     }
 
     /// Does what takes time before a blow, so that it falls when this comes back.
-    pub async fn aim(&mut self, blow: Blow, nodes: &[Node]) -> Result<(), Failure> {
-        let Way::Pods(pods) = &mut self.way else {
+    pub async fn prepare(&mut self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
+        let Backend::Pods(pods) = &mut self.backend else {
             return Ok(());
         };
-        self.away.extend(nodes.iter().map(|node| (*node, blow)));
-        pods.aim(blow, nodes).await
+        self.faulted.extend(nodes.iter().map(|node| (*node, fault)));
+        pods.prepare(fault, nodes).await
     }
 
     /// Hits all of these at once. Comes back when that has taken effect: who is stopped in order has ended.
-    pub async fn strike(&mut self, blow: Blow, nodes: &[Node]) -> Result<(), Failure> {
-        self.away.extend(nodes.iter().map(|node| (*node, blow)));
-        match &mut self.way {
-            Way::Processes(processes) => processes.strike(blow, nodes).await,
-            Way::Hook(hook) => hook.strike(blow, nodes).await,
-            Way::Pods(pods) => pods.strike(blow, nodes).await,
+    pub async fn inject(&mut self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
+        self.faulted.extend(nodes.iter().map(|node| (*node, fault)));
+        match &mut self.backend {
+            Backend::Processes(processes) => processes.inject(fault, nodes).await,
+            Backend::Hook(hook) => hook.inject(fault, nodes).await,
+            Backend::Pods(pods) => pods.inject(fault, nodes).await,
         }
     }
 
     /// Brings back those that are away and wanted, controllers first; also the others where one fails.
-    pub async fn bring_back(&mut self, is_wanted: impl Fn(Node) -> bool) -> Result<(), Failure> {
+    pub async fn restore(&mut self, filter: impl Fn(DrillNode) -> bool) -> Result<(), CliError> {
         let mut outcome = Ok(());
-        for (node, blow) in self.away.clone().into_iter().filter(|(node, _)| is_wanted(*node)) {
-            let back = match &mut self.way {
-                Way::Processes(processes) => processes.bring_back(blow, node).await,
-                Way::Hook(hook) => hook.bring_back(blow, node).await,
-                Way::Pods(pods) => pods.bring_back(node).await,
+        for (node, fault) in self.faulted.clone().into_iter().filter(|(node, _)| filter(*node)) {
+            let restored = match &mut self.backend {
+                Backend::Processes(processes) => processes.restore(fault, node).await,
+                Backend::Hook(hook) => hook.restore(fault, node).await,
+                Backend::Pods(pods) => pods.restore(node).await,
             };
-            if back.is_ok() {
-                self.away.remove(&node);
+            if restored.is_ok() {
+                self.faulted.remove(&node);
             }
-            outcome = outcome.and(back);
+            outcome = outcome.and(restored);
         }
         outcome
     }
 
     /// A line for each that is still away.
-    pub fn owed(&self) -> String {
-        self.away
+    pub fn unrestored_report(&self) -> String {
+        self.faulted
             .keys()
             .map(|node| format!("{node} may still be away: bring it back by hand\n"))
             .collect()
     }
 }
 
-fn hosts(cluster: &Healthy) -> BTreeMap<Node, String> {
+fn node_hosts(cluster: &HealthyCluster) -> BTreeMap<DrillNode, String> {
     let controllers = cluster
         .controllers
         .iter()
-        .map(|(id, host)| (Node::controller(*id), host.clone()));
+        .map(|(id, host)| (DrillNode::controller(*id), host.clone()));
     let brokers = cluster
         .brokers
         .iter()
-        .map(|(id, address)| (Node::broker(*id), address.host.clone()));
+        .map(|(id, address)| (DrillNode::broker(*id), address.host.clone()));
     controllers.chain(brokers).collect()
 }

@@ -9,14 +9,14 @@ use host::{Clock as _, OsClock};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::cluster::again::PAUSE;
-use crate::commands::drill::plan::{Blow, Node};
-use crate::commands::kubernetes::api::{Api as _, InCluster};
-use crate::outcome::Failure;
+use crate::cluster::again::RETRY_BACKOFF;
+use crate::commands::drill::plan::{DrillNode, FaultKind};
+use crate::commands::kubernetes::api::{InClusterClient, KubeApi as _};
+use crate::outcome::CliError;
 
 const PODS: &str = "pods";
 /// How long a pod that signals has to start. Its image is that of the node, so it is there.
-const START_MAX_MS: i64 = 10_000;
+const AGENT_START_TIMEOUT_MS: i64 = 10_000;
 /// It lets a node go on so long after the drill's limit, should the drill have died.
 const PAUSE_BEYOND_LIMIT: Duration = Duration::from_secs(30);
 /// Also where the drill has no limit.
@@ -24,56 +24,56 @@ const PAUSE_MAX: Duration = Duration::from_secs(600);
 
 /// The nodes of one release.
 pub struct Pods {
-    api: InCluster,
+    api: InClusterClient,
     /// This one.
-    own: String,
-    names: BTreeMap<Node, String>,
+    own_pod: String,
+    names: BTreeMap<DrillNode, String>,
     /// Those that signal, by their node.
-    agents: BTreeMap<Node, String>,
+    agents: BTreeMap<DrillNode, String>,
     pause_max: Duration,
 }
 
 impl Pods {
     /// The host of a node begins with the name of its pod.
-    pub fn of(hosts: BTreeMap<Node, String>, limit: Duration) -> Result<Self, Failure> {
-        let own = host::env_var("POD");
-        let own = own.ok_or_else(|| {
-            Failure::Usage(vec![
+    pub fn new(hosts: BTreeMap<DrillNode, String>, limit: Duration) -> Result<Self, CliError> {
+        let own_pod = host::env_var("POD");
+        let own_pod = own_pod.ok_or_else(|| {
+            CliError::Usage(vec![
                 "--pods runs in the pod that the chart has with drills=true".to_owned(),
             ])
         })?;
         let name =
-            |(node, host): (Node, String)| (node, host.split('.').next().unwrap_or_default().to_owned());
+            |(node, host): (DrillNode, String)| (node, host.split('.').next().unwrap_or_default().to_owned());
         Ok(Self {
-            api: InCluster::of_this_pod()?,
-            own,
+            api: InClusterClient::from_env()?,
+            own_pod,
             names: hosts.into_iter().map(name).collect(),
             agents: BTreeMap::new(),
             pause_max: limit.min(PAUSE_MAX) + PAUSE_BEYOND_LIMIT,
         })
     }
 
-    async fn pod(&self, name: &str) -> Result<Value, Failure> {
+    async fn pod(&self, name: &str) -> Result<Value, CliError> {
         let pod = self.api.get(PODS, name).await?;
-        pod.ok_or_else(|| Failure::Refused(format!("there is no pod {name} in this namespace")))
+        pod.ok_or_else(|| CliError::Failed(format!("there is no pod {name} in this namespace")))
     }
 
-    pub async fn machine(&self, node: Node) -> Result<String, Failure> {
+    pub async fn worker_node(&self, node: DrillNode) -> Result<String, CliError> {
         Ok(self.pod(&self.names[&node]).await?["spec"]["nodeName"]
             .as_str()
             .unwrap_or_default()
             .to_owned())
     }
 
-    pub async fn aim(&mut self, blow: Blow, nodes: &[Node]) -> Result<(), Failure> {
-        if blow == Blow::Term {
+    pub async fn prepare(&mut self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
+        if fault == FaultKind::Term {
             return Ok(());
         }
-        let (clock, own) = (OsClock::new(), self.pod(&self.own).await?);
-        let at = clock.wall().0 + START_MAX_MS;
+        let (clock, own_pod) = (OsClock::new(), self.pod(&self.own_pod).await?);
+        let at = clock.wall().0 + AGENT_START_TIMEOUT_MS;
         for node in nodes {
-            let pause = (blow == Blow::Pause).then_some(self.pause_max);
-            let agent = agent(&own, &self.pod(&self.names[node]).await?, at, pause);
+            let pause = (fault == FaultKind::Pause).then_some(self.pause_max);
+            let agent = agent_manifest(&own_pod, &self.pod(&self.names[node]).await?, at, pause);
             self.agents.insert(
                 *node,
                 agent["metadata"]["name"].as_str().unwrap_or_default().to_owned(),
@@ -83,23 +83,23 @@ impl Pods {
         let left = || Duration::from_millis((at - clock.wall().0).try_into().unwrap_or(0));
         for name in self.agents.values() {
             while self.pod(name).await?["status"]["phase"] != "Running" {
-                if left() < 2 * PAUSE {
-                    let said = self.pod(name).await?["status"]["containerStatuses"][0]["state"].to_string();
-                    return Err(Failure::Refused(format!(
-                        "the pod {name}, which was to send the signal, does not run in time: {said}"
+                if left() < 2 * RETRY_BACKOFF {
+                    let state = self.pod(name).await?["status"]["containerStatuses"][0]["state"].to_string();
+                    return Err(CliError::Failed(format!(
+                        "the pod {name}, which was to send the signal, does not run in time: {state}"
                     )));
                 }
-                sleep(PAUSE).await;
+                sleep(RETRY_BACKOFF).await;
             }
         }
         sleep(left()).await;
         Ok(())
     }
 
-    pub async fn strike(&self, blow: Blow, nodes: &[Node]) -> Result<(), Failure> {
-        if blow != Blow::Term {
+    pub async fn inject(&self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
+        if fault != FaultKind::Term {
             // The signal falls now, by another clock.
-            sleep(PAUSE / 2).await;
+            sleep(RETRY_BACKOFF / 2).await;
             return Ok(());
         }
         for name in nodes.iter().map(|node| &self.names[node]) {
@@ -111,14 +111,14 @@ impl Pods {
                 .await?
                 .is_some_and(|pod| pod["metadata"]["uid"] == old)
             {
-                sleep(PAUSE).await;
+                sleep(RETRY_BACKOFF).await;
             }
         }
         Ok(())
     }
 
     /// A node that stands still goes on when its agent ends.
-    pub async fn bring_back(&mut self, node: Node) -> Result<(), Failure> {
+    pub async fn restore(&mut self, node: DrillNode) -> Result<(), CliError> {
         if let Some(name) = self.agents.get(&node) {
             self.api.delete(PODS, name).await?;
         }
@@ -128,7 +128,7 @@ impl Pods {
 }
 
 /// As the node's own user, with no capability and no account. It goes with the pod of the drill.
-fn agent(own: &Value, pod: &Value, at_ms: i64, pause: Option<Duration>) -> Value {
+fn agent_manifest(own_pod: &Value, pod: &Value, at_ms: i64, pause: Option<Duration>) -> Value {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let (name, spec, container) = (
         text(&pod["metadata"]["name"]),
@@ -141,7 +141,7 @@ fn agent(own: &Value, pod: &Value, at_ms: i64, pause: Option<Duration>) -> Value
         format!("--at={at_ms}"),
     ];
     arguments.extend(pause.map(|pause| format!("--pause={}", pause.as_secs())));
-    let owner = json!({ "apiVersion": "v1", "kind": "Pod", "name": own["metadata"]["name"], "uid": own["metadata"]["uid"] });
+    let owner = json!({ "apiVersion": "v1", "kind": "Pod", "name": own_pod["metadata"]["name"], "uid": own_pod["metadata"]["uid"] });
     json!({
         "apiVersion": "v1",
         "kind": "Pod",

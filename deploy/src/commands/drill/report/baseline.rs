@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
-use super::figures::{Phase, Report, Spread, millis, seconds};
-use crate::outcome::Failure;
+use super::figures::{Phase, Report, Spread, format_seconds, millis};
+use crate::outcome::CliError;
 
 /// What counts of it.
 #[derive(Debug, Deserialize)]
@@ -18,13 +18,13 @@ pub struct Baseline {
 
 impl Baseline {
     /// From a file or a pipe with what `--json` printed for the same drill.
-    pub fn read(path: &Path, drill: &str) -> Result<Self, Failure> {
+    pub fn read(path: &Path, drill: &str) -> Result<Self, CliError> {
         let text = host::read_config_file(path).map_err(|error| error.to_string());
-        let baseline = text.and_then(|text| Self::of(&text, drill));
-        baseline.map_err(|why| Failure::Usage(vec![format!("--baseline {}: {why}", path.display())]))
+        let baseline = text.and_then(|text| Self::parse(&text, drill));
+        baseline.map_err(|reason| CliError::Usage(vec![format!("--baseline {}: {reason}", path.display())]))
     }
 
-    pub(super) fn of(text: &str, drill: &str) -> Result<Self, String> {
+    pub(super) fn parse(text: &str, drill: &str) -> Result<Self, String> {
         let baseline: Self = serde_json::from_str(text).map_err(|error| {
             format!("this is not what `millrace drill --json` prints on standard output: {error}")
         })?;
@@ -42,19 +42,19 @@ impl Report {
     /// Fails for each phase whose median is later than it was, by more than a fifth and more than the tolerance.
     pub fn compare(&mut self, baseline: &Baseline, tolerance: Duration) {
         for (phase, before) in &baseline.summary {
-            let was = before.median_ms;
-            let allowed = was.saturating_add(millis(tolerance).max(was / 5));
-            if let Some(is) = self
+            let before_ms = before.median_ms;
+            let allowed = before_ms.saturating_add(millis(tolerance).max(before_ms / 5));
+            if let Some(now_ms) = self
                 .summary
                 .get(phase)
                 .map(|now| now.median_ms)
-                .filter(|is| allowed < *is)
+                .filter(|now_ms| allowed < *now_ms)
             {
                 self.fail(format!(
                     "regression: {} at {}, and {} in the baseline",
-                    phase.words(),
-                    seconds(is),
-                    seconds(was)
+                    phase.label(),
+                    format_seconds(now_ms),
+                    format_seconds(before_ms)
                 ));
             }
         }

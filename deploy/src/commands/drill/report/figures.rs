@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::commands::drill::ledger::Account;
+use crate::commands::drill::ledger::RecordAudit;
 
 /// What is timed. The first five count from the blow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ pub enum Phase {
 
 /// What was played, on what.
 #[derive(Clone, Debug, Serialize)]
-pub struct Setting {
+pub struct DrillParams {
     pub drill: String,
     pub cluster_id: String,
     pub controllers: usize,
@@ -38,25 +38,25 @@ pub struct Setting {
 
 /// One step.
 #[derive(Clone, Debug, Serialize)]
-pub struct Played {
+pub struct StepResult {
     pub round: u16,
     pub what: String,
     /// Without those that it does not have, or that could not be seen.
     pub phases_ms: BTreeMap<Phase, u64>,
-    pub events: Vec<Event>,
-    pub timeline: Vec<Point>,
+    pub events: Vec<TimelineEvent>,
+    pub timeline: Vec<ThroughputSample>,
 }
 
 /// Something that the controllers did.
 #[derive(Clone, Debug, Serialize)]
-pub struct Event {
+pub struct TimelineEvent {
     pub at_ms: u64,
     pub what: String,
 }
 
 /// The records that were acknowledged in the tenth of a second from a moment on.
 #[derive(Clone, Copy, Debug, Serialize)]
-pub struct Point {
+pub struct ThroughputSample {
     pub at_ms: i64,
     pub records: u64,
 }
@@ -72,14 +72,14 @@ pub struct Spread {
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     #[serde(flatten)]
-    pub setting: Setting,
+    pub setting: DrillParams,
     pub passed: bool,
     /// Why not.
     pub failures: Vec<String>,
     pub goal_met: Option<bool>,
-    pub records: Account,
+    pub records: RecordAudit,
     pub summary: BTreeMap<Phase, Spread>,
-    pub steps: Vec<Played>,
+    pub steps: Vec<StepResult>,
 }
 
 impl Phase {
@@ -93,7 +93,7 @@ impl Phase {
         Self::GapOnReturn,
     ];
 
-    pub const fn words(self) -> &'static str {
+    pub const fn label(self) -> &'static str {
         match self {
             Self::Noticed => "noticed",
             Self::Elected => "elected",
@@ -108,10 +108,15 @@ impl Phase {
 
 impl Report {
     /// `stopped` is why not every round was played.
-    pub fn of(setting: Setting, steps: Vec<Played>, records: Account, stopped: Option<String>) -> Self {
+    pub fn new(
+        params: DrillParams,
+        steps: Vec<StepResult>,
+        records: RecordAudit,
+        stopped: Option<String>,
+    ) -> Self {
         let spread = |phase: Phase| {
-            let rounds = steps.chunk_by(|one, next| one.round == next.round);
-            let worst = |round: &[Played]| {
+            let rounds = steps.chunk_by(|item, next| item.round == next.round);
+            let worst = |round: &[StepResult]| {
                 round
                     .iter()
                     .filter_map(|step| step.phases_ms.get(&phase))
@@ -132,8 +137,8 @@ impl Report {
         let summary: BTreeMap<Phase, Spread> = Phase::ALL.into_iter().filter_map(spread).collect();
         let gap = summary.get(&Phase::Gap).filter(|_| stopped.is_none());
         let mut report = Self {
-            goal_met: setting.goal_ms.zip(gap).map(|(goal, gap)| gap.worst_ms <= goal),
-            setting,
+            goal_met: params.goal_ms.zip(gap).map(|(goal, gap)| gap.worst_ms <= goal),
+            setting: params,
             passed: true,
             failures: Vec::new(),
             records,
@@ -142,21 +147,21 @@ impl Report {
         };
         stopped
             .into_iter()
-            .for_each(|why| report.fail(format!("the drill was stopped: {why}")));
-        if !records.is_whole() {
+            .for_each(|reason| report.fail(format!("the drill was stopped: {reason}")));
+        if !records.is_intact() {
             report.fail(report.verdict());
         }
         report
     }
 
-    pub fn fail(&mut self, why: String) {
+    pub fn fail(&mut self, reason: String) {
         self.passed = false;
-        self.failures.push(why);
+        self.failures.push(reason);
     }
 
     /// What was played, in a sentence.
     pub fn heading(&self) -> String {
-        let Setting {
+        let DrillParams {
             drill,
             controllers,
             brokers,
@@ -171,14 +176,14 @@ impl Report {
 
     /// What became of the records, in a sentence.
     pub fn verdict(&self) -> String {
-        let Account {
+        let RecordAudit {
             acknowledged,
             lost,
             doubled,
             out_of_order,
             foreign,
         } = self.records;
-        match self.records.is_whole() {
+        match self.records.is_intact() {
             true => format!("{acknowledged} records were acknowledged, and all are there, once and in order"),
             false => format!(
                 "of {acknowledged} acknowledged records {lost} are LOST, {doubled} doubled and {out_of_order} out of order; \
@@ -190,14 +195,19 @@ impl Report {
     /// A row for each phase: its name, median and worst, and the goal.
     pub fn rows(&self) -> Vec<Vec<String>> {
         let goal = self.setting.goal_ms.zip(self.goal_met);
-        let goal = goal
-            .map(|(goal, is_met)| format!("{}, {}", seconds(goal), if is_met { "met" } else { "MISSED" }));
+        let goal = goal.map(|(goal, is_met)| {
+            format!(
+                "{}, {}",
+                format_seconds(goal),
+                if is_met { "met" } else { "MISSED" }
+            )
+        });
         let row = |(phase, it): (&Phase, &Spread)| {
             let goal = goal.clone().filter(|_| *phase == Phase::Gap).unwrap_or_default();
             vec![
-                phase.words().to_owned(),
-                seconds(it.median_ms),
-                seconds(it.worst_ms),
+                phase.label().to_owned(),
+                format_seconds(it.median_ms),
+                format_seconds(it.worst_ms),
                 goal,
             ]
         };
@@ -213,6 +223,6 @@ pub fn millis(time: Duration) -> u64 {
 }
 
 /// Milliseconds for people.
-pub fn seconds(millis: u64) -> String {
+pub fn format_seconds(millis: u64) -> String {
     format!("{:.2} s", millis as f64 / 1000.0)
 }

@@ -1,6 +1,6 @@
 //! The report as one page that needs nothing else, not even a script.
 
-use super::figures::{COLUMNS, Phase, Played, Report, seconds};
+use super::figures::{COLUMNS, Phase, Report, StepResult, format_seconds};
 use super::plot::{Axis, Plot};
 
 const STYLE: &str = "\
@@ -13,16 +13,19 @@ circle{fill:currentColor}polyline{fill:none;stroke:currentColor}.mark{stroke:cur
 
 /// The whole page.
 pub fn page(report: &Report) -> String {
-    let (heading, cluster) = (escaped(&report.heading()), escaped(&report.setting.cluster_id));
+    let (heading, cluster) = (
+        escape_html(&report.heading()),
+        escape_html(&report.setting.cluster_id),
+    );
     let failures: String = report
         .failures
         .iter()
-        .map(|why| format!(r#"<p class="failed">Failed: {}.</p>"#, escaped(why)))
+        .map(|reason| format!(r#"<p class="failed">Failed: {}.</p>"#, escape_html(reason)))
         .collect();
     let cells = |tag: &str, cells: Vec<String>| -> String {
         let cells: String = cells
             .iter()
-            .map(|cell| format!("<{tag}>{}</{tag}>", escaped(cell)))
+            .map(|cell| format!("<{tag}>{}</{tag}>", escape_html(cell)))
             .collect();
         format!("<tr>{cells}</tr>")
     };
@@ -38,7 +41,7 @@ pub fn page(report: &Report) -> String {
         "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><meta name=\"viewport\" content=\"width=device-width\">\
          <title>{heading}</title><style>{STYLE}</style></head><body>\n<h1>{heading}</h1>\n<p>Cluster {cluster}. {}.</p>{failures}\n\
          <table>{columns}{rows}</table>\n<h2>Every step</h2>{}{}\n{steps}</body></html>",
-        escaped(&report.verdict()),
+        escape_html(&report.verdict()),
         overview(report),
         legend(report.summary.keys().copied()),
     )
@@ -50,7 +53,7 @@ fn class(phase: Phase) -> String {
 
 fn legend(phases: impl Iterator<Item = Phase>) -> String {
     let entries: String = phases
-        .map(|it| format!(r#"<span><b class="{}">●</b> {}</span> "#, class(it), it.words()))
+        .map(|it| format!(r#"<span><b class="{}">●</b> {}</span> "#, class(it), it.label()))
         .collect();
     format!(r#"<p class="legend">{entries}</p>"#)
 }
@@ -67,21 +70,24 @@ fn overview(report: &Report) -> String {
         .map(|it| it.worst_ms)
         .chain(report.setting.goal_ms)
         .max();
-    let x = Axis::over(1.0, report.steps.len() as f64, 1.0);
+    let x = Axis::covering(1.0, report.steps.len() as f64, 1.0);
     let mut plot = Plot::new(
         (x, "step"),
-        (Axis::over(0.0, in_seconds(highest.unwrap_or(0)), 0.01), "seconds"),
+        (
+            Axis::covering(0.0, in_seconds(highest.unwrap_or(0)), 0.01),
+            "seconds",
+        ),
     );
     if let Some(goal) = report.setting.goal_ms {
-        plot.level(in_seconds(goal), "goal for the longest gap");
+        plot.horizontal_line(in_seconds(goal), "goal for the longest gap");
     }
     for phase in Phase::ALL {
-        let point = |(step, number): (&Played, i32)| {
+        let point = |(step, number): (&StepResult, i32)| {
             let at = *step.phases_ms.get(&phase)?;
             Some((
                 f64::from(number),
                 in_seconds(at),
-                format!("{}: {}", phase.words(), seconds(at)),
+                format!("{}: {}", phase.label(), format_seconds(at)),
             ))
         };
         plot.series(
@@ -93,7 +99,7 @@ fn overview(report: &Report) -> String {
 }
 
 /// One step: what was acknowledged around the blow, and what happened when.
-fn section(number: usize, step: &Played) -> String {
+fn section(number: usize, step: &StepResult) -> String {
     let points = step.timeline.iter().map(|it| {
         (
             it.at_ms as f64 / 1000.0,
@@ -107,35 +113,38 @@ fn section(number: usize, step: &Played) -> String {
         points.last().map_or(0.0, |it| it.0),
     );
     let highest = points.iter().map(|it| it.1).fold(0.0, f64::max);
-    let (x, y) = (Axis::over(first, last, 0.1), Axis::over(0.0, highest, 1.0));
+    let (x, y) = (
+        Axis::covering(first, last, 0.1),
+        Axis::covering(0.0, highest, 1.0),
+    );
     let mut plot = Plot::new(
         (x, "seconds since the blow"),
         (y, "records acknowledged in a tenth of a second"),
     );
     let moments = || step.phases_ms.range(..Phase::Gap);
     for (phase, at) in moments() {
-        plot.moment(
+        plot.vertical_line(
             &class(*phase),
             in_seconds(*at),
-            &format!("{}: {}", phase.words(), seconds(*at)),
+            &format!("{}: {}", phase.label(), format_seconds(*at)),
         );
     }
     plot.series("records", &points);
     let events: String = step
         .events
         .iter()
-        .map(|it| format!("<li>{}: {}</li>", seconds(it.at_ms), escaped(&it.what)))
+        .map(|it| format!("<li>{}: {}</li>", format_seconds(it.at_ms), escape_html(&it.what)))
         .collect();
     format!(
         "<h2>Step {number}, round {}: {}</h2>{}{}<ul>{events}</ul>\n",
         step.round,
-        escaped(&step.what),
+        escape_html(&step.what),
         plot.svg("Acknowledged records over time"),
         legend(moments().map(|(phase, _)| *phase)),
     )
 }
 
-fn escaped(text: &str) -> String {
+fn escape_html(text: &str) -> String {
     text.replace('&', "&amp;")
         .replace('<', "&lt;")
         .replace('>', "&gt;")

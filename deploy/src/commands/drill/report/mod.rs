@@ -13,31 +13,36 @@ use std::path::{Path, PathBuf};
 use host::{Disk as _, OsDisk, replace_file};
 
 pub use self::baseline::Baseline;
-pub use self::figures::{Event, Phase, Played, Point, Report, Setting, millis};
-use crate::outcome::Failure;
-use crate::terminal::{Style, say, say_json};
+pub use self::figures::{DrillParams, Phase, Report, StepResult, ThroughputSample, TimelineEvent, millis};
+use crate::outcome::CliError;
+use crate::terminal::{Style, print, print_json};
 
 /// Where the page goes.
-pub enum Page {
+pub enum HtmlOutput {
     File(PathBuf),
     /// In place of the text.
-    Answer,
+    Stdout,
 }
 
-impl Page {
+impl HtmlOutput {
     /// Looked at before the drill, which is not played twice for a slip here.
-    pub fn at(path: &Path, style: Style) -> Result<Self, Failure> {
-        let wrong = |why: &str| Err(Failure::Usage(vec![format!("--html {}: {why}", path.display())]));
+    pub fn from_path(path: &Path, style: Style) -> Result<Self, CliError> {
+        let invalid = |reason: &str| {
+            Err(CliError::Usage(vec![format!(
+                "--html {}: {reason}",
+                path.display()
+            )]))
+        };
         let folder = path
             .parent()
             .filter(|it| *it != Path::new(""))
             .unwrap_or(Path::new("."));
         match (path == Path::new("-"), style) {
-            (true, Style::Json) => wrong("only one of the page and --json can be printed"),
-            (true, Style::Text) => Ok(Self::Answer),
-            _ if OsDisk.list(path).is_ok() => wrong("this is a directory; name a file"),
+            (true, Style::Json) => invalid("only one of the page and --json can be printed"),
+            (true, Style::Text) => Ok(Self::Stdout),
+            _ if OsDisk.list(path).is_ok() => invalid("this is a directory; name a file"),
             _ if rustix::fs::access(folder, rustix::fs::Access::WRITE_OK).is_err() => {
-                wrong("its directory cannot be written")
+                invalid("its directory cannot be written")
             }
             _ => Ok(Self::File(folder.join(path.file_name().unwrap_or_default()))),
         }
@@ -49,19 +54,19 @@ impl Report {
     ///
     /// # Errors
     /// Why the drill has failed.
-    pub fn tell(&self, style: Style, page: Option<Page>) -> Result<(), Failure> {
+    pub fn print(&self, style: Style, page: Option<HtmlOutput>) -> Result<(), CliError> {
         match (style, &page) {
-            (Style::Json, _) => say_json(self),
-            (Style::Text, Some(Page::Answer)) => say(&html::page(self)),
-            (Style::Text, _) => text::lines(self).iter().for_each(|line| say(line)),
+            (Style::Json, _) => print_json(self),
+            (Style::Text, Some(HtmlOutput::Stdout)) => print(&html::page(self)),
+            (Style::Text, _) => text::lines(self).iter().for_each(|line| print(line)),
         }
-        if let Some(Page::File(path)) = page {
+        if let Some(HtmlOutput::File(path)) = page {
             let written = replace_file(&OsDisk, &path, html::page(self).as_bytes());
-            written.map_err(|error| Failure::machine(&path.display().to_string(), &error))?;
+            written.map_err(|error| CliError::io(&path.display().to_string(), &error))?;
         }
         match self.failures.is_empty() {
             true => Ok(()),
-            false => Err(Failure::Refused(self.failures.join("\n"))),
+            false => Err(CliError::Failed(self.failures.join("\n"))),
         }
     }
 }

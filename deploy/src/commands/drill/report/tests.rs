@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use super::figures::Spread;
 use super::*;
-use crate::commands::drill::ledger::Account;
+use crate::commands::drill::ledger::RecordAudit;
 
 /// Of steps with these rounds and gaps.
-fn report(gaps: &[(u16, u64)], records: Account) -> Report {
-    let setting = Setting {
+fn report(gaps: &[(u16, u64)], records: RecordAudit) -> Report {
+    let params = DrillParams {
         drill: "node-loss".to_owned(),
         cluster_id: "<script>".to_owned(),
         controllers: 3,
@@ -18,28 +18,28 @@ fn report(gaps: &[(u16, u64)], records: Account) -> Report {
         goal_ms: Some(2000),
         limit_ms: 30_000,
     };
-    let step = |&(round, gap): &(u16, u64)| Played {
+    let step = |&(round, gap): &(u16, u64)| StepResult {
         round,
         what: "broker 1 killed".to_owned(),
         phases_ms: [(Phase::Gap, gap)].into(),
-        events: vec![Event {
+        events: vec![TimelineEvent {
             at_ms: 5,
             what: "<img src=x>".to_owned(),
         }],
         timeline: vec![
-            Point {
+            ThroughputSample {
                 at_ms: -100,
                 records: 120,
             },
-            Point { at_ms: 0, records: 0 },
+            ThroughputSample { at_ms: 0, records: 0 },
         ],
     };
-    Report::of(setting, gaps.iter().map(step).collect(), records, None)
+    Report::new(params, gaps.iter().map(step).collect(), records, None)
 }
 
 #[test]
 fn a_round_counts_with_its_worst_step_and_the_goal_with_the_worst_round() {
-    let report = report(&[(1, 100), (1, 900), (2, 2100), (3, 700)], Account::default());
+    let report = report(&[(1, 100), (1, 900), (2, 2100), (3, 700)], RecordAudit::default());
     assert_eq!(
         report.summary[&Phase::Gap],
         Spread {
@@ -59,10 +59,10 @@ fn a_round_counts_with_its_worst_step_and_the_goal_with_the_worst_round() {
 fn a_lost_record_fails_the_drill() {
     let report = report(
         &[(1, 100)],
-        Account {
+        RecordAudit {
             acknowledged: 9,
             lost: 1,
-            ..Account::default()
+            ..RecordAudit::default()
         },
     );
     assert!(!report.passed && report.failures[0].contains("1 are LOST"));
@@ -71,10 +71,10 @@ fn a_lost_record_fails_the_drill() {
 #[test]
 fn a_regression_is_more_than_a_fifth_and_more_than_the_tolerance() {
     let passes = |before, now| {
-        let json = serde_json::to_string(&report(&[(1, before)], Account::default())).unwrap();
-        let mut now = report(&[(1, now)], Account::default());
+        let json = serde_json::to_string(&report(&[(1, before)], RecordAudit::default())).unwrap();
+        let mut now = report(&[(1, now)], RecordAudit::default());
         now.compare(
-            &Baseline::of(&json, "node-loss").unwrap(),
+            &Baseline::parse(&json, "node-loss").unwrap(),
             Duration::from_millis(300),
         );
         now.passed
@@ -92,7 +92,7 @@ fn a_regression_is_more_than_a_fifth_and_more_than_the_tolerance() {
 
 #[test]
 fn a_baseline_is_read_as_shells_save_it_and_must_be_of_the_same_drill() {
-    let json = serde_json::to_string_pretty(&report(&[(1, 100)], Account::default())).unwrap();
+    let json = serde_json::to_string_pretty(&report(&[(1, 100)], RecordAudit::default())).unwrap();
     let windows = format!("\u{feff}{}", json.replace('\n', "\r\n"));
     let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let dir = tempfile::tempdir().unwrap();
@@ -101,7 +101,7 @@ fn a_baseline_is_read_as_shells_save_it_and_must_be_of_the_same_drill() {
         replace_file(&OsDisk, &path, bytes).unwrap();
         Baseline::read(&path, drill)
             .map(drop)
-            .map_err(|why| why.to_string())
+            .map_err(|reason| reason.to_string())
     };
     assert_eq!(
         [read(windows.as_bytes(), "node-loss"), read(&utf16, "node-loss")],
@@ -113,8 +113,8 @@ fn a_baseline_is_read_as_shells_save_it_and_must_be_of_the_same_drill() {
 
 #[test]
 fn what_the_cluster_says_stays_text_on_the_page() {
-    let page = html::page(&report(&[(1, 100)], Account::default()));
+    let page = html::page(&report(&[(1, 100)], RecordAudit::default()));
     assert!(!page.contains("<script") && !page.contains("<img") && page.contains("&lt;img"));
     assert_eq!(page.matches("<circle").count(), 3);
-    assert!(!html::page(&report(&[], Account::default())).contains("NaN"));
+    assert!(!html::page(&report(&[], RecordAudit::default())).contains("NaN"));
 }

@@ -1,7 +1,7 @@
 //! The report as lines.
 
-use super::figures::{COLUMNS, Phase, Report, seconds};
-use crate::terminal::printable;
+use super::figures::{COLUMNS, Phase, Report, format_seconds};
+use crate::terminal::escape_control;
 use crate::terminal::table::table;
 
 /// Each step with what happened in it, then the phases, then the verdict.
@@ -12,15 +12,15 @@ pub fn lines(report: &Report) -> Vec<String> {
         let events = step
             .events
             .iter()
-            .map(|event| (event.at_ms, printable(&event.what)));
+            .map(|event| (event.at_ms, escape_control(&event.what)));
         let phases = step.phases_ms.range(Phase::Committed..=Phase::Written);
         let mut all: Vec<_> = events
-            .chain(phases.map(|(phase, at)| (*at, phase.words().to_owned())))
+            .chain(phases.map(|(phase, at)| (*at, phase.label().to_owned())))
             .collect();
         all.sort_by_key(|(at, _)| *at);
         lines.extend(
             all.iter()
-                .map(|(at, what)| format!("{:>9}  {what}", seconds(*at))),
+                .map(|(at, what)| format!("{:>9}  {what}", format_seconds(*at))),
         );
     }
     if !report.steps.is_empty() {
