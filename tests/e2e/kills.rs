@@ -39,7 +39,7 @@ fn a_killed_broker_loses_and_repeats_nothing() {
         ..History::default()
     };
     let verdict = check(&history);
-    assert!(verdict.holds(), "{verdict}\n{:?}", written.errors);
+    assert!(verdict.is_valid(), "{verdict}\n{:?}", written.errors);
     assert!(verdict.acknowledged >= 9_000, "{verdict}");
 }
 
@@ -76,5 +76,5 @@ fn a_cluster_that_was_killed_whole_comes_back_with_everything() {
         ..History::default()
     };
     let verdict = check(&history);
-    assert!(verdict.holds(), "{verdict}\n{:?}", written.errors);
+    assert!(verdict.is_valid(), "{verdict}\n{:?}", written.errors);
 }

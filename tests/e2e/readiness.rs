@@ -115,7 +115,7 @@ fn every_disk_may_go_as_soon_as_the_node_before_is_ready() {
         complete: [Reader(1)].into(),
         ..History::default()
     });
-    assert!(verdict.holds(), "{verdict}");
+    assert!(verdict.is_valid(), "{verdict}");
 }
 
 fn recover(cluster: &Cluster, options: &[&str]) -> Result<String> {

@@ -6,10 +6,10 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
-use sim::hunt::{Hunt, Order, hunt_with};
+use sim::hunt::{SearchConfig, SeedSearch, search_seeds_with};
 use sim::marks::Mark;
-use sim::plan::{Extra, FaultKind, Limits, Topology};
-use sim::run::{Outcome, command, run, shrink};
+use sim::plan::{Constraints, Extension, FaultKind, Topology};
+use sim::run::{RunOutcome, replay_command, run, shrink};
 
 /// A search prints its progress after this many seeds.
 const PROGRESS_SEEDS: usize = 500;
@@ -63,41 +63,43 @@ struct Arguments {
     story: bool,
 }
 
-fn limits(arguments: &Arguments) -> Result<Limits, String> {
-    let mut limits = Limits::default();
+fn parse_limits(arguments: &Arguments) -> Result<Constraints, String> {
+    let mut limits = Constraints::default();
     if !arguments.only.is_empty() {
         let kinds = arguments.only.iter().map(|name| {
             let names: Vec<&str> = FaultKind::ALL.iter().map(|kind| kind.name()).collect();
-            FaultKind::named(name).ok_or_else(|| format!("no fault {name}; there are {}", names.join(", ")))
+            FaultKind::from_name(name)
+                .ok_or_else(|| format!("no fault {name}; there are {}", names.join(", ")))
         });
         limits.only = Some(kinds.collect::<Result<_, _>>()?);
     }
     if let Some(text) = &arguments.topology {
-        let wrong = || format!("{text} is no topology: 3+5 is 3 controllers and 5 brokers");
-        let (controllers, brokers) = text.split_once('+').ok_or_else(wrong)?;
-        let controllers: usize = controllers.parse().map_err(|_| wrong())?;
-        let brokers: usize = brokers.parse().map_err(|_| wrong())?;
+        let invalid = || format!("{text} is no topology: 3+5 is 3 controllers and 5 brokers");
+        let (controllers, brokers) = text.split_once('+').ok_or_else(invalid)?;
+        let controllers: usize = controllers.parse().map_err(|_| invalid())?;
+        let brokers: usize = brokers.parse().map_err(|_| invalid())?;
         if !(1..=5).contains(&controllers) || !(1..=7).contains(&brokers) {
             return Err("1 to 5 controllers and 1 to 7 brokers".to_owned());
         }
         limits.topology = Some(Topology { controllers, brokers });
     }
-    if let Some(places) = &arguments.faults {
-        let places = places
+    if let Some(indexes) = &arguments.faults {
+        let indexes = indexes
             .iter()
-            .filter(|place| !place.is_empty())
-            .map(|place| place.parse());
+            .filter(|index| !index.is_empty())
+            .map(|index| index.parse());
         limits.faults = Some(
-            places
+            indexes
                 .collect::<Result<_, _>>()
                 .map_err(|_| "faults are numbers".to_owned())?,
         );
     }
-    limits.trouble = arguments.trouble;
+    limits.benign_faults = arguments.trouble;
     limits.safety_max = arguments.safety_ms.map(Duration::from_millis);
     let extras = arguments.without.iter().map(|name| {
-        let names: Vec<&str> = Extra::ALL.iter().map(|extra| extra.name()).collect();
-        Extra::named(name).ok_or_else(|| format!("{name} cannot be left out; {} can", names.join(", ")))
+        let names: Vec<&str> = Extension::ALL.iter().map(|extra| extra.name()).collect();
+        Extension::from_name(name)
+            .ok_or_else(|| format!("{name} cannot be left out; {} can", names.join(", ")))
     });
     limits.without = extras.collect::<Result<_, _>>()?;
     Ok(limits)
@@ -105,10 +107,10 @@ fn limits(arguments: &Arguments) -> Result<Limits, String> {
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    let limits = match limits(&arguments) {
+    let limits = match parse_limits(&arguments) {
         Ok(limits) => limits,
-        Err(why) => {
-            println!("{why}");
+        Err(reason) => {
+            println!("{reason}");
             return ExitCode::from(2);
         }
     };
@@ -120,7 +122,7 @@ fn main() -> ExitCode {
     }
     // What a process says when it panics is told with its story.
     std::panic::set_hook(Box::new(|_| {}));
-    let first = arguments.seed.unwrap_or_else(drawn);
+    let first = arguments.seed.unwrap_or_else(random_seed);
     let count = arguments
         .seeds
         .or((arguments.minutes.is_none()).then_some(1))
@@ -128,7 +130,7 @@ fn main() -> ExitCode {
     let until = arguments
         .minutes
         .map(|minutes| Instant::now() + Duration::from_secs(minutes * 60));
-    let order = Order {
+    let config = SearchConfig {
         first,
         count,
         until,
@@ -136,98 +138,109 @@ fn main() -> ExitCode {
         limits,
     };
     if count == 1 {
-        return one(&order, &arguments);
+        return run_single(&config, &arguments);
     }
     println!("seeds from {first} on");
-    let found = search(&order, arguments.fail_fast);
+    let results = search(&config, arguments.fail_fast);
     if arguments.hashes {
-        let lines = found.runs.iter();
-        lines.for_each(|(seed, tally)| println!("{seed} {:016x}", tally.hash));
+        let lines = results.runs.iter();
+        lines.for_each(|(seed, stats)| println!("{seed} {:016x}", stats.hash));
     }
-    summarise(&found);
-    println!("{} of {} seeds failed", found.failures.len(), found.runs.len());
-    found.failures.iter().for_each(|failure| println!("{failure}"));
-    match found.failures.is_empty() {
+    print_summary(&results);
+    println!(
+        "{} of {} seeds failed",
+        results.failures.len(),
+        results.runs.len()
+    );
+    results.failures.iter().for_each(|failure| println!("{failure}"));
+    match results.failures.is_empty() {
         true => ExitCode::SUCCESS,
         false => ExitCode::FAILURE,
     }
 }
 
 /// Prints each failing seed when it is found, and the progress of a long search.
-fn search(order: &Order, fail_fast: bool) -> Hunt {
+fn search(config: &SearchConfig, fail_fast: bool) -> SeedSearch {
     let run_seed = |seed| {
-        let outcome = run(seed, &order.limits);
+        let outcome = run(seed, &config.limits);
         if outcome.violation.is_some() {
             println!("seed {seed} failed");
         }
         outcome
     };
-    hunt_with(order, run_seed, |found| {
-        if found.runs.len().is_multiple_of(PROGRESS_SEEDS) {
-            println!("{} seeds done, {} failed", found.runs.len(), found.failures.len());
+    search_seeds_with(config, run_seed, |results| {
+        if results.runs.len().is_multiple_of(PROGRESS_SEEDS) {
+            println!(
+                "{} seeds done, {} failed",
+                results.runs.len(),
+                results.failures.len()
+            );
         }
-        match fail_fast && !found.failures.is_empty() {
+        match fail_fast && !results.failures.is_empty() {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         }
     })
 }
 
-fn one(order: &Order, arguments: &Arguments) -> ExitCode {
-    let outcome = run(order.first, &order.limits);
+fn run_single(config: &SearchConfig, arguments: &Arguments) -> ExitCode {
+    let outcome = run(config.first, &config.limits);
     if outcome.violation.is_some() {
-        tell_failure(order.first, &order.limits, &outcome, arguments);
+        report_failure(config.first, &config.limits, &outcome, arguments);
         return ExitCode::FAILURE;
     }
     println!("{}", outcome.plan);
     if arguments.story {
-        outcome.story.iter().for_each(|line| println!("{line}"));
+        outcome.trace.iter().for_each(|line| println!("{line}"));
     }
-    let tally = &outcome.tally;
+    let stats = &outcome.stats;
     println!(
         "{} events, {} faults, {} acknowledged records",
-        tally.events, tally.faults, tally.acknowledged
+        stats.events, stats.faults, stats.acknowledged
     );
-    println!("hash {:016x}", tally.hash);
+    println!("hash {:016x}", stats.hash);
     ExitCode::SUCCESS
 }
 
 /// A seed that nobody chose.
-fn drawn() -> u64 {
+fn random_seed() -> u64 {
     use host::Entropy;
     host::OsEntropy.below(1 << 32)
 }
 
-fn tell_failure(seed: u64, limits: &Limits, outcome: &Outcome, arguments: &Arguments) {
+fn report_failure(seed: u64, limits: &Constraints, outcome: &RunOutcome, arguments: &Arguments) {
     if let Some(violation) = outcome.violation.as_ref().filter(|_| arguments.brief) {
-        return println!("seed {seed} BROKEN: {}: {}", violation.what, violation.how);
+        return println!(
+            "seed {seed} BROKEN: {}: {}",
+            violation.property, violation.details
+        );
     }
     println!("{}", outcome.plan);
     if let Some(violation) = &outcome.violation {
         println!(
             "  BROKEN at {:.3}s: {}\n  {}",
             violation.at.as_secs_f64(),
-            violation.what,
-            violation.how
+            violation.property,
+            violation.details
         );
     }
     outcome
-        .story
+        .trace
         .iter()
         .rev()
         .take(25)
         .rev()
         .for_each(|line| println!("{line}"));
     println!("  looking for less that still fails …");
-    let (least, shortest) = shrink(seed, limits, outcome);
+    let (minimum, shortest) = shrink(seed, limits, outcome);
     println!("{}", shortest.plan);
-    shortest.story.iter().for_each(|line| println!("{line}"));
-    println!("replay: {}", command(seed, &least));
+    shortest.trace.iter().for_each(|line| println!("{line}"));
+    println!("replay: {}", replay_command(seed, &minimum));
 }
 
-fn summarise(found: &Hunt) {
-    found.told().iter().for_each(|line| println!("{line}"));
+fn print_summary(results: &SeedSearch) {
+    results.summary().iter().for_each(|line| println!("{line}"));
     for mark in Mark::ALL {
-        println!("  {:<24} {}", mark.name(), found.marks.count(*mark));
+        println!("  {:<24} {}", mark.name(), results.coverage.count(*mark));
     }
 }

@@ -9,36 +9,36 @@ use std::time::Duration;
 
 /// Things to come, the earliest first.
 #[derive(Debug)]
-pub struct Agenda<T> {
+pub struct EventQueue<T> {
     heap: BinaryHeap<Reverse<Entry<T>>>,
-    next: u64,
+    next_sequence: u64,
 }
 
 #[derive(Debug)]
 struct Entry<T> {
     at: Duration,
-    number: u64,
-    what: T,
+    sequence: u64,
+    event: T,
 }
 
-impl<T> Default for Agenda<T> {
+impl<T> Default for EventQueue<T> {
     fn default() -> Self {
         Self {
             heap: BinaryHeap::new(),
-            next: 0,
+            next_sequence: 0,
         }
     }
 }
 
-impl<T> Agenda<T> {
+impl<T> EventQueue<T> {
     /// Puts something down for a moment of the world.
-    pub fn put(&mut self, at: Duration, what: T) {
+    pub fn schedule(&mut self, at: Duration, event: T) {
         self.heap.push(Reverse(Entry {
             at,
-            number: self.next,
-            what,
+            sequence: self.next_sequence,
+            event,
         }));
-        self.next += 1;
+        self.next_sequence += 1;
     }
 
     /// When the next thing is due.
@@ -48,17 +48,17 @@ impl<T> Agenda<T> {
     }
 
     /// The next thing that is due by `now`, with its moment.
-    pub fn take_due(&mut self, now: Duration) -> Option<(Duration, T)> {
+    pub fn pop_due(&mut self, now: Duration) -> Option<(Duration, T)> {
         if self.next_at()? > now {
             return None;
         }
-        self.heap.pop().map(|Reverse(entry)| (entry.at, entry.what))
+        self.heap.pop().map(|Reverse(entry)| (entry.at, entry.event))
     }
 }
 
 impl<T> PartialEq for Entry<T> {
     fn eq(&self, other: &Self) -> bool {
-        (self.at, self.number) == (other.at, other.number)
+        (self.at, self.sequence) == (other.at, other.sequence)
     }
 }
 
@@ -72,7 +72,7 @@ impl<T> PartialOrd for Entry<T> {
 
 impl<T> Ord for Entry<T> {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (self.at, self.number).cmp(&(other.at, other.number))
+        (self.at, self.sequence).cmp(&(other.at, other.sequence))
     }
 }
 
@@ -82,16 +82,16 @@ mod tests {
 
     #[test]
     fn what_is_due_at_one_moment_happens_in_the_order_of_putting_down() {
-        let mut agenda = Agenda::default();
+        let mut queue = EventQueue::default();
         let at = Duration::from_millis;
-        agenda.put(at(2), "c");
-        agenda.put(at(1), "a");
-        agenda.put(at(1), "b");
+        queue.schedule(at(2), "c");
+        queue.schedule(at(1), "a");
+        queue.schedule(at(1), "b");
 
-        let due: Vec<_> = std::iter::from_fn(|| agenda.take_due(at(1)))
-            .map(|(_, what)| what)
+        let due: Vec<_> = std::iter::from_fn(|| queue.pop_due(at(1)))
+            .map(|(_, event)| event)
             .collect();
         assert_eq!(due, ["a", "b"]);
-        assert_eq!(agenda.next_at(), Some(at(2)));
+        assert_eq!(queue.next_at(), Some(at(2)));
     }
 }

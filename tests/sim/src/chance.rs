@@ -8,15 +8,15 @@ use host::{Entropy, SeededEntropy};
 
 /// A stream of random numbers.
 #[derive(Debug)]
-pub struct Chance(SeededEntropy);
+pub struct Rng(SeededEntropy);
 
-impl Chance {
+impl Rng {
     /// The stream of a seed for one concern, such as `network`.
     #[must_use]
-    pub fn of(seed: u64, concern: &str) -> Self {
+    pub fn new(seed: u64, stream: &str) -> Self {
         let mut hash = crate::digest::Digest::default();
-        hash.note(&seed.to_le_bytes());
-        hash.note(concern.as_bytes());
+        hash.update(&seed.to_le_bytes());
+        hash.update(stream.as_bytes());
         Self(SeededEntropy::new(hash.value()))
     }
 
@@ -31,7 +31,7 @@ impl Chance {
     }
 
     /// A duration from `from` to `to`, in steps of a microsecond.
-    pub fn span(&mut self, from: Duration, to: Duration) -> Duration {
+    pub fn duration(&mut self, from: Duration, to: Duration) -> Duration {
         let micros = |duration: Duration| u64::try_from(duration.as_micros()).unwrap_or(u64::MAX / 2);
         Duration::from_micros(self.between(micros(from), micros(to)))
     }
@@ -45,18 +45,18 @@ impl Chance {
     ///
     /// # Panics
     /// If there is none.
-    pub fn pick<'a, T>(&mut self, of: &'a [T]) -> &'a T {
-        let at = usize::try_from(self.0.below(of.len() as u64)).expect("it is below a length");
-        &of[at]
+    pub fn pick<'a, T>(&mut self, items: &'a [T]) -> &'a T {
+        let index = usize::try_from(self.0.below(items.len() as u64)).expect("it is below a length");
+        &items[index]
     }
 
     /// Any 64 bits.
-    pub fn bits(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         self.0.next_u64()
     }
 
     /// Any 128 bits.
-    pub fn wide_bits(&mut self) -> u128 {
+    pub fn next_u128(&mut self) -> u128 {
         u128::from(self.0.next_u64()) << 64 | u128::from(self.0.next_u64())
     }
 }

@@ -21,15 +21,15 @@ use metadata::dump::{SnapshotHeader, snapshot_records};
 use metadata::image::Image;
 use metadata::replay::ReplayOutcome;
 
-use crate::fact::{Fact, Grant};
+use crate::fact::{Grant, Observation};
 use crate::marks::Mark;
-use crate::message::{Ask, CallKey, NodeId, Purpose, StreamKey, Told, Word};
-use crate::node::{At, Exit, Input, Output, Process, QuorumTold, StreamEnd};
+use crate::message::{CallKey, NodeId, NodeRequest, NodeResponse, StreamKey, StreamMessage, StreamPurpose};
+use crate::node::{Exit, Input, Output, Process, QuorumEvent, SimTime, StreamEnd};
 
 /// How often followers are told that all is well.
-const PROGRESS: Duration = Duration::from_millis(250);
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 /// Records in one piece of a snapshot.
-const PIECE_RECORDS: usize = 20;
+const CHUNK_RECORDS: usize = 20;
 
 /// Where the answer of a command goes.
 enum Origin {
@@ -76,7 +76,7 @@ impl Controller {
             next_command: 0,
             next_stream: 0,
             next_tick: now + Duration::from_millis(TICK_INTERVAL_MS),
-            next_progress: now + PROGRESS,
+            next_progress: now + PROGRESS_INTERVAL,
             term: Term(0),
             applied: position,
         }
@@ -97,21 +97,21 @@ impl Controller {
         self.applied
     }
 
-    fn moment(&self, world: Duration) -> Moment {
-        Moment::from_start(world.saturating_sub(self.started))
+    fn moment(&self, elapsed: Duration) -> Moment {
+        Moment::from_start(elapsed.saturating_sub(self.started))
     }
 
-    fn step(&mut self, at: At, event: Event, out: &mut Vec<Output>) {
+    fn step(&mut self, at: SimTime, event: Event, out: &mut Vec<Output>) {
         let now = Now {
-            at: self.moment(at.world),
+            at: self.moment(at.elapsed),
             wall_time_ms: at.wall_ms,
         };
         for effect in self.driver.step(now, event) {
-            self.carry_out(at, effect, out);
+            self.apply_effect(at, effect, out);
         }
     }
 
-    fn carry_out(&mut self, at: At, effect: Effect, out: &mut Vec<Output>) {
+    fn apply_effect(&mut self, at: SimTime, effect: Effect, out: &mut Vec<Output>) {
         match effect {
             Effect::Propose {
                 term,
@@ -121,7 +121,7 @@ impl Controller {
             Effect::Reply { id, result, .. } => self.reply(at, id, result, out),
             Effect::Publish(publication) => self.publish(at, publication, out),
             Effect::Activated { term } => {
-                out.push(Output::Fact(Fact::Activated {
+                out.push(Output::Observe(Observation::Activated {
                     controller: self.id,
                     term,
                     applied: self.image().next_offset,
@@ -131,63 +131,65 @@ impl Controller {
                 out.push(Output::Mark(Mark::ControllerDeposed));
                 self.end_sessions(at, out);
             }
-            Effect::BrokerFenced(lapse) => out.extend([
+            Effect::BrokerFenced(expired) => out.extend([
                 Output::Mark(Mark::BrokerFenced),
-                Output::Fact(Fact::GivenUp(lapse)),
+                Output::Observe(Observation::BrokerFenced(expired)),
             ]),
-            Effect::UncleanElectionCommitted(survey) => {
-                out.push(Output::Fact(Fact::ElectedUncleanly(survey)))
+            Effect::UncleanElectionCommitted(election) => {
+                out.push(Output::Observe(Observation::UncleanElection(election)))
             }
             Effect::DecisionFailed { command, message } => {
                 self.alarm(format!("deciding {command:?} failed: {message}"), out);
             }
-            Effect::Quarantined(why) => self.alarm(format!("quarantined: {why}"), out),
+            Effect::Quarantined(reason) => self.alarm(format!("quarantined: {reason}"), out),
         }
     }
 
-    fn alarm(&self, what: String, out: &mut Vec<Output>) {
-        out.push(Output::Fact(Fact::Alarm {
+    fn alarm(&self, message: String, out: &mut Vec<Output>) {
+        out.push(Output::Observe(Observation::Alarm {
             by: format!("controller {}", self.id),
-            what,
+            message,
         }));
     }
 
-    fn reply(&mut self, at: At, id: CommandId, result: Result<Reply, Refusal>, out: &mut Vec<Output>) {
+    fn reply(&mut self, at: SimTime, id: CommandId, result: Result<Reply, Refusal>, out: &mut Vec<Output>) {
         if let Ok(reply) = &result {
-            out.extend(granted(reply).into_iter().map(|what| {
-                Output::Fact(Fact::Granted {
+            out.extend(grants(reply).into_iter().map(|message| {
+                Output::Observe(Observation::Granted {
                     controller: self.id,
-                    what,
+                    grant: message,
                     image: Arc::clone(self.image()),
                 })
             }));
         }
         match self.origins.remove(&id) {
             None => {}
-            Some(Origin::Call(call)) => out.push(Output::Answer(call, Told::Command(Box::new(result)))),
+            Some(Origin::Call(call)) => {
+                out.push(Output::Response(call, NodeResponse::Command(Box::new(result))))
+            }
             Some(Origin::Session(stream)) if self.sessions.contains_key(&stream) => {
-                let word = match result {
-                    Ok(Reply::Registered { epoch }) => Word::Registered(epoch),
-                    Ok(Reply::Heartbeat(standing)) => Word::HeartbeatAnswered(standing),
+                let msg = match result {
+                    Ok(Reply::Registered { epoch }) => StreamMessage::Registered(epoch),
+                    Ok(Reply::Heartbeat(status)) => StreamMessage::HeartbeatResponse(status),
                     Ok(other) => unreachable!("a session is never answered {other:?}"),
-                    Err(refusal) => Word::Refused(Box::new(refusal), self.active_hint(at)),
+                    Err(refusal) => StreamMessage::Refused(Box::new(refusal), self.active_hint(at)),
                 };
-                out.push(Output::Say(stream, word));
+                out.push(Output::Send(stream, msg));
             }
             Some(Origin::Session(_)) => {}
         }
     }
 
     /// Who is active, as this node knows: the leader of the quorum, unless that is a node that is not active.
-    fn active_hint(&self, at: At) -> Option<ControllerId> {
+    fn active_hint(&self, at: SimTime) -> Option<ControllerId> {
         at.leader
             .filter(|leader| *leader != self.id || self.driver.active_term().is_some())
     }
 
-    fn end_sessions(&mut self, at: At, out: &mut Vec<Output>) {
+    fn end_sessions(&mut self, at: SimTime, out: &mut Vec<Output>) {
         let active = self.active_hint(at);
         for (key, (stream, _)) in std::mem::take(&mut self.sessions) {
-            out.push(Output::Say(key, Word::Moved(active)));
+            out.push(Output::Send(key, StreamMessage::ActiveMoved(active)));
             out.push(Output::Close(key));
             self.step(
                 at,
@@ -200,7 +202,7 @@ impl Controller {
         }
     }
 
-    fn publish(&mut self, at: At, publication: Publication, out: &mut Vec<Output>) {
+    fn publish(&mut self, at: SimTime, publication: Publication, out: &mut Vec<Output>) {
         self.applied = publication.position.0;
         let Some(published) = publication.batch else {
             return;
@@ -210,7 +212,7 @@ impl Controller {
                 let size_bytes = published.bytes.len();
                 self.feed
                     .push(published.batch, size_bytes, Arc::clone(&publication.image));
-                out.push(Output::Fact(Fact::Committed {
+                out.push(Output::Observe(Observation::Committed {
                     controller: self.id,
                     image: publication.image,
                 }));
@@ -220,21 +222,21 @@ impl Controller {
         }
     }
 
-    fn feed_all(&mut self, at: At, out: &mut Vec<Output>) {
+    fn feed_all(&mut self, at: SimTime, out: &mut Vec<Output>) {
         let keys: Vec<StreamKey> = self.followers.keys().copied().collect();
         keys.into_iter().for_each(|key| self.feed_one(at, key, out));
     }
 
     /// Gives a follower everything that there is for it.
-    fn feed_one(&mut self, _at: At, key: StreamKey, out: &mut Vec<Output>) {
+    fn feed_one(&mut self, _at: SimTime, key: StreamKey, out: &mut Vec<Output>) {
         while let Some(follower) = self.followers.get_mut(&key) {
             match follower.next_item(&self.feed) {
                 FeedItem::Nothing => return,
                 FeedItem::Batches(batches) => {
-                    let words = batches.into_iter().map(Word::Batch);
-                    out.extend(words.map(|word| Output::Say(key, word)));
+                    let messages = batches.into_iter().map(StreamMessage::Batch);
+                    out.extend(messages.map(|message| Output::Send(key, message)));
                 }
-                FeedItem::Snapshot(image) => say_snapshot(key, &image, out),
+                FeedItem::Snapshot(image) => send_snapshot(key, &image, out),
                 FeedItem::Resubscribe => {
                     self.followers.remove(&key);
                     out.push(Output::Close(key));
@@ -243,19 +245,19 @@ impl Controller {
         }
     }
 
-    fn progress(&mut self, at: At, out: &mut Vec<Output>) {
+    fn send_progress(&mut self, at: SimTime, out: &mut Vec<Output>) {
         let active = self.active_hint(at);
         for (key, follower) in &self.followers {
-            let word = Word::Progress {
+            let message = StreamMessage::Progress {
                 committed_end: follower.position().next_offset,
                 term: self.term,
                 active,
             };
-            out.push(Output::Say(*key, word));
+            out.push(Output::Send(*key, message));
         }
     }
 
-    fn command(&mut self, at: At, origin: Origin, command: Command, out: &mut Vec<Output>) {
+    fn submit(&mut self, at: SimTime, origin: Origin, command: Command, out: &mut Vec<Output>) {
         let id = CommandId(self.next_command);
         self.next_command += 1;
         let stream = match &origin {
@@ -265,7 +267,7 @@ impl Controller {
         self.origins.insert(id, origin);
         let event = Event::Command {
             id,
-            arrived: self.moment(at.world),
+            arrived: self.moment(at.elapsed),
             stream,
             provenance: Provenance {
                 actor: "User:sim".to_owned(),
@@ -277,14 +279,20 @@ impl Controller {
         self.step(at, event, out);
     }
 
-    fn opened(&mut self, at: At, key: StreamKey, purpose: Purpose, out: &mut Vec<Output>) {
+    fn on_stream_opened(
+        &mut self,
+        at: SimTime,
+        key: StreamKey,
+        purpose: StreamPurpose,
+        out: &mut Vec<Output>,
+    ) {
         match purpose {
-            Purpose::Session => {
+            StreamPurpose::Session => {
                 let stream = StreamId(self.next_stream);
                 self.next_stream += 1;
                 self.sessions.insert(key, (stream, self.driver.active_term()));
             }
-            Purpose::Follow {
+            StreamPurpose::Metadata {
                 next_offset,
                 last_term,
             } => {
@@ -298,40 +306,40 @@ impl Controller {
                     false => Lineage::Same,
                 };
                 self.followers.insert(key, follower);
-                out.push(Output::Say(key, Word::Hello(lineage)));
+                out.push(Output::Send(key, StreamMessage::Hello(lineage)));
                 self.feed_one(at, key, out);
             }
-            Purpose::Client => out.push(Output::Close(key)),
+            StreamPurpose::Client => out.push(Output::Close(key)),
         }
     }
 
-    fn heard(&mut self, at: At, key: StreamKey, word: Word, out: &mut Vec<Output>) {
-        match word {
-            Word::Register(registration) => {
-                self.command(
+    fn on_message(&mut self, at: SimTime, key: StreamKey, message: StreamMessage, out: &mut Vec<Output>) {
+        match message {
+            StreamMessage::Register(registration) => {
+                self.submit(
                     at,
                     Origin::Session(key),
                     Command::RegisterBroker(*registration),
                     out,
                 );
             }
-            Word::Heartbeat(heartbeat) => {
-                self.command(at, Origin::Session(key), Command::Heartbeat(heartbeat), out);
+            StreamMessage::Heartbeat(heartbeat) => {
+                self.submit(at, Origin::Session(key), Command::Heartbeat(heartbeat), out);
             }
-            Word::Goodbye => self.session_ended(at, key, DriverStreamEnd::Goodbye, out),
+            StreamMessage::Goodbye => self.on_session_ended(at, key, DriverStreamEnd::Goodbye, out),
             other => unreachable!("a broker never says {other:?}"),
         }
     }
 
-    fn session_ended(&mut self, at: At, key: StreamKey, end: DriverStreamEnd, out: &mut Vec<Output>) {
+    fn on_session_ended(&mut self, at: SimTime, key: StreamKey, end: DriverStreamEnd, out: &mut Vec<Output>) {
         if let Some((stream, _)) = self.sessions.remove(&key) {
             self.step(at, Event::StreamClosed { stream, end }, out);
         }
     }
 
-    fn quorum(&mut self, at: At, told: QuorumTold, out: &mut Vec<Output>) {
-        match told {
-            QuorumTold::Led(term, end) => {
+    fn on_quorum_event(&mut self, at: SimTime, quorum_event: QuorumEvent, out: &mut Vec<Output>) {
+        match quorum_event {
+            QuorumEvent::Elected(term, end) => {
                 self.term = self.term.max(term);
                 self.step(
                     at,
@@ -342,18 +350,18 @@ impl Controller {
                     out,
                 );
             }
-            QuorumTold::Acknowledged(term, moment) => {
+            QuorumEvent::Acknowledged(term, moment) => {
                 let event = Event::QuorumAcknowledged {
                     term,
                     at: self.moment(moment),
                 };
                 self.step(at, event, out);
             }
-            QuorumTold::Lost => self.step(at, Event::LeadershipLost, out),
-            QuorumTold::Refused(term, base_offset) => {
+            QuorumEvent::LeadershipLost => self.step(at, Event::LeadershipLost, out),
+            QuorumEvent::Refused(term, base_offset) => {
                 self.step(at, Event::ProposalRejected { term, base_offset }, out);
             }
-            QuorumTold::Committed(position, term, entry) => {
+            QuorumEvent::Committed(position, term, entry) => {
                 self.term = self.term.max(term);
                 self.step(
                     at,
@@ -370,17 +378,17 @@ impl Controller {
 }
 
 /// What a reply says yes to.
-fn granted(reply: &Reply) -> Vec<Grant> {
+fn grants(reply: &Reply) -> Vec<Grant> {
     match reply {
         Reply::Registered { epoch } => vec![Grant::Registration(*epoch)],
         Reply::TopicsCreated(topics) => {
-            let made = topics.iter().filter_map(|topic| topic.result.as_ref().ok());
-            made.map(|made| Grant::Topic(made.topic)).collect()
+            let created = topics.iter().filter_map(|topic| topic.result.as_ref().ok());
+            created.map(|created| Grant::Topic(created.topic)).collect()
         }
         Reply::PartitionsAltered(outcomes) => {
             let granted = outcomes.iter().filter_map(|outcome| {
-                let standing = outcome.result.as_ref().ok()?;
-                Some(Grant::InSync(outcome.partition, standing.epoch))
+                let status = outcome.result.as_ref().ok()?;
+                Some(Grant::Isr(outcome.partition, status.epoch))
             });
             granted.collect()
         }
@@ -388,61 +396,61 @@ fn granted(reply: &Reply) -> Vec<Grant> {
     }
 }
 
-fn say_snapshot(key: StreamKey, image: &Image, out: &mut Vec<Output>) {
-    out.push(Output::Mark(Mark::SnapshotFollowed));
+fn send_snapshot(key: StreamKey, image: &Image, out: &mut Vec<Output>) {
+    out.push(Output::Mark(Mark::SnapshotSent));
     let records: Vec<_> = snapshot_records(image).collect();
     let header = image.snapshot_header();
-    let mut pieces: Vec<Vec<_>> = records.chunks(PIECE_RECORDS).map(<[_]>::to_vec).collect();
-    if pieces.is_empty() {
-        pieces.push(Vec::new());
+    let mut chunks: Vec<Vec<_>> = records.chunks(CHUNK_RECORDS).map(<[_]>::to_vec).collect();
+    if chunks.is_empty() {
+        chunks.push(Vec::new());
     }
-    let last = pieces.len() - 1;
-    for (at, records) in pieces.into_iter().enumerate() {
-        let place = if at == last {
+    let last = chunks.len() - 1;
+    for (at, records) in chunks.into_iter().enumerate() {
+        let position = if at == last {
             ChunkPosition::Last
         } else {
             ChunkPosition::Intermediate
         };
-        out.push(Output::Say(
+        out.push(Output::Send(
             key,
-            Word::Snapshot(Box::new(SnapshotChunk {
+            StreamMessage::Snapshot(Box::new(SnapshotChunk {
                 header,
                 records,
-                position: place,
+                position,
             })),
         ));
     }
 }
 
 impl Process for Controller {
-    fn take(&mut self, at: At, input: Input) -> Vec<Output> {
+    fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
         let mut out = Vec::new();
         match input {
-            Input::StreamOpened(key, _, purpose) => self.opened(at, key, purpose, &mut out),
-            Input::Heard(key, word) => self.heard(at, key, word, &mut out),
+            Input::StreamOpened(key, _, purpose) => self.on_stream_opened(at, key, purpose, &mut out),
+            Input::Message(key, message) => self.on_message(at, key, message, &mut out),
             Input::StreamClosed(key, end) => {
                 self.followers.remove(&key);
                 let end = match end {
                     StreamEnd::Closed | StreamEnd::Broken => DriverStreamEnd::Broken,
                 };
-                self.session_ended(at, key, end, &mut out);
+                self.on_session_ended(at, key, end, &mut out);
             }
-            Input::Asked(call, Ask::Command(command)) => {
-                self.command(at, Origin::Call(call), *command, &mut out);
+            Input::Request(call, NodeRequest::Command(command)) => {
+                self.submit(at, Origin::Call(call), *command, &mut out);
             }
-            Input::Quorum(told) => self.quorum(at, told, &mut out),
+            Input::Quorum(quorum_event) => self.on_quorum_event(at, quorum_event, &mut out),
             Input::Tick => {
-                if self.next_tick <= at.world {
-                    self.next_tick = at.world + Duration::from_millis(TICK_INTERVAL_MS);
+                if self.next_tick <= at.elapsed {
+                    self.next_tick = at.elapsed + Duration::from_millis(TICK_INTERVAL_MS);
                     self.step(at, Event::Tick, &mut out);
                 }
-                if self.next_progress <= at.world {
-                    self.next_progress = at.world + PROGRESS;
-                    self.progress(at, &mut out);
+                if self.next_progress <= at.elapsed {
+                    self.next_progress = at.elapsed + PROGRESS_INTERVAL;
+                    self.send_progress(at, &mut out);
                 }
             }
             Input::Stop => out.push(Output::Exit(Exit::Stopped("asked to".to_owned()))),
-            Input::StreamReady(_) | Input::Answered(..) | Input::Asked(..) | Input::Wish(_) => {}
+            Input::StreamReady(_) | Input::Response(..) | Input::Request(..) | Input::Client(_) => {}
         }
         out
     }

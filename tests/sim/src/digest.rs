@@ -14,7 +14,7 @@ impl Default for Digest {
 
 impl Digest {
     /// Takes in some bytes.
-    pub fn note(&mut self, bytes: &[u8]) {
+    pub fn update(&mut self, bytes: &[u8]) {
         for byte in bytes {
             self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
         }

@@ -61,7 +61,7 @@ pub struct KeyedBatch {
     /// The last offset that it has had.
     pub last: Offset,
     /// Whether it says when its tombstones may go.
-    pub has_horizon: bool,
+    pub has_delete_horizon: bool,
     /// Those that it still has.
     pub records: Vec<KeyedRecord>,
 }
@@ -87,7 +87,7 @@ pub struct TransactionName {
 impl TransactionName {
     /// Reads what `Display` writes.
     #[must_use]
-    pub fn of(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (client, number) = text.split_once('#')?;
         Some(Self {
             client: client.parse().ok()?,
@@ -119,18 +119,18 @@ pub enum Grant {
     /// A topic.
     Topic(TopicId),
     /// An in-sync set, as of this state of the partition.
-    InSync(PartitionId, PartitionEpoch),
+    Isr(PartitionId, PartitionEpoch),
 }
 
 /// Something that happened.
 #[derive(Clone, Debug)]
-pub enum Fact {
+pub enum Observation {
     /// The active controller fences a broker that has not asked for it.
-    GivenUp(ExpiredSession),
+    BrokerFenced(ExpiredSession),
     /// The active controller has committed an unclean election.
-    ElectedUncleanly(UncleanElection),
+    UncleanElection(UncleanElection),
     /// What the logs held that it chose among.
-    Weighed {
+    ElectionCandidates {
         /// Of which.
         partition: PartitionId,
         /// Who was elected.
@@ -159,7 +159,7 @@ pub enum Fact {
         /// Which.
         controller: ControllerId,
         /// To what.
-        what: Grant,
+        grant: Grant,
         /// What it has committed by then.
         image: Arc<Image>,
     },
@@ -191,7 +191,7 @@ pub enum Fact {
         log_end: Offset,
     },
     /// A broker began to lead.
-    LeadershipBegan {
+    BecameLeader {
         /// Which process.
         by: Incarnation,
         /// Which partition.
@@ -213,7 +213,7 @@ pub enum Fact {
         end: Offset,
     },
     /// A replica's watermark moved.
-    WatermarkMoved {
+    HighWatermarkMoved {
         /// Which process.
         by: Incarnation,
         /// Which partition.
@@ -221,10 +221,10 @@ pub enum Fact {
         /// To where.
         to: Offset,
         /// Confirmed members of the in-sync set and the effective minimum, at a leader.
-        in_sync: Option<(usize, usize)>,
+        isr: Option<(usize, usize)>,
     },
     /// Batches that lie below a replica's watermark.
-    Below {
+    CommittedBatches {
         /// Which process.
         by: Incarnation,
         /// Which partition.
@@ -233,7 +233,7 @@ pub enum Fact {
         batches: Vec<StoredBatch>,
     },
     /// The same of a compacted log, record by record.
-    Keyed {
+    CommittedKeyed {
         /// Which process.
         by: Incarnation,
         /// Which partition.
@@ -242,7 +242,7 @@ pub enum Fact {
         batches: Vec<KeyedBatch>,
     },
     /// All that a compacted log holds: when it was opened, after each replacement of segments, and in the end.
-    Kept {
+    CompactedLog {
         /// Which process.
         by: Incarnation,
         /// Which partition.
@@ -253,7 +253,7 @@ pub enum Fact {
         batches: Vec<KeyedBatch>,
     },
     /// A disk damaged a record.
-    Rotted {
+    BitRot {
         /// Whose.
         broker: BrokerId,
     },
@@ -263,7 +263,7 @@ pub enum Fact {
         broker: BrokerId,
     },
     /// A batch whose checksum does not fit lies below a replica's watermark, or in what a coordinator read.
-    Damaged {
+    CorruptBatch {
         /// Which process.
         by: Incarnation,
         /// Which partition.
@@ -277,11 +277,11 @@ pub enum Fact {
         broker: BrokerId,
     },
     /// A broker uses a log directory no more.
-    DirectoryGivenUp {
+    LogDirOffline {
         /// Which process.
         by: Incarnation,
         /// What it was told.
-        why: String,
+        reason: String,
     },
     /// Below a replica's watermark no batch can be read.
     Unreadable {
@@ -299,7 +299,7 @@ pub enum Fact {
         /// For which partition.
         partition: PartitionId,
         /// Batches of its that were sent before and have no outcome.
-        open_before: usize,
+        in_flight_before: usize,
     },
     /// A follower cut its log.
     Truncated {
@@ -326,7 +326,7 @@ pub enum Fact {
         /// Where in the log of the coordinator's partition.
         at: Offset,
         /// Of what.
-        of: OffsetKey,
+        key: OffsetKey,
         /// The name of the commit, which no other one has.
         commit: String,
     },
@@ -337,23 +337,23 @@ pub enum Fact {
         /// Under which leadership of its partition.
         epoch: LeaderEpoch,
         /// Of what.
-        of: OffsetKey,
+        key: OffsetKey,
         /// The name of the commit.
         commit: String,
     },
     /// A coordinator told what is committed.
-    OffsetTold {
+    OffsetFetched {
         /// Which process.
         by: Incarnation,
         /// Under which leadership of its partition.
         epoch: LeaderEpoch,
         /// Of what.
-        of: OffsetKey,
+        key: OffsetKey,
         /// The name of the commit; nothing if nothing is committed.
         commit: Option<String>,
     },
     /// A producer has all of a transaction acknowledged, and is about to commit it.
-    CommitAsked {
+    CommitRequested {
         /// Which.
         name: TransactionName,
         /// What it wrote.
@@ -385,12 +385,12 @@ pub enum Fact {
         name: Option<TransactionName>,
     },
     /// Nobody writes any more, and it has read all that there is.
-    ReadToTheEnd {
+    ReadToEnd {
         /// Which client.
         reader: u32,
     },
     /// A client was answered out of the order of its requests.
-    AnsweredOutOfOrder {
+    ResponseOutOfOrder {
         /// By whom.
         by: Incarnation,
         /// The answer that came.
@@ -399,7 +399,7 @@ pub enum Fact {
         before: u64,
     },
     /// A request was begun before one ahead of it was answered, and one of the two is no Produce.
-    StartedBeforeItsTurn {
+    StartedOutOfOrder {
         /// By whom.
         by: Incarnation,
         /// The request that was begun.
@@ -408,7 +408,7 @@ pub enum Fact {
         before: u64,
     },
     /// A leader wants a broker in the in-sync set.
-    Joining {
+    IsrExpansion {
         /// Which process.
         by: Incarnation,
         /// Which partition.
@@ -418,7 +418,7 @@ pub enum Fact {
         /// Where its log ends, as far as the leader knows.
         log_end: Option<Offset>,
         /// The leader's watermark.
-        watermark: Offset,
+        high_watermark: Offset,
         /// Where the leadership began.
         epoch_start: Offset,
     },
@@ -427,7 +427,7 @@ pub enum Fact {
         /// Who.
         by: String,
         /// What.
-        what: String,
+        message: String,
     },
     /// Everything has healed and had its time.
     Converged {
@@ -440,10 +440,10 @@ pub enum Fact {
     },
 }
 
-impl Fact {
+impl Observation {
     /// Takes the fact into a digest.
-    pub fn note(&self, digest: &mut Digest) {
-        let number = |digest: &mut Digest, number: i64| digest.note(&number.to_le_bytes());
+    pub fn update_digest(&self, digest: &mut Digest) {
+        let number = |digest: &mut Digest, number: i64| digest.update(&number.to_le_bytes());
         match self {
             Self::Committed { controller, image } => {
                 number(digest, i64::from(controller.0));
@@ -453,31 +453,35 @@ impl Fact {
                 number(digest, i64::from(by.broker.0));
                 number(digest, image.next_offset.0);
             }
-            Self::Granted { controller, what, .. } => {
-                digest.note(format!("{controller} {what:?}").as_bytes());
+            Self::Granted {
+                controller,
+                grant: what,
+                ..
+            } => {
+                digest.update(format!("{controller} {what:?}").as_bytes());
             }
-            Self::Below { batches, .. } => {
+            Self::CommittedBatches { batches, .. } => {
                 batches
                     .iter()
                     .for_each(|batch| number(digest, i64::from(batch.crc)));
             }
-            Self::Keyed { batches, .. } | Self::Kept { batches, .. } => {
+            Self::CommittedKeyed { batches, .. } | Self::CompactedLog { batches, .. } => {
                 let records = batches.iter().flat_map(|batch| &batch.records);
                 records.for_each(|record| number(digest, record.offset.0));
             }
             Self::Converged { image, .. } => number(digest, image.next_offset.0),
-            small => digest.note(format!("{small:?}").as_bytes()),
+            small => digest.update(format!("{small:?}").as_bytes()),
         }
     }
 
     /// In a few words, if it belongs into a story.
     #[must_use]
-    pub fn told(&self) -> Option<String> {
+    pub fn trace_line(&self) -> Option<String> {
         Some(match self {
             Self::Activated { controller, term, .. } => {
                 format!("controller {controller} is active in term {term}")
             }
-            Self::LeadershipBegan {
+            Self::BecameLeader {
                 by,
                 partition,
                 epoch,
@@ -488,9 +492,11 @@ impl Fact {
             Self::Truncated { by, partition, to } => {
                 format!("{by:?} cut partition {} back to {to}", partition.index)
             }
-            Self::GivenUp(lapse) => format!("broker {} is given up: {}", lapse.broker, lapse.evidence()),
-            Self::ElectedUncleanly(survey) => survey.to_string(),
-            Self::Alarm { by, what } => format!("{by} calls for help: {what}"),
+            Self::BrokerFenced(expired) => {
+                format!("broker {} is given up: {}", expired.broker, expired.evidence())
+            }
+            Self::UncleanElection(election) => election.to_string(),
+            Self::Alarm { by, message: what } => format!("{by} calls for help: {what}"),
             _ => return None,
         })
     }

@@ -8,13 +8,13 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::marks::Marks;
-use crate::plan::Limits;
-use crate::run::{Outcome, command, run};
-use crate::world::{Tally, Violation};
+use crate::marks::Coverage;
+use crate::plan::Constraints;
+use crate::run::{RunOutcome, replay_command, run};
+use crate::world::{RunStats, Violation};
 
 /// A run that does less than this proves too little; the median one must do it.
-pub const MEDIAN_MIN: Least = Least {
+pub const MEDIAN_MIN: MinActivity = MinActivity {
     events: 2_000,
     faults: 3,
     acknowledged: 100,
@@ -22,7 +22,7 @@ pub const MEDIAN_MIN: Least = Least {
 
 /// The least that the median run must do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Least {
+pub struct MinActivity {
     /// Things that happened.
     pub events: u64,
     /// Faults that were done.
@@ -33,7 +33,7 @@ pub struct Least {
 
 /// Which seeds to run, and how.
 #[derive(Clone, Debug)]
-pub struct Order {
+pub struct SearchConfig {
     /// The first one; the others follow it.
     pub first: u64,
     /// How many at most.
@@ -43,18 +43,18 @@ pub struct Order {
     /// How many at a time.
     pub jobs: usize,
     /// What is held fixed.
-    pub limits: Limits,
+    pub limits: Constraints,
 }
 
 /// What came of it.
 #[derive(Clone, Debug, Default)]
-pub struct Hunt {
+pub struct SeedSearch {
     /// Each seed and what its run was like, by seed.
-    pub runs: Vec<(u64, Tally)>,
+    pub runs: Vec<(u64, RunStats)>,
     /// Rare branches that were reached, all runs together.
-    pub marks: Marks,
+    pub coverage: Coverage,
     /// How long it took.
-    pub took: Duration,
+    pub elapsed: Duration,
     /// The runs that failed, ordered by seed.
     pub failures: Vec<Failure>,
 }
@@ -72,10 +72,14 @@ pub struct Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Violation { what, how, .. } = &self.violation;
+        let Violation {
+            property: name,
+            details,
+            ..
+        } = &self.violation;
         write!(
             f,
-            "seed {} BROKEN: {what}: {how}\n  replay: {}",
+            "seed {} BROKEN: {name}: {details}\n  replay: {}",
             self.seed, self.replay
         )
     }
@@ -83,77 +87,77 @@ impl fmt::Display for Failure {
 
 /// Runs every seed of the order.
 #[must_use]
-pub fn hunt(order: &Order) -> Hunt {
-    hunt_with(
-        order,
-        |seed| run(seed, &order.limits),
+pub fn search_seeds(config: &SearchConfig) -> SeedSearch {
+    search_seeds_with(
+        config,
+        |seed| run(seed, &config.limits),
         |_| ControlFlow::Continue(()),
     )
 }
 
-/// As [`hunt`], with `run_seed` for each seed. `progress` sees the results after each run, and may end the search.
+/// As [`search_seeds`], with `run_seed` for each seed. `progress` sees the results after each run, and may end the search.
 #[must_use]
-pub fn hunt_with(
-    order: &Order,
-    run_seed: impl Fn(u64) -> Outcome + Sync,
-    progress: impl Fn(&Hunt) -> ControlFlow<()> + Sync,
-) -> Hunt {
-    let begun = Instant::now();
-    let (next, found) = (AtomicU64::new(0), Mutex::new(Hunt::default()));
+pub fn search_seeds_with(
+    config: &SearchConfig,
+    run_seed: impl Fn(u64) -> RunOutcome + Sync,
+    progress: impl Fn(&SeedSearch) -> ControlFlow<()> + Sync,
+) -> SeedSearch {
+    let started = Instant::now();
+    let (next, results) = (AtomicU64::new(0), Mutex::new(SeedSearch::default()));
     let work = || {
         loop {
-            let is_late = order.until.is_some_and(|until| until <= Instant::now());
+            let is_late = config.until.is_some_and(|until| until <= Instant::now());
             let number = next.fetch_add(1, Ordering::Relaxed);
-            if is_late || order.count <= number {
+            if is_late || config.count <= number {
                 return;
             }
-            let seed = order.first + number;
+            let seed = config.first + number;
             let outcome = run_seed(seed);
-            let mut found = found.lock().expect("a run that panics is an outcome");
-            found.marks.add(&outcome.marks);
-            found.runs.push((seed, outcome.tally.clone()));
+            let mut results = results.lock().expect("a run that panics is an outcome");
+            results.coverage.merge(&outcome.coverage);
+            results.runs.push((seed, outcome.stats.clone()));
             if let Some(violation) = outcome.violation {
-                let replay = command(seed, &order.limits);
-                found.failures.push(Failure {
+                let replay = replay_command(seed, &config.limits);
+                results.failures.push(Failure {
                     seed,
                     violation,
                     replay,
                 });
             }
-            if progress(&found).is_break() {
+            if progress(&results).is_break() {
                 return;
             }
         }
     };
     std::thread::scope(|scope| {
-        (1..order.jobs).for_each(|_| drop(scope.spawn(work)));
+        (1..config.jobs).for_each(|_| drop(scope.spawn(work)));
         work();
     });
-    let mut hunt = found.into_inner().expect("a run that panics is an outcome");
-    hunt.runs.sort_by_key(|(seed, _)| *seed);
-    hunt.failures.sort_by_key(|failure| failure.seed);
-    hunt.took = begun.elapsed();
-    hunt
+    let mut search = results.into_inner().expect("a run that panics is an outcome");
+    search.runs.sort_by_key(|(seed, _)| *seed);
+    search.failures.sort_by_key(|failure| failure.seed);
+    search.elapsed = started.elapsed();
+    search
 }
 
-impl Hunt {
+impl SeedSearch {
     /// Events of all runs together.
     #[must_use]
     pub fn events(&self) -> u64 {
-        self.runs.iter().map(|(_, tally)| tally.events).sum()
+        self.runs.iter().map(|(_, stats)| stats.events).sum()
     }
 
     /// Events in a second.
     #[must_use]
     pub fn events_per_second(&self) -> u64 {
-        let per_second = u128::from(self.events()) * 1000 / self.took.as_millis().max(1);
+        let per_second = u128::from(self.events()) * 1000 / self.elapsed.as_millis().max(1);
         u64::try_from(per_second).unwrap_or(u64::MAX)
     }
 
     /// The value that a percentage of the runs does not exceed; zero without runs.
     #[must_use]
-    pub fn percentile(&self, percent: usize, of: impl Fn(&Tally) -> u64) -> u64 {
-        let mut values: Vec<u64> = self.runs.iter().map(|(_, tally)| of(tally)).collect();
+    pub fn percentile(&self, percent: usize, metric: impl Fn(&RunStats) -> u64) -> u64 {
+        let mut values: Vec<u64> = self.runs.iter().map(|(_, stats)| metric(stats)).collect();
         values.sort_unstable();
         values
             .get(values.len() * percent / 100)
@@ -164,9 +168,9 @@ impl Hunt {
 
     /// What the runs were like, a line each: events, faults, acknowledged records.
     #[must_use]
-    pub fn told(&self) -> Vec<String> {
-        let line = |name: &str, of: fn(&Tally) -> u64| {
-            let (quarter, median) = (self.percentile(25, of), self.percentile(50, of));
+    pub fn summary(&self) -> Vec<String> {
+        let line = |name: &str, metric: fn(&RunStats) -> u64| {
+            let (quarter, median) = (self.percentile(25, metric), self.percentile(50, metric));
             format!("{name}: {quarter} at 25 %, {median} median")
         };
         vec![
@@ -174,11 +178,11 @@ impl Hunt {
                 "{} seeds, {} events in {:.1} s, {}/s",
                 self.runs.len(),
                 self.events(),
-                self.took.as_secs_f64(),
+                self.elapsed.as_secs_f64(),
                 self.events_per_second()
             ),
-            line("events", |tally| tally.events),
-            line("faults", |tally| tally.faults),
+            line("events", |stats| stats.events),
+            line("faults", |stats| stats.faults),
             line("acknowledged records", acknowledged),
         ]
     }
@@ -187,16 +191,16 @@ impl Hunt {
     ///
     /// # Errors
     /// What the median run did too little of.
-    pub fn proves_enough(&self) -> Result<(), String> {
-        let figures = [
+    pub fn check_activity(&self) -> Result<(), String> {
+        let measurements = [
             (
                 "events",
-                self.percentile(50, |tally| tally.events),
+                self.percentile(50, |stats| stats.events),
                 MEDIAN_MIN.events,
             ),
             (
                 "faults",
-                self.percentile(50, |tally| tally.faults),
+                self.percentile(50, |stats| stats.faults),
                 MEDIAN_MIN.faults,
             ),
             (
@@ -205,77 +209,83 @@ impl Hunt {
                 MEDIAN_MIN.acknowledged,
             ),
         ];
-        match figures.iter().find(|(_, got, least)| got < least) {
-            Some((what, got, least)) => Err(format!("the median run has {got} {what}, {least} are needed")),
+        match measurements.iter().find(|(_, got, minimum)| got < minimum) {
+            Some((name, got, minimum)) => {
+                Err(format!("the median run has {got} {name}, {minimum} are needed"))
+            }
             None => Ok(()),
         }
     }
 }
 
-fn acknowledged(tally: &Tally) -> u64 {
-    u64::try_from(tally.acknowledged).unwrap_or(u64::MAX)
+fn acknowledged(stats: &RunStats) -> u64 {
+    u64::try_from(stats.acknowledged).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn of(events: &[u64]) -> Hunt {
-        let tally = |events| Tally {
+    fn search_with_events(events: &[u64]) -> SeedSearch {
+        let stats = |events| RunStats {
             events,
             faults: 5,
             acknowledged: 200,
             hash: 0,
         };
-        Hunt {
-            runs: (0..).zip(events.iter().map(|events| tally(*events))).collect(),
-            ..Hunt::default()
+        SeedSearch {
+            runs: (0..).zip(events.iter().map(|events| stats(*events))).collect(),
+            ..SeedSearch::default()
         }
     }
 
     #[test]
     fn the_median_decides_whether_enough_was_proved() {
-        assert_eq!(of(&[1, 2, 2_000, 5_000]).proves_enough(), Ok(()));
-        assert!(of(&[1, 2, 1_999, 5_000]).proves_enough().is_err());
-        assert!(of(&[]).proves_enough().is_err());
+        assert_eq!(search_with_events(&[1, 2, 2_000, 5_000]).check_activity(), Ok(()));
+        assert!(
+            search_with_events(&[1, 2, 1_999, 5_000])
+                .check_activity()
+                .is_err()
+        );
+        assert!(search_with_events(&[]).check_activity().is_err());
     }
 
-    fn four_short_runs() -> Order {
-        Order {
+    fn four_short_runs() -> SearchConfig {
+        SearchConfig {
             first: 1,
             count: 4,
             until: None,
             jobs: 2,
-            limits: Limits {
+            limits: Constraints {
                 safety_max: Some(Duration::from_millis(100)),
-                ..Limits::default()
+                ..Constraints::default()
             },
         }
     }
 
     #[test]
     fn jobs_share_the_seeds_and_each_is_run_once() {
-        let hunt = hunt(&four_short_runs());
-        let seeds: Vec<u64> = hunt.runs.iter().map(|(seed, _)| *seed).collect();
+        let search = search_seeds(&four_short_runs());
+        let seeds: Vec<u64> = search.runs.iter().map(|(seed, _)| *seed).collect();
         assert_eq!(seeds, [1, 2, 3, 4]);
     }
 
     #[test]
     fn the_search_continues_after_a_failure_and_lists_each_with_its_replay_command() {
-        let order = four_short_runs();
-        let odd_seeds_fail = |seed: u64| Outcome {
+        let config = four_short_runs();
+        let odd_seeds_fail = |seed: u64| RunOutcome {
             violation: (seed % 2 == 1).then(|| Violation {
                 at: Duration::ZERO,
-                what: "even seeds".to_owned(),
-                how: "this one is odd".to_owned(),
+                property: "even seeds".to_owned(),
+                details: "this one is odd".to_owned(),
             }),
-            ..run(seed, &order.limits)
+            ..run(seed, &config.limits)
         };
 
-        let hunt = hunt_with(&order, odd_seeds_fail, |_| ControlFlow::Continue(()));
+        let search = search_seeds_with(&config, odd_seeds_fail, |_| ControlFlow::Continue(()));
 
-        let listed: Vec<String> = hunt.failures.iter().map(ToString::to_string).collect();
-        assert_eq!(hunt.runs.len(), 4);
+        let listed: Vec<String> = search.failures.iter().map(ToString::to_string).collect();
+        assert_eq!(search.runs.len(), 4);
         assert_eq!(
             listed,
             [

@@ -37,7 +37,7 @@ marks! {
     /// A controller began from a snapshot.
     SnapshotInstalled = "snapshot_installed",
     /// A broker was given a snapshot of the metadata.
-    SnapshotFollowed = "snapshot_followed",
+    SnapshotSent = "snapshot_followed",
     /// A broker was fenced.
     BrokerFenced = "broker_fenced",
     /// An in-sync set shrank.
@@ -51,7 +51,7 @@ marks! {
     /// A follower cut off records.
     RecordsTruncated = "records_truncated",
     /// A follower began its log anew at its leader's start.
-    LogBegunAnew = "log_begun_anew",
+    LogFullyTruncated = "log_begun_anew",
     /// A restarted broker's log had lost its tail.
     TailLost = "tail_lost",
     /// A partition had no leader.
@@ -63,7 +63,7 @@ marks! {
     /// A batch was refused as too few replicas were in sync.
     NotEnoughReplicas = "not_enough_replicas",
     /// A producer's wait ended because the leadership moved.
-    WaitEndedByMove = "wait_ended_by_move",
+    WaitEndedByLeaderChange = "wait_ended_by_move",
     /// A follower's fetch was refused because of its epoch.
     EpochRefused = "epoch_refused",
     /// The disk was full for an append.
@@ -71,9 +71,9 @@ marks! {
     /// A segment was rolled.
     SegmentRolled = "segment_rolled",
     /// A broker stopped in order, released by the controller.
-    CleanStop = "clean_stop",
+    CleanShutdown = "clean_stop",
     /// A replica was elected from the eligible ones outside of the in-sync set.
-    ElectedFromEligible = "elected_from_eligible",
+    ElectedFromElr = "elected_from_eligible",
     /// A connection held a request back behind another.
     PipelineHeld = "pipeline_held",
     /// A topic was deleted.
@@ -83,13 +83,13 @@ marks! {
     /// A broker was given a whole new disk.
     DiskWiped = "disk_wiped",
     /// A consumer was given a batch whose checksum does not fit, and refused it.
-    RotRefusedByConsumer = "rot_refused_by_consumer",
+    CorruptionRejectedByConsumer = "rot_refused_by_consumer",
     /// A follower was given one, and refused it.
-    RotRefusedByFollower = "rot_refused_by_follower",
+    CorruptionRejectedByFollower = "rot_refused_by_follower",
     /// Recovery cut a log off at a damaged batch.
-    RotCutOff = "rot_cut_off",
+    CorruptionTruncated = "rot_cut_off",
     /// A topic's `min.insync.replicas` was changed while it was used.
-    MinInSyncAltered = "min_in_sync_altered",
+    MinIsrAltered = "min_in_sync_altered",
     /// What is configured for a log was changed while it was used.
     LogConfigured = "log_configured",
     /// A committed offset was read back from another broker than the one that had written it.
@@ -109,11 +109,11 @@ marks! {
     /// A cleaning came to its end.
     LogCleaned = "log_cleaned",
     /// A broker ended where its cleaner was about to make a file or write to it.
-    EndedAtCleanersWrite = "ended_at_cleaners_write",
+    CrashAtCleanerWrite = "ended_at_cleaners_write",
     /// Where it was about to sync.
-    EndedAtCleanersSync = "ended_at_cleaners_sync",
+    CrashAtCleanerSync = "ended_at_cleaners_sync",
     /// Where it was about to rename or remove a file.
-    EndedAtCleanersRename = "ended_at_cleaners_rename",
+    CrashAtCleanerRename = "ended_at_cleaners_rename",
     /// A transaction was aborted because it was open for too long.
     TransactionTimedOut = "transaction_timed_out",
     /// A transactional producer was told that it cannot go on.
@@ -121,9 +121,9 @@ marks! {
     /// A coordinator did not vouch for a partition.
     NotInTransaction = "not_in_transaction",
     /// A marker was not known to be written.
-    MarkerSentAgain = "marker_sent_again",
+    MarkerRetried = "marker_sent_again",
     /// A reader of what is committed was sent an aborted record, and told so.
-    AbortedPassedOver = "aborted_passed_over",
+    AbortedSkipped = "aborted_passed_over",
     /// It was told that an open transaction may change an offset.
     OffsetUnstable = "offset_unstable",
     /// An unclean election passed over a replica for one with a better log.
@@ -135,20 +135,20 @@ marks! {
     /// Something was written that only the newer release reads.
     NewRecordWritten = "new_record_written",
     /// A broker was given up because witnesses found its port closed.
-    GivenUpForClosedPort = "given_up_for_closed_port",
+    FencedForClosedPort = "given_up_for_closed_port",
     /// Because it answered neither them nor the controller.
-    GivenUpForSilence = "given_up_for_silence",
+    FencedAsUnresponsive = "given_up_for_silence",
     /// One that served was cut off from the controller until its session lapsed.
-    CutOffUntilTimeout = "cut_off_until_timeout",
+    IsolatedUntilTimeout = "cut_off_until_timeout",
 }
 
 /// How often each was reached.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Marks(BTreeMap<Mark, u64>);
+pub struct Coverage(BTreeMap<Mark, u64>);
 
-impl Marks {
+impl Coverage {
     /// One was reached.
-    pub fn reached(&mut self, mark: Mark) {
+    pub fn hit(&mut self, mark: Mark) {
         *self.0.entry(mark).or_default() += 1;
     }
 
@@ -159,7 +159,7 @@ impl Marks {
     }
 
     /// Adds what another run reached.
-    pub fn add(&mut self, other: &Self) {
+    pub fn merge(&mut self, other: &Self) {
         for (mark, count) in &other.0 {
             *self.0.entry(*mark).or_default() += count;
         }

@@ -61,18 +61,18 @@ pub struct StreamKey {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CallKey {
     /// Who asks.
-    pub asker: NodeId,
+    pub caller: NodeId,
     /// Its number among the asker's.
     pub number: u64,
 }
 
 /// What a stream is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Purpose {
+pub enum StreamPurpose {
     /// A broker's session with a controller.
     Session,
     /// A broker follows the metadata from here.
-    Follow {
+    Metadata {
         /// Wanted next.
         next_offset: MetadataOffset,
         /// Term of the last batch held.
@@ -84,7 +84,7 @@ pub enum Purpose {
 
 /// A word on a stream.
 #[derive(Clone, Debug)]
-pub enum Word {
+pub enum StreamMessage {
     /// Broker to controller.
     Register(Box<RegisterBroker>),
     /// Broker to controller.
@@ -94,11 +94,11 @@ pub enum Word {
     /// Controller to broker.
     Registered(BrokerEpoch),
     /// Controller to broker.
-    HeartbeatAnswered(HeartbeatReply),
+    HeartbeatResponse(HeartbeatReply),
     /// Controller to broker, and who is active.
     Refused(Box<Refusal>, Option<ControllerId>),
     /// Controller to broker: it is not active any more.
-    Moved(Option<ControllerId>),
+    ActiveMoved(Option<ControllerId>),
     /// Controller to broker: the first word of following.
     Hello(Lineage),
     /// Controller to broker.
@@ -117,21 +117,21 @@ pub enum Word {
     /// Client to broker.
     Request(ClientRequest),
     /// Broker to client, in the order of the requests.
-    Answer(u64, ClientAnswer),
+    Response(u64, ResponseBody),
 }
 
 /// What a client asks of a broker.
 #[derive(Clone, Debug)]
 pub struct ClientRequest {
     /// Its correlation id.
-    pub number: u64,
+    pub correlation_id: u64,
     /// What.
-    pub what: ClientAsk,
+    pub body: RequestBody,
 }
 
 /// What a client asks of a broker.
 #[derive(Clone, Debug)]
-pub enum ClientAsk {
+pub enum RequestBody {
     /// Append one batch, acks=all.
     Produce {
         /// Where.
@@ -139,7 +139,7 @@ pub enum ClientAsk {
         /// One batch.
         batch: Bytes,
         /// In whose transaction; its sequence is 0 then.
-        writer: Option<Writer>,
+        writer: Option<TxnIdentity>,
     },
     /// Read as a consumer.
     Fetch {
@@ -153,24 +153,24 @@ pub enum ClientAsk {
         isolation: IsolationLevel,
     },
     /// Where do the partitions of the plain topics live?
-    Locate,
+    Metadata,
     /// And those of the others?
-    LocateOfTransactions,
+    TxnMetadata,
     /// A producer id.
-    ProducerId,
+    InitProducerId,
     /// Who coordinates this group?
-    Coordinator(String),
+    FindCoordinator(String),
     /// Something for the coordinator of a group.
-    Group(String, Box<GroupAsk>),
+    Group(String, Box<GroupRequest>),
     /// Something for the coordinator of a transactional id.
     Transaction(transaction::Request),
     /// Commit an offset in a transaction.
-    Stage(Box<Stage>),
+    TxnOffsetCommit(Box<TxnOffsetCommit>),
 }
 
 /// Who writes in a transaction.
 #[derive(Clone, Debug)]
-pub struct Writer {
+pub struct TxnIdentity {
     /// Its transactional id.
     pub id: TransactionalId,
     /// Its id and epoch.
@@ -181,9 +181,9 @@ pub struct Writer {
 
 /// An offset that is committed in a transaction.
 #[derive(Clone, Debug)]
-pub struct Stage {
+pub struct TxnOffsetCommit {
     /// By whom.
-    pub writer: Writer,
+    pub writer: TxnIdentity,
     /// For which group.
     pub group: String,
     /// Of which partition of the ledger.
@@ -194,7 +194,7 @@ pub struct Stage {
 
 /// What a member asks of its group's coordinator.
 #[derive(Clone, Debug)]
-pub enum GroupAsk {
+pub enum GroupRequest {
     /// To join; the broker adds a text that no other newcomer gets.
     Join(Box<JoinGroup>),
     /// Something else, as the coordinator takes it.
@@ -214,17 +214,17 @@ pub enum GroupAsk {
 
 /// A broker's answer to a client.
 #[derive(Clone, Debug)]
-pub enum ClientAnswer {
+pub enum ResponseBody {
     /// To a produce.
-    Produced(Result<Offset, ClientError>),
+    Produce(Result<Offset, ClientError>),
     /// To a fetch.
-    Fetched(Result<Fetched, ClientError>),
+    Fetch(Result<FetchedData, ClientError>),
     /// Every partition there is, and how new the metadata is that says so.
-    Located(MetadataOffset, BTreeMap<PartitionId, Place>),
+    Metadata(MetadataOffset, BTreeMap<PartitionId, PartitionInfo>),
     /// To a producer id.
     ProducerId(Option<ProducerId>),
     /// Who coordinates a group, if anybody.
-    Coordinator(Option<BrokerId>),
+    FindCoordinator(Option<BrokerId>),
     /// Of a group's coordinator, except for offsets; or why a coordinator gives no answer.
     Group(Result<Reply, CoordinatorUnavailable>),
     /// Of a transaction's coordinator.
@@ -235,7 +235,7 @@ pub enum ClientAnswer {
 
 /// Where a partition is, as a broker's metadata says.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct PartitionInfo {
     /// The name of its topic.
     pub topic: String,
     /// Who leads, if anybody.
@@ -248,13 +248,13 @@ pub struct Place {
 
 /// What a consumer got.
 #[derive(Clone, Debug)]
-pub struct Fetched {
+pub struct FetchedData {
     /// Whole batches.
     pub batches: Bytes,
     /// The aborted transactions among them, for who reads what is committed.
     pub aborted: Vec<AbortedTransaction>,
     /// The watermark.
-    pub watermark: HighWatermark,
+    pub high_watermark: HighWatermark,
 }
 
 /// Why a client did not get what it asked for.
@@ -263,22 +263,22 @@ pub enum ClientError {
     /// Ask the leader, or again.
     NotLeader,
     /// The epoch given is over, or not known yet: ask for metadata.
-    OtherEpoch,
+    LeaderEpochMismatch,
     /// Not enough replicas in sync, or the like: again later. Nothing was written.
-    TryAgain(&'static str),
+    Retriable(&'static str),
     /// The outcome is unknown to the broker: it is written, but not replicated yet.
-    MayBeWritten,
+    OutcomeUnknown,
     /// A sequence is missing before this one.
     OutOfOrderSequence,
     /// The offset lies outside of the log.
-    OutOfRange,
+    OffsetOutOfRange,
     /// It will never be taken.
     Refused(String),
 }
 
 /// A question of one node to another.
 #[derive(Clone, Debug)]
-pub enum Ask {
+pub enum NodeRequest {
     /// To a controller, through its command queue.
     Command(Box<Command>),
     /// A follower fetches.
@@ -297,39 +297,39 @@ pub enum Ask {
     /// A leader wants a partition in a transaction.
     Verify(TransactionalId, AddPartitions),
     /// A coordinator wants a marker written.
-    Mark(TxnMarker, TopicPartition),
+    WriteMarker(TxnMarker, TopicPartition),
     /// A witness wants any answer.
-    AnybodyThere,
+    Probe,
 }
 
 /// The answer.
 #[derive(Clone, Debug)]
-pub enum Told {
+pub enum NodeResponse {
     /// Of a controller.
     Command(Box<Result<command::Reply, Refusal>>),
     /// Of a leader, to a follower's fetch.
-    Fetch(BTreeMap<PartitionId, FollowerAnswer>),
+    Fetch(BTreeMap<PartitionId, FollowerResponse>),
     /// Of a leader.
     LogEnd(Option<LogEnd>),
     /// Of a leader.
     LogStart(Option<LogStart>),
     /// Of a transaction's coordinator, if it is here and serves.
-    Verified(Option<transaction::Reply>),
+    Verify(Option<transaction::Reply>),
     /// Of a leader, for a marker.
-    Marked(Result<(), WriteError>),
+    WriteMarker(Result<(), WriteError>),
     /// To a witness: whether the port is open.
-    There(bool),
+    Probe(bool),
 }
 
 /// A leader's answer to a follower, for one partition.
 #[derive(Clone, Debug)]
-pub enum FollowerAnswer {
+pub enum FollowerResponse {
     /// Records, perhaps none.
     Records {
         /// Whole batches.
         batches: Bytes,
         /// The leader's watermark.
-        watermark: HighWatermark,
+        high_watermark: HighWatermark,
         /// The leader's log start.
         log_start: LogStart,
     },

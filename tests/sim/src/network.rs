@@ -5,12 +5,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::message::NodeId;
 
 /// How links behave while no fault is on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Weather {
+pub struct LinkProfile {
     /// Least delay.
     pub delay_min: Duration,
     /// Usual largest delay.
@@ -20,85 +20,87 @@ pub struct Weather {
     /// Of a thousand questions or answers so many are lost.
     pub lost_per_mille: u64,
     /// Of a thousand questions so many arrive twice.
-    pub repeated_per_mille: u64,
+    pub duplicated_per_mille: u64,
 }
 
-impl Weather {
+impl LinkProfile {
     /// Nothing is lost, late or repeated.
-    pub const FAIR: Self = Self {
+    pub const RELIABLE: Self = Self {
         delay_min: Duration::from_micros(100),
         delay_max: Duration::from_millis(1),
         slow_per_mille: 0,
         lost_per_mille: 0,
-        repeated_per_mille: 0,
+        duplicated_per_mille: 0,
     };
 }
 
 /// All links.
 #[derive(Debug)]
 pub struct Network {
-    chance: Chance,
+    rng: Rng,
     /// The present behaviour.
-    pub weather: Weather,
-    cut: BTreeSet<(NodeId, NodeId)>,
+    pub link_profile: LinkProfile,
+    block: BTreeSet<(NodeId, NodeId)>,
 }
 
 impl Network {
     /// Links that work.
     #[must_use]
-    pub fn new(chance: Chance, weather: Weather) -> Self {
+    pub fn new(rng: Rng, link_profile: LinkProfile) -> Self {
         Self {
-            chance,
-            weather,
-            cut: BTreeSet::new(),
+            rng,
+            link_profile,
+            block: BTreeSet::new(),
         }
     }
 
     /// Nothing goes from the one to the other from now on.
-    pub fn cut(&mut self, from: NodeId, to: NodeId) {
-        self.cut.insert((from, to));
+    pub fn block(&mut self, from: NodeId, to: NodeId) {
+        self.block.insert((from, to));
     }
 
     /// Everything goes from the one to the other again.
-    pub fn mend(&mut self, from: NodeId, to: NodeId) {
-        self.cut.remove(&(from, to));
+    pub fn unblock(&mut self, from: NodeId, to: NodeId) {
+        self.block.remove(&(from, to));
     }
 
     /// Everything goes everywhere again.
-    pub fn mend_all(&mut self) {
-        self.cut.clear();
+    pub fn unblock_all(&mut self) {
+        self.block.clear();
     }
 
     /// Whether a message from the one can reach the other.
     #[must_use]
-    pub fn reaches(&self, from: NodeId, to: NodeId) -> bool {
-        !self.cut.contains(&(from, to))
+    pub fn can_reach(&self, from: NodeId, to: NodeId) -> bool {
+        !self.block.contains(&(from, to))
     }
 
     /// Whether both can talk: what a connection needs.
     #[must_use]
-    pub fn connects(&self, one: NodeId, other: NodeId) -> bool {
-        self.reaches(one, other) && self.reaches(other, one)
+    pub fn is_connected(&self, one: NodeId, other: NodeId) -> bool {
+        self.can_reach(one, other) && self.can_reach(other, one)
     }
 
     /// How long a message takes.
     pub fn delay(&mut self) -> Duration {
-        let weather = self.weather;
-        if self.chance.per_mille(weather.slow_per_mille) {
-            return self.chance.span(weather.delay_max * 5, weather.delay_max * 60);
+        let link_profile = self.link_profile;
+        if self.rng.per_mille(link_profile.slow_per_mille) {
+            return self
+                .rng
+                .duration(link_profile.delay_max * 5, link_profile.delay_max * 60);
         }
-        self.chance.span(weather.delay_min, weather.delay_max)
+        self.rng.duration(link_profile.delay_min, link_profile.delay_max)
     }
 
     /// The moments, from now, at which copies of a message arrive: none if it is lost.
-    pub fn copies(&mut self, from: NodeId, to: NodeId) -> Vec<Duration> {
-        if !self.reaches(from, to) || self.chance.per_mille(self.weather.lost_per_mille) {
+    pub fn delivery_delays(&mut self, from: NodeId, to: NodeId) -> Vec<Duration> {
+        if !self.can_reach(from, to) || self.rng.per_mille(self.link_profile.lost_per_mille) {
             return Vec::new();
         }
-        let mut copies = vec![self.delay()];
-        if self.chance.per_mille(self.weather.repeated_per_mille) {
-            copies.push(self.delay() * 3);
+        let mut delays = vec![self.delay()];
+        if self.rng.per_mille(self.link_profile.duplicated_per_mille) {
+            delays.push(self.delay() * 3);
         }
-        copies
+        delays
     }
 }

@@ -8,15 +8,15 @@ use bytes::Bytes;
 use controller_core::driver::event::Entry;
 use ids::{ControllerId, MetadataOffset, Term};
 
-use crate::fact::Fact;
+use crate::fact::Observation;
 use crate::marks::Mark;
-use crate::message::{Ask, CallKey, NodeId, Purpose, StreamKey, Told, Word};
+use crate::message::{CallKey, NodeId, NodeRequest, NodeResponse, StreamKey, StreamMessage, StreamPurpose};
 
 /// The moment of an input, as a process may know it.
 #[derive(Clone, Copy, Debug)]
-pub struct At {
+pub struct SimTime {
     /// Virtual time of the world. Processes turn it into their own clock.
-    pub world: Duration,
+    pub elapsed: Duration,
     /// The node's wall clock, in milliseconds since 1970; it may jump.
     pub wall_ms: i64,
     /// Who leads the quorum, as far as this node heard.
@@ -36,31 +36,31 @@ pub enum StreamEnd {
 #[derive(Debug)]
 pub enum Input {
     /// Somebody opened a stream to it.
-    StreamOpened(StreamKey, NodeId, Purpose),
+    StreamOpened(StreamKey, NodeId, StreamPurpose),
     /// The stream that it wanted is open.
     StreamReady(StreamKey),
     /// A word on a stream.
-    Heard(StreamKey, Word),
+    Message(StreamKey, StreamMessage),
     /// A stream ended.
     StreamClosed(StreamKey, StreamEnd),
     /// A question.
-    Asked(CallKey, Ask),
+    Request(CallKey, NodeRequest),
     /// An answer; none if the question or the answer was lost.
-    Answered(CallKey, Option<Told>),
+    Response(CallKey, Option<NodeResponse>),
     /// The quorum tells a controller something.
-    Quorum(QuorumTold),
+    Quorum(QuorumEvent),
     /// A timer that it asked for.
     Tick,
     /// The process is asked to stop in order.
     Stop,
     /// An operator or client wish of the plan.
-    Wish(Wish),
+    Client(ClientCommand),
 }
 
 impl Input {
     /// A driver that was busy hears of its quorum and looks at the time before anybody has read its sockets.
     #[must_use]
-    pub fn turn_at_a_busy_driver(&self) -> u8 {
+    pub fn busy_driver_priority(&self) -> u8 {
         match self {
             Self::Quorum(_) => 0,
             Self::Tick => 1,
@@ -71,13 +71,13 @@ impl Input {
 
 /// What a controller's own quorum member tells it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum QuorumTold {
+pub enum QuorumEvent {
     /// It leads.
-    Led(Term, u64),
+    Elected(Term, u64),
     /// A majority acknowledged what was sent at that moment of the world.
     Acknowledged(Term, Duration),
     /// It leads no more.
-    Lost,
+    LeadershipLost,
     /// An entry is committed.
     Committed(u64, Term, Entry),
     /// A proposal will never be in the log.
@@ -86,7 +86,7 @@ pub enum QuorumTold {
 
 /// Something that the plan wants of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wish {
+pub enum ClientCommand {
     /// Produce and read no more; settle what is open.
     Settle,
     /// Read everything from the beginning.
@@ -99,19 +99,19 @@ pub enum Wish {
 #[derive(Debug)]
 pub enum Output {
     /// Open a stream.
-    Open(StreamKey, NodeId, Purpose),
+    Open(StreamKey, NodeId, StreamPurpose),
     /// Say a word on a stream.
-    Say(StreamKey, Word),
+    Send(StreamKey, StreamMessage),
     /// Close a stream, behind the words said before.
     Close(StreamKey),
     /// Ask somebody; the answer is given up after the last.
-    Ask(CallKey, NodeId, Ask, Duration),
+    Request(CallKey, NodeId, NodeRequest, Duration),
     /// Answer a question.
-    Answer(CallKey, Told),
+    Response(CallKey, NodeResponse),
     /// Append to the replicated log.
     Propose(Term, MetadataOffset, Bytes),
     /// Something that judges must know.
-    Fact(Fact),
+    Observe(Observation),
     /// A rare branch was reached.
     Mark(Mark),
     /// The process ends.
@@ -130,7 +130,7 @@ pub enum Exit {
 /// A process.
 pub trait Process {
     /// Takes in one input.
-    fn take(&mut self, at: At, input: Input) -> Vec<Output>;
+    fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output>;
 
     /// The moment of the world at which it wants a tick.
     fn next_tick(&self) -> Option<Duration>;

@@ -9,9 +9,9 @@ use broker_core::transaction::TransactionVersion;
 use controller_core::feed;
 use partition_log::{CleanerLimits, OffsetMapSize};
 
-use crate::chance::Chance;
-use crate::client::{Habits, Manners};
-use crate::network::Weather;
+use crate::chance::Rng;
+use crate::client::{MemberConfig, TxnProducerConfig};
+use crate::network::LinkProfile;
 
 /// A kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,7 +21,7 @@ pub enum FaultKind {
     /// A machine loses power: what was not synced is gone, or torn.
     PowerLoss,
     /// A broker is asked to stop.
-    CleanStop,
+    CleanShutdown,
     /// A broker comes back with an empty disk.
     Wipe,
     /// A process stands still.
@@ -29,19 +29,19 @@ pub enum FaultKind {
     /// A wall clock jumps.
     ClockJump,
     /// Messages go one way only.
-    CutOneWay,
+    PartitionOneWay,
     /// A node is cut off from all others.
     Isolate,
     /// A broker and the controllers do not hear each other.
-    CutControllers,
+    PartitionControllers,
     /// Two brokers do not hear each other.
-    CutBrokers,
+    PartitionBrokers,
     /// The leader of the quorum hands over.
-    HandOver,
+    TransferLeadership,
     /// The quorum core of the leader is rebuilt in its process.
     RestartInPlace,
     /// The leader of the quorum hears nobody for a moment.
-    LapseLease,
+    ExpireLease,
     /// Proposals are refused for a moment.
     RefuseProposals,
     /// A disk is slow.
@@ -49,7 +49,7 @@ pub enum FaultKind {
     /// A disk is full.
     FullDisk,
     /// All brokers are restarted in order, one after the other.
-    Roll,
+    RollingRestart,
     /// A topic is deleted, and another one created under its name.
     DeleteTopic,
     /// A byte of a record in a log file is another one.
@@ -59,7 +59,7 @@ pub enum FaultKind {
     /// A disk refuses what is written out, and says so once.
     FailedSync,
     /// A disk has room for a little more, and then for nothing.
-    CrampedDisk,
+    NearlyFullDisk,
     /// The disk of one log directory does not answer.
     BrokenDisk,
     /// All brokers are stopped in order at the same moment.
@@ -71,9 +71,9 @@ pub enum FaultKind {
     /// Brokers are rolled to a newer release and back, while its level is finalised, used and lowered.
     Upgrade,
     /// A partition loses its followers and then its leader, and has an unclean election.
-    LoseInSync,
+    LoseIsr,
     /// Two hosts do not hear each other, with the broker and the controller on each.
-    CutHosts,
+    PartitionHosts,
     /// The driver of the active controller stands still, and its quorum does not.
     BusyController,
     /// Half of the brokers are restarted at once.
@@ -85,56 +85,56 @@ impl FaultKind {
     pub const ALL: &[Self] = &[
         Self::Crash,
         Self::PowerLoss,
-        Self::CleanStop,
+        Self::CleanShutdown,
         Self::Wipe,
         Self::Pause,
         Self::ClockJump,
-        Self::CutOneWay,
+        Self::PartitionOneWay,
         Self::Isolate,
-        Self::CutControllers,
-        Self::CutBrokers,
-        Self::HandOver,
+        Self::PartitionControllers,
+        Self::PartitionBrokers,
+        Self::TransferLeadership,
         Self::RestartInPlace,
-        Self::LapseLease,
+        Self::ExpireLease,
         Self::RefuseProposals,
         Self::SlowDisk,
         Self::FullDisk,
-        Self::Roll,
+        Self::RollingRestart,
         Self::DeleteTopic,
         Self::BitRot,
         Self::AlterConfigs,
         Self::FailedSync,
-        Self::CrampedDisk,
+        Self::NearlyFullDisk,
         Self::BrokenDisk,
         Self::StopAll,
         Self::Reassign,
         Self::CleanerCrash,
         Self::Upgrade,
-        Self::LoseInSync,
-        Self::CutHosts,
+        Self::LoseIsr,
+        Self::PartitionHosts,
         Self::BusyController,
         Self::RestartHalf,
     ];
 
     /// Whether it is the wish of an operator; which of these there are is drawn by themselves.
-    fn is_of_operators(self) -> bool {
+    fn is_operator_action(self) -> bool {
         self == Self::DeleteTopic
     }
 
     /// What a plan must not be without, if the kind was drawn later than everything else.
-    fn extra(self) -> Option<Extra> {
+    fn extension(self) -> Option<Extension> {
         match self {
-            Self::BitRot => Some(Extra::BitRot),
-            Self::AlterConfigs => Some(Extra::Configs),
-            Self::FailedSync => Some(Extra::FailedSyncs),
-            Self::CrampedDisk => Some(Extra::CrampedDisks),
-            Self::BrokenDisk => Some(Extra::Directories),
-            Self::StopAll => Some(Extra::StopAll),
-            Self::Reassign => Some(Extra::Reassign),
-            Self::CleanerCrash => Some(Extra::Compaction),
-            Self::Upgrade => Some(Extra::Upgrades),
-            Self::LoseInSync => Some(Extra::Unclean),
-            Self::CutHosts | Self::BusyController | Self::RestartHalf => Some(Extra::Witnesses),
+            Self::BitRot => Some(Extension::BitRot),
+            Self::AlterConfigs => Some(Extension::Configs),
+            Self::FailedSync => Some(Extension::FailedSyncs),
+            Self::NearlyFullDisk => Some(Extension::NearlyFullDisks),
+            Self::BrokenDisk => Some(Extension::Directories),
+            Self::StopAll => Some(Extension::StopAll),
+            Self::Reassign => Some(Extension::Reassign),
+            Self::CleanerCrash => Some(Extension::Compaction),
+            Self::Upgrade => Some(Extension::Upgrades),
+            Self::LoseIsr => Some(Extension::Unclean),
+            Self::PartitionHosts | Self::BusyController | Self::RestartHalf => Some(Extension::Witnesses),
             _ => None,
         }
     }
@@ -145,33 +145,33 @@ impl FaultKind {
         match self {
             Self::Crash => "crash",
             Self::PowerLoss => "power-loss",
-            Self::CleanStop => "clean-stop",
+            Self::CleanShutdown => "clean-stop",
             Self::Wipe => "wipe",
             Self::Pause => "pause",
             Self::ClockJump => "clock-jump",
-            Self::CutOneWay => "cut-one-way",
+            Self::PartitionOneWay => "cut-one-way",
             Self::Isolate => "isolate",
-            Self::CutControllers => "cut-controllers",
-            Self::CutBrokers => "cut-brokers",
-            Self::HandOver => "hand-over",
+            Self::PartitionControllers => "cut-controllers",
+            Self::PartitionBrokers => "cut-brokers",
+            Self::TransferLeadership => "hand-over",
             Self::RestartInPlace => "restart-in-place",
-            Self::LapseLease => "lapse-lease",
+            Self::ExpireLease => "lapse-lease",
             Self::RefuseProposals => "refuse-proposals",
             Self::SlowDisk => "slow-disk",
             Self::FullDisk => "full-disk",
-            Self::Roll => "roll",
+            Self::RollingRestart => "roll",
             Self::DeleteTopic => "delete-topic",
             Self::BitRot => "bit-rot",
             Self::AlterConfigs => "alter-configs",
             Self::FailedSync => "failed-sync",
-            Self::CrampedDisk => "cramped-disk",
+            Self::NearlyFullDisk => "cramped-disk",
             Self::BrokenDisk => "broken-disk",
             Self::StopAll => "stop-all",
             Self::Reassign => "reassign",
             Self::CleanerCrash => "cleaner-crash",
             Self::Upgrade => "upgrade",
-            Self::LoseInSync => "lose-in-sync",
-            Self::CutHosts => "cut-hosts",
+            Self::LoseIsr => "lose-in-sync",
+            Self::PartitionHosts => "cut-hosts",
             Self::BusyController => "busy-controller",
             Self::RestartHalf => "restart-half",
         }
@@ -179,7 +179,7 @@ impl FaultKind {
 
     /// The kind of this name.
     #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|kind| kind.name() == name)
     }
 }
@@ -192,9 +192,9 @@ pub struct Fault {
     /// When.
     pub at: Duration,
     /// For how long.
-    pub lasts: Duration,
+    pub duration: Duration,
     /// Chooses whom it hits, and how.
-    pub dice: u64,
+    pub entropy: u64,
 }
 
 /// How many nodes there are.
@@ -209,7 +209,7 @@ pub struct Topology {
 /// Something that plans drew later than everything else, each from its own stream: without it a seed's history is what it
 /// was before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Extra {
+pub enum Extension {
     /// Consumer groups, and the topic of their coordinators.
     Groups,
     /// Disks that damage what was written.
@@ -219,7 +219,7 @@ pub enum Extra {
     /// Syncs that fail.
     FailedSyncs,
     /// Disks that fill at any moment.
-    CrampedDisks,
+    NearlyFullDisks,
     /// Several log directories, of which one may fail.
     Directories,
     /// All brokers stopped at the same moment.
@@ -238,14 +238,14 @@ pub enum Extra {
     Witnesses,
 }
 
-impl Extra {
+impl Extension {
     /// All of them.
     pub const ALL: &[Self] = &[
         Self::Groups,
         Self::BitRot,
         Self::Configs,
         Self::FailedSyncs,
-        Self::CrampedDisks,
+        Self::NearlyFullDisks,
         Self::Directories,
         Self::StopAll,
         Self::Reassign,
@@ -264,7 +264,7 @@ impl Extra {
             Self::BitRot => "bit-rot",
             Self::Configs => "configs",
             Self::FailedSyncs => "failed-syncs",
-            Self::CrampedDisks => "cramped-disks",
+            Self::NearlyFullDisks => "cramped-disks",
             Self::Directories => "directories",
             Self::StopAll => "stop-all",
             Self::Reassign => "reassign",
@@ -278,47 +278,47 @@ impl Extra {
 
     /// The one of this name.
     #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|extra| extra.name() == name)
     }
 }
 
 /// Consumer groups, and the topic of their coordinators.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Groups {
+pub struct GroupPlan {
     /// Members of each group.
     pub members: Vec<usize>,
     /// `offsets.topic.num.partitions`
     pub partitions: usize,
     /// `offsets.commit.timeout.ms`
-    pub patience: Duration,
+    pub commit_timeout: Duration,
     /// What members do.
-    pub habits: Habits,
+    pub member_config: MemberConfig,
 }
 
 /// Transactional producers, and the topic of their coordinators.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Transactions {
+pub struct TransactionPlan {
     /// Each of them.
-    pub writers: Vec<Manners>,
+    pub producers: Vec<TxnProducerConfig>,
     /// `transaction.state.log.num.partitions`
     pub partitions: usize,
 }
 
 /// How the compacted topics of a run are cleaned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Compaction {
+pub struct CompactionPlan {
     /// Their `segment.bytes`.
     pub segment_bytes: u32,
     /// When they are due.
-    pub rules: partition_log::CompactionConfig,
+    pub policy: partition_log::CompactionConfig,
     /// What a cleaning may take.
     pub limits: CleanerLimits,
 }
 
 /// What the caller holds fixed, against what the seed would draw.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Limits {
+pub struct Constraints {
     /// Only these kinds of faults.
     pub only: Option<Vec<FaultKind>>,
     /// This many nodes.
@@ -328,9 +328,9 @@ pub struct Limits {
     /// The safety phase lasts no longer than this.
     pub safety_max: Option<Duration>,
     /// None of these.
-    pub without: Vec<Extra>,
+    pub without: Vec<Extension>,
     /// A minute of trouble in which no host is lost, instead of the faults of the seed.
-    pub trouble: bool,
+    pub benign_faults: bool,
 }
 
 /// A whole run.
@@ -347,7 +347,7 @@ pub struct Plan {
     /// Replicas of each partition.
     pub replication: usize,
     /// `min.insync.replicas`.
-    pub min_in_sync: usize,
+    pub min_isr: usize,
     /// `flush.messages=1`.
     pub flush_every_batch: bool,
     /// `segment.bytes`.
@@ -365,19 +365,19 @@ pub struct Plan {
     /// Idempotent producers.
     pub idempotent: usize,
     /// Producers without an id.
-    pub plain: usize,
+    pub non_idempotent: usize,
     /// Consumers.
-    pub readers: usize,
+    pub consumers: usize,
     /// Between two batches of a producer.
     pub produce_interval: Duration,
     /// Of a thousand reads so many go to any replica.
-    pub stray_reads_per_mille: u64,
+    pub follower_reads_per_mille: u64,
     /// Consumer groups; most runs have some.
-    pub groups: Option<Groups>,
+    pub groups: Option<GroupPlan>,
     /// Compacted topics; some runs have them.
-    pub compaction: Option<Compaction>,
+    pub compaction: Option<CompactionPlan>,
     /// Transactions; most runs with groups have them.
-    pub transactions: Option<Transactions>,
+    pub transactions: Option<TransactionPlan>,
     /// Whether the brokers begin with an older release.
     pub upgrades: bool,
     /// Whether unclean elections are allowed; few runs do.
@@ -385,9 +385,9 @@ pub struct Plan {
     /// Whether brokers watch each other.
     pub witnesses: bool,
     /// Whether no host is lost, so that no broker that runs may be given up.
-    pub is_trouble: bool,
+    pub has_benign_faults: bool,
     /// How the network behaves.
-    pub weather: Weather,
+    pub link_profile: LinkProfile,
     /// Of a thousand proposals so many are refused out of the blue.
     pub refused_per_mille: u64,
     /// How long the safety phase lasts.
@@ -401,71 +401,71 @@ pub struct Plan {
 impl Plan {
     /// The plan of a seed, within limits.
     #[must_use]
-    pub fn of(seed: u64, limits: &Limits) -> Self {
-        let mut chance = Chance::of(seed, "plan");
-        let drawn = Topology {
-            controllers: *chance.pick(&[1, 3, 3, 3, 5]),
-            brokers: usize::try_from(*chance.pick(&[1_u64, 2, 3, 3, 3, 4, 5, 7])).expect("few"),
+    pub fn generate(seed: u64, limits: &Constraints) -> Self {
+        let mut rng = Rng::new(seed, "plan");
+        let generated = Topology {
+            controllers: *rng.pick(&[1, 3, 3, 3, 5]),
+            brokers: usize::try_from(*rng.pick(&[1_u64, 2, 3, 3, 3, 4, 5, 7])).expect("few"),
         };
-        let topology = limits.topology.unwrap_or(drawn);
+        let topology = limits.topology.unwrap_or(generated);
         let replication = topology.brokers.min(3);
-        let count = |chance: &mut Chance, from, to| usize::try_from(chance.between(from, to)).expect("few");
+        let count = |rng: &mut Rng, from, to| usize::try_from(rng.between(from, to)).expect("few");
         let millis = Duration::from_millis;
         let mut plan = Self {
             seed,
             topology,
-            topics: (0..count(&mut chance, 1, 2))
-                .map(|_| count(&mut chance, 1, 3))
+            topics: (0..count(&mut rng, 1, 2))
+                .map(|_| count(&mut rng, 1, 3))
                 .collect(),
             directories: directories(seed, limits),
             replication,
-            min_in_sync: if replication == 3 {
-                count(&mut chance, 1, 4).clamp(1, 2)
+            min_isr: if replication == 3 {
+                count(&mut rng, 1, 4).clamp(1, 2)
             } else {
                 1
             },
-            flush_every_batch: chance.per_mille(250),
-            segment_bytes: *chance.pick(&[2048, 16 * 1024, 1 << 20]),
-            lag_max: millis(*chance.pick(&[1000, 2000, 5000])),
-            session_timeout: millis(*chance.pick(&[1500, 3000, 9000])),
-            heartbeat_interval: millis(*chance.pick(&[300, 500])),
-            checkpoint_interval: millis(*chance.pick(&[500, 2000, 5000])),
+            flush_every_batch: rng.per_mille(250),
+            segment_bytes: *rng.pick(&[2048, 16 * 1024, 1 << 20]),
+            lag_max: millis(*rng.pick(&[1000, 2000, 5000])),
+            session_timeout: millis(*rng.pick(&[1500, 3000, 9000])),
+            heartbeat_interval: millis(*rng.pick(&[300, 500])),
+            checkpoint_interval: millis(*rng.pick(&[500, 2000, 5000])),
             feed: feed::FeedLimits {
-                tail_bytes_max: *chance.pick(&[500, 5_000, 100_000]),
-                read_bytes_max: *Chance::of(seed, "looks").pick(&[100, 2_000]),
+                tail_bytes_max: *rng.pick(&[500, 5_000, 100_000]),
+                read_bytes_max: *Rng::new(seed, "looks").pick(&[100, 2_000]),
             },
-            idempotent: count(&mut chance, 1, 3),
-            plain: count(&mut chance, 0, 1),
-            readers: count(&mut chance, 1, 2),
-            produce_interval: millis(*chance.pick(&[20, 50, 100])),
-            stray_reads_per_mille: *chance.pick(&[0, 100, 500]),
-            groups: groups(seed).filter(|_| !limits.without.contains(&Extra::Groups)),
+            idempotent: count(&mut rng, 1, 3),
+            non_idempotent: count(&mut rng, 0, 1),
+            consumers: count(&mut rng, 1, 2),
+            produce_interval: millis(*rng.pick(&[20, 50, 100])),
+            follower_reads_per_mille: *rng.pick(&[0, 100, 500]),
+            groups: groups(seed).filter(|_| !limits.without.contains(&Extension::Groups)),
             compaction: compaction(seed, limits),
             transactions: transactions(seed, limits),
-            upgrades: is_played(seed, limits, FaultKind::Upgrade, 150),
+            upgrades: is_enabled(seed, limits, FaultKind::Upgrade, 150),
             unclean: false,
-            witnesses: !limits.without.contains(&Extra::Witnesses),
-            is_trouble: false,
-            weather: weather(&mut chance),
-            refused_per_mille: *chance.pick(&[0, 0, 20, 100]),
-            safety: millis(chance.between(8_000, 20_000)),
+            witnesses: !limits.without.contains(&Extension::Witnesses),
+            has_benign_faults: false,
+            link_profile: link_profile(&mut rng),
+            refused_per_mille: *rng.pick(&[0, 0, 20, 100]),
+            safety: millis(rng.between(8_000, 20_000)),
             converge_max: Duration::from_secs(60),
             faults: Vec::new(),
         };
-        if is_played(seed, limits, FaultKind::LoseInSync, 60) {
+        if is_enabled(seed, limits, FaultKind::LoseIsr, 60) {
             plan.allow_unclean();
         }
-        match limits.trouble {
-            true => plan.draw_trouble(limits),
-            false => plan.draw_faults(seed, limits),
+        match limits.benign_faults {
+            true => plan.generate_benign_faults(limits),
+            false => plan.generate_faults(seed, limits),
         }
-        plan.shortened(limits)
+        plan.restricted(limits)
     }
 
-    fn shortened(mut self, limits: &Limits) -> Self {
+    fn restricted(mut self, limits: &Constraints) -> Self {
         if let Some(kept) = &limits.faults {
             let faults = std::mem::take(&mut self.faults).into_iter().enumerate();
-            let kept = faults.filter(|(place, _)| kept.contains(place));
+            let kept = faults.filter(|(index, _)| kept.contains(index));
             self.faults = kept.map(|(_, fault)| fault).collect();
         }
         self.safety = self.safety.min(limits.safety_max.unwrap_or(Duration::MAX));
@@ -476,21 +476,21 @@ impl Plan {
     fn allow_unclean(&mut self) {
         self.unclean = true;
         (self.groups, self.transactions, self.compaction) = (None, None, None);
-        (self.idempotent, self.plain, self.readers, self.min_in_sync) = (0, 2, 0, 1);
+        (self.idempotent, self.non_idempotent, self.consumers, self.min_isr) = (0, 2, 0, 1);
         (self.lag_max, self.session_timeout) = (Duration::from_secs(1), Duration::from_millis(1500));
     }
 
-    fn draw_faults(&mut self, seed: u64, limits: &Limits) {
-        let mut chance = Chance::of(seed, "faults");
-        let share = chance.between(200, 800);
+    fn generate_faults(&mut self, seed: u64, limits: &Constraints) {
+        let mut rng = Rng::new(seed, "faults");
+        let share = rng.between(200, 800);
         let (operators, others): (Vec<FaultKind>, Vec<FaultKind>) = FaultKind::ALL
             .iter()
             .copied()
-            .filter(|kind| kind.extra().is_none())
-            .partition(|kind| kind.is_of_operators());
-        let mut kinds: Vec<FaultKind> = others.into_iter().filter(|_| chance.per_mille(share)).collect();
-        let mut wishes = Chance::of(seed, "operators");
-        kinds.extend(operators.into_iter().filter(|_| wishes.per_mille(share)));
+            .filter(|kind| kind.extension().is_none())
+            .partition(|kind| kind.is_operator_action());
+        let mut kinds: Vec<FaultKind> = others.into_iter().filter(|_| rng.per_mille(share)).collect();
+        let mut operator_rng = Rng::new(seed, "operators");
+        kinds.extend(operators.into_iter().filter(|_| operator_rng.per_mille(share)));
         if let Some(only) = &limits.only {
             kinds.clone_from(only);
         }
@@ -498,52 +498,52 @@ impl Plan {
             kinds.push(FaultKind::Crash);
         }
         let ms = |duration: Duration| u64::try_from(duration.as_millis()).expect("short");
-        for _ in 0..chance.between(3, 12) {
+        for _ in 0..rng.between(3, 12) {
             self.faults.push(Fault {
-                kind: *chance.pick(&kinds),
-                at: Duration::from_millis(chance.between(2_000, ms(self.safety))),
-                lasts: Duration::from_millis(chance.between(50, 6_000)),
-                dice: chance.bits(),
+                kind: *rng.pick(&kinds),
+                at: Duration::from_millis(rng.between(2_000, ms(self.safety))),
+                duration: Duration::from_millis(rng.between(50, 6_000)),
+                entropy: rng.next_u64(),
             });
         }
         self.faults.sort_by_key(|fault| fault.at);
         if limits.only.is_none() {
-            self.draw_extra_faults(seed, limits);
+            self.generate_extension_faults(seed, limits);
         }
     }
 
     /// Faults of the kinds that were drawn later than everything else, behind the others: their places stay what they were.
-    fn draw_extra_faults(&mut self, seed: u64, limits: &Limits) {
+    fn generate_extension_faults(&mut self, seed: u64, limits: &Constraints) {
         let extras = FaultKind::ALL
             .iter()
-            .filter_map(|kind| Some((*kind, kind.extra()?)))
+            .filter_map(|kind| Some((*kind, kind.extension()?)))
             .filter(|(_, extra)| !limits.without.contains(extra));
         for (kind, _) in extras {
-            let mut chance = Chance::of(seed, kind.name());
-            let is_drawn = match kind {
+            let mut rng = Rng::new(seed, kind.name());
+            let is_selected = match kind {
                 FaultKind::CleanerCrash => self.compaction.is_some(),
                 FaultKind::Upgrade => self.upgrades,
-                FaultKind::LoseInSync => self.unclean,
-                FaultKind::CutHosts | FaultKind::BusyController | FaultKind::RestartHalf => {
-                    chance.per_mille(150)
+                FaultKind::LoseIsr => self.unclean,
+                FaultKind::PartitionHosts | FaultKind::BusyController | FaultKind::RestartHalf => {
+                    rng.per_mille(150)
                 }
-                _ => chance.per_mille(500),
+                _ => rng.per_mille(500),
             };
-            if !is_drawn {
+            if !is_selected {
                 continue;
             }
             let latest = u64::try_from(self.safety.as_millis()).expect("short");
             // Where nothing else is wrong a move is over within milliseconds.
-            let (shortest, longest) = match kind == FaultKind::Reassign && chance.per_mille(500) {
+            let (shortest, longest) = match kind == FaultKind::Reassign && rng.per_mille(500) {
                 true => (5, 40),
                 false => (50, 6_000),
             };
-            for _ in 0..chance.between(1, 2) {
+            for _ in 0..rng.between(1, 2) {
                 self.faults.push(Fault {
                     kind,
-                    at: Duration::from_millis(chance.between(2_000, latest)),
-                    lasts: Duration::from_millis(chance.between(shortest, longest)),
-                    dice: chance.bits(),
+                    at: Duration::from_millis(rng.between(2_000, latest)),
+                    duration: Duration::from_millis(rng.between(shortest, longest)),
+                    entropy: rng.next_u64(),
                 });
             }
         }
@@ -551,7 +551,7 @@ impl Plan {
 
     /// In words, a line or two.
     #[must_use]
-    pub fn told(&self) -> String {
+    pub fn describe(&self) -> String {
         let faults: Vec<String> = self
             .faults
             .iter()
@@ -565,7 +565,7 @@ impl Plan {
             self.directories,
             self.topics,
             self.replication,
-            self.min_in_sync,
+            self.min_isr,
             if self.flush_every_batch {
                 ", synced before the answer"
             } else {
@@ -574,8 +574,8 @@ impl Plan {
             self.compaction.map_or("", |_| ", compacted"),
             self.transactions.as_ref().map_or("", |_| ", transactions"),
             self.idempotent,
-            self.plain,
-            self.readers,
+            self.non_idempotent,
+            self.consumers,
             self.groups
                 .as_ref()
                 .map_or(&[][..], |groups| groups.members.as_slice()),
@@ -586,92 +586,94 @@ impl Plan {
 }
 
 /// Whether a run is one of the few with a kind of fault that shapes all of it.
-fn is_played(seed: u64, limits: &Limits, kind: FaultKind, per_mille: u64) -> bool {
-    let is_allowed = kind.extra().is_some_and(|extra| !limits.without.contains(&extra));
+fn is_enabled(seed: u64, limits: &Constraints, kind: FaultKind, per_mille: u64) -> bool {
+    let is_allowed = kind
+        .extension()
+        .is_some_and(|extra| !limits.without.contains(&extra));
     match &limits.only {
         Some(only) => only.contains(&kind),
-        None => is_allowed && Chance::of(seed, &format!("with {}", kind.name())).per_mille(per_mille),
+        None => is_allowed && Rng::new(seed, &format!("with {}", kind.name())).per_mille(per_mille),
     }
 }
 
-fn directories(seed: u64, limits: &Limits) -> usize {
-    match limits.without.contains(&Extra::Directories) {
+fn directories(seed: u64, limits: &Constraints) -> usize {
+    match limits.without.contains(&Extension::Directories) {
         true => 1,
-        false => usize::try_from(Chance::of(seed, "directories").between(1, 3)).expect("few"),
+        false => usize::try_from(Rng::new(seed, "directories").between(1, 3)).expect("few"),
     }
 }
 
-fn groups(seed: u64) -> Option<Groups> {
-    let mut chance = Chance::of(seed, "groups");
-    let count = |chance: &mut Chance, from, to| usize::try_from(chance.between(from, to)).expect("few");
-    chance.per_mille(700).then(|| Groups {
-        members: (0..count(&mut chance, 1, 2))
-            .map(|_| count(&mut chance, 1, 3))
+fn groups(seed: u64) -> Option<GroupPlan> {
+    let mut rng = Rng::new(seed, "groups");
+    let count = |rng: &mut Rng, from, to| usize::try_from(rng.between(from, to)).expect("few");
+    rng.per_mille(700).then(|| GroupPlan {
+        members: (0..count(&mut rng, 1, 2))
+            .map(|_| count(&mut rng, 1, 3))
             .collect(),
-        partitions: count(&mut chance, 1, 3),
-        patience: Duration::from_millis(*chance.pick(&[300, 1000, 3000])),
-        habits: Habits {
-            session_timeout_ms: *chance.pick(&[1000, 1500, 3000]),
-            commit_interval: Duration::from_millis(*chance.pick(&[50, 100, 300])),
-            restless_per_mille: *chance.pick(&[10, 30, 100]),
+        partitions: count(&mut rng, 1, 3),
+        commit_timeout: Duration::from_millis(*rng.pick(&[300, 1000, 3000])),
+        member_config: MemberConfig {
+            session_timeout_ms: *rng.pick(&[1000, 1500, 3000]),
+            commit_interval: Duration::from_millis(*rng.pick(&[50, 100, 300])),
+            disruption_per_mille: *rng.pick(&[10, 30, 100]),
         },
     })
 }
 
-fn transactions(seed: u64, limits: &Limits) -> Option<Transactions> {
-    let is_wanted = [Extra::Groups, Extra::Transactions]
+fn transactions(seed: u64, limits: &Constraints) -> Option<TransactionPlan> {
+    let is_enabled = [Extension::Groups, Extension::Transactions]
         .iter()
         .all(|extra| !limits.without.contains(extra));
-    let mut chance = Chance::of(seed, "transactions");
-    groups(seed).filter(|_| is_wanted && chance.per_mille(700))?;
-    let count = u32::try_from(chance.between(1, 3)).expect("few");
-    let manners = |id: u32| Manners {
+    let mut rng = Rng::new(seed, "transactions");
+    groups(seed).filter(|_| is_enabled && rng.per_mille(700))?;
+    let count = u32::try_from(rng.between(1, 3)).expect("few");
+    let txn_config = |id: u32| TxnProducerConfig {
         // It may share its id with the one before it.
-        id: id - u32::from(0 < id && chance.per_mille(300)),
-        version: *chance.pick(&[
+        id: id - u32::from(0 < id && rng.per_mille(300)),
+        version: *rng.pick(&[
             TransactionVersion::Zero,
             TransactionVersion::Two,
             TransactionVersion::Two,
         ]),
-        pause: Duration::from_millis(*chance.pick(&[30, 100, 400])),
-        careless_per_mille: *chance.pick(&[30, 100, 200]),
+        pause: Duration::from_millis(*rng.pick(&[30, 100, 400])),
+        early_abort_per_mille: *rng.pick(&[30, 100, 200]),
     };
-    Some(Transactions {
-        writers: (0..count).map(manners).collect(),
-        partitions: *chance.pick(&[1, 2]),
+    Some(TransactionPlan {
+        producers: (0..count).map(txn_config).collect(),
+        partitions: *rng.pick(&[1, 2]),
     })
 }
 
-fn compaction(seed: u64, limits: &Limits) -> Option<Compaction> {
-    let mut chance = Chance::of(seed, "compaction");
-    let is_asked = (limits.only.as_ref()).is_some_and(|only| only.contains(&FaultKind::CleanerCrash));
-    let is_drawn = chance.per_mille(400) && !limits.without.contains(&Extra::Compaction);
-    (is_asked || is_drawn).then(|| Compaction {
-        segment_bytes: *chance.pick(&[1024, 2048]),
-        rules: partition_log::CompactionConfig {
-            min_dirty_ppm: *chance.pick(&[0, 100_000, 500_000]),
+fn compaction(seed: u64, limits: &Constraints) -> Option<CompactionPlan> {
+    let mut rng = Rng::new(seed, "compaction");
+    let is_requested = (limits.only.as_ref()).is_some_and(|only| only.contains(&FaultKind::CleanerCrash));
+    let is_selected = rng.per_mille(400) && !limits.without.contains(&Extension::Compaction);
+    (is_requested || is_selected).then(|| CompactionPlan {
+        segment_bytes: *rng.pick(&[1024, 2048]),
+        policy: partition_log::CompactionConfig {
+            min_dirty_ppm: *rng.pick(&[0, 100_000, 500_000]),
             min_lag_ms: 0,
             // Records are as old as the run, so from then on every look ends the segment that is written.
-            max_lag_ms: *chance.pick(&[None, None, Some(6_000)]),
-            delete_retention_ms: *chance.pick(&[1, 500, 3_000]),
+            max_lag_ms: *rng.pick(&[None, None, Some(6_000)]),
+            delete_retention_ms: *rng.pick(&[1, 500, 3_000]),
         },
         limits: CleanerLimits {
             offset_map: OffsetMapSize {
-                size_bytes: *chance.pick(&[0, 100_000]),
+                size_bytes: *rng.pick(&[0, 100_000]),
                 load_percent: 50,
             },
-            buffer_bytes: *chance.pick(&[200, 4096]),
+            buffer_bytes: *rng.pick(&[200, 4096]),
         },
     })
 }
 
-fn weather(chance: &mut Chance) -> Weather {
-    let rough = chance.per_mille(600);
-    Weather {
+fn link_profile(rng: &mut Rng) -> LinkProfile {
+    let is_lossy = rng.per_mille(600);
+    LinkProfile {
         delay_min: Duration::from_micros(100),
-        delay_max: Duration::from_micros(chance.between(500, 5_000)),
-        slow_per_mille: if rough { chance.between(0, 30) } else { 0 },
-        lost_per_mille: if rough { chance.between(0, 20) } else { 0 },
-        repeated_per_mille: if rough { chance.between(0, 20) } else { 0 },
+        delay_max: Duration::from_micros(rng.between(500, 5_000)),
+        slow_per_mille: if is_lossy { rng.between(0, 30) } else { 0 },
+        lost_per_mille: if is_lossy { rng.between(0, 20) } else { 0 },
+        duplicated_per_mille: if is_lossy { rng.between(0, 20) } else { 0 },
     }
 }

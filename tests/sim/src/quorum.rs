@@ -14,15 +14,15 @@ use bytes::Bytes;
 use controller_core::driver::event::Entry;
 use ids::Term;
 
-use crate::chance::Chance;
-use crate::marks::{Mark, Marks};
+use crate::chance::Rng;
+use crate::marks::{Coverage, Mark};
 
 /// How often leaders reach out, as the shipped configuration has it.
-pub const HEARTBEAT: Duration = Duration::from_millis(50);
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);
 /// Shortest time without a leader before a voter stands for election.
-pub const ELECTION_MIN: Duration = Duration::from_millis(150);
+pub const ELECTION_TIMEOUT_MIN: Duration = Duration::from_millis(150);
 /// Longest.
-pub const ELECTION_MAX: Duration = Duration::from_millis(300);
+pub const ELECTION_TIMEOUT_MAX: Duration = Duration::from_millis(300);
 
 /// One entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,13 +35,13 @@ pub struct LogEntry {
 
 /// What a voter's process learns.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Told {
+pub enum VoterEvent {
     /// It leads this term; its log ends there.
-    Led(Term, u64),
+    Elected(Term, u64),
     /// A majority acknowledged what was sent at that moment of the world.
     Acknowledged(Term, Duration),
     /// It leads no more.
-    Lost,
+    LeadershipLost,
     /// The entry at this position is committed.
     Committed(u64, LogEntry),
 }
@@ -50,27 +50,27 @@ pub enum Told {
 struct Voter {
     log: Vec<LogEntry>,
     term: Term,
-    voted: Option<i32>,
+    voted_for: Option<i32>,
     /// It runs.
     up: bool,
-    leads: Option<Term>,
+    leader_term: Option<Term>,
     /// Last word of a leader.
-    heard: Duration,
+    last_leader_contact: Duration,
     /// When it stands for election.
-    stands_at: Duration,
-    commit: u64,
+    election_deadline: Duration,
+    commit_index: u64,
     /// Told to its process.
-    told: u64,
+    last_delivered: u64,
     /// For the leader: how far each follower's log is known to match.
-    matched: BTreeMap<i32, u64>,
+    match_index: BTreeMap<i32, u64>,
     /// For the leader: the last moment at which each follower answered.
-    answered: BTreeMap<i32, Duration>,
+    last_response: BTreeMap<i32, Duration>,
 }
 
 /// The whole quorum.
 #[derive(Debug)]
 pub struct Quorum {
-    chance: Chance,
+    rng: Rng,
     voters: BTreeMap<i32, Voter>,
     /// Everything that was ever committed, for the judges.
     committed: Vec<LogEntry>,
@@ -80,25 +80,25 @@ pub struct Quorum {
 impl Quorum {
     /// Voters with empty logs that do not run yet.
     #[must_use]
-    pub fn new(chance: Chance, ids: impl IntoIterator<Item = i32>) -> Self {
+    pub fn new(rng: Rng, ids: impl IntoIterator<Item = i32>) -> Self {
         let voter = |id| {
             let voter = Voter {
                 log: Vec::new(),
                 term: Term(0),
-                voted: None,
+                voted_for: None,
                 up: false,
-                leads: None,
-                heard: Duration::ZERO,
-                stands_at: Duration::ZERO,
-                commit: 0,
-                told: 0,
-                matched: BTreeMap::new(),
-                answered: BTreeMap::new(),
+                leader_term: None,
+                last_leader_contact: Duration::ZERO,
+                election_deadline: Duration::ZERO,
+                commit_index: 0,
+                last_delivered: 0,
+                match_index: BTreeMap::new(),
+                last_response: BTreeMap::new(),
             };
             (id, voter)
         };
         Self {
-            chance,
+            rng,
             voters: ids.into_iter().map(voter).collect(),
             committed: Vec::new(),
             next_round: Duration::ZERO,
@@ -123,64 +123,68 @@ impl Quorum {
         let leading = self
             .voters
             .iter()
-            .filter_map(|(id, voter)| voter.leads.map(|term| (term, *id)));
+            .filter_map(|(id, voter)| voter.leader_term.map(|term| (term, *id)));
         leading.max().map(|(_, id)| id)
     }
 
     /// A voter's process starts; entries up to `applied` are in the snapshot that it begins with.
     pub fn start(&mut self, id: i32, applied: u64, now: Duration) {
-        let stands_at = now + self.patience();
+        let election_deadline = now + self.election_timeout();
         let voter = self.voter(id);
         voter.up = true;
-        voter.heard = Duration::ZERO;
-        voter.stands_at = stands_at;
-        voter.commit = applied;
-        voter.told = applied;
+        voter.last_leader_contact = Duration::ZERO;
+        voter.election_deadline = election_deadline;
+        voter.commit_index = applied;
+        voter.last_delivered = applied;
     }
 
     /// A voter's process is gone. Its log and vote are durable.
     pub fn stop(&mut self, id: i32) {
         let voter = self.voter(id);
         voter.up = false;
-        voter.leads = None;
+        voter.leader_term = None;
     }
 
     /// The leader's core is rebuilt inside its process: it leads no more, and may be elected again.
-    pub fn restart_in_place(&mut self, id: i32, now: Duration) -> Vec<(i32, Told)> {
-        let stands_at = now + self.patience();
+    pub fn restart_in_place(&mut self, id: i32, now: Duration) -> Vec<(i32, VoterEvent)> {
+        let election_deadline = now + self.election_timeout();
         let voter = self.voter(id);
-        voter.stands_at = stands_at;
-        self.depose(id)
+        voter.election_deadline = election_deadline;
+        self.step_down(id)
     }
 
     /// The leader hands over: another voter with its whole log stands at once.
-    pub fn hand_over(&mut self, now: Duration, reach: &impl Fn(i32, i32) -> bool) -> Vec<(i32, Told)> {
+    pub fn transfer_leadership(
+        &mut self,
+        now: Duration,
+        can_reach: &impl Fn(i32, i32) -> bool,
+    ) -> Vec<(i32, VoterEvent)> {
         let Some(leader) = self.leader() else {
             return Vec::new();
         };
         let log_len = self.voters[&leader].log.len();
-        let heir = self.voters.iter().find(|(id, voter)| {
+        let successor = self.voters.iter().find(|(id, voter)| {
             **id != leader
                 && voter.up
                 && voter.log.len() == log_len
-                && reach(leader, **id)
-                && reach(**id, leader)
+                && can_reach(leader, **id)
+                && can_reach(**id, leader)
         });
-        let Some(heir) = heir.map(|(id, _)| *id) else {
+        let Some(successor) = successor.map(|(id, _)| *id) else {
             return Vec::new();
         };
-        let mut told = self.depose(leader);
+        let mut events = self.step_down(leader);
         for voter in self.voters.values_mut() {
-            voter.heard = Duration::ZERO;
+            voter.last_leader_contact = Duration::ZERO;
         }
-        told.extend(self.stand(heir, now, reach));
-        told
+        events.extend(self.start_election(successor, now, can_reach));
+        events
     }
 
     /// A process asks its quorum to append; false when it will never be in the log.
     pub fn propose(&mut self, id: i32, term: Term, batch: Bytes) -> bool {
         let voter = self.voter(id);
-        if voter.leads != Some(term) {
+        if voter.leader_term != Some(term) {
             return false;
         }
         voter.log.push(LogEntry {
@@ -194,53 +198,53 @@ impl Quorum {
     pub fn round(
         &mut self,
         now: Duration,
-        reach: &impl Fn(i32, i32) -> bool,
-        marks: &mut Marks,
-    ) -> Vec<(i32, Told)> {
-        self.next_round = now + self.chance.span(HEARTBEAT / 10, HEARTBEAT / 2);
-        let mut told = Vec::new();
+        can_reach: &impl Fn(i32, i32) -> bool,
+        coverage: &mut Coverage,
+    ) -> Vec<(i32, VoterEvent)> {
+        self.next_round = now + self.rng.duration(HEARTBEAT_INTERVAL / 10, HEARTBEAT_INTERVAL / 2);
+        let mut events = Vec::new();
         let leaders: Vec<i32> = self
             .voters
             .iter()
-            .filter(|(_, v)| v.up && v.leads.is_some())
+            .filter(|(_, v)| v.up && v.leader_term.is_some())
             .map(|(id, _)| *id)
             .collect();
         if 1 < leaders.len() {
-            marks.reached(Mark::TwoQuorumLeaders);
+            coverage.hit(Mark::TwoQuorumLeaders);
         }
         for leader in leaders {
-            told.extend(self.replicate(leader, now, reach));
-            self.commit(leader);
-            told.extend(self.acknowledge(leader, now));
+            events.extend(self.replicate(leader, now, can_reach));
+            self.advance_commit(leader);
+            events.extend(self.acknowledge(leader, now));
         }
-        let standing: Vec<i32> = self
+        let candidates: Vec<i32> = self
             .voters
             .iter()
-            .filter(|(_, v)| v.up && v.leads.is_none() && v.stands_at <= now)
+            .filter(|(_, v)| v.up && v.leader_term.is_none() && v.election_deadline <= now)
             .map(|(id, _)| *id)
             .collect();
-        for candidate in standing {
-            told.extend(self.stand(candidate, now, reach));
+        for candidate in candidates {
+            events.extend(self.start_election(candidate, now, can_reach));
         }
-        told.extend(self.tell_committed());
-        told
+        events.extend(self.deliver_committed());
+        events
     }
 
     fn voter(&mut self, id: i32) -> &mut Voter {
         self.voters.get_mut(&id).expect("voters are fixed")
     }
 
-    fn patience(&mut self) -> Duration {
-        self.chance.span(ELECTION_MIN, ELECTION_MAX)
+    fn election_timeout(&mut self) -> Duration {
+        self.rng.duration(ELECTION_TIMEOUT_MIN, ELECTION_TIMEOUT_MAX)
     }
 
     fn majority(&self) -> usize {
         self.voters.len() / 2 + 1
     }
 
-    fn depose(&mut self, id: i32) -> Vec<(i32, Told)> {
-        match self.voter(id).leads.take() {
-            Some(_) => vec![(id, Told::Lost)],
+    fn step_down(&mut self, id: i32) -> Vec<(i32, VoterEvent)> {
+        match self.voter(id).leader_term.take() {
+            Some(_) => vec![(id, VoterEvent::LeadershipLost)],
             None => Vec::new(),
         }
     }
@@ -254,102 +258,112 @@ impl Quorum {
         &mut self,
         leader: i32,
         now: Duration,
-        reach: &impl Fn(i32, i32) -> bool,
-    ) -> Vec<(i32, Told)> {
-        let mut told = Vec::new();
-        let Some(term) = self.voters[&leader].leads else {
-            return told;
+        can_reach: &impl Fn(i32, i32) -> bool,
+    ) -> Vec<(i32, VoterEvent)> {
+        let mut events = Vec::new();
+        let Some(term) = self.voters[&leader].leader_term else {
+            return events;
         };
         for follower in self.others(leader) {
-            if !self.voters[&follower].up || !reach(leader, follower) || self.chance.per_mille(100) {
+            if !self.voters[&follower].up || !can_reach(leader, follower) || self.rng.per_mille(100) {
                 continue;
             }
             if self.voters[&follower].term > term {
-                if reach(follower, leader) {
+                if can_reach(follower, leader) {
                     let newer = self.voters[&follower].term;
                     self.voter(leader).term = newer;
-                    told.extend(self.depose(leader));
-                    return told;
+                    events.extend(self.step_down(leader));
+                    return events;
                 }
                 continue;
             }
-            told.extend(self.depose(follower));
+            events.extend(self.step_down(follower));
             let source = &self.voters[&leader];
-            let held = &self.voters[&follower].log;
-            let same = source.log.iter().zip(held).take_while(|(a, b)| a == b).count();
+            let follower_log = &self.voters[&follower].log;
+            let same = source
+                .log
+                .iter()
+                .zip(follower_log)
+                .take_while(|(a, b)| a == b)
+                .count();
             let missing = source.log.len() - same;
             let sent = self
-                .chance
+                .rng
                 .between(0, missing as u64)
                 .max(u64::from(missing < 4) * missing as u64);
-            let upto = same + usize::try_from(sent).expect("it is a length");
-            let (entries, commit) = (source.log[same..upto].to_vec(), source.commit);
-            let patience = self.patience();
+            let up_to = same + usize::try_from(sent).expect("it is a length");
+            let (entries, commit) = (source.log[same..up_to].to_vec(), source.commit_index);
+            let timeout = self.election_timeout();
             let voter = self.voter(follower);
             if !entries.is_empty() {
                 voter.log.truncate(same);
                 voter.log.extend(entries);
             }
             voter.term = term;
-            voter.heard = now;
-            voter.stands_at = now + patience;
-            voter.commit = voter.commit.max(commit.min(upto as u64));
-            if reach(follower, leader) {
-                let lead = self.voter(leader);
-                lead.matched.insert(follower, upto as u64);
-                lead.answered.insert(follower, now);
+            voter.last_leader_contact = now;
+            voter.election_deadline = now + timeout;
+            voter.commit_index = voter.commit_index.max(commit.min(up_to as u64));
+            if can_reach(follower, leader) {
+                let leader_state = self.voter(leader);
+                leader_state.match_index.insert(follower, up_to as u64);
+                leader_state.last_response.insert(follower, now);
             }
         }
-        told
+        events
     }
 
-    fn commit(&mut self, leader: i32) {
+    fn advance_commit(&mut self, leader: i32) {
         let majority = self.majority();
-        let Some(lead) = self.voters.get(&leader) else {
+        let Some(leader_state) = self.voters.get(&leader) else {
             return;
         };
-        let Some(term) = lead.leads else { return };
-        let mut ends: Vec<u64> = lead.matched.values().copied().collect();
-        ends.push(lead.log.len() as u64);
+        let Some(term) = leader_state.leader_term else {
+            return;
+        };
+        let mut ends: Vec<u64> = leader_state.match_index.values().copied().collect();
+        ends.push(leader_state.log.len() as u64);
         ends.resize(self.voters.len(), 0);
         ends.sort_unstable_by(|a, b| b.cmp(a));
         let end = ends[majority - 1];
-        let of_own_term = end > 0 && lead.log[usize::try_from(end - 1).expect("a length")].term == term;
-        if !of_own_term || end <= lead.commit {
+        let is_current_term =
+            end > 0 && leader_state.log[usize::try_from(end - 1).expect("a length")].term == term;
+        if !is_current_term || end <= leader_state.commit_index {
             return;
         }
         for at in self.committed.len()..usize::try_from(end).expect("a length") {
             let entry = self.voters[&leader].log[at].clone();
             self.committed.push(entry);
         }
-        self.voter(leader).commit = end;
+        self.voter(leader).commit_index = end;
     }
 
-    fn acknowledge(&mut self, leader: i32, now: Duration) -> Vec<(i32, Told)> {
+    fn acknowledge(&mut self, leader: i32, now: Duration) -> Vec<(i32, VoterEvent)> {
         let majority = self.majority();
-        let lead = &self.voters[&leader];
-        let Some(term) = lead.leads else { return Vec::new() };
-        let mut moments: Vec<Duration> = lead.answered.values().copied().collect();
+        let leader_state = &self.voters[&leader];
+        let Some(term) = leader_state.leader_term else {
+            return Vec::new();
+        };
+        let mut moments: Vec<Duration> = leader_state.last_response.values().copied().collect();
         moments.push(now);
         moments.resize(self.voters.len(), Duration::ZERO);
         moments.sort_unstable_by(|a, b| b.cmp(a));
         let at = moments[majority - 1];
         // A leader that nobody answers steps down, as the check of the real quorum makes it.
-        if at + ELECTION_MAX * 3 < now && at > Duration::ZERO {
-            return self.depose(leader);
+        if at + ELECTION_TIMEOUT_MAX * 3 < now && at > Duration::ZERO {
+            return self.step_down(leader);
         }
-        vec![(leader, Told::Acknowledged(term, at))]
+        vec![(leader, VoterEvent::Acknowledged(term, at))]
     }
 
     /// Asks for votes. The votes of voters that heard a leader lately are not given.
-    fn stand(
+    fn start_election(
         &mut self,
         candidate: i32,
         now: Duration,
-        reach: &impl Fn(i32, i32) -> bool,
-    ) -> Vec<(i32, Told)> {
-        let patience = self.patience();
-        self.voter(candidate).stands_at = now + patience;
+        can_reach: &impl Fn(i32, i32) -> bool,
+    ) -> Vec<(i32, VoterEvent)> {
+        let timeout = self.election_timeout();
+        self.voter(candidate).election_deadline = now + timeout;
         let me = &self.voters[&candidate];
         let (term, last) = (me.term.next(), (me.log.last().map(|e| e.term), me.log.len()));
         let grants: BTreeSet<i32> = self
@@ -357,16 +371,17 @@ impl Quorum {
             .into_iter()
             .filter(|other| {
                 let voter = &self.voters[other];
-                let heard_lately = voter.heard > Duration::ZERO && now < voter.heard + ELECTION_MIN;
+                let has_recent_leader = voter.last_leader_contact > Duration::ZERO
+                    && now < voter.last_leader_contact + ELECTION_TIMEOUT_MIN;
                 let up_to_date = (voter.log.last().map(|e| e.term), voter.log.len()) <= last;
-                let free = voter.term < term || voter.term == term && voter.voted == Some(candidate);
+                let can_vote = voter.term < term || voter.term == term && voter.voted_for == Some(candidate);
                 voter.up
-                    && !self.lease_holds(*other, now)
-                    && reach(candidate, *other)
-                    && reach(*other, candidate)
+                    && !self.has_lease(*other, now)
+                    && can_reach(candidate, *other)
+                    && can_reach(*other, candidate)
                     && up_to_date
-                    && free
-                    && !heard_lately
+                    && can_vote
+                    && !has_recent_leader
             })
             .collect();
         // Pre-vote: no term is spent on an election that cannot be won.
@@ -374,56 +389,56 @@ impl Quorum {
             let highest = self
                 .others(candidate)
                 .into_iter()
-                .filter(|o| self.voters[o].up && reach(*o, candidate));
+                .filter(|o| self.voters[o].up && can_reach(*o, candidate));
             let highest = highest.map(|o| self.voters[&o].term).max().unwrap_or_default();
             let voter = self.voter(candidate);
             voter.term = voter.term.max(highest);
             return Vec::new();
         }
-        let mut told = Vec::new();
+        let mut events = Vec::new();
         for granting in &grants {
-            told.extend(self.depose(*granting));
-            let patience = self.patience();
+            events.extend(self.step_down(*granting));
+            let timeout = self.election_timeout();
             let voter = self.voter(*granting);
-            (voter.term, voter.voted) = (term, Some(candidate));
-            voter.stands_at = now + patience;
+            (voter.term, voter.voted_for) = (term, Some(candidate));
+            voter.election_deadline = now + timeout;
         }
         let voter = self.voter(candidate);
-        (voter.term, voter.voted, voter.leads) = (term, Some(candidate), Some(term));
-        voter.matched.clear();
-        voter.answered = grants.iter().map(|id| (*id, now)).collect();
+        (voter.term, voter.voted_for, voter.leader_term) = (term, Some(candidate), Some(term));
+        voter.match_index.clear();
+        voter.last_response = grants.iter().map(|id| (*id, now)).collect();
         voter.log.push(LogEntry {
             term,
             entry: Entry::Blank,
         });
-        told.push((candidate, Told::Led(term, voter.log.len() as u64)));
-        told
+        events.push((candidate, VoterEvent::Elected(term, voter.log.len() as u64)));
+        events
     }
 
     /// Whether a leader may believe that nobody else was elected.
-    fn lease_holds(&self, id: i32, now: Duration) -> bool {
+    fn has_lease(&self, id: i32, now: Duration) -> bool {
         let voter = &self.voters[&id];
-        let heard = voter
-            .answered
+        let responded = voter
+            .last_response
             .values()
-            .filter(|at| now < **at + ELECTION_MIN)
+            .filter(|at| now < **at + ELECTION_TIMEOUT_MIN)
             .count();
-        voter.leads.is_some() && self.majority() <= heard + 1
+        voter.leader_term.is_some() && self.majority() <= responded + 1
     }
 
-    fn tell_committed(&mut self) -> Vec<(i32, Told)> {
-        let mut told = Vec::new();
+    fn deliver_committed(&mut self) -> Vec<(i32, VoterEvent)> {
+        let mut events = Vec::new();
         for (id, voter) in &mut self.voters {
             if !voter.up {
                 continue;
             }
-            while voter.told < voter.commit {
-                let entry = voter.log[usize::try_from(voter.told).expect("a length")].clone();
-                voter.told += 1;
-                told.push((*id, Told::Committed(voter.told, entry)));
+            while voter.last_delivered < voter.commit_index {
+                let entry = voter.log[usize::try_from(voter.last_delivered).expect("a length")].clone();
+                voter.last_delivered += 1;
+                events.push((*id, VoterEvent::Committed(voter.last_delivered, entry)));
             }
         }
-        told
+        events
     }
 }
 
@@ -435,17 +450,17 @@ mod tests {
         quorum: &mut Quorum,
         from_ms: u64,
         to_ms: u64,
-        reach: impl Fn(i32, i32) -> bool,
-    ) -> Vec<(i32, Told)> {
-        let mut told = Vec::new();
+        can_reach: impl Fn(i32, i32) -> bool,
+    ) -> Vec<(i32, VoterEvent)> {
+        let mut events = Vec::new();
         for ms in (from_ms..to_ms).step_by(10) {
-            told.extend(quorum.round(Duration::from_millis(ms), &reach, &mut Marks::default()));
+            events.extend(quorum.round(Duration::from_millis(ms), &can_reach, &mut Coverage::default()));
         }
-        told
+        events
     }
 
-    fn three() -> Quorum {
-        let mut quorum = Quorum::new(Chance::of(1, "quorum"), [1, 2, 3]);
+    fn three_voters() -> Quorum {
+        let mut quorum = Quorum::new(Rng::new(1, "quorum"), [1, 2, 3]);
         [1, 2, 3]
             .into_iter()
             .for_each(|id| quorum.start(id, 0, Duration::from_millis(1)));
@@ -454,16 +469,17 @@ mod tests {
 
     #[test]
     fn a_majority_elects_one_leader_and_commits_on_every_voter() {
-        let mut quorum = three();
-        let mut told = run(&mut quorum, 10, 1000, |_, _| true);
+        let mut quorum = three_voters();
+        let mut events = run(&mut quorum, 10, 1000, |_, _| true);
         let leader = quorum.leader().unwrap();
-        let term = quorum.voters[&leader].leads.unwrap();
+        let term = quorum.voters[&leader].leader_term.unwrap();
         assert!(quorum.propose(leader, term, Bytes::from_static(b"x")));
-        told.extend(run(&mut quorum, 1000, 2000, |_, _| true));
+        events.extend(run(&mut quorum, 1000, 2000, |_, _| true));
 
         let took = |id| {
-            told.iter()
-                .filter(|(to, told)| *to == id && matches!(told, Told::Committed(..)))
+            events
+                .iter()
+                .filter(|(to, events)| *to == id && matches!(events, VoterEvent::Committed(..)))
                 .count()
         };
         assert_eq!([took(1), took(2), took(3)], [2, 2, 2]);
@@ -471,10 +487,10 @@ mod tests {
 
     #[test]
     fn a_leader_without_its_majority_commits_nothing_and_is_replaced() {
-        let mut quorum = three();
+        let mut quorum = three_voters();
         run(&mut quorum, 10, 1000, |_, _| true);
         let old = quorum.leader().unwrap();
-        let term = quorum.voters[&old].leads.unwrap();
+        let term = quorum.voters[&old].leader_term.unwrap();
         let alone = move |from: i32, to: i32| from != old && to != old;
         assert!(quorum.propose(old, term, Bytes::from_static(b"lost")));
         run(&mut quorum, 1000, 3000, alone);

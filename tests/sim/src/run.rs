@@ -3,13 +3,13 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use crate::marks::Marks;
-use crate::plan::{Extra, Limits, Plan};
-use crate::world::{Tally, Violation, World};
+use crate::marks::Coverage;
+use crate::plan::{Constraints, Extension, Plan};
+use crate::world::{RunStats, Violation, World};
 
 /// What came of a run.
 #[derive(Clone, Debug)]
-pub struct Outcome {
+pub struct RunOutcome {
     /// The plan in words.
     pub plan: String,
     /// How many faults the plan has.
@@ -17,22 +17,22 @@ pub struct Outcome {
     /// How long the safety phase is.
     pub safety: Duration,
     /// What it was like.
-    pub tally: Tally,
+    pub stats: RunStats,
     /// What is wrong, if anything.
     pub violation: Option<Violation>,
     /// Rare branches that were reached.
-    pub marks: Marks,
+    pub coverage: Coverage,
     /// The last things worth telling.
-    pub story: Vec<String>,
+    pub trace: Vec<String>,
 }
 
 /// Lines of a story that are kept.
-const STORY: usize = 60;
+const TRACE_LINES: usize = 60;
 
 /// Runs a seed within limits. A process that panics is a violation: an assertion of the product failed.
 #[must_use]
-pub fn run(seed: u64, limits: &Limits) -> Outcome {
-    let plan = Plan::of(seed, limits);
+pub fn run(seed: u64, limits: &Constraints) -> RunOutcome {
+    let plan = Plan::generate(seed, limits);
     let mut world = World::new(plan);
     let panicked = catch_unwind(AssertUnwindSafe(|| world.run())).err();
     let violation = match panicked {
@@ -40,35 +40,40 @@ pub fn run(seed: u64, limits: &Limits) -> Outcome {
         Some(cause) => {
             let text = cause.downcast_ref::<String>().cloned();
             let text = text.or_else(|| cause.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-            let how = text.unwrap_or_else(|| "without a word".to_owned());
+            let details = text.unwrap_or_else(|| "without a word".to_owned());
             Some(Violation {
                 at: world.now(),
-                what: "a process panicked".to_owned(),
-                how,
+                property: "a process panicked".to_owned(),
+                details,
             })
         }
     };
-    Outcome {
-        plan: world.plan().told(),
+    RunOutcome {
+        plan: world.plan().describe(),
         faults: world.plan().faults.len(),
         safety: world.plan().safety,
-        tally: world.tally().clone(),
+        stats: world.stats().clone(),
         violation,
-        marks: world.marks.clone(),
-        story: world.story(STORY),
+        coverage: world.coverage.clone(),
+        trace: world.trace(TRACE_LINES),
     }
 }
 
 /// The least that still fails like `first` did: fewer faults, and a shorter safety phase.
 #[must_use]
-pub fn shrink(seed: u64, limits: &Limits, first: &Outcome) -> (Limits, Outcome) {
-    let kind = |outcome: &Outcome| outcome.violation.as_ref().map(|violation| violation.what.clone());
+pub fn shrink(seed: u64, limits: &Constraints, first: &RunOutcome) -> (Constraints, RunOutcome) {
+    let kind = |outcome: &RunOutcome| {
+        outcome
+            .violation
+            .as_ref()
+            .map(|violation| violation.property.clone())
+    };
     let (mut best, mut shortest) = (limits.clone(), first.clone());
     let mut kept: Vec<usize> = limits
         .faults
         .clone()
         .unwrap_or_else(|| (0..first.faults).collect());
-    let attempt = |limits: &Limits| {
+    let attempt = |limits: &Constraints| {
         let outcome = run(seed, limits);
         (kind(&outcome) == kind(first)).then_some(outcome)
     };
@@ -79,7 +84,7 @@ pub fn shrink(seed: u64, limits: &Limits, first: &Outcome) -> (Limits, Outcome) 
         while at < kept.len() {
             let end = (at + size).min(kept.len());
             let fewer: Vec<usize> = [&kept[..at], &kept[end..]].concat();
-            let limits = Limits {
+            let limits = Constraints {
                 faults: Some(fewer.clone()),
                 ..best.clone()
             };
@@ -90,7 +95,10 @@ pub fn shrink(seed: u64, limits: &Limits, first: &Outcome) -> (Limits, Outcome) 
         }
         size /= 2;
     }
-    for extra in Extra::ALL.iter().filter(|extra| !limits.without.contains(extra)) {
+    for extra in Extension::ALL
+        .iter()
+        .filter(|extra| !limits.without.contains(extra))
+    {
         let mut limits = best.clone();
         limits.without.push(*extra);
         if let Some(outcome) = attempt(&limits) {
@@ -98,7 +106,7 @@ pub fn shrink(seed: u64, limits: &Limits, first: &Outcome) -> (Limits, Outcome) 
         }
     }
     for tenths in [3, 5, 7, 9] {
-        let limits = Limits {
+        let limits = Constraints {
             safety_max: Some(first.safety * tenths / 10),
             ..best.clone()
         };
@@ -111,7 +119,7 @@ pub fn shrink(seed: u64, limits: &Limits, first: &Outcome) -> (Limits, Outcome) 
 
 /// The command that runs a seed within limits.
 #[must_use]
-pub fn command(seed: u64, limits: &Limits) -> String {
+pub fn replay_command(seed: u64, limits: &Constraints) -> String {
     let mut command = format!("cargo sim {seed}");
     if let Some(only) = &limits.only {
         let names: Vec<&str> = only.iter().map(|kind| kind.name()).collect();
@@ -121,13 +129,13 @@ pub fn command(seed: u64, limits: &Limits) -> String {
         command += &format!(" --topology {}+{}", topology.controllers, topology.brokers);
     }
     if let Some(faults) = &limits.faults {
-        let places: Vec<String> = faults.iter().map(ToString::to_string).collect();
-        command += &format!(" --faults {}", places.join(","));
+        let indexes: Vec<String> = faults.iter().map(ToString::to_string).collect();
+        command += &format!(" --faults {}", indexes.join(","));
     }
     if let Some(longest) = limits.safety_max {
         command += &format!(" --safety-ms {}", longest.as_millis());
     }
-    if limits.trouble {
+    if limits.benign_faults {
         command += " --trouble";
     }
     if !limits.without.is_empty() {

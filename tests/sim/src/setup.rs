@@ -15,28 +15,28 @@ use metadata::image::Image;
 use metadata::record::ConfigResource;
 use partition_log::{CleanupPolicy, LogConfig};
 
-use crate::broker::{CLUSTER, Config, GroupConfig};
+use crate::broker::{CLUSTER, Config, CoordinatorConfig};
 use crate::message::LEDGER;
 use crate::plan::Plan;
-use crate::quorum::{ELECTION_MAX, ELECTION_MIN};
+use crate::quorum::{ELECTION_TIMEOUT_MAX, ELECTION_TIMEOUT_MIN};
 
 /// `metadata.max.idle.interval.ms`.
 const IDLE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The id of a controller by its place.
 #[must_use]
-pub fn controller_number(place: usize) -> i32 {
-    i32::try_from(place).expect("few") + 1
+pub fn controller_id(index: usize) -> i32 {
+    i32::try_from(index).expect("few") + 1
 }
 
 /// The id of a broker by its place.
 #[must_use]
-pub fn broker_number(place: usize) -> i32 {
-    i32::try_from(place).expect("few") + 101
+pub fn broker_id(index: usize) -> i32 {
+    i32::try_from(index).expect("few") + 101
 }
 
 /// How many replicas must be in sync for what is acknowledged.
-pub const MIN_IN_SYNC: &str = "min.insync.replicas";
+pub const MIN_ISR: &str = "min.insync.replicas";
 /// After how many records a log is synced.
 pub const FLUSH_MESSAGES: &str = "flush.messages";
 /// After how long a segment is followed by another one.
@@ -70,14 +70,14 @@ pub fn may_be_compacted(topic: &str) -> bool {
 
 /// Whether a topic that was there before has another `min.insync.replicas`.
 #[must_use]
-pub fn min_in_sync_altered(before: &Image, after: &Image) -> bool {
-    let held = |image: &Image, resource: &ConfigResource| {
+pub fn min_isr_altered(before: &Image, after: &Image) -> bool {
+    let value_of = |image: &Image, resource: &ConfigResource| {
         let values = image.configs.get(resource)?;
-        values.get(MIN_IN_SYNC).cloned()
+        values.get(MIN_ISR).cloned()
     };
     let mut resources = before.configs.keys();
     resources.any(|resource| {
-        let (was, is) = (held(before, resource), held(after, resource));
+        let (was, is) = (value_of(before, resource), value_of(after, resource));
         was.is_some() && is.is_some() && was != is
     })
 }
@@ -122,8 +122,8 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
         witness_silence_timeout: plan.witnesses.then_some(Duration::from_millis(2300)),
         heartbeat_interval: plan.heartbeat_interval,
         idle_interval: Some(IDLE_INTERVAL),
-        quorum_lease: ELECTION_MIN,
-        demotion_timeout: ELECTION_MAX,
+        quorum_lease: ELECTION_TIMEOUT_MIN,
+        demotion_timeout: ELECTION_TIMEOUT_MAX,
         leader_imbalance_check_interval: Some(REBALANCE_INTERVAL),
         topics: TopicDefaults {
             partitions: 1,
@@ -138,7 +138,7 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
 /// The configuration of a broker.
 #[must_use]
 pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures) -> Config {
-    let controllers = (0..plan.topology.controllers).map(|place| ControllerId(controller_number(place)));
+    let controllers = (0..plan.topology.controllers).map(|index| ControllerId(controller_id(index)));
     let log = LogConfig {
         segment_bytes: plan.segment_bytes,
         index_interval_bytes: 256,
@@ -163,16 +163,16 @@ pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures) -> Config 
         compacted_log: plan.compaction.map(|compaction| LogConfig {
             segment_bytes: compaction.segment_bytes,
             cleanup: CleanupPolicy::Compact,
-            compaction: compaction.rules,
+            compaction: compaction.policy,
             ..log.clone()
         }),
         cleaner: plan.compaction.map(|compaction| compaction.limits),
         log,
         checkpoint_interval: plan.checkpoint_interval,
         write_max: Duration::from_micros(500),
-        groups: plan.groups.as_ref().map(|groups| GroupConfig {
+        coordinators: plan.groups.as_ref().map(|groups| CoordinatorConfig {
             settings: COORDINATORS,
-            patience: groups.patience,
+            write_timeout: groups.commit_timeout,
             seed: plan.seed,
         }),
     }
@@ -185,7 +185,7 @@ pub fn topics(plan: &Plan) -> Vec<(String, usize)> {
         .topics
         .iter()
         .enumerate()
-        .map(|(place, count)| (format!("topic-{place}"), *count));
+        .map(|(index, count)| (format!("topic-{index}"), *count));
     let groups = plan
         .groups
         .iter()
@@ -205,16 +205,16 @@ pub fn topics(plan: &Plan) -> Vec<(String, usize)> {
 
 /// The name of the topic at this place.
 #[must_use]
-pub fn topic_name(plan: &Plan, place: usize) -> String {
-    topics(plan).swap_remove(place).0
+pub fn topic_name(plan: &Plan, index: usize) -> String {
+    topics(plan).swap_remove(index).0
 }
 
 /// The request for a topic of a plan.
 #[must_use]
-pub fn topic(plan: &Plan, place: usize, entropy: u128) -> CreateTopics {
+pub fn create_topic_request(plan: &Plan, index: usize, entropy: u128) -> CreateTopics {
     let number = |count: usize| Some(i32::try_from(count).expect("few"));
-    let (name, partitions) = topics(plan).swap_remove(place);
-    let minimum = [(MIN_IN_SYNC.to_owned(), Some(plan.min_in_sync.to_string()))];
+    let (name, partitions) = topics(plan).swap_remove(index);
+    let minimum = [(MIN_ISR.to_owned(), Some(plan.min_isr.to_string()))];
     let unclean = plan.unclean.then(|| {
         (
             "unclean.leader.election.enable".to_owned(),

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use crate::message::{NodeId, Purpose, StreamKey, Word};
+use crate::message::{NodeId, StreamKey, StreamMessage, StreamPurpose};
 use crate::network::Network;
 use crate::node::StreamEnd;
 
@@ -19,13 +19,13 @@ pub struct Address {
 
 /// What arrives on a stream.
 #[derive(Debug)]
-pub enum Arrival {
+pub enum StreamEvent {
     /// Somebody opened it.
-    Opened(Purpose),
+    Opened(StreamPurpose),
     /// It is open.
     Ready,
     /// A word.
-    Word(Word),
+    Message(StreamMessage),
     /// Its end.
     Closed(StreamEnd),
 }
@@ -40,7 +40,7 @@ pub struct Delivery {
     /// To whom.
     pub to: Address,
     /// What.
-    pub what: Arrival,
+    pub event: StreamEvent,
 }
 
 struct Stream {
@@ -50,7 +50,7 @@ struct Stream {
     free_at: [Duration; 2],
     /// An end that closed it, or was told of the end, is open no more.
     is_open: [bool; 2],
-    held: VecDeque<(Address, Arrival)>,
+    buffered: VecDeque<(Address, StreamEvent)>,
     /// It broke: nothing that is said from now on arrives, and the open ends are about to be told.
     is_broken: bool,
 }
@@ -74,33 +74,33 @@ impl Streams {
         key: StreamKey,
         from: Address,
         to: Address,
-        purpose: Purpose,
+        purpose: StreamPurpose,
         now: Duration,
         network: &mut Network,
     ) -> Vec<Delivery> {
-        let there = now + network.delay();
-        let back = there + network.delay();
+        let arrives_at = now + network.delay();
+        let ready_at = arrives_at + network.delay();
         let stream = Stream {
             opener: from,
             other: to,
-            free_at: [back, there],
+            free_at: [ready_at, arrives_at],
             is_open: [true, true],
-            held: VecDeque::new(),
+            buffered: VecDeque::new(),
             is_broken: false,
         };
         self.all.insert(key, stream);
         vec![
             Delivery {
-                at: there,
+                at: arrives_at,
                 key,
                 to,
-                what: Arrival::Opened(purpose),
+                event: StreamEvent::Opened(purpose),
             },
             Delivery {
-                at: back,
+                at: ready_at,
                 key,
                 to: from,
-                what: Arrival::Ready,
+                event: StreamEvent::Ready,
             },
         ]
     }
@@ -110,43 +110,43 @@ impl Streams {
         &mut self,
         key: StreamKey,
         from: Address,
-        what: Arrival,
+        event: StreamEvent,
         now: Duration,
         network: &mut Network,
-    ) -> (Option<Delivery>, Waits) {
+    ) -> (Option<Delivery>, Buffered) {
         let Some(stream) = self.all.get_mut(&key) else {
-            return (None, Waits::No);
+            return (None, Buffered::No);
         };
         let Some(side) = stream.side(from) else {
-            return (None, Waits::No);
+            return (None, Buffered::No);
         };
         if !stream.is_open[side] || stream.is_broken {
-            return (None, Waits::No);
+            return (None, Buffered::No);
         }
-        if matches!(what, Arrival::Closed(_)) {
+        if matches!(event, StreamEvent::Closed(_)) {
             stream.is_open[side] = false;
             if stream.is_open == [false, false] {
                 self.all.remove(&key);
-                return (None, Waits::No);
+                return (None, Buffered::No);
             }
         }
         let to = if side == 0 { stream.other } else { stream.opener };
-        if !stream.held.is_empty() || !network.connects(from.node, to.node) {
-            stream.held.push_back((to, what));
-            return (None, Waits::Yes);
+        if !stream.buffered.is_empty() || !network.is_connected(from.node, to.node) {
+            stream.buffered.push_back((to, event));
+            return (None, Buffered::Yes);
         }
-        (Some(deliver(key, stream, to, what, now, network)), Waits::No)
+        (Some(deliver(key, stream, to, event, now, network)), Buffered::No)
     }
 
     /// Cuts were mended: what waited goes on its way.
     pub fn resume(&mut self, now: Duration, network: &mut Network) -> Vec<Delivery> {
         let mut deliveries = Vec::new();
         for (key, stream) in &mut self.all {
-            if stream.held.is_empty() || !network.connects(stream.opener.node, stream.other.node) {
+            if stream.buffered.is_empty() || !network.is_connected(stream.opener.node, stream.other.node) {
                 continue;
             }
-            for (to, what) in std::mem::take(&mut stream.held) {
-                deliveries.push(deliver(*key, stream, to, what, now, network));
+            for (to, event) in std::mem::take(&mut stream.buffered) {
+                deliveries.push(deliver(*key, stream, to, event, now, network));
             }
         }
         deliveries
@@ -154,7 +154,7 @@ impl Streams {
 
     /// Whether what arrives may still be taken in: the stream exists and this end is open. Each end is told by itself that
     /// it is over.
-    pub fn takes(&mut self, key: StreamKey, to: Address, what: &Arrival) -> bool {
+    pub fn accepts(&mut self, key: StreamKey, to: Address, event: &StreamEvent) -> bool {
         let Some(stream) = self.all.get_mut(&key) else {
             return false;
         };
@@ -162,7 +162,7 @@ impl Streams {
         if !stream.is_open[side] {
             return false;
         }
-        if matches!(what, Arrival::Closed(_)) {
+        if matches!(event, StreamEvent::Closed(_)) {
             stream.is_open[side] = false;
             if stream.is_open == [false, false] {
                 self.all.remove(&key);
@@ -172,39 +172,39 @@ impl Streams {
     }
 
     /// The patience of a stream is over: if its words still wait it breaks on both sides.
-    pub fn lose_patience(&mut self, key: StreamKey, now: Duration) -> Vec<Delivery> {
+    pub fn on_timeout(&mut self, key: StreamKey, now: Duration) -> Vec<Delivery> {
         match self.all.get(&key) {
-            Some(stream) if !stream.held.is_empty() => self.break_off(key, now, Duration::ZERO),
+            Some(stream) if !stream.buffered.is_empty() => self.reset(key, now, Duration::ZERO),
             _ => Vec::new(),
         }
     }
 
     /// A process is gone: those at the other ends notice after a while.
-    pub fn lose_process(&mut self, gone: Address, now: Duration, after: Duration) -> Vec<Delivery> {
+    pub fn on_process_exit(&mut self, exited: Address, now: Duration, after: Duration) -> Vec<Delivery> {
         let keys: Vec<StreamKey> = self
             .all
             .iter()
-            .filter(|(_, stream)| stream.side(gone).is_some())
+            .filter(|(_, stream)| stream.side(exited).is_some())
             .map(|(key, _)| *key)
             .collect();
         keys.into_iter()
-            .flat_map(|key| self.break_off(key, now, after))
+            .flat_map(|key| self.reset(key, now, after))
             .collect()
     }
 
-    fn break_off(&mut self, key: StreamKey, now: Duration, after: Duration) -> Vec<Delivery> {
+    fn reset(&mut self, key: StreamKey, now: Duration, after: Duration) -> Vec<Delivery> {
         let Some(stream) = self.all.get_mut(&key) else {
             return Vec::new();
         };
         if std::mem::replace(&mut stream.is_broken, true) {
             return Vec::new();
         }
-        stream.held.clear();
+        stream.buffered.clear();
         let closed = |side: usize, to| Delivery {
             at: stream.free_at[side].max(now) + after,
             key,
             to,
-            what: Arrival::Closed(StreamEnd::Broken),
+            event: StreamEvent::Closed(StreamEnd::Broken),
         };
         let ends = [stream.opener, stream.other];
         let deliveries = [0, 1].map(|side| (stream.is_open[side], closed(side, ends[side])));
@@ -218,7 +218,7 @@ impl Streams {
 
 /// Whether words wait for a cut to be mended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Waits {
+pub enum Buffered {
     /// They do.
     Yes,
     /// They do not.
@@ -229,27 +229,30 @@ fn deliver(
     key: StreamKey,
     stream: &mut Stream,
     to: Address,
-    what: Arrival,
+    event: StreamEvent,
     now: Duration,
     network: &mut Network,
 ) -> Delivery {
     let side = usize::from(to != stream.opener);
     // A lost packet is sent again, and holds up those behind it.
-    let resent = if network.copies(stream.opener.node, stream.other.node).is_empty() {
+    let resent = if network
+        .delivery_delays(stream.opener.node, stream.other.node)
+        .is_empty()
+    {
         200
     } else {
         0
     };
     let at = (now + network.delay() + Duration::from_millis(resent)).max(stream.free_at[side]);
     stream.free_at[side] = at;
-    Delivery { at, key, to, what }
+    Delivery { at, key, to, event }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chance::Chance;
-    use crate::network::Weather;
+    use crate::chance::Rng;
+    use crate::network::LinkProfile;
 
     const KEY: StreamKey = StreamKey {
         opener: NodeId::Client(1),
@@ -265,13 +268,20 @@ mod tests {
     };
 
     fn open() -> (Streams, Network) {
-        let mut network = Network::new(Chance::of(1, "network"), Weather::FAIR);
+        let mut network = Network::new(Rng::new(1, "network"), LinkProfile::RELIABLE);
         let mut streams = Streams::default();
-        let opened = streams.open(KEY, OPENER, OTHER, Purpose::Client, Duration::ZERO, &mut network);
+        let opened = streams.open(
+            KEY,
+            OPENER,
+            OTHER,
+            StreamPurpose::Client,
+            Duration::ZERO,
+            &mut network,
+        );
         assert!(
             opened
                 .iter()
-                .all(|delivery| streams.takes(KEY, delivery.to, &delivery.what))
+                .all(|delivery| streams.accepts(KEY, delivery.to, &delivery.event))
         );
         (streams, network)
     }
@@ -280,13 +290,14 @@ mod tests {
     #[test]
     fn both_ends_are_told_that_a_stream_broke() {
         let (mut streams, _) = open();
-        let told = streams.lose_process(OTHER, Duration::from_secs(1), Duration::ZERO);
+        let response = streams.on_process_exit(OTHER, Duration::from_secs(1), Duration::ZERO);
 
-        let ends: Vec<Address> = told.iter().map(|delivery| delivery.to).collect();
+        let ends: Vec<Address> = response.iter().map(|delivery| delivery.to).collect();
         assert_eq!(ends, [OPENER, OTHER]);
         assert!(
-            told.iter()
-                .all(|delivery| streams.takes(KEY, delivery.to, &delivery.what))
+            response
+                .iter()
+                .all(|delivery| streams.accepts(KEY, delivery.to, &delivery.event))
         );
         assert!(streams.all.is_empty());
     }
@@ -294,19 +305,19 @@ mod tests {
     #[test]
     fn what_is_said_on_a_broken_stream_never_arrives() {
         let (mut streams, mut network) = open();
-        let _told = streams.lose_process(OTHER, Duration::from_secs(1), Duration::from_secs(1));
-        let word = Arrival::Word(Word::Goodbye);
-        let (delivery, _) = streams.send(KEY, OPENER, word, Duration::from_secs(1), &mut network);
+        let _told = streams.on_process_exit(OTHER, Duration::from_secs(1), Duration::from_secs(1));
+        let message = StreamEvent::Message(StreamMessage::Goodbye);
+        let (delivery, _) = streams.send(KEY, OPENER, message, Duration::from_secs(1), &mut network);
         assert!(delivery.is_none());
     }
 
     #[test]
     fn a_stream_that_both_ends_closed_is_gone() {
         let (mut streams, mut network) = open();
-        let closed = Arrival::Closed(StreamEnd::Closed);
+        let closed = StreamEvent::Closed(StreamEnd::Closed);
         let (delivery, _) = streams.send(KEY, OPENER, closed, Duration::from_secs(1), &mut network);
         let delivery = delivery.unwrap();
-        assert!(streams.takes(KEY, delivery.to, &delivery.what));
+        assert!(streams.accepts(KEY, delivery.to, &delivery.event));
         assert!(streams.all.is_empty());
     }
 }

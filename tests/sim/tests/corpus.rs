@@ -8,140 +8,143 @@
 use std::time::Duration;
 
 use sim::corpus;
-use sim::marks::Marks;
-use sim::plan::{Extra, FaultKind, Limits, Topology};
-use sim::run::{command, run};
+use sim::marks::Coverage;
+use sim::plan::{Constraints, Extension, FaultKind, Topology};
+use sim::run::{replay_command, run};
 
 /// A seed with a story of its own is run without what plans drew later than the seed was found: its history is the same.
-fn as_found() -> Limits {
-    Limits {
-        without: Extra::ALL.to_vec(),
-        ..Limits::default()
+fn original_limits() -> Constraints {
+    Constraints {
+        without: Extension::ALL.to_vec(),
+        ..Constraints::default()
     }
 }
 
 /// What plans drew later than a seed was found, apart from what its story needs.
-fn only_with(kept: Extra) -> Vec<Extra> {
-    Extra::ALL
+fn all_extras_except(kept: Extension) -> Vec<Extension> {
+    Extension::ALL
         .iter()
         .copied()
         .filter(|extra| *extra != kept)
         .collect()
 }
 
-fn must_hold(seed: u64, limits: &Limits) -> sim::run::Outcome {
+fn assert_passes(seed: u64, limits: &Constraints) -> sim::run::RunOutcome {
     let outcome = run(seed, limits);
     if let Some(violation) = &outcome.violation {
-        outcome.story.iter().for_each(|line| println!("{line}"));
-        println!("{}\nreplay: {}", outcome.plan, command(seed, limits));
-        panic!("seed {seed}: {}: {}", violation.what, violation.how);
+        outcome.trace.iter().for_each(|line| println!("{line}"));
+        println!("{}\nreplay: {}", outcome.plan, replay_command(seed, limits));
+        panic!("seed {seed}: {}: {}", violation.property, violation.details);
     }
     outcome
 }
 
 #[test]
 fn the_fixed_corpus_holds_and_reaches_every_required_mark() {
-    let mut marks = Marks::default();
+    let mut coverage = Coverage::default();
     for seed in corpus::SEEDS {
-        marks.add(&must_hold(seed, &Limits::default()).marks);
+        coverage.merge(&assert_passes(seed, &Constraints::default()).coverage);
     }
-    let missing = corpus::missing(&marks);
+    let missing = corpus::missing(&coverage);
     assert!(missing.is_empty(), "never reached: {missing:?}");
 }
 
 #[test]
 fn what_a_disk_has_damaged_is_refused_by_whoever_reads_it_and_cut_off_by_recovery() {
-    let limits = Limits {
+    let limits = Constraints {
         only: Some(vec![FaultKind::BitRot, FaultKind::Crash]),
         topology: Some(Topology {
             controllers: 3,
             brokers: 3,
         }),
-        without: only_with(Extra::BitRot),
-        ..Limits::default()
+        without: all_extras_except(Extension::BitRot),
+        ..Constraints::default()
     };
-    let mut marks = Marks::default();
+    let mut coverage = Coverage::default();
     // Few consumers come by while something is damaged: the latter seeds have some.
     for seed in (1..13).chain(127..135) {
-        marks.add(&must_hold(seed, &limits).marks);
+        coverage.merge(&assert_passes(seed, &limits).coverage);
     }
-    for mark in corpus::OF_ROT {
-        assert!(0 < marks.count(*mark), "never reached: {}", mark.name());
+    for mark in corpus::BIT_ROT_MARKS {
+        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
     }
 }
 
 #[test]
 fn brokers_that_end_at_writes_syncs_and_renames_of_their_cleaner_keep_the_newest_values() {
-    let limits = Limits {
+    let limits = Constraints {
         only: Some(vec![FaultKind::CleanerCrash]),
-        ..Limits::default()
+        ..Constraints::default()
     };
-    let mut marks = Marks::default();
+    let mut coverage = Coverage::default();
     for seed in 1..11 {
-        marks.add(&must_hold(seed, &limits).marks);
+        coverage.merge(&assert_passes(seed, &limits).coverage);
     }
-    for mark in corpus::OF_CLEANING {
-        assert!(0 < marks.count(*mark), "never reached: {}", mark.name());
+    for mark in corpus::CLEANER_MARKS {
+        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
     }
 }
 
 #[test]
 fn levels_change_while_brokers_are_rolled_and_unclean_elections_take_the_best_log() {
-    let mut marks = Marks::default();
-    for kind in [FaultKind::Upgrade, FaultKind::LoseInSync] {
-        let limits = Limits {
-            only: Some(vec![kind, FaultKind::HandOver]),
+    let mut coverage = Coverage::default();
+    for kind in [FaultKind::Upgrade, FaultKind::LoseIsr] {
+        let limits = Constraints {
+            only: Some(vec![kind, FaultKind::TransferLeadership]),
             topology: Some(Topology {
                 controllers: 3,
                 brokers: 3,
             }),
-            without: Extra::ALL.to_vec(),
-            ..Limits::default()
+            without: Extension::ALL.to_vec(),
+            ..Constraints::default()
         };
-        (1..7).for_each(|seed| marks.add(&must_hold(seed, &limits).marks));
+        (1..7).for_each(|seed| coverage.merge(&assert_passes(seed, &limits).coverage));
     }
-    for mark in corpus::OF_VERSIONS {
-        assert!(0 < marks.count(*mark), "never reached: {}", mark.name());
+    for mark in corpus::VERSION_MARKS {
+        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
     }
 }
 
 #[test]
 fn no_broker_that_serves_is_given_up_in_trouble() {
-    let limits = Limits {
-        trouble: true,
-        ..Limits::default()
+    let limits = Constraints {
+        benign_faults: true,
+        ..Constraints::default()
     };
-    (1..5).for_each(|seed| drop(must_hold(seed, &limits)));
+    (1..5).for_each(|seed| drop(assert_passes(seed, &limits)));
 }
 
 #[test]
 fn a_seed_decides_everything() {
     for seed in [3, 7, 21] {
-        let (one, other) = (run(seed, &Limits::default()), run(seed, &Limits::default()));
-        assert_eq!(one.tally, other.tally, "seed {seed}");
-        assert_eq!(one.story, other.story, "seed {seed}");
+        let (one, other) = (
+            run(seed, &Constraints::default()),
+            run(seed, &Constraints::default()),
+        );
+        assert_eq!(one.stats, other.stats, "seed {seed}");
+        assert_eq!(one.trace, other.trace, "seed {seed}");
     }
 }
 
 /// A reader whose connection broke with the broker was never told, and stood still.
 #[test]
 fn readers_outlive_the_broker_that_they_read_from() {
-    must_hold(14, &as_found());
-    must_hold(33, &as_found());
+    assert_passes(14, &original_limits());
+    assert_passes(33, &original_limits());
 }
 
 /// Every Produce that waits for an election looked at all the others when its time was over, and each look put down as
 /// many again: the run took all memory.
 #[test]
 fn requests_that_wait_for_an_election_do_not_multiply() {
-    must_hold(36, &as_found());
+    assert_passes(36, &original_limits());
 }
 
 /// A broker that was cut off heard of a deleted topic and of the next one of its name in one image, and the lane of the
 /// old one deleted the log of the new one.
 #[test]
 fn the_next_topic_of_a_name_keeps_its_log() {
-    must_hold(187, &as_found());
+    assert_passes(187, &original_limits());
 }
 
 /// A follower cut off what its new leader does not have and wrote other batches in their place; neither was synced when it
@@ -149,34 +152,34 @@ fn the_next_topic_of_a_name_keeps_its_log() {
 /// now, and whoever carries it out, be it here or in the broker, does the same.
 #[test]
 fn what_was_cut_off_does_not_come_back_with_a_power_loss() {
-    let limits = Limits {
+    let limits = Constraints {
         only: Some(vec![FaultKind::PowerLoss, FaultKind::Isolate]),
         topology: Some(Topology {
             controllers: 3,
             brokers: 3,
         }),
-        ..as_found()
+        ..original_limits()
     };
-    must_hold(138, &limits);
+    assert_passes(138, &limits);
 }
 
 /// A follower had to cut its log while its disk was full: the log was cut, the mark could not be written, and the replica was
 /// not told. With the next batch the process ended: an append never shortens a log.
 #[test]
 fn a_cut_on_a_full_disk_is_told_to_the_replica() {
-    must_hold(2_750_133_171, &as_found());
+    assert_passes(2_750_133_171, &original_limits());
 }
 
 /// A broker that had lost power but nothing of its log counted as one that may lead, and the only other one got an empty
 /// disk: nobody could lead any more. To a controller each unclean stop is the same, so the faults keep clear of that.
 #[test]
 fn whoever_comes_back_from_a_power_loss_is_not_counted_on_to_lead() {
-    let limits = Limits {
+    let limits = Constraints {
         faults: Some(vec![6, 8, 9]),
         safety_max: Some(Duration::from_millis(13_337)),
-        ..as_found()
+        ..original_limits()
     };
-    must_hold(2_937_984_658, &limits);
+    assert_passes(2_937_984_658, &limits);
 }
 
 /// A broker that was stopped in order twice, the second time before it was registered, took away the mark of its first
@@ -184,24 +187,24 @@ fn whoever_comes_back_from_a_power_loss_is_not_counted_on_to_lead() {
 /// finds; here that rule was left out, so it stands in the pure core now.
 #[test]
 fn a_broker_that_stops_before_it_is_registered_leaves_the_mark_that_it_found() {
-    let limits = Limits {
+    let limits = Constraints {
         faults: Some(vec![0, 1, 2, 3, 4, 5, 6, 8]),
         safety_max: Some(Duration::from_millis(16_903)),
-        ..as_found()
+        ..original_limits()
     };
-    must_hold(163_919_579, &limits);
+    assert_passes(163_919_579, &limits);
 }
 
 /// A follower cut its log on a full disk, and its producers were not forgotten: leading, it took a repeated batch for one that
 /// it had, and what it would have acknowledged was in no log.
 #[test]
 fn what_a_full_disk_has_cut_off_is_forgotten_with_its_producer() {
-    let limits = Limits {
+    let limits = Constraints {
         faults: Some(vec![1, 3, 4, 5]),
         safety_max: Some(Duration::from_millis(16_006)),
-        ..as_found()
+        ..original_limits()
     };
-    must_hold(2_808_094_786, &limits);
+    assert_passes(2_808_094_786, &limits);
 }
 
 /// A broker was stopped in order before it heard of its epoch, and the controller came to its registration only then. The
@@ -209,154 +212,159 @@ fn what_a_full_disk_has_cut_off_is_forgotten_with_its_producer() {
 /// serve.
 #[test]
 fn a_registration_that_is_decided_too_late_costs_its_broker_nothing() {
-    let limits = Limits {
+    let limits = Constraints {
         faults: Some(vec![2, 3, 5, 9, 10, 13]),
-        without: only_with(Extra::BitRot),
-        ..Limits::default()
+        without: all_extras_except(Extension::BitRot),
+        ..Constraints::default()
     };
-    must_hold(4_220_313_361, &limits);
+    assert_passes(4_220_313_361, &limits);
 }
 
 /// A broker whose disk is full may end, which is a kill to a controller, while another one gets an empty disk.
 #[test]
 fn a_broker_that_ends_for_want_of_room_is_not_counted_on_to_lead() {
-    let limits = Limits {
+    let limits = Constraints {
         faults: Some(vec![3, 4, 5]),
         safety_max: Some(Duration::from_millis(8_000)),
-        ..as_found()
+        ..original_limits()
     };
-    must_hold(1_545_689_106, &limits);
+    assert_passes(1_545_689_106, &limits);
 }
 
 /// What a connection's order asked for was carried out one within the other, so that answers overtook each other.
 #[test]
 fn answers_that_are_ready_together_leave_in_order() {
-    let limits = Limits {
+    let limits = Constraints {
         faults: Some(vec![0, 2, 5]),
-        ..as_found()
+        ..original_limits()
     };
-    must_hold(1_638_781_164, &limits);
+    assert_passes(1_638_781_164, &limits);
 }
 
 /// An administrator raised `min.insync.replicas` while the last in-sync broker was stopped in order: whoever may lead was
 /// forgotten with the change, and nobody could lead any more, though nothing was lost.
 #[test]
 fn a_minimum_that_is_altered_while_nobody_leads_leaves_somebody_who_can() {
-    let limits = Limits {
+    let limits = Constraints {
         faults: Some(vec![2, 4, 5, 6, 13]),
         safety_max: Some(Duration::from_millis(16_762)),
-        without: only_with(Extra::Configs),
-        ..Limits::default()
+        without: all_extras_except(Extension::Configs),
+        ..Constraints::default()
     };
-    must_hold(500_111, &limits);
+    assert_passes(500_111, &limits);
 }
 
 /// A follower's disk had no room for the index of aborted transactions. The marker came again and ended nothing any more, and
 /// readers of that replica were given the aborted record.
 #[test]
 fn an_abort_on_a_full_disk_is_told_to_readers() {
-    let limits = Limits {
+    let limits = Constraints {
         faults: Some(vec![3, 9]),
         safety_max: Some(Duration::from_millis(4_902)),
         without: vec![
-            Extra::BitRot,
-            Extra::FailedSyncs,
-            Extra::StopAll,
-            Extra::Reassign,
-            Extra::Compaction,
-            Extra::Witnesses,
+            Extension::BitRot,
+            Extension::FailedSyncs,
+            Extension::StopAll,
+            Extension::Reassign,
+            Extension::Compaction,
+            Extension::Witnesses,
         ],
-        ..Limits::default()
+        ..Constraints::default()
     };
-    must_hold(38, &limits);
+    assert_passes(38, &limits);
 }
 
 /// The cleaner kept only the last batch of a producer. A new replica that had copied such a log refused the ones before as out of order.
 #[test]
 fn a_batch_that_was_cleaned_away_is_known_again_at_a_new_replica() {
-    let limits = Limits {
+    let limits = Constraints {
         faults: Some(vec![0, 1, 2, 9, 10, 12]),
         without: vec![
-            Extra::Groups,
-            Extra::Configs,
-            Extra::CrampedDisks,
-            Extra::Directories,
-            Extra::Transactions,
-            Extra::Upgrades,
-            Extra::Unclean,
+            Extension::Groups,
+            Extension::Configs,
+            Extension::NearlyFullDisks,
+            Extension::Directories,
+            Extension::Transactions,
+            Extension::Upgrades,
+            Extension::Unclean,
         ],
-        ..Limits::default()
+        ..Constraints::default()
     };
-    must_hold(7_000_350, &limits);
+    assert_passes(7_000_350, &limits);
 }
 
 /// A power loss emptied `txnindex-checkpoint`, so the next start rebuilt a transaction index. It truncated the file, and the full
 /// disk rejected the new entries. The retry took the empty file for a segment without aborted transactions.
 #[test]
 fn a_transaction_index_rebuild_on_a_full_disk_exposes_no_aborted_record() {
-    let limits = Limits {
+    let limits = Constraints {
         faults: Some(vec![1, 5, 7, 8, 13]),
         safety_max: Some(Duration::from_millis(17_216)),
         without: vec![
-            Extra::CrampedDisks,
-            Extra::StopAll,
-            Extra::Reassign,
-            Extra::Upgrades,
-            Extra::Unclean,
+            Extension::NearlyFullDisks,
+            Extension::StopAll,
+            Extension::Reassign,
+            Extension::Upgrades,
+            Extension::Unclean,
         ],
-        ..Limits::default()
+        ..Constraints::default()
     };
-    must_hold(2_581_302_157, &limits);
+    assert_passes(2_581_302_157, &limits);
 }
 
 /// A broker shut down cleanly while a sync job was still queued. That job held the rewritten `partition.metadata`, so a power
 /// loss emptied the file, and the next start treated the log as a stray.
 #[test]
 fn a_clean_shutdown_with_a_queued_sync_job_survives_a_power_loss() {
-    let limits = Limits {
+    let limits = Constraints {
         faults: Some(vec![0, 1, 2, 5, 14, 15, 17]),
         safety_max: Some(Duration::from_millis(6_961)),
         without: vec![
-            Extra::Groups,
-            Extra::BitRot,
-            Extra::Reassign,
-            Extra::Transactions,
-            Extra::Upgrades,
-            Extra::Unclean,
+            Extension::Groups,
+            Extension::BitRot,
+            Extension::Reassign,
+            Extension::Transactions,
+            Extension::Upgrades,
+            Extension::Unclean,
         ],
-        ..Limits::default()
+        ..Constraints::default()
     };
-    must_hold(910_001_144, &limits);
+    assert_passes(910_001_144, &limits);
 }
 
 /// A leader that had copied a compacted log knew a start of an epoch that was too late. A returning follower truncated only to
 /// there, and kept uncommitted records below the high watermark.
 #[test]
 fn a_leader_that_copied_a_compacted_log_finds_where_a_follower_diverges() {
-    let limits = Limits {
+    let limits = Constraints {
         faults: Some(vec![8, 9, 11, 12]),
         safety_max: Some(Duration::from_millis(8_525)),
         without: vec![
-            Extra::Groups,
-            Extra::BitRot,
-            Extra::Directories,
-            Extra::Reassign,
-            Extra::Transactions,
-            Extra::Upgrades,
-            Extra::Unclean,
+            Extension::Groups,
+            Extension::BitRot,
+            Extension::Directories,
+            Extension::Reassign,
+            Extension::Transactions,
+            Extension::Upgrades,
+            Extension::Unclean,
         ],
-        ..Limits::default()
+        ..Constraints::default()
     };
-    must_hold(2_740_468_898, &limits);
+    assert_passes(2_740_468_898, &limits);
 }
 
 /// A fenced producer's EndTxn was taken for a retry, so two producers shared an epoch and a committed transaction lost its records.
 #[test]
 fn a_fenced_producer_never_shares_the_epoch_of_its_successor() {
-    let limits = Limits {
+    let limits = Constraints {
         faults: Some(vec![0, 1, 6, 7, 9, 10, 11, 12]),
-        without: vec![Extra::StopAll, Extra::Compaction, Extra::Upgrades, Extra::Unclean],
-        ..Limits::default()
+        without: vec![
+            Extension::StopAll,
+            Extension::Compaction,
+            Extension::Upgrades,
+            Extension::Unclean,
+        ],
+        ..Constraints::default()
     };
-    must_hold(15_800_033, &limits);
+    assert_passes(15_800_033, &limits);
 }

@@ -275,7 +275,7 @@ pub fn leadership_returns(cluster: Cluster) -> Result<String> {
     }
     ensure!(elected > 0, "no leadership came back");
     let verdict = siege.lift()?;
-    ensure!(verdict.holds(), "{verdict}");
+    ensure!(verdict.is_valid(), "{verdict}");
     Ok(format!("{verdict}; {elected} leaderships came back"))
 }
 

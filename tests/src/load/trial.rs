@@ -55,7 +55,7 @@ pub fn judged(access: &Access, topic: &str, partitions: i32, record: Record) -> 
         complete: [Reader(1)].into(),
         ..History::default()
     });
-    ensure!(verdict.holds() && verdict.unknown == 0, "{verdict}");
+    ensure!(verdict.is_valid() && verdict.unknown == 0, "{verdict}");
     Ok(format!(
         "{} acknowledged, all there once and in order, no error",
         verdict.acknowledged

@@ -1,9 +1,9 @@
 //! `cargo show membership`: controllers and brokers come and go, on processes, in both simulators and on Kubernetes.
 
 use anyhow::{Context, Result, ensure};
-use sim::hunt::{Order, hunt};
+use sim::hunt::{SearchConfig, search_seeds};
 use sim::marks::Mark;
-use sim::plan::Limits;
+use sim::plan::Constraints;
 
 use super::sim::{line_of, no_failure};
 use super::{Board, at_least, kubernetes, mutants};
@@ -67,19 +67,19 @@ fn probes() -> Result<String> {
 }
 
 fn reassignments() -> Result<String> {
-    let found = hunt(&Order {
+    let found = search_seeds(&SearchConfig {
         first: 1,
         count: 1_000,
         until: None,
         jobs: 2,
-        limits: Limits::default(),
+        limits: Constraints::default(),
     });
     no_failure(&found)?;
     let reached = |mark: Mark| {
         Ok(format!(
             "{} {}",
             mark.name(),
-            at_least(mark.name(), found.marks.count(mark), 20)?
+            at_least(mark.name(), found.coverage.count(mark), 20)?
         ))
     };
     let marks: Result<Vec<String>> = [Mark::Reassigned, Mark::ReassignmentCancelled, Mark::DiskWiped]

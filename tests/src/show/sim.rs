@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use sim::corpus;
-use sim::hunt::{Hunt, Order, hunt};
-use sim::marks::{Mark, Marks};
-use sim::plan::Limits;
+use sim::hunt::{SearchConfig, SeedSearch, search_seeds};
+use sim::marks::{Coverage, Mark};
+use sim::plan::Constraints;
 use sim::run::run;
 
 use super::{Board, at_least, mutants};
@@ -41,14 +41,17 @@ pub fn show(board: &mut Board, minutes: Option<u64>) {
 
 fn same_hash_twice() -> Result<String> {
     for seed in HASHED {
-        let (one, other) = (run(seed, &Limits::default()), run(seed, &Limits::default()));
-        ensure!(
-            one.tally == other.tally,
-            "seed {seed}: {:?} and {:?}",
-            one.tally,
-            other.tally
+        let (one, other) = (
+            run(seed, &Constraints::default()),
+            run(seed, &Constraints::default()),
         );
-        ensure!(one.story == other.story, "seed {seed}: the stories differ");
+        ensure!(
+            one.stats == other.stats,
+            "seed {seed}: {:?} and {:?}",
+            one.stats,
+            other.stats
+        );
+        ensure!(one.trace == other.trace, "seed {seed}: the stories differ");
     }
     Ok(format!(
         "{} seeds, equal hashes and stories",
@@ -85,20 +88,20 @@ fn same_hash_in_both_builds() -> Result<String> {
 }
 
 fn corpus_reaches_marks() -> Result<String> {
-    let found = hunt(&Order {
+    let found = search_seeds(&SearchConfig {
         first: corpus::SEEDS.start,
         count: corpus::SEEDS.end - corpus::SEEDS.start,
         until: None,
         jobs: CORES,
-        limits: Limits::default(),
+        limits: Constraints::default(),
     });
     no_failure(&found)?;
-    let missing = corpus::missing(&found.marks);
+    let missing = corpus::missing(&found.coverage);
     ensure!(missing.is_empty(), "never reached: {missing:?}");
-    Ok(format!("{} seeds\n{}", found.runs.len(), counts(&found.marks)))
+    Ok(format!("{} seeds\n{}", found.runs.len(), counts(&found.coverage)))
 }
 
-fn counts(marks: &Marks) -> String {
+fn counts(marks: &Coverage) -> String {
     let lines = Mark::ALL.iter().map(|mark| {
         let rare = if corpus::NOT_REQUIRED.contains(mark) {
             ", not required"
@@ -114,17 +117,17 @@ fn hunted(minutes: u64) -> Result<String> {
     use host::Entropy;
     let lasts = Duration::from_secs(minutes * 60);
     let first = host::OsEntropy.below(1 << 32);
-    let found = hunt(&Order {
+    let found = search_seeds(&SearchConfig {
         first,
         count: u64::MAX,
         until: Some(Instant::now() + lasts),
         jobs: CORES,
-        limits: Limits::default(),
+        limits: Constraints::default(),
     });
     no_failure(&found)?;
-    found.proves_enough().map_err(anyhow::Error::msg)?;
-    let told = found.told().join("\n");
-    let ran = at_least("minutes", found.took.as_secs() / 60, MINUTES_MIN);
+    found.check_activity().map_err(anyhow::Error::msg)?;
+    let told = found.summary().join("\n");
+    let ran = at_least("minutes", found.elapsed.as_secs() / 60, MINUTES_MIN);
     ran.map_err(|error| anyhow::anyhow!("{error}\n{told}"))?;
     Ok(format!("from seed {first} on, no violation\n{told}"))
 }
@@ -200,7 +203,7 @@ pub(super) fn line_of(tests: &str, words: &str) -> Result<String> {
         .context(said)
 }
 
-pub(super) fn no_failure(found: &Hunt) -> Result<()> {
+pub(super) fn no_failure(found: &SeedSearch) -> Result<()> {
     let failures: Vec<String> = found.failures.iter().map(ToString::to_string).collect();
     ensure!(failures.is_empty(), "{}", failures.join("\n"));
     Ok(())

@@ -7,11 +7,11 @@ use host::{DiskOp, SimDisk};
 use ids::PartitionId;
 use partition_log::{CleaningError, CleaningProgress, LogFault, SegmentReplacement, TombstonePolicy};
 
-use super::hosted::Hosted;
-use super::{Broker, Later, Round};
-use crate::fact::Fact;
+use super::hosted::LocalPartition;
+use super::{Broker, CleanerRun, Task};
+use crate::fact::Observation;
 use crate::marks::Mark;
-use crate::node::{At, Output};
+use crate::node::{Output, SimTime};
 
 /// `log.cleaner.backoff.ms`, at most.
 const BACKOFF_MAX: Duration = Duration::from_millis(600);
@@ -20,82 +20,86 @@ const STEP_MAX: Duration = Duration::from_millis(30);
 
 impl Broker {
     /// The cleaner's turn.
-    pub(super) fn clean(&mut self, at: At, out: &mut Vec<Output>) {
-        if self.round.is_none() && !self.cleaner_rests {
-            self.round = self.begin_round(at, out);
+    pub(super) fn clean(&mut self, at: SimTime, out: &mut Vec<Output>) {
+        if self.cleaner_run.is_none() && !self.cleaner_paused {
+            self.cleaner_run = self.start_cleaning(at, out);
         }
-        let next = match self.round.take() {
-            Some(round) => {
-                self.round = self.clean_on(round, out);
-                self.write_at(at) + self.chance.span(Duration::ZERO, STEP_MAX)
+        let next = match self.cleaner_run.take() {
+            Some(cleaner_run) => {
+                self.cleaner_run = self.step_cleaning(cleaner_run, out);
+                self.next_write_at(at) + self.rng.duration(Duration::ZERO, STEP_MAX)
             }
-            None => at.world + self.chance.span(BACKOFF_MAX / 3, BACKOFF_MAX),
+            None => at.elapsed + self.rng.duration(BACKOFF_MAX / 3, BACKOFF_MAX),
         };
-        self.later.put(next, Later::Clean);
+        self.tasks.schedule(next, Task::Clean);
     }
 
     /// The process cleans until its disks have made so many changes, and is then at the point where it is to end. Tells the
     /// change that was not made any more.
-    pub fn clean_until(&mut self, at: At, disks: &[SimDisk], changes: u32) -> Option<DiskOp> {
+    pub fn clean_until(&mut self, at: SimTime, disks: &[SimDisk], changes: u32) -> Option<DiskOp> {
         // Nobody hears of it any more.
         let out = &mut Vec::new();
-        let mut round = self.round.take().or_else(|| self.begin_round(at, out));
+        let mut cleaner_run = self.cleaner_run.take().or_else(|| self.start_cleaning(at, out));
         disks.iter().for_each(|disk| disk.fail_after(changes));
-        while let Some(going_on) = round {
-            round = self.clean_on(going_on, out);
+        while let Some(current) = cleaner_run {
+            cleaner_run = self.step_cleaning(current, out);
         }
         disks.iter().map(SimDisk::resume).fold(None, Option::or)
     }
 
-    fn begin_round(&mut self, at: At, out: &mut Vec<Output>) -> Option<Round> {
+    fn start_cleaning(&mut self, at: SimTime, out: &mut Vec<Output>) -> Option<CleanerRun> {
         let (now, limits) = (Self::wall(at), self.config.cleaner?);
-        let mut partitions: Vec<PartitionId> = self.hosted.keys().copied().collect();
+        let mut partitions: Vec<PartitionId> = self.partitions.keys().copied().collect();
         // One that cannot be cleaned keeps no other from it.
-        let first = self.chance.below(partitions.len().max(1) as u64);
+        let first = self.rng.below(partitions.len().max(1) as u64);
         partitions.rotate_left(usize::try_from(first).expect("few"));
         for partition in partitions {
             if !self.may_clean(partition) {
                 continue;
             }
-            let hosted = self.hosted.get_mut(&partition)?;
-            let state = &hosted.replica.assignment().state;
+            let local = self.partitions.get_mut(&partition)?;
+            let state = &local.replica.assignment().state;
             let tombstones = TombstonePolicy::for_isr(state.isr.len(), state.replicas.len());
-            let prepared = hosted.log.prepare_cleaning(now);
-            match prepared.and_then(|sync| Ok((sync, hosted.log.start_cleaning(now, tombstones, limits)?))) {
+            let prepared = local.log.prepare_cleaning(now);
+            match prepared.and_then(|sync| Ok((sync, local.log.start_cleaning(now, tombstones, limits)?))) {
                 Ok((_, Some(cleaning))) => {
-                    return Some(Round {
+                    return Some(CleanerRun {
                         partition,
                         cleaning,
                         written: None,
                     });
                 }
                 Ok((sync, None)) => self.sync_as_needed(at, partition, sync, out),
-                Err(fault) => self.not_cleaned(partition, fault.into(), out),
+                Err(fault) => self.on_cleaning_stopped(partition, fault.into(), out),
             }
         }
         None
     }
 
     fn may_clean(&self, partition: PartitionId) -> bool {
-        self.has_name(partition) && self.hosted.get(&partition).is_some_and(Hosted::is_served)
+        self.owns_log_dir(partition)
+            && self
+                .partitions
+                .get(&partition)
+                .is_some_and(LocalPartition::is_served)
     }
 
     /// One step; the cleaning comes back unless it is over.
-    fn clean_on(&mut self, mut round: Round, out: &mut Vec<Output>) -> Option<Round> {
-        let partition = round.partition;
-        let stepped = match round.written.take() {
+    fn step_cleaning(&mut self, mut cleaner_run: CleanerRun, out: &mut Vec<Output>) -> Option<CleanerRun> {
+        let partition = cleaner_run.partition;
+        let stepped = match cleaner_run.written.take() {
             _ if !self.may_clean(partition) => Err(CleaningError::Cancelled),
             Some(replacement) => self.replace(partition, replacement, out),
-            None => match round.cleaning.advance(&mut |_| ControlFlow::Continue(())) {
+            None => match cleaner_run.cleaning.advance(&mut |_| ControlFlow::Continue(())) {
                 Ok(CleaningProgress::Replace(replacement)) => {
-                    round.written = Some(replacement);
+                    cleaner_run.written = Some(replacement);
                     Ok(())
                 }
                 Ok(CleaningProgress::Done(cleaned)) => {
-                    let hosted = self.hosted.get_mut(&partition)?;
-                    hosted
+                    let local = self.partitions.get_mut(&partition)?;
+                    local
                         .log
-                        .finish_cleaning(round.cleaning.cancel_token(), &cleaned);
+                        .finish_cleaning(cleaner_run.cleaning.cancel_token(), &cleaned);
                     out.push(Output::Mark(Mark::LogCleaned));
                     return None;
                 }
@@ -103,8 +107,8 @@ impl Broker {
             },
         };
         match stepped {
-            Ok(()) => return Some(round),
-            Err(stop) => self.not_cleaned(partition, stop, out),
+            Ok(()) => return Some(cleaner_run),
+            Err(stop) => self.on_cleaning_stopped(partition, stop, out),
         }
         None
     }
@@ -115,40 +119,43 @@ impl Broker {
         mut replacement: SegmentReplacement,
         out: &mut Vec<Output>,
     ) -> Result<(), CleaningError> {
-        let hosted = self.hosted.get_mut(&partition).ok_or(CleaningError::Cancelled)?;
-        let replaced = hosted.log.replace_segments(&mut replacement);
-        self.tell_what_is_kept(partition, out);
+        let local = self
+            .partitions
+            .get_mut(&partition)
+            .ok_or(CleaningError::Cancelled)?;
+        let replaced = local.log.replace_segments(&mut replacement);
+        self.report_compacted_log(partition, out);
         Ok(replaced?.remove()?)
     }
 
-    fn not_cleaned(&mut self, partition: PartitionId, stop: CleaningError, out: &mut Vec<Output>) {
+    fn on_cleaning_stopped(&mut self, partition: PartitionId, stop: CleaningError, out: &mut Vec<Output>) {
         match stop {
             CleaningError::Cancelled | CleaningError::DiskFull => {}
             CleaningError::Fault(LogFault::Corrupt { .. }) => {
-                let (by, at) = (self.incarnation, self.hosted[&partition].told_below);
-                out.push(Output::Fact(Fact::Damaged { by, partition, at }));
+                let (by, at) = (self.incarnation, self.partitions[&partition].observed_below);
+                out.push(Output::Observe(Observation::CorruptBatch { by, partition, at }));
             }
-            CleaningError::Fault(fault) => self.log_failed(partition, &fault, out),
+            CleaningError::Fault(fault) => self.on_log_fault(partition, &fault, out),
             other => self.alarm(format!("{partition} is uncleanable: {other}"), out),
         }
     }
 
     /// Tells the judges all that a compacted log holds.
-    pub(super) fn tell_what_is_kept(&self, partition: PartitionId, out: &mut Vec<Output>) {
-        out.extend(self.what_is_kept(partition).map(Output::Fact));
+    pub(super) fn report_compacted_log(&self, partition: PartitionId, out: &mut Vec<Output>) {
+        out.extend(self.compacted_log(partition).map(Output::Observe));
     }
 
     /// Nothing of a log that is not compacted.
-    pub fn what_is_kept(&self, partition: PartitionId) -> Option<Fact> {
-        let hosted = self
-            .hosted
+    pub fn compacted_log(&self, partition: PartitionId) -> Option<Observation> {
+        let local = self
+            .partitions
             .get(&partition)
-            .filter(|hosted| hosted.is_compacted())?;
-        let (batches, is_whole) = hosted.keyed_batches();
-        Some(Fact::Kept {
+            .filter(|local| local.is_compacted())?;
+        let (batches, is_complete) = local.keyed_batches();
+        Some(Observation::CompactedLog {
             by: self.incarnation,
             partition,
-            committed: is_whole.then_some(hosted.told_below),
+            committed: is_complete.then_some(local.observed_below),
             batches,
         })
     }

@@ -20,303 +20,337 @@ use metadata::image::Image;
 use partition_log::{AppendError, AppendOrigin, AppendRefusal, LeaderAppendParams, TxnAppend};
 use wire::batch::Batch;
 
-use super::post_log::{self, Unread};
-use super::posts::{Asked, Asker, Built, Following, Slot};
-use super::{Broker, Later};
-use crate::fact::{Fact, Incarnation};
+use super::post_log::{self, LoadError};
+use super::posts::{Caller, CoordinatorRuntime, PendingAppend, ReplyAudit, WriteBatch};
+use super::{Broker, Task};
+use crate::fact::{Incarnation, Observation};
 use crate::marks::Mark;
-use crate::message::{ClientAnswer, Told};
-use crate::node::{At, Output};
+use crate::message::{NodeResponse, ResponseBody};
+use crate::node::{Output, SimTime};
 
 /// A thread that has something to do begins within this.
-const SOON: Duration = Duration::from_millis(2);
+const SCHEDULE_DELAY_MAX: Duration = Duration::from_millis(2);
 /// The longest pause between two looks at the time.
-const TICK: Duration = Duration::from_millis(500);
+const TICK_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Broker {
-    fn stamp(&self, at: At) -> Now {
+    fn coordinator_now(&self, at: SimTime) -> Now {
         Now {
             now: self.now(at),
             wall_ms: at.wall_ms,
         }
     }
 
-    pub(super) fn soon(&mut self, at: At, later: Later) {
-        if let Some(groups) = &mut self.groups {
-            let due = at.world + groups.chance.span(Duration::ZERO, SOON);
-            self.later.put(due, later);
+    pub(super) fn schedule_soon(&mut self, at: SimTime, task: Task) {
+        if let Some(coordinators) = &mut self.coordinators {
+            let due = at.elapsed + coordinators.rng.duration(Duration::ZERO, SCHEDULE_DELAY_MAX);
+            self.tasks.schedule(due, task);
         }
     }
 
     /// Every lane has carried out an image: whoever looks after the posts hears of it.
-    pub(super) fn tell_of_leadership(&mut self, at: At) {
-        self.soon(at, Later::LookForPosts);
+    pub(super) fn notify_coordinators(&mut self, at: SimTime) {
+        self.schedule_soon(at, Task::UpdateCoordinators);
     }
 
     /// Takes up the posts that this broker leads now, leaves others, and tells of topics that are no more.
-    pub(super) fn look_for_posts(&mut self, at: At, out: &mut Vec<Output>) {
+    pub(super) fn update_coordinators(&mut self, at: SimTime, out: &mut Vec<Output>) {
         let image = Arc::clone(self.image());
-        let (hosted, me) = (&self.hosted, self.config.me);
-        let Some(groups) = &mut self.groups else { return };
-        let leads = |id: PartitionId, epoch| {
-            let hosted = hosted.get(&id);
-            hosted.is_some_and(|hosted| coordinator::is_leader_in_epoch(&hosted.replica.view(), epoch))
+        let (local, me) = (&self.partitions, self.config.me);
+        let Some(coordinators) = &mut self.coordinators else {
+            return;
         };
-        let changes = groups.posts.apply_image(&image, me, leads);
-        let before = std::mem::replace(&mut groups.seen, Arc::clone(&image));
+        let leads = |id: PartitionId, epoch| {
+            let local = local.get(&id);
+            local.is_some_and(|local| coordinator::is_leader_in_epoch(&local.replica.view(), epoch))
+        };
+        let changes = coordinators.contexts.apply_image(&image, me, leads);
+        let before = std::mem::replace(&mut coordinators.last_image, Arc::clone(&image));
         for change in changes {
             match change {
-                CoordinatorChange::Resign(place) => self.leave_post(at, place, out),
-                CoordinatorChange::Elect(kind, id, epoch) => self.take_post(at, kind, id, epoch, &image),
+                CoordinatorChange::Resign(target) => self.on_resignation(at, target, out),
+                CoordinatorChange::Elect(kind, id, epoch) => self.on_election(at, kind, id, epoch, &image),
             }
         }
         let delta = Delta::between(&before, &image);
-        let gone: BTreeSet<TopicId> = delta.topics_deleted.keys().copied().collect();
-        if !gone.is_empty() {
-            let stamp = self.stamp(at);
-            self.each_post(at, out, |post| post.on_topics_deleted(&gone, stamp));
+        let removed: BTreeSet<TopicId> = delta.topics_deleted.keys().copied().collect();
+        if !removed.is_empty() {
+            let now = self.coordinator_now(at);
+            self.for_each_coordinator(at, out, |context| context.on_topics_deleted(&removed, now));
         }
     }
 
-    fn each_post(
+    fn for_each_coordinator(
         &mut self,
-        at: At,
+        at: SimTime,
         out: &mut Vec<Output>,
-        mut tell: impl FnMut(&mut CoordinatorContext) -> Vec<Effect>,
+        mut notify: impl FnMut(&mut CoordinatorContext) -> Vec<Effect>,
     ) {
-        let slots = self.groups.iter().flat_map(|groups| groups.slots.keys());
-        let places: Vec<PartitionId> = slots.copied().collect();
-        for place in places {
+        let slots = self
+            .coordinators
+            .iter()
+            .flat_map(|coordinators| coordinators.runtimes.keys());
+        let partitions: Vec<PartitionId> = slots.copied().collect();
+        for id in partitions {
             let slot = self
-                .groups
+                .coordinators
                 .as_mut()
-                .and_then(|groups| groups.slots.get_mut(&place));
+                .and_then(|coordinators| coordinators.runtimes.get_mut(&id));
             if let Some(slot) = slot {
-                let effects = tell(&mut slot.post);
-                self.carry_post(at, place, effects, out);
+                let effects = notify(&mut slot.context);
+                self.apply_coordinator_effects(at, id, effects, out);
             }
         }
     }
 
-    fn take_post(
+    fn on_election(
         &mut self,
-        at: At,
+        at: SimTime,
         kind: CoordinatorType,
         partition: PartitionId,
-        under: LeaderEpoch,
+        leader_epoch: LeaderEpoch,
         image: &Arc<Image>,
     ) {
-        let slot = Slot {
+        let slot = CoordinatorRuntime {
             kind,
-            post: CoordinatorContext::new(under, Arc::clone(image)),
+            context: CoordinatorContext::new(leader_epoch, Arc::clone(image)),
             loading: None,
             waiting: BTreeMap::new(),
             outgoing: Vec::new(),
             overdue: Vec::new(),
         };
-        if let Some(groups) = &mut self.groups {
-            groups.slots.insert(partition, slot);
+        if let Some(coordinators) = &mut self.coordinators {
+            coordinators.runtimes.insert(partition, slot);
         }
-        self.soon(at, Later::LoadPost(partition, under));
+        self.schedule_soon(at, Task::LoadCoordinator(partition, leader_epoch));
     }
 
     /// Whoever waits is told that it is coordinated elsewhere.
-    fn leave_post(&mut self, at: At, place: PartitionId, out: &mut Vec<Output>) {
+    fn on_resignation(&mut self, at: SimTime, id: PartitionId, out: &mut Vec<Output>) {
         let left = self
-            .groups
+            .coordinators
             .as_mut()
-            .and_then(|groups| groups.slots.remove(&place));
-        for asker in left.into_iter().flat_map(|slot| slot.waiting.into_values()) {
-            self.unanswered(at, asker, CoordinatorUnavailable::NotCoordinator, out);
+            .and_then(|coordinators| coordinators.runtimes.remove(&id));
+        for caller in left.into_iter().flat_map(|slot| slot.waiting.into_values()) {
+            self.reply_unavailable(at, caller, CoordinatorUnavailable::NotCoordinator, out);
         }
     }
 
     /// Reads the log of a post.
-    pub(super) fn load_post(
+    pub(super) fn load_coordinator(
         &mut self,
-        at: At,
+        at: SimTime,
         partition: PartitionId,
-        under: LeaderEpoch,
+        leader_epoch: LeaderEpoch,
         out: &mut Vec<Output>,
     ) {
-        let stamp = self.stamp(at);
-        let (Some(groups), Some(hosted)) = (&mut self.groups, self.hosted.get(&partition)) else {
+        let now = self.coordinator_now(at);
+        let (Some(coordinators), Some(local)) = (&mut self.coordinators, self.partitions.get(&partition))
+        else {
             return;
         };
-        let settings = groups.config.settings;
-        let Some(slot) = groups.under(partition, under) else {
+        let settings = coordinators.config.settings;
+        let Some(slot) = coordinators.runtime_at(partition, leader_epoch) else {
             return;
         };
-        match post_log::read(hosted, slot.kind, settings) {
+        match post_log::load(local, slot.kind, settings) {
             Ok(loading) => {
                 slot.loading = Some(loading);
-                self.look_at_posts(at, partition, out);
+                self.check_pending_commits(at, partition, out);
             }
-            Err(why) => {
-                let effects = slot.post.on_loaded(None, stamp);
-                let (by, begin) = (self.incarnation, hosted.log.log_start());
-                if why == Unread::Damaged {
-                    let damaged = Fact::Damaged {
+            Err(reason) => {
+                let effects = slot.context.on_loaded(None, now);
+                let (by, begin) = (self.incarnation, local.log.log_start());
+                if reason == LoadError::Corrupt {
+                    let damaged = Observation::CorruptBatch {
                         by,
                         partition,
                         at: begin,
                     };
-                    out.push(Output::Fact(damaged));
+                    out.push(Output::Observe(damaged));
                 }
-                self.carry_post(at, partition, effects, out);
+                self.apply_coordinator_effects(at, partition, effects, out);
             }
         }
     }
 
     /// The watermark or the role of a partition moved: what waits to be committed looks again.
-    pub(super) fn look_at_posts(&mut self, at: At, partition: PartitionId, out: &mut Vec<Output>) {
-        let stamp = self.stamp(at);
-        let Some(groups) = &mut self.groups else { return };
-        let Some(slot) = groups.slots.get_mut(&partition) else {
+    pub(super) fn check_pending_commits(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        out: &mut Vec<Output>,
+    ) {
+        let now = self.coordinator_now(at);
+        let Some(coordinators) = &mut self.coordinators else {
+            return;
+        };
+        let Some(slot) = coordinators.runtimes.get_mut(&partition) else {
             return;
         };
         if slot.loading.is_none() && slot.overdue.is_empty() {
             return;
         }
-        let under = slot.post.leader_epoch();
-        let hosted = self.hosted.get(&partition);
-        let standing = |end| match hosted {
-            Some(hosted) => {
-                let watermark = hosted.log.bounds().high_watermark;
-                coordinator::commit_status(&hosted.replica.view(), under, watermark, end)
+        let leader_epoch = slot.context.leader_epoch();
+        let local = self.partitions.get(&partition);
+        let commit_status = |end| match local {
+            Some(local) => {
+                let high_watermark = local.log.bounds().high_watermark;
+                coordinator::commit_status(&local.replica.view(), leader_epoch, high_watermark, end)
             }
             None => CommitStatus::LeadershipLost,
         };
         let mut effects = Vec::new();
         if let Some(loading) = slot.loading.take() {
-            match standing(loading.end) {
-                CommitStatus::Committed => effects = slot.post.on_loaded(Some(loading.shard), stamp),
+            match commit_status(loading.end) {
+                CommitStatus::Committed => effects = slot.context.on_loaded(Some(loading.shard), now),
                 CommitStatus::Pending => slot.loading = Some(loading),
                 CommitStatus::LeadershipLost => {}
             }
         }
-        for following in std::mem::take(&mut slot.overdue) {
-            let outcome = match standing(following.end) {
+        for append in std::mem::take(&mut slot.overdue) {
+            let outcome = match commit_status(append.end) {
                 CommitStatus::Committed => WriteOutcome::Committed,
                 CommitStatus::LeadershipLost => WriteOutcome::Failed(WriteError::NotLeader),
                 CommitStatus::Pending => {
-                    slot.overdue.push(following);
+                    slot.overdue.push(append);
                     continue;
                 }
             };
-            for write in following.writes {
-                effects.extend(slot.post.on_write_completed(write, outcome, stamp));
+            for write in append.writes {
+                effects.extend(slot.context.on_write_completed(write, outcome, now));
             }
         }
-        self.carry_post(at, partition, effects, out);
+        self.apply_coordinator_effects(at, partition, effects, out);
     }
 
     /// Carries out what a post wants. What is to be appended stands in its line, and judges know every answer, before the
     /// first answer leads to something else.
-    fn carry_post(&mut self, at: At, partition: PartitionId, effects: Vec<Effect>, out: &mut Vec<Output>) {
+    fn apply_coordinator_effects(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        effects: Vec<Effect>,
+        out: &mut Vec<Output>,
+    ) {
         let by = self.incarnation;
-        let Some(groups) = &mut self.groups else { return };
-        let Some(slot) = groups.slots.get_mut(&partition) else {
+        let Some(coordinators) = &mut self.coordinators else {
             return;
         };
-        let (under, was_idle) = (slot.post.leader_epoch(), slot.outgoing.is_empty());
-        let (mut answers, mut markings) = (Vec::new(), Vec::new());
+        let Some(slot) = coordinators.runtimes.get_mut(&partition) else {
+            return;
+        };
+        let (leader_epoch, was_idle) = (slot.context.leader_epoch(), slot.outgoing.is_empty());
+        let (mut responses, mut marker_requests) = (Vec::new(), Vec::new());
         for effect in effects {
             match effect {
                 Effect::Append(write, entry) => slot.outgoing.push((write, entry)),
                 Effect::Reply(to, reply) => match (slot.waiting.remove(&to), reply) {
-                    (Some(Asker::Client(place, asked)), coordinator::Reply::Group(reply)) => {
-                        answers.push((place, told(by, under, asked, reply, out)));
+                    (Some(Caller::Client(id, audit)), coordinator::Reply::Group(reply)) => {
+                        responses.push((id, client_response(by, leader_epoch, audit, reply, out)));
                     }
-                    (Some(Asker::Client(place, _)), coordinator::Reply::Transaction(reply)) => {
-                        answers.push((place, ClientAnswer::Transaction(reply)));
+                    (Some(Caller::Client(id, _)), coordinator::Reply::Transaction(reply)) => {
+                        responses.push((id, ResponseBody::Transaction(reply)));
                     }
-                    (Some(Asker::Leader(call) | Asker::Coordinator(call)), reply) => {
-                        out.push(Output::Answer(call, told_to_broker(reply)));
+                    (Some(Caller::Leader(call) | Caller::Coordinator(call)), reply) => {
+                        out.push(Output::Response(call, node_response(reply)));
                     }
                     (None, _) => {}
                 },
-                Effect::WriteMarkers(marking) => markings.push(marking),
+                Effect::WriteMarkers(marker_request) => marker_requests.push(marker_request),
                 Effect::Notice(TxnNotice::TimedOut(..)) => out.push(Output::Mark(Mark::TransactionTimedOut)),
                 Effect::Expired(_) | Effect::Notice(_) => {}
             }
         }
         if was_idle && !slot.outgoing.is_empty() {
-            self.soon(at, Later::SendWrites(partition, under));
+            self.schedule_soon(at, Task::SendWrites(partition, leader_epoch));
         }
-        for marking in markings {
-            self.send_markers(at, (partition, under), marking, out);
+        for marker_request in marker_requests {
+            self.send_markers(at, (partition, leader_epoch), marker_request, out);
         }
-        for (place, answer) in answers {
-            self.end(at, place, answer, out);
+        for (id, response) in responses {
+            self.respond(at, id, response, out);
         }
     }
 
     /// Sends off what was decided since.
-    pub(super) fn send_writes(&mut self, at: At, partition: PartitionId, under: LeaderEpoch) {
+    pub(super) fn send_writes(&mut self, at: SimTime, partition: PartitionId, leader_epoch: LeaderEpoch) {
         let slot = self
-            .groups
+            .coordinators
             .as_mut()
-            .and_then(|groups| groups.under(partition, under));
+            .and_then(|coordinators| coordinators.runtime_at(partition, leader_epoch));
         let outgoing = slot.map(|slot| std::mem::take(&mut slot.outgoing));
-        for built in post_log::batches(&outgoing.unwrap_or_default(), at.wall_ms) {
-            let due = self.write_at(at);
-            self.later
-                .put(due, Later::AppendWrites(partition, under, Box::new(built)));
+        for write_batch in post_log::batches(&outgoing.unwrap_or_default(), at.wall_ms) {
+            let due = self.next_write_at(at);
+            self.tasks.schedule(
+                due,
+                Task::AppendWrites(partition, leader_epoch, Box::new(write_batch)),
+            );
         }
     }
 
     /// A batch of a post reaches the log.
     pub(super) fn append_writes(
         &mut self,
-        at: At,
-        (partition, under): (PartitionId, LeaderEpoch),
-        built: Built,
+        at: SimTime,
+        (partition, leader_epoch): (PartitionId, LeaderEpoch),
+        write_batch: WriteBatch,
         out: &mut Vec<Output>,
     ) {
-        let appended = self.append_own(at, (partition, Some(under)), &built.batch, built.transaction, out);
-        let following = Following {
+        let appended = self.append_as_coordinator(
+            at,
+            (partition, Some(leader_epoch)),
+            &write_batch.batch,
+            write_batch.transaction,
+            out,
+        );
+        let append = PendingAppend {
             partition,
-            under,
-            writes: built.writes,
+            leader_epoch,
+            writes: write_batch.writes,
             end: appended.map_or(Offset(0), |(_, end)| end),
         };
         let (first, end) = match appended {
             Ok(appended) => appended,
-            Err(why) => return self.tell_post(at, &following, WriteOutcome::Failed(why), out),
+            Err(reason) => return self.complete_writes(at, &append, WriteOutcome::Failed(reason), out),
         };
-        for (place, of, commit) in built.offsets {
-            let (by, at) = (self.incarnation, Offset(first.0 + place));
-            out.push(Output::Fact(Fact::OffsetAppended { by, at, of, commit }));
+        for (id, key, commit) in write_batch.offsets {
+            let (by, at) = (self.incarnation, Offset(first.0 + id));
+            out.push(Output::Observe(Observation::OffsetAppended {
+                by,
+                at,
+                key,
+                commit,
+            }));
         }
         let waiter = WaiterId(self.next_waiter);
         self.next_waiter += 1;
-        if let Some(groups) = &mut self.groups {
-            groups.following.insert(waiter, following);
-            let due = at.world + groups.config.patience;
-            self.later.put(due, Later::GroupPatience(waiter));
+        if let Some(coordinators) = &mut self.coordinators {
+            coordinators.appends.insert(waiter, append);
+            let due = at.elapsed + coordinators.config.write_timeout;
+            self.tasks.schedule(due, Task::WriteTimeout(waiter));
         }
-        self.await_own(at, partition, waiter, end, out);
+        self.await_coordinator_append(at, partition, waiter, end, out);
     }
 
     /// Appends for a coordinator, perhaps only under one leadership. Gives the first offset, and the one behind the last.
-    pub(super) fn append_own(
+    pub(super) fn append_as_coordinator(
         &mut self,
-        at: At,
-        (partition, under): (PartitionId, Option<LeaderEpoch>),
+        at: SimTime,
+        (partition, leader_epoch): (PartitionId, Option<LeaderEpoch>),
         batch: &Batch,
         transaction: Option<TxnAppend>,
         out: &mut Vec<Output>,
     ) -> Result<(Offset, Offset), WriteError> {
-        let hosted = self
-            .hosted
+        let local = self
+            .partitions
             .get_mut(&partition)
             .ok_or(WriteError::NotEnoughReplicas)?;
-        let admitted = match under {
-            Some(under) => hosted
+        let admitted = match leader_epoch {
+            Some(leader_epoch) => local
                 .replica
-                .validate_append_in_epoch(under, Acks::All, || false),
-            None => hosted.replica.validate_append(Acks::All, || false),
+                .validate_append_in_epoch(leader_epoch, Acks::All, || false),
+            None => local.replica.validate_append(Acks::All, || false),
         };
         let epoch = admitted.map_err(coordinator::write_error_for)?;
         let append = LeaderAppendParams {
@@ -324,11 +358,11 @@ impl Broker {
             now: Self::wall(at),
             origin: AppendOrigin::Coordinator,
         };
-        match hosted.log.append_as_leader(transaction, batch, append) {
+        match local.log.append_as_leader(transaction, batch, append) {
             Ok(appended) => {
                 self.sync_as_needed(at, partition, appended.sync, out);
                 let (by, end) = (self.incarnation, appended.last_offset.next());
-                out.push(Output::Fact(Fact::Appended {
+                out.push(Output::Observe(Observation::Appended {
                     by,
                     partition,
                     epoch,
@@ -344,233 +378,254 @@ impl Broker {
                 _ => WriteError::Invalid,
             }),
             Err(AppendError::Fault(fault)) => {
-                self.log_failed(partition, &fault, out);
+                self.on_log_fault(partition, &fault, out);
                 Err(WriteError::NotLeader)
             }
         }
     }
 
     /// Lets what was appended so wait for the in-sync replicas.
-    pub(super) fn await_own(
+    pub(super) fn await_coordinator_append(
         &mut self,
-        at: At,
+        at: SimTime,
         partition: PartitionId,
         waiter: WaiterId,
         end: Offset,
         out: &mut Vec<Output>,
     ) {
         let now = self.now(at);
-        let Some(hosted) = self.hosted.get_mut(&partition) else {
+        let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };
-        let grown = hosted.replica.on_appended(LogEnd(end), now);
-        self.carry_out(at, partition, grown, out);
-        self.wake(at, partition, WakeReason::Appended, out);
-        let Some(hosted) = self.hosted.get_mut(&partition) else {
+        let grown = local.replica.on_appended(LogEnd(end), now);
+        self.apply_effects(at, partition, grown, out);
+        self.wake_fetches(at, partition, WakeReason::Appended, out);
+        let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };
-        let effects = hosted.replica.await_replication(waiter, end);
-        self.carry_out(at, partition, effects, out);
+        let effects = local.replica.await_replication(waiter, end);
+        self.apply_effects(at, partition, effects, out);
     }
 
     /// The wait of a write for the in-sync replicas is over.
-    pub(super) fn group_completed(
+    pub(super) fn on_write_completed(
         &mut self,
-        at: At,
+        at: SimTime,
         waiter: WaiterId,
         outcome: WaitOutcome,
         out: &mut Vec<Output>,
     ) {
-        let following = self
-            .groups
+        let append = self
+            .coordinators
             .as_mut()
-            .and_then(|groups| groups.following.remove(&waiter));
-        let Some(following) = following else { return };
-        let (partition, epoch, end) = (following.partition, following.under, following.end);
+            .and_then(|coordinators| coordinators.appends.remove(&waiter));
+        let Some(append) = append else { return };
+        let (partition, epoch, end) = (append.partition, append.leader_epoch, append.end);
         match coordinator::write_outcome_for(outcome) {
             WriteOutcome::TimedOut => {
                 out.push(Output::Mark(Mark::OffsetWriteOverdue));
-                self.tell_post(at, &following, WriteOutcome::TimedOut, out);
+                self.complete_writes(at, &append, WriteOutcome::TimedOut, out);
                 let slot = self
-                    .groups
+                    .coordinators
                     .as_mut()
-                    .and_then(|groups| groups.under(partition, epoch));
+                    .and_then(|coordinators| coordinators.runtime_at(partition, epoch));
                 if let Some(slot) = slot {
-                    slot.overdue.push(following);
+                    slot.overdue.push(append);
                 }
-                self.look_at_posts(at, partition, out);
+                self.check_pending_commits(at, partition, out);
             }
             outcome => {
-                out.push(Output::Fact(Fact::Acknowledged {
+                out.push(Output::Observe(Observation::Acknowledged {
                     partition,
                     epoch,
                     end,
                 }));
-                self.tell_post(at, &following, outcome, out);
+                self.complete_writes(at, &append, outcome, out);
             }
         }
     }
 
     /// Nobody waits for a write any longer; it counts all the same when it is committed.
-    pub(super) fn group_patience(&mut self, at: At, waiter: WaiterId, out: &mut Vec<Output>) {
-        let following = self
-            .groups
+    pub(super) fn on_write_timeout(&mut self, at: SimTime, waiter: WaiterId, out: &mut Vec<Output>) {
+        let append = self
+            .coordinators
             .as_mut()
-            .and_then(|groups| groups.following.remove(&waiter));
-        let Some(following) = following else { return };
-        self.tell_post(at, &following, WriteOutcome::TimedOut, out);
-        if let Some(groups) = &mut self.groups {
-            groups.following.insert(waiter, following);
+            .and_then(|coordinators| coordinators.appends.remove(&waiter));
+        let Some(append) = append else { return };
+        self.complete_writes(at, &append, WriteOutcome::TimedOut, out);
+        if let Some(coordinators) = &mut self.coordinators {
+            coordinators.appends.insert(waiter, append);
         }
     }
 
-    fn tell_post(&mut self, at: At, following: &Following, outcome: WriteOutcome, out: &mut Vec<Output>) {
-        let (stamp, place) = (self.stamp(at), following.partition);
+    fn complete_writes(
+        &mut self,
+        at: SimTime,
+        append: &PendingAppend,
+        outcome: WriteOutcome,
+        out: &mut Vec<Output>,
+    ) {
+        let (now, id) = (self.coordinator_now(at), append.partition);
         let slot = self
-            .groups
+            .coordinators
             .as_mut()
-            .and_then(|groups| groups.under(place, following.under));
+            .and_then(|coordinators| coordinators.runtime_at(id, append.leader_epoch));
         let Some(slot) = slot else { return };
-        let written = |write: &WriteId| slot.post.on_write_completed(*write, outcome, stamp);
-        let effects: Vec<Effect> = following.writes.iter().flat_map(written).collect();
-        self.carry_post(at, place, effects, out);
+        let written = |write: &WriteId| slot.context.on_write_completed(*write, outcome, now);
+        let effects: Vec<Effect> = append.writes.iter().flat_map(written).collect();
+        self.apply_coordinator_effects(at, id, effects, out);
     }
 
     /// What became of markers that a post asked for.
-    pub(super) fn marked(
+    pub(super) fn on_marker_result(
         &mut self,
-        at: At,
-        (partition, under): (PartitionId, LeaderEpoch),
-        marked: MarkerResult,
+        at: SimTime,
+        (partition, leader_epoch): (PartitionId, LeaderEpoch),
+        marker_result: MarkerResult,
         out: &mut Vec<Output>,
     ) {
-        let stamp = self.stamp(at);
+        let now = self.coordinator_now(at);
         if let Some(slot) = self
-            .groups
+            .coordinators
             .as_mut()
-            .and_then(|groups| groups.under(partition, under))
+            .and_then(|coordinators| coordinators.runtime_at(partition, leader_epoch))
         {
-            let effects = slot.post.on_markers_written(marked, stamp);
-            self.carry_post(at, partition, effects, out);
+            let effects = slot.context.on_markers_written(marker_result, now);
+            self.apply_coordinator_effects(at, partition, effects, out);
         }
     }
 
     /// Asks the post of a partition, if the image gives one to this broker.
-    pub(super) fn ask_post(
+    pub(super) fn submit_to_coordinator(
         &mut self,
-        at: At,
-        place: Option<PartitionId>,
-        asker: Asker,
+        at: SimTime,
+        id: Option<PartitionId>,
+        caller: Caller,
         request: Request,
         out: &mut Vec<Output>,
     ) {
-        self.supply_post(at, place, &request, out);
-        let stamp = self.stamp(at);
-        let (Some(place), Some(groups)) = (place, &mut self.groups) else {
-            return self.unanswered(at, asker, CoordinatorUnavailable::NotCoordinator, out);
+        self.provide_producer_id(at, id, &request, out);
+        let now = self.coordinator_now(at);
+        let (Some(id), Some(coordinators)) = (id, &mut self.coordinators) else {
+            return self.reply_unavailable(at, caller, CoordinatorUnavailable::NotCoordinator, out);
         };
-        let reply = ReplyId(groups.next_reply);
-        groups.next_reply += 1;
-        let Some(slot) = groups.slots.get_mut(&place) else {
+        let reply = ReplyId(coordinators.next_reply);
+        coordinators.next_reply += 1;
+        let Some(slot) = coordinators.runtimes.get_mut(&id) else {
             // The image says that it is here: it is about to be loaded.
-            return self.unanswered(at, asker, CoordinatorUnavailable::LoadInProgress, out);
+            return self.reply_unavailable(at, caller, CoordinatorUnavailable::LoadInProgress, out);
         };
-        match slot.post.handle_request(reply, request, stamp) {
+        match slot.context.handle_request(reply, request, now) {
             Ok(effects) => {
-                slot.waiting.insert(reply, asker);
-                self.carry_post(at, place, effects, out);
+                slot.waiting.insert(reply, caller);
+                self.apply_coordinator_effects(at, id, effects, out);
             }
-            Err(why) => self.unanswered(at, asker, why, out),
+            Err(reason) => self.reply_unavailable(at, caller, reason, out),
         }
     }
 
-    fn unanswered(&mut self, at: At, asker: Asker, why: CoordinatorUnavailable, out: &mut Vec<Output>) {
-        match asker {
-            Asker::Client(place, _) => self.end(at, place, ClientAnswer::Group(Err(why)), out),
-            Asker::Leader(call) => out.push(Output::Answer(call, Told::Verified(None))),
-            Asker::Coordinator(call) => {
-                out.push(Output::Answer(call, Told::Marked(Err(WriteError::NotLeader))))
-            }
+    fn reply_unavailable(
+        &mut self,
+        at: SimTime,
+        caller: Caller,
+        reason: CoordinatorUnavailable,
+        out: &mut Vec<Output>,
+    ) {
+        match caller {
+            Caller::Client(id, _) => self.respond(at, id, ResponseBody::Group(Err(reason)), out),
+            Caller::Leader(call) => out.push(Output::Response(call, NodeResponse::Verify(None))),
+            Caller::Coordinator(call) => out.push(Output::Response(
+                call,
+                NodeResponse::WriteMarker(Err(WriteError::NotLeader)),
+            )),
         }
     }
 
     /// Gives a post that is about to be asked a producer id, if it needs one.
-    fn supply_post(&mut self, at: At, place: Option<PartitionId>, request: &Request, out: &mut Vec<Output>) {
-        let (now, image, mut is_short) = (self.now(at), Arc::clone(self.image()), false);
+    fn provide_producer_id(
+        &mut self,
+        at: SimTime,
+        target: Option<PartitionId>,
+        request: &Request,
+        out: &mut Vec<Output>,
+    ) {
+        let (now, image, mut needs_block) = (self.now(at), Arc::clone(self.image()), false);
         if let Some(slot) = self
-            .groups
+            .coordinators
             .as_mut()
-            .and_then(|groups| groups.slots.get_mut(&place?))
+            .and_then(|coordinators| coordinators.runtimes.get_mut(&target?))
         {
-            slot.post.provide_producer_id(&image, Some(request), || {
+            slot.context.provide_producer_id(&image, Some(request), || {
                 let (id, effect) = self.producer_ids.generate(now);
-                is_short = effect.is_some();
+                needs_block = effect.is_some();
                 id.ok()
             });
         }
-        if is_short {
-            self.ask_for_producer_ids(at, out);
+        if needs_block {
+            self.request_producer_ids(at, out);
         }
     }
 
     /// Members that are silent for too long go, unless it was this process that stood still.
-    pub(super) fn tick_groups(&mut self, at: At, out: &mut Vec<Output>) {
-        let stamp = self.stamp(at);
-        self.each_post(at, out, |post| post.tick(stamp));
+    pub(super) fn tick_coordinators(&mut self, at: SimTime, out: &mut Vec<Output>) {
+        let now = self.coordinator_now(at);
+        self.for_each_coordinator(at, out, |context| context.tick(now));
     }
 
     /// Time in which this process did not run is nobody's silence.
-    pub(super) fn excuse_groups(&mut self, at: At) {
+    pub(super) fn compensate_pause(&mut self, at: SimTime) {
         let now = self.now(at);
-        let Some(groups) = &mut self.groups else { return };
-        let expected = groups.looked_at.after(TICK);
-        groups.looked_at = now;
+        let Some(coordinators) = &mut self.coordinators else {
+            return;
+        };
+        let expected = coordinators.last_tick.after(TICK_INTERVAL);
+        coordinators.last_tick = now;
         if let Some(late) = coordinator::detect_pause(expected, now) {
-            groups
-                .slots
+            coordinators
+                .runtimes
                 .values_mut()
-                .for_each(|slot| slot.post.postpone_timers(late));
+                .for_each(|slot| slot.context.postpone_timers(late));
         }
     }
 }
 
-fn told_to_broker(reply: coordinator::Reply) -> Told {
+fn node_response(reply: coordinator::Reply) -> NodeResponse {
     match reply {
-        coordinator::Reply::Transaction(reply) => Told::Verified(Some(reply)),
-        coordinator::Reply::Group(Reply::CompleteTxn(Ok(()))) => Told::Marked(Ok(())),
-        coordinator::Reply::Group(Reply::CompleteTxn(Err(group::Refusal::WriteFailed(why)))) => {
-            Told::Marked(Err(why))
+        coordinator::Reply::Transaction(reply) => NodeResponse::Verify(Some(reply)),
+        coordinator::Reply::Group(Reply::CompleteTxn(Ok(()))) => NodeResponse::WriteMarker(Ok(())),
+        coordinator::Reply::Group(Reply::CompleteTxn(Err(group::Refusal::WriteFailed(reason)))) => {
+            NodeResponse::WriteMarker(Err(reason))
         }
-        coordinator::Reply::Group(_) => Told::Marked(Err(WriteError::Invalid)),
+        coordinator::Reply::Group(_) => NodeResponse::WriteMarker(Err(WriteError::Invalid)),
     }
 }
 
 /// What judges are told of an answer, and the answer.
-fn told(
+fn client_response(
     by: Incarnation,
     epoch: LeaderEpoch,
-    asked: Asked,
+    audit: ReplyAudit,
     reply: Reply,
     out: &mut Vec<Output>,
-) -> ClientAnswer {
-    let mut tell = |fact| out.push(Output::Fact(fact));
-    match (asked, reply) {
-        (Asked::Fetch(keys), Reply::Fetch(topics)) => {
+) -> ResponseBody {
+    let mut notify = |observation| out.push(Output::Observe(observation));
+    match (audit, reply) {
+        (ReplyAudit::Fetch(keys), Reply::Fetch(topics)) => {
             let values = topics.into_iter().flat_map(|topic| topic.partitions);
             let mut offsets = Vec::new();
-            for (of, (_, value)) in keys.into_iter().zip(values) {
-                offsets.push((of.partition, value.as_ref().map(|value| value.offset)));
+            for (key, (_, value)) in keys.into_iter().zip(values) {
+                offsets.push((key.partition, value.as_ref().map(|value| value.offset)));
                 let commit = value.map(|value| value.metadata);
-                tell(Fact::OffsetTold {
+                notify(Observation::OffsetFetched {
                     by,
                     epoch,
-                    of,
+                    key,
                     commit,
                 });
             }
-            ClientAnswer::Offsets(offsets)
+            ResponseBody::Offsets(offsets)
         }
-        (Asked::Commit(commits), reply) => {
+        (ReplyAudit::Commit(commits), reply) => {
             let results: &[_] = match &reply {
                 Reply::Commit(Ok(results)) => results,
                 _ => &[],
@@ -579,16 +634,16 @@ fn told(
                 .into_iter()
                 .zip(results)
                 .filter(|(_, result)| result.is_ok());
-            for ((of, commit), _) in done {
-                tell(Fact::OffsetAcknowledged {
+            for ((key, commit), _) in done {
+                notify(Observation::OffsetAcknowledged {
                     by,
                     epoch,
-                    of,
+                    key,
                     commit,
                 });
             }
-            ClientAnswer::Group(Ok(reply))
+            ResponseBody::Group(Ok(reply))
         }
-        (_, reply) => ClientAnswer::Group(Ok(reply)),
+        (_, reply) => ResponseBody::Group(Ok(reply)),
     }
 }

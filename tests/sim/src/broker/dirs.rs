@@ -14,7 +14,7 @@ use partition_log::{
 };
 
 /// Place of a directory in the configured list.
-pub(super) type Place = usize;
+pub(super) type DirIndex = usize;
 
 struct Dir {
     host: LogHost,
@@ -23,24 +23,24 @@ struct Dir {
 }
 
 /// All of them, open and locked.
-pub(super) struct Dirs {
+pub(super) struct LogDirs {
     all: Vec<Dir>,
-    placed: BTreeMap<TopicPartition, Place>,
+    locations: BTreeMap<TopicPartition, DirIndex>,
 }
 
 /// What is written down about each log, and how.
-type Write = fn(&mut LogDir, &[(TopicPartition, Offset)]) -> Result<(), LogFault>;
+type CheckpointWriter = fn(&mut LogDir, &[(TopicPartition, Offset)]) -> Result<(), LogFault>;
 
-impl Dirs {
+impl LogDirs {
     pub fn open(disks: Vec<SimDisk>, entropy: u64, owner: &DirOwner) -> Result<Self, LogDirError> {
         let entropy = Arc::new(SeededEntropy::new(entropy));
-        let (mut all, mut placed) = (Vec::new(), BTreeMap::new());
-        for (place, disk) in disks.into_iter().enumerate() {
+        let (mut all, mut locations) = (Vec::new(), BTreeMap::new());
+        for (index, disk) in disks.into_iter().enumerate() {
             let (disk, entropy) = (Arc::new(disk), entropy.clone());
             let host = LogHost { disk, entropy };
             let log_dir = LogDir::open(&host, Path::new("/data"), owner)?;
-            for held in log_dir.partitions()? {
-                let before = placed.insert(held.partition, place);
+            for existing in log_dir.partitions()? {
+                let before = locations.insert(existing.partition, index);
                 assert!(before.is_none(), "a log lies in one directory");
             }
             all.push(Dir {
@@ -56,20 +56,20 @@ impl Dirs {
                 dir.log_dir.remove(&path)?;
             }
         }
-        Ok(Self { all, placed })
+        Ok(Self { all, locations })
     }
 
     pub fn ids(&self) -> Vec<DirectoryId> {
-        (0..self.all.len()).map(|place| self.id(place)).collect()
+        (0..self.all.len()).map(|index| self.id(index)).collect()
     }
 
-    pub fn id(&self, place: Place) -> DirectoryId {
-        self.all[place].log_dir.id()
+    pub fn id(&self, index: DirIndex) -> DirectoryId {
+        self.all[index].log_dir.id()
     }
 
     /// A directory does not work any more; whether that is news.
-    pub fn fail(&mut self, place: Place) -> bool {
-        !std::mem::replace(&mut self.all[place].failed, true)
+    pub fn fail(&mut self, index: DirIndex) -> bool {
+        !std::mem::replace(&mut self.all[index].failed, true)
     }
 
     pub fn any_failed(&self) -> bool {
@@ -81,55 +81,63 @@ impl Dirs {
     }
 
     /// Those that work.
-    pub fn working(&self) -> Vec<Place> {
+    pub fn online(&self) -> Vec<DirIndex> {
         (0..self.all.len())
-            .filter(|place| !self.all[*place].failed)
+            .filter(|index| !self.all[*index].failed)
             .collect()
     }
 
     /// The mark that an orderly stop left in all of them; nothing if one lacks it or has another.
     pub fn clean_shutdown(&self) -> Option<&CleanShutdown> {
         let first = self.all.first()?.log_dir.clean_shutdown()?;
-        let has_it = |dir: &Dir| dir.log_dir.clean_shutdown() == Some(first);
-        self.all.iter().all(has_it).then_some(first)
+        let has_marker = |dir: &Dir| dir.log_dir.clean_shutdown() == Some(first);
+        self.all.iter().all(has_marker).then_some(first)
     }
 
     /// Whether an orderly stop had left its mark there.
-    pub fn was_clean(&self, place: Place) -> bool {
-        self.all[place].log_dir.clean_shutdown().is_some()
+    pub fn was_clean(&self, index: DirIndex) -> bool {
+        self.all[index].log_dir.clean_shutdown().is_some()
     }
 
     /// The partitions that lie there.
-    pub fn lying_in(&self, place: Place) -> impl Iterator<Item = &TopicPartition> {
-        let there = self.placed.iter().filter(move |(_, held)| **held == place);
-        there.map(|(name, _)| name)
+    pub fn partitions_in(&self, index: DirIndex) -> impl Iterator<Item = &TopicPartition> {
+        let in_dir = self
+            .locations
+            .iter()
+            .filter(move |(_, existing)| **existing == index);
+        in_dir.map(|(name, _)| name)
     }
 
-    pub fn mark_clean(&mut self, place: Place, mark: &CleanShutdown) -> Result<(), LogFault> {
-        self.all[place].log_dir.write_clean_shutdown(mark)
+    pub fn mark_clean(&mut self, index: DirIndex, mark: &CleanShutdown) -> Result<(), LogFault> {
+        self.all[index].log_dir.write_clean_shutdown(mark)
     }
 
     /// The partitions that lie on the disks.
     pub fn partitions(&self) -> Vec<TopicPartition> {
-        self.placed.keys().cloned().collect()
+        self.locations.keys().cloned().collect()
     }
 
     /// Where a log lies, if there is one.
-    pub fn holding(&self, name: &TopicPartition) -> Option<Place> {
-        self.placed.get(name).copied()
+    pub fn dir_of(&self, name: &TopicPartition) -> Option<DirIndex> {
+        self.locations.get(name).copied()
     }
 
     /// Where a new log goes: to the assigned directory, else to the one with the fewest.
-    pub fn choose(&self, assigned: DirectoryId) -> Place {
-        let load = |place: &Place| self.placed.values().filter(|held| *held == place).count();
-        let known = (0..self.all.len()).find(|place| self.id(*place) == assigned);
+    pub fn choose(&self, assigned: DirectoryId) -> DirIndex {
+        let load = |index: &DirIndex| {
+            self.locations
+                .values()
+                .filter(|existing| *existing == index)
+                .count()
+        };
+        let known = (0..self.all.len()).find(|index| self.id(*index) == assigned);
         known
-            .or_else(|| self.working().into_iter().min_by_key(load))
+            .or_else(|| self.online().into_iter().min_by_key(load))
             .unwrap_or(0)
     }
 
-    fn usable(&mut self, place: Place) -> Result<&mut Dir, LogFault> {
-        let dir = &mut self.all[place];
+    fn usable(&mut self, index: DirIndex) -> Result<&mut Dir, LogFault> {
+        let dir = &mut self.all[index];
         match dir.failed {
             true => Err(LogFault::Io {
                 operation: "use",
@@ -143,72 +151,72 @@ impl Dirs {
     pub fn open_log(
         &mut self,
         name: &TopicPartition,
-        place: Place,
+        index: DirIndex,
         config: LogConfig,
         now: WallMs,
     ) -> Result<(Log, OpenReport), LogFault> {
-        let dir = self.usable(place)?;
-        let (path, opening) = (dir.log_dir.partition_path(name), dir.log_dir.open_options(name));
-        Log::open(&dir.host, &path, config, opening, now)
+        let dir = self.usable(index)?;
+        let (path, options) = (dir.log_dir.partition_path(name), dir.log_dir.open_options(name));
+        Log::open(&dir.host, &path, config, options, now)
     }
 
     pub fn create_log(
         &mut self,
         name: &TopicPartition,
-        place: Place,
+        index: DirIndex,
         config: LogConfig,
         topic: TopicId,
         now: WallMs,
     ) -> Result<Log, LogFault> {
-        let dir = self.usable(place)?;
+        let dir = self.usable(index)?;
         dir.log_dir.remove_from_checkpoints(name)?;
         let path = dir.log_dir.partition_path(name);
         let log = Log::create(&dir.host, &path, config, topic, now)?;
-        self.placed.insert(name.clone(), place);
+        self.locations.insert(name.clone(), index);
         Ok(log)
     }
 
     /// Renames a partition's directory, so that its name is free; where it is then.
-    pub fn take_name(
+    pub fn rename_log(
         &mut self,
         name: &TopicPartition,
         rename: fn(&mut LogDir, &TopicPartition) -> Result<PathBuf, LogFault>,
-    ) -> Result<Option<(Place, PathBuf)>, LogFault> {
-        let Some(place) = self.holding(name) else {
+    ) -> Result<Option<(DirIndex, PathBuf)>, LogFault> {
+        let Some(index) = self.dir_of(name) else {
             return Ok(None);
         };
-        let path = rename(&mut self.all[place].log_dir, name)?;
-        self.placed.remove(name);
-        Ok(Some((place, path)))
+        let path = rename(&mut self.all[index].log_dir, name)?;
+        self.locations.remove(name);
+        Ok(Some((index, path)))
     }
 
     /// Deletes the files of a partition.
     pub fn delete(&mut self, name: &TopicPartition) -> Result<(), LogFault> {
-        match self.take_name(name, LogDir::delete_partition)? {
-            Some((place, path)) => self.all[place].log_dir.remove(&path),
+        match self.rename_log(name, LogDir::delete_partition)? {
+            Some((index, path)) => self.all[index].log_dir.remove(&path),
             None => Ok(()),
         }
     }
 
-    pub fn forget(&mut self, name: &TopicPartition, place: Place) -> Result<(), LogFault> {
-        self.all[place].log_dir.remove_from_checkpoints(name)
+    pub fn forget(&mut self, name: &TopicPartition, index: DirIndex) -> Result<(), LogFault> {
+        self.all[index].log_dir.remove_from_checkpoints(name)
     }
 
     pub fn lower_recovery_point(
         &mut self,
         name: &TopicPartition,
-        place: Place,
+        index: DirIndex,
         to: Offset,
     ) -> Result<(), LogFault> {
-        self.all[place].log_dir.lower_recovery_point(name, to)
+        self.all[index].log_dir.lower_recovery_point(name, to)
     }
 
-    pub fn write(
+    pub fn write_checkpoint(
         &mut self,
-        place: Place,
-        what: Write,
-        marks: &[(TopicPartition, Offset)],
+        index: DirIndex,
+        writer: CheckpointWriter,
+        offsets: &[(TopicPartition, Offset)],
     ) -> Result<(), LogFault> {
-        what(&mut self.all[place].log_dir, marks)
+        writer(&mut self.all[index].log_dir, offsets)
     }
 }

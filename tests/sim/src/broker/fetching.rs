@@ -16,43 +16,43 @@ use ids::{BrokerId, LeaderEpoch, Moment, PartitionId};
 use metadata::record::LeaderRecovery;
 
 use super::Broker;
-use super::waits::Errand;
+use super::waits::InFlight;
 use crate::controller;
 use crate::marks::Mark;
-use crate::message::{Ask, CallKey, FollowerAnswer, NodeId, Told};
-use crate::node::{At, Output};
+use crate::message::{CallKey, FollowerResponse, NodeId, NodeRequest, NodeResponse};
+use crate::node::{Output, SimTime};
 
 /// How long an answer is waited for.
-const PATIENCE: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Broker {
     /// Sends whatever is due.
-    pub(super) fn pump(&mut self, at: At, out: &mut Vec<Output>) {
+    pub(super) fn send_due(&mut self, at: SimTime, out: &mut Vec<Output>) {
         let now = self.now(at);
         let leaders: Vec<BrokerId> = self.fetchers.keys().copied().collect();
         for leader in leaders {
             while let Some(fetcher) = self.fetchers.get_mut(&leader)
                 && let FetchAction::Send(plan) = fetcher.next_action(now)
             {
-                let ask = Ask::Fetch {
+                let request = NodeRequest::Fetch {
                     follower: self.config.me,
                     epoch: self.lifecycle.epoch(),
                     fetches: plan.fetches,
                 };
-                self.ask(
+                self.send_request(
                     NodeId::Broker(leader.0),
-                    ask,
-                    Errand::Fetch(leader, plan.request),
+                    request,
+                    InFlight::Fetch(leader, plan.request),
                     out,
                 );
             }
         }
         self.fetchers.retain(|_, fetcher| !fetcher.is_idle());
-        self.propose(at, out);
+        self.send_alter_partition(at, out);
     }
 
-    /// When [`Self::pump`] may have more to send.
-    pub(super) fn next_pump(&self) -> Option<Moment> {
+    /// When [`Self::send_due`] may have more to send.
+    pub(super) fn next_send_at(&self) -> Option<Moment> {
         let fetchers = self.fetchers.values().filter_map(|fetcher| {
             // Asking changes nothing as long as nothing is to be sent.
             match fetcher.clone().next_action(Moment::START) {
@@ -61,24 +61,30 @@ impl Broker {
             }
         });
         fetchers
-            .chain(self.proposals.next_send())
+            .chain(self.alter_partition.next_send())
             .chain(self.producer_ids.next_retry())
             .min()
     }
 
-    pub(super) fn ask(&mut self, to: NodeId, ask: Ask, errand: Errand, out: &mut Vec<Output>) {
-        let call = self.call();
-        self.errands.insert(call, errand);
-        out.push(Output::Ask(call, to, ask, PATIENCE));
+    pub(super) fn send_request(
+        &mut self,
+        to: NodeId,
+        request: NodeRequest,
+        pending: InFlight,
+        out: &mut Vec<Output>,
+    ) {
+        let call = self.new_call_key();
+        self.in_flight.insert(call, pending);
+        out.push(Output::Request(call, to, request, REQUEST_TIMEOUT));
     }
 
-    fn propose(&mut self, at: At, out: &mut Vec<Output>) {
+    fn send_alter_partition(&mut self, at: SimTime, out: &mut Vec<Output>) {
         let now = self.now(at);
-        let Some(request) = self.proposals.next_request(now) else {
+        let Some(request) = self.alter_partition.next_request(now) else {
             return;
         };
         let (Some(active), Some(epoch)) = (self.active, self.lifecycle.epoch()) else {
-            return self.proposals.on_request_failed(now);
+            return self.alter_partition.on_request_failed(now);
         };
         let proposed = |proposal: &IsrProposal| AlterPartitionEntry {
             partition: proposal.partition,
@@ -99,15 +105,15 @@ impl Broker {
             epoch,
             partitions: request.iter().map(proposed).collect(),
         });
-        self.ask(
+        self.send_request(
             controller::node(active),
-            Ask::Command(Box::new(command)),
-            Errand::InSync(request),
+            NodeRequest::Command(Box::new(command)),
+            InFlight::AlterPartition(request),
             out,
         );
     }
 
-    pub(super) fn ask_for_producer_ids(&mut self, at: At, out: &mut Vec<Output>) {
+    pub(super) fn request_producer_ids(&mut self, at: SimTime, out: &mut Vec<Output>) {
         let (Some(active), Some(epoch)) = (self.active, self.lifecycle.epoch()) else {
             let now = self.now(at);
             return self.producer_ids.on_request_failed(now);
@@ -116,125 +122,133 @@ impl Broker {
             broker: self.config.me,
             epoch,
         };
-        self.ask(
+        self.send_request(
             controller::node(active),
-            Ask::Command(Box::new(command)),
-            Errand::ProducerIds,
+            NodeRequest::Command(Box::new(command)),
+            InFlight::ProducerIds,
             out,
         );
     }
 
-    pub(super) fn answered(&mut self, at: At, call: CallKey, told: Option<Told>, out: &mut Vec<Output>) {
+    pub(super) fn on_response(
+        &mut self,
+        at: SimTime,
+        call: CallKey,
+        reply: Option<NodeResponse>,
+        out: &mut Vec<Output>,
+    ) {
         let now = self.now(at);
-        match (self.errands.remove(&call), told) {
+        match (self.in_flight.remove(&call), reply) {
             // Late, or repeated.
             (None, _) => {}
-            (Some(Errand::Watch(neighbour, asked_at)), told) => {
-                self.neighbour_answered(at, (neighbour, asked_at), told.as_ref(), out);
+            (Some(InFlight::Probe(neighbour, sent_at)), reply) => {
+                self.on_probe_response(at, (neighbour, sent_at), reply.as_ref(), out);
             }
-            (Some(Errand::Fetch(leader, request)), Some(Told::Fetch(answers))) => {
-                self.fetched(at, leader, request, answers, out);
+            (Some(InFlight::Fetch(leader, request)), Some(NodeResponse::Fetch(responses))) => {
+                self.on_fetch_response(at, leader, request, responses, out);
             }
-            (Some(Errand::Fetch(leader, request)), _) => {
+            (Some(InFlight::Fetch(leader, request)), _) => {
                 if let Some(fetcher) = self.fetchers.get_mut(&leader) {
                     fetcher.unreachable(request, now);
                 }
             }
-            (Some(Errand::LeaderEnd(leader, partition, epoch)), told) => {
-                let end = match told {
-                    Some(Told::LogEnd(Some(end))) => Ok(end),
+            (Some(InFlight::LeaderEnd(leader, partition, epoch)), reply) => {
+                let end = match reply {
+                    Some(NodeResponse::LogEnd(Some(end))) => Ok(end),
                     _ => Err(PartitionError::Retriable),
                 };
                 let effects = self
                     .fetchers
                     .get_mut(&leader)
                     .map(|fetcher| fetcher.on_latest_offset(partition, epoch, end, now));
-                self.carry_fetcher(at, leader, effects.unwrap_or_default(), &BTreeMap::new(), out);
+                self.apply_fetcher_effects(at, leader, effects.unwrap_or_default(), &BTreeMap::new(), out);
             }
-            (Some(Errand::LeaderStart(leader, partition, epoch)), told) => {
-                let start = match told {
-                    Some(Told::LogStart(Some(start))) => Ok(start),
+            (Some(InFlight::LeaderStart(leader, partition, epoch)), reply) => {
+                let start = match reply {
+                    Some(NodeResponse::LogStart(Some(start))) => Ok(start),
                     _ => Err(PartitionError::Retriable),
                 };
                 let effects = self
                     .fetchers
                     .get_mut(&leader)
                     .map(|fetcher| fetcher.on_earliest_offset(partition, epoch, start, now));
-                self.carry_fetcher(at, leader, effects.unwrap_or_default(), &BTreeMap::new(), out);
+                self.apply_fetcher_effects(at, leader, effects.unwrap_or_default(), &BTreeMap::new(), out);
             }
-            (Some(Errand::InSync(request)), Some(Told::Command(result))) => {
-                self.in_sync_answered(at, request, *result, out);
+            (Some(InFlight::AlterPartition(request)), Some(NodeResponse::Command(result))) => {
+                self.on_alter_partition_response(at, request, *result, out);
             }
-            (Some(Errand::InSync(_)), _) => self.proposals.on_request_failed(now),
-            (Some(Errand::ProducerIds), Some(Told::Command(result))) => match *result {
+            (Some(InFlight::AlterPartition(_)), _) => self.alter_partition.on_request_failed(now),
+            (Some(InFlight::ProducerIds), Some(NodeResponse::Command(result))) => match *result {
                 Ok(Reply::ProducerIds { first, count }) => {
                     self.producer_ids
                         .on_block_allocated(ProducerIdsBlock { first, count }, now);
                 }
                 _ => self.producer_ids.on_request_failed(now),
             },
-            (Some(Errand::ProducerIds), _) => self.producer_ids.on_request_failed(now),
-            (Some(Errand::Verify(place, guard)), told) => self.verified(at, place, guard, told, out),
-            (Some(Errand::Mark(post, id, partition)), told) => {
-                self.marker_answered(at, post, (id, partition), told, out)
+            (Some(InFlight::ProducerIds), _) => self.producer_ids.on_request_failed(now),
+            (Some(InFlight::Verify(handle, guard)), reply) => {
+                self.on_verify_response(at, handle, guard, reply, out)
+            }
+            (Some(InFlight::WriteMarker(coordinator, id, partition)), reply) => {
+                self.on_marker_response(at, coordinator, (id, partition), reply, out)
             }
         }
     }
 
-    fn fetched(
+    fn on_fetch_response(
         &mut self,
-        at: At,
+        at: SimTime,
         leader: BrokerId,
         request: FetchRequestId,
-        told: BTreeMap<PartitionId, FollowerAnswer>,
+        reply: BTreeMap<PartitionId, FollowerResponse>,
         out: &mut Vec<Output>,
     ) {
         let now = self.now(at);
-        let (mut answers, mut records) = (BTreeMap::new(), BTreeMap::new());
-        for (partition, answer) in told {
-            let answer = match answer {
-                FollowerAnswer::Records {
+        let (mut responses, mut records) = (BTreeMap::new(), BTreeMap::new());
+        for (partition, response) in reply {
+            let response = match response {
+                FollowerResponse::Records {
                     batches,
-                    watermark,
+                    high_watermark,
                     log_start,
                 } => {
                     records.insert(partition, batches);
                     PartitionResponse::Records {
-                        high_watermark: watermark,
+                        high_watermark,
                         log_start,
                     }
                 }
-                FollowerAnswer::Diverging(theirs) => PartitionResponse::Diverging {
-                    leader_end: theirs,
-                    local_end: self.our_end(partition, theirs.epoch),
+                FollowerResponse::Diverging(leader_end) => PartitionResponse::Diverging {
+                    leader_end,
+                    local_end: self.local_epoch_end(partition, leader_end.epoch),
                 },
-                FollowerAnswer::Failed(failure) => {
+                FollowerResponse::Failed(failure) => {
                     if failure == PartitionError::FencedLeaderEpoch {
                         out.push(Output::Mark(Mark::EpochRefused));
                     }
                     PartitionResponse::Error(failure)
                 }
             };
-            answers.insert(partition, answer);
+            responses.insert(partition, response);
         }
         let Some(fetcher) = self.fetchers.get_mut(&leader) else {
             return;
         };
-        let effects = fetcher.on_response(request, &answers, now);
-        self.carry_fetcher(at, leader, effects, &records, out);
+        let effects = fetcher.on_response(request, &responses, now);
+        self.apply_fetcher_effects(at, leader, effects, &records, out);
     }
 
-    fn our_end(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<EpochEndOffset> {
-        let view = self.hosted.get(&partition)?.log.view();
+    fn local_epoch_end(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<EpochEndOffset> {
+        let view = self.partitions.get(&partition)?.log.view();
         match view.end_offset_for_epoch(epoch) {
             partition_log::EpochEnd::Undefined => None,
             partition_log::EpochEnd::At { epoch, end } => Some(EpochEndOffset { epoch, end }),
         }
     }
 
-    fn carry_fetcher(
+    fn apply_fetcher_effects(
         &mut self,
-        at: At,
+        at: SimTime,
         leader: BrokerId,
         effects: Vec<Effect>,
         records: &BTreeMap<PartitionId, Bytes>,
@@ -247,67 +261,77 @@ impl Broker {
                     partition,
                     leader_epoch,
                 } => {
-                    let ask = Ask::LogEnd(partition, leader_epoch);
-                    self.ask(to, ask, Errand::LeaderEnd(leader, partition, leader_epoch), out);
+                    let request = NodeRequest::LogEnd(partition, leader_epoch);
+                    self.send_request(
+                        to,
+                        request,
+                        InFlight::LeaderEnd(leader, partition, leader_epoch),
+                        out,
+                    );
                 }
                 Effect::FetchEarliestOffset {
                     partition,
                     leader_epoch,
                 } => {
-                    let ask = Ask::LogStart(partition, leader_epoch);
-                    self.ask(to, ask, Errand::LeaderStart(leader, partition, leader_epoch), out);
+                    let request = NodeRequest::LogStart(partition, leader_epoch);
+                    self.send_request(
+                        to,
+                        request,
+                        InFlight::LeaderStart(leader, partition, leader_epoch),
+                        out,
+                    );
                 }
                 Effect::Append { partition, .. } => {
                     let batches = records.get(&partition).cloned().unwrap_or_default();
-                    self.order_work(at, leader, vec![effect], batches);
+                    self.schedule_log_writes(at, leader, vec![effect], batches);
                 }
                 Effect::TruncateTo { .. } | Effect::TruncateFullyAndStartAt { .. } => {
-                    self.order_work(at, leader, vec![effect], Bytes::new());
+                    self.schedule_log_writes(at, leader, vec![effect], Bytes::new());
                 }
             }
         }
     }
 
-    fn in_sync_answered(
+    fn on_alter_partition_response(
         &mut self,
-        at: At,
+        at: SimTime,
         request: Vec<IsrProposal>,
         result: Result<Reply, Refusal>,
         out: &mut Vec<Output>,
     ) {
         let now = self.now(at);
         let Ok(Reply::PartitionsAltered(outcomes)) = result else {
-            return self.proposals.on_request_failed(now);
+            return self.alter_partition.on_request_failed(now);
         };
-        self.proposals.completed();
+        self.alter_partition.completed();
         for proposal in request {
             let outcome = outcomes
                 .iter()
                 .find(|outcome| outcome.partition == proposal.partition);
-            let outcome = outcome.map_or(Err(IsrRefusal::Unexpected), outcome_of);
+            let outcome = outcome.map_or(Err(IsrRefusal::Unexpected), alter_partition_result);
             if outcome.is_err() {
                 out.push(Output::Mark(Mark::IsrRefused));
             }
-            let answer = AlterPartitionResult {
+            let response = AlterPartitionResult {
                 leader_epoch: proposal.leader_epoch,
                 partition_epoch: proposal.partition_epoch,
                 outcome,
             };
-            if let Some(hosted) = self.hosted.get_mut(&proposal.partition) {
-                let effects = hosted.replica.on_alter_partition_response(answer, now);
-                self.carry_out(at, proposal.partition, effects, out);
+            if let Some(local) = self.partitions.get_mut(&proposal.partition) {
+                let effects = local.replica.on_alter_partition_response(response, now);
+                self.apply_effects(at, proposal.partition, effects, out);
             }
         }
     }
 }
 
-fn outcome_of(outcome: &PartitionOutcome) -> Result<LeaderAndIsr, IsrRefusal> {
+fn alter_partition_result(outcome: &PartitionOutcome) -> Result<LeaderAndIsr, IsrRefusal> {
     match &outcome.result {
-        Ok(standing) => Ok(LeaderAndIsr {
-            leader: standing.leader,
-            leader_epoch: standing.leader_epoch,
-            isr: standing.isr.clone(),
-            epoch: standing.epoch,
+        Ok(status) => Ok(LeaderAndIsr {
+            leader: status.leader,
+            leader_epoch: status.leader_epoch,
+            isr: status.isr.clone(),
+            epoch: status.epoch,
         }),
         Err(refusal) => Err(match refusal {
             Refusal::IneligibleReplica { .. } => IsrRefusal::Ineligible,

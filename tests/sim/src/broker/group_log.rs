@@ -22,7 +22,7 @@ pub(super) fn encode(record: &Record) -> Option<(Bytes, Option<Bytes>)> {
             let key = encode_key(&GroupMetadataKey { group }).ok()?;
             let encoded = value
                 .as_ref()
-                .map(|value| encode_value(&group_value(value), GROUP_VERSION));
+                .map(|value| encode_value(&encode_group(value), GROUP_VERSION));
             Some((key, encoded.transpose().ok()?))
         }
         Record::Offset {
@@ -38,7 +38,7 @@ pub(super) fn encode(record: &Record) -> Option<(Bytes, Option<Bytes>)> {
             });
             let encoded = value
                 .as_ref()
-                .map(|value| encode_value(&offset_value(value), OFFSET_VERSION));
+                .map(|value| encode_value(&encode_offset(value), OFFSET_VERSION));
             Some((key.ok()?, encoded.transpose().ok()?))
         }
     }
@@ -53,7 +53,7 @@ pub(super) fn decode(key: &[u8], value: Option<&[u8]>) -> Option<Record> {
         let value = value.map(decode_value::<GroupMetadataValue>).transpose().ok()?;
         return Some(Record::Group {
             group: key.group.into(),
-            value: value.map(group_of),
+            value: value.map(decode_group),
         });
     }
     let key: OffsetCommitKey = decode_key(key).ok()?;
@@ -62,11 +62,11 @@ pub(super) fn decode(key: &[u8], value: Option<&[u8]>) -> Option<Record> {
         group: key.group.into(),
         topic: key.topic.into(),
         partition: key.partition,
-        value: value.map(offset_of),
+        value: value.map(decode_offset),
     })
 }
 
-fn offset_value(value: &OffsetValue) -> OffsetCommitValue {
+fn encode_offset(value: &OffsetValue) -> OffsetCommitValue {
     OffsetCommitValue {
         offset: value.offset,
         leader_epoch: value.leader_epoch.unwrap_or(-1),
@@ -77,7 +77,7 @@ fn offset_value(value: &OffsetValue) -> OffsetCommitValue {
     }
 }
 
-fn offset_of(value: OffsetCommitValue) -> OffsetValue {
+fn decode_offset(value: OffsetCommitValue) -> OffsetValue {
     let topic = Some(value.topic_id).filter(|topic| !topic.is_zero());
     OffsetValue {
         offset: value.offset,
@@ -89,7 +89,7 @@ fn offset_of(value: OffsetCommitValue) -> OffsetValue {
     }
 }
 
-fn group_value(value: &GroupValue) -> GroupMetadataValue {
+fn encode_group(value: &GroupValue) -> GroupMetadataValue {
     let member = |member: &MemberValue| MemberMetadata {
         member_id: member.member.as_str().to_owned(),
         client_id: member.client_id.clone(),
@@ -110,7 +110,7 @@ fn group_value(value: &GroupValue) -> GroupMetadataValue {
     }
 }
 
-fn group_of(value: GroupMetadataValue) -> GroupValue {
+fn decode_group(value: GroupMetadataValue) -> GroupValue {
     let member = |member: MemberMetadata| MemberValue {
         member: member.member_id.into(),
         instance: None,

@@ -10,11 +10,11 @@ use ids::PartitionId;
 use metadata::image::Image;
 
 use super::Broker;
-use super::posts::{Asked, Asker};
-use super::waits::Place;
+use super::posts::{Caller, ReplyAudit};
+use super::waits::RequestKey;
 use crate::fact::OffsetKey;
-use crate::message::GroupAsk;
-use crate::node::{At, Output};
+use crate::message::GroupRequest;
+use crate::node::{Output, SimTime};
 
 impl Broker {
     /// Who coordinates a group, as far as the image says.
@@ -24,26 +24,26 @@ impl Broker {
     }
 
     /// A client asks the coordinator of a group.
-    pub(super) fn group_asked(
+    pub(super) fn on_group_request(
         &mut self,
-        at: At,
-        place: Place,
-        (name, ask): (String, GroupAsk),
+        at: SimTime,
+        handle: RequestKey,
+        (name, group_request): (String, GroupRequest),
         out: &mut Vec<Output>,
     ) {
         let image = Arc::clone(self.image());
-        let here =
+        let coordinator_partition =
             coordinator::local_coordinator_partition(&image, self.config.me, CoordinatorType::Groups, &name);
         let mut unique = String::new();
-        if let (Some(_), Some(groups)) = (here, &mut self.groups) {
-            unique = format!("{:?}-{}", self.incarnation, groups.next_newcomer);
-            groups.next_newcomer += 1;
+        if let (Some(_), Some(coordinators)) = (coordinator_partition, &mut self.coordinators) {
+            unique = format!("{:?}-{}", self.incarnation, coordinators.next_member);
+            coordinators.next_member += 1;
         }
-        let (request, asked) = request(&image, name, ask, unique);
-        self.ask_post(
+        let (request, audit) = to_shard_request(&image, name, group_request, unique);
+        self.submit_to_coordinator(
             at,
-            here,
-            Asker::Client(place, asked),
+            coordinator_partition,
+            Caller::Client(handle, audit),
             coordinator::Request::Group(request),
             out,
         );
@@ -51,22 +51,27 @@ impl Broker {
 }
 
 /// What a client asks for, as the shard takes it: partitions that are not there are left out.
-fn request(image: &Image, name: String, ask: GroupAsk, unique: String) -> (Request, Asked) {
+fn to_shard_request(
+    image: &Image,
+    name: String,
+    group_request: GroupRequest,
+    unique: String,
+) -> (Request, ReplyAudit) {
     let group = GroupId::from(name.as_str());
     let key = |partition| OffsetKey {
         group: name.clone(),
         partition,
     };
-    match ask {
-        GroupAsk::Join(join) => (
+    match group_request {
+        GroupRequest::Join(join) => (
             Request::Join(group::JoinGroup {
                 member_id_suffix: unique,
                 ..*join
             }),
-            Asked::AsItIs,
+            ReplyAudit::Skip,
         ),
-        GroupAsk::Member(request) => (request, Asked::AsItIs),
-        GroupAsk::Commit {
+        GroupRequest::Member(request) => (request, ReplyAudit::Skip),
+        GroupRequest::Commit {
             member,
             generation,
             offsets,
@@ -85,9 +90,9 @@ fn request(image: &Image, name: String, ask: GroupAsk, unique: String) -> (Reque
             let committed: Vec<CommittedOffset> = offsets.iter().filter_map(known).collect();
             let is_known =
                 |(partition, ..): &(PartitionId, i64, String)| image.partition(*partition).is_some();
-            let asked = offsets.iter().filter(|offset| is_known(offset));
-            let asked = asked.map(|(partition, _, commit)| (key(*partition), commit.clone()));
-            let asked = Asked::Commit(asked.collect());
+            let audit = offsets.iter().filter(|offset| is_known(offset));
+            let audit = audit.map(|(partition, _, commit)| (key(*partition), commit.clone()));
+            let audit = ReplyAudit::Commit(audit.collect());
             let commit = OffsetCommit {
                 group,
                 member,
@@ -97,9 +102,9 @@ fn request(image: &Image, name: String, ask: GroupAsk, unique: String) -> (Reque
                 retention: None,
                 offsets: committed,
             };
-            (Request::Commit(commit), asked)
+            (Request::Commit(commit), audit)
         }
-        GroupAsk::Fetch(partitions, stability) => {
+        GroupRequest::Fetch(partitions, stability) => {
             let topic = |partition: &PartitionId| {
                 let name = &image.topics.get(&partition.topic)?.name;
                 Some(OffsetFetchTopic {
@@ -110,13 +115,13 @@ fn request(image: &Image, name: String, ask: GroupAsk, unique: String) -> (Reque
             };
             let is_known = |partition: &PartitionId| image.topics.contains_key(&partition.topic);
             let topics = Some(partitions.iter().filter_map(topic).collect());
-            let asked = partitions.into_iter().filter(is_known).map(key).collect();
+            let audit = partitions.into_iter().filter(is_known).map(key).collect();
             let fetch = OffsetFetch {
                 group,
                 topics,
                 stability,
             };
-            (Request::Fetch(fetch), Asked::Fetch(asked))
+            (Request::Fetch(fetch), ReplyAudit::Fetch(audit))
         }
     }
 }

@@ -24,7 +24,7 @@ mod turns;
 mod waits;
 mod witnessing;
 
-pub use self::hosted::reach;
+pub use self::hosted::log_end_position;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroUsize;
@@ -52,16 +52,16 @@ use partition_log::{
     TopicPartition, VerificationGuard,
 };
 
-use self::dirs::Dirs;
-use self::hosted::Hosted;
-pub use self::posts::GroupConfig;
-use self::posts::{Built, Groups};
-use self::waits::{Connection, Errand, Held, Parked, Place, Work};
-use crate::agenda::Agenda;
-use crate::chance::Chance;
-use crate::fact::{Fact, Incarnation};
+use self::dirs::LogDirs;
+use self::hosted::LocalPartition;
+pub use self::posts::CoordinatorConfig;
+use self::posts::{Coordinators, WriteBatch};
+use self::waits::{Connection, DelayedFetch, FollowerWrite, HeldProduce, InFlight, RequestKey};
+use crate::agenda::EventQueue;
+use crate::chance::Rng;
+use crate::fact::{Incarnation, Observation};
 use crate::message::{CallKey, NodeId, StreamKey};
-use crate::node::{At, Exit, Output};
+use crate::node::{Exit, Output, SimTime};
 
 /// The cluster of every run.
 pub const CLUSTER: &str = "sim-cluster";
@@ -94,39 +94,39 @@ pub struct Config {
     /// How long a write takes at most while the disk is well.
     pub write_max: Duration,
     /// How it coordinates groups and transactions, where there are any.
-    pub groups: Option<GroupConfig>,
+    pub coordinators: Option<CoordinatorConfig>,
 }
 
 /// What is to be done inside the process a little later.
-enum Later {
+enum Task {
     /// A lane takes in an image.
     Lane(usize, Arc<Image>),
     /// A produced batch reaches the log.
-    Produce(Place, Option<VerificationGuard>),
+    Produce(RequestKey, Option<VerificationGuard>),
     /// Fetched batches, or a truncation, reach the log.
-    Follow(Work),
+    FollowerWrite(FollowerWrite),
     /// A log is synced.
     Sync(PartitionId, SyncJob),
     /// A log that found no room is tried again.
-    OpenAgain(PartitionId),
+    RetryOpen(PartitionId),
     /// Checkpoints are written.
     Checkpoint,
     /// The log cleaner takes a step.
     Clean,
     /// The coordinators look for posts.
-    LookForPosts,
+    UpdateCoordinators,
     /// The log of a post is read.
-    LoadPost(PartitionId, LeaderEpoch),
+    LoadCoordinator(PartitionId, LeaderEpoch),
     /// What a post decided is sent off.
     SendWrites(PartitionId, LeaderEpoch),
     /// It reaches the log.
-    AppendWrites(PartitionId, LeaderEpoch, Box<Built>),
+    AppendWrites(PartitionId, LeaderEpoch, Box<WriteBatch>),
     /// A post has waited long enough for the in-sync replicas.
-    GroupPatience(WaiterId),
+    WriteTimeout(WaiterId),
     /// A marker reaches the log.
-    Mark(CallKey, PartitionId, TxnMarker),
+    AppendMarker(CallKey, PartitionId, TxnMarker),
     /// A post hears of markers that went to nobody.
-    Marked((PartitionId, LeaderEpoch), MarkerResult),
+    MarkerResult((PartitionId, LeaderEpoch), MarkerResult),
 }
 
 /// A broker's process.
@@ -135,60 +135,60 @@ pub struct Broker {
     incarnation: Incarnation,
     id: IncarnationId,
     started: Duration,
-    chance: Chance,
-    dirs: Dirs,
+    rng: Rng,
+    dirs: LogDirs,
     /// Directories that failed, and of which nobody was told yet.
-    failed: Vec<dirs::Place>,
+    failed: Vec<dirs::DirIndex>,
     /// Directories whose disks have no room, and of which of them the controllers are told.
-    full: BTreeSet<dirs::Place>,
-    told_full: BTreeSet<dirs::Place>,
+    full: BTreeSet<dirs::DirIndex>,
+    reported_full: BTreeSet<dirs::DirIndex>,
     lifecycle: BrokerLifecycle,
     last_epoch: Option<BrokerEpoch>,
-    follower: MetadataLoader,
+    loader: MetadataLoader,
     witness: Witness,
-    testimony: Vec<WitnessReport>,
+    witness_reports: Vec<WitnessReport>,
     /// The image that each lane has carried out.
     lanes: Vec<Arc<Image>>,
     /// The last one that all of them had.
     applied: Arc<Image>,
     /// When each lane is free to take in the next.
     lanes_free_at: Vec<Duration>,
-    hosted: BTreeMap<PartitionId, Hosted>,
+    partitions: BTreeMap<PartitionId, LocalPartition>,
     owners: LogOwners<TopicPartition>,
     /// Partitions whose log found no room, and what the image said of them.
     unopened: BTreeMap<PartitionId, (ReplicaAssignment, Arc<Image>)>,
     fetchers: BTreeMap<BrokerId, ReplicaFetcher>,
-    proposals: AlterPartitionManager,
+    alter_partition: AlterPartitionManager,
     producer_ids: ProducerIdManager,
-    errands: BTreeMap<CallKey, Errand>,
+    in_flight: BTreeMap<CallKey, InFlight>,
     session: Option<StreamKey>,
-    follow_stream: Option<(StreamKey, follow::StreamId)>,
-    next_number: u64,
+    metadata_stream: Option<(StreamKey, follow::StreamId)>,
+    last_id: u64,
     next_session: usize,
-    next_follow: usize,
+    next_loader_target: usize,
     active: Option<ControllerId>,
     connections: BTreeMap<StreamKey, Connection>,
-    waiters: BTreeMap<WaiterId, Place>,
+    waiters: BTreeMap<WaiterId, RequestKey>,
     /// Produce requests that wait for replicas, with the offset of their first record and the one behind their last.
-    pendings: BTreeMap<Place, (PendingProduce, Offset, Offset)>,
+    delayed_produces: BTreeMap<RequestKey, (PendingProduce, Offset, Offset)>,
     /// Markers that do, and who asked for them.
-    marking: BTreeMap<WaiterId, CallKey>,
+    pending_markers: BTreeMap<WaiterId, CallKey>,
     next_waiter: u64,
-    held: Vec<Held>,
-    parked: VecDeque<Parked>,
-    groups: Option<Groups>,
-    round: Option<Round>,
+    held_produces: Vec<HeldProduce>,
+    delayed_fetches: VecDeque<DelayedFetch>,
+    coordinators: Option<Coordinators>,
+    cleaner_run: Option<CleanerRun>,
     /// The log cleaner begins nothing.
-    pub cleaner_rests: bool,
-    later: Agenda<Later>,
+    pub cleaner_paused: bool,
+    tasks: EventQueue<Task>,
     disk_free_at: Duration,
     /// Every write takes this much longer: the disk is slow.
-    pub disk_penalty: Duration,
+    pub disk_delay: Duration,
     stopped: bool,
 }
 
 /// A cleaning that is on its way.
-struct Round {
+struct CleanerRun {
     partition: PartitionId,
     cleaning: CleaningPass,
     /// What it has written, and the log does not have yet.
@@ -205,76 +205,77 @@ impl Broker {
         disks: Vec<SimDisk>,
         boot: u32,
         now: Duration,
-        mut chance: Chance,
+        mut rng: Rng,
     ) -> Result<Self, LogDirError> {
-        let dirs = Dirs::open(disks, chance.bits(), &owner(config.me))?;
+        let dirs = LogDirs::open(disks, rng.next_u64(), &owner(config.me))?;
         let lanes = NonZeroUsize::new(2).expect("two is not zero");
-        let mut later = Agenda::default();
-        later.put(now + config.checkpoint_interval, Later::Checkpoint);
+        let mut tasks = EventQueue::default();
+        tasks.schedule(now + config.checkpoint_interval, Task::Checkpoint);
         if config.cleaner.is_some() {
-            later.put(now, Later::Clean);
+            tasks.schedule(now, Task::Clean);
         }
-        let id = IncarnationId(Uuid::from_random_bits(chance.wide_bits()));
+        let id = IncarnationId(Uuid::from_random_bits(rng.next_u128()));
         let incarnation = Incarnation {
             broker: config.me,
             boot,
         };
         let cluster = Some(CLUSTER.to_owned());
-        let follower = MetadataLoader::new(cluster, lanes, config.idle_interval, Moment::START);
+        let loader = MetadataLoader::new(cluster, lanes, config.idle_interval, Moment::START);
         Ok(Self {
-            groups: (config.groups.clone()).map(|it| Groups::new(it, &format!("{incarnation:?}"))),
+            coordinators: (config.coordinators.clone())
+                .map(|it| Coordinators::new(it, &format!("{incarnation:?}"))),
             incarnation,
             id,
             started: now,
             dirs,
             failed: Vec::new(),
             full: BTreeSet::new(),
-            told_full: BTreeSet::new(),
+            reported_full: BTreeSet::new(),
             lifecycle: BrokerLifecycle::new(config.timing, Moment::START),
             last_epoch: None,
             witness: Witness::new(config.me, config.timing.session_timeout, Moment::START),
-            testimony: Vec::new(),
-            follower: follower.with_incarnation(config.me, id),
+            witness_reports: Vec::new(),
+            loader: loader.with_incarnation(config.me, id),
             lanes: vec![Arc::default(); lanes.get()],
             applied: Arc::default(),
             lanes_free_at: vec![now; lanes.get()],
-            hosted: BTreeMap::new(),
+            partitions: BTreeMap::new(),
             owners: LogOwners::default(),
             unopened: BTreeMap::new(),
             fetchers: BTreeMap::new(),
-            proposals: AlterPartitionManager::default(),
+            alter_partition: AlterPartitionManager::default(),
             producer_ids: ProducerIdManager::default(),
-            errands: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             session: None,
-            follow_stream: None,
-            next_number: u64::from(boot) << 32,
+            metadata_stream: None,
+            last_id: u64::from(boot) << 32,
             next_session: boot as usize,
-            next_follow: boot as usize + 1,
+            next_loader_target: boot as usize + 1,
             active: None,
             connections: BTreeMap::new(),
             waiters: BTreeMap::new(),
-            pendings: BTreeMap::new(),
-            marking: BTreeMap::new(),
+            delayed_produces: BTreeMap::new(),
+            pending_markers: BTreeMap::new(),
             next_waiter: 0,
-            held: Vec::new(),
-            parked: VecDeque::new(),
-            round: None,
-            cleaner_rests: false,
-            later,
+            held_produces: Vec::new(),
+            delayed_fetches: VecDeque::new(),
+            cleaner_run: None,
+            cleaner_paused: false,
+            tasks,
             disk_free_at: now,
-            disk_penalty: Duration::ZERO,
+            disk_delay: Duration::ZERO,
             stopped: false,
-            chance,
+            rng,
             config,
         })
     }
 
     /// Its own moment at a moment of the world.
-    fn now(&self, at: At) -> Moment {
-        Moment::from_start(at.world.saturating_sub(self.started))
+    fn now(&self, at: SimTime) -> Moment {
+        Moment::from_start(at.elapsed.saturating_sub(self.started))
     }
 
-    fn world(&self, moment: Moment) -> Duration {
+    fn sim_time_of(&self, moment: Moment) -> Duration {
         self.started + moment.since_start()
     }
 
@@ -282,58 +283,58 @@ impl Broker {
         NodeId::Broker(self.config.me.0)
     }
 
-    fn number(&mut self) -> u64 {
-        self.next_number += 1;
-        self.next_number
+    fn next_id(&mut self) -> u64 {
+        self.last_id += 1;
+        self.last_id
     }
 
-    fn stream(&mut self) -> StreamKey {
+    fn new_stream_key(&mut self) -> StreamKey {
         StreamKey {
             opener: self.node(),
-            number: self.number(),
+            number: self.next_id(),
         }
     }
 
-    fn call(&mut self) -> CallKey {
+    fn new_call_key(&mut self) -> CallKey {
         CallKey {
-            asker: self.node(),
-            number: self.number(),
+            caller: self.node(),
+            number: self.next_id(),
         }
     }
 
     /// The moment at which the next write reaches the disk; writes reach it one after the other.
-    fn write_at(&mut self, at: At) -> Duration {
-        let cost = self.chance.span(Duration::ZERO, self.config.write_max) + self.disk_penalty;
-        self.disk_free_at = self.disk_free_at.max(at.world) + cost;
+    fn next_write_at(&mut self, at: SimTime) -> Duration {
+        let cost = self.rng.duration(Duration::ZERO, self.config.write_max) + self.disk_delay;
+        self.disk_free_at = self.disk_free_at.max(at.elapsed) + cost;
         self.disk_free_at
     }
 
-    fn alarm(&self, what: String, out: &mut Vec<Output>) {
-        out.push(Output::Fact(Fact::Alarm {
+    fn alarm(&self, message: String, out: &mut Vec<Output>) {
+        out.push(Output::Observe(Observation::Alarm {
             by: format!("{:?}", self.incarnation),
-            what,
+            message,
         }));
     }
 
-    fn fail(&mut self, why: String, out: &mut Vec<Output>) {
+    fn fail(&mut self, reason: String, out: &mut Vec<Output>) {
         if !self.stopped {
             self.stopped = true;
-            out.push(Output::Exit(Exit::Failed(why)));
+            out.push(Output::Exit(Exit::Failed(reason)));
         }
     }
 
     /// The replicas and their logs, for the judges.
-    pub fn hosted(
+    pub fn partitions(
         &self,
     ) -> impl Iterator<Item = (PartitionId, &broker_core::replica::Replica, &partition_log::Log)> {
-        self.hosted
+        self.partitions
             .iter()
-            .map(|(id, hosted)| (*id, &hosted.replica, &hosted.log))
+            .map(|(id, local)| (*id, &local.replica, &local.log))
     }
 
     /// The image that it acts on.
     pub fn image(&self) -> &Arc<Image> {
-        self.follower.published()
+        self.loader.published()
     }
 
     /// Whether a log directory does not work any more: an operator must start it again.
@@ -351,7 +352,7 @@ impl Broker {
         self.lifecycle.epoch()
     }
 
-    fn wall(at: At) -> WallMs {
+    fn wall(at: SimTime) -> WallMs {
         WallMs(at.wall_ms)
     }
 }

@@ -12,59 +12,65 @@ use ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionId, PartitionInde
 use metadata::image::Image;
 use partition_log::{Log, LogConfig, LogDir, LogFault, SyncAction, SyncJob, TopicPartition};
 
-use super::dirs::Place;
-use super::hosted::{Hosted, News};
-use super::{Broker, Later};
-use crate::fact::Fact;
+use super::dirs::DirIndex;
+use super::hosted::{LocalPartition, NewlyCommitted};
+use super::{Broker, Task};
+use crate::fact::Observation;
 use crate::marks::Mark;
-use crate::node::{At, Output};
+use crate::node::{Output, SimTime};
 use crate::setup;
 
 /// A log that found no room is tried again after this.
-const OPEN_AGAIN: Duration = Duration::from_secs(1);
+const OPEN_RETRY_BACKOFF: Duration = Duration::from_secs(1);
 
 impl Broker {
     /// The image says this of a partition.
-    pub(super) fn assigned(
+    pub(super) fn apply_assignment(
         &mut self,
-        at: At,
+        at: SimTime,
         assignment: ReplicaAssignment,
         image: &Arc<Image>,
         out: &mut Vec<Output>,
     ) {
         let (partition, now) = (assignment.partition, self.now(at));
         self.unopened.remove(&partition);
-        let Some(hosted) = self.hosted.get_mut(&partition) else {
+        let Some(local) = self.partitions.get_mut(&partition) else {
             return self.open(at, assignment, image, out);
         };
-        if let Role::Leader(_) = hosted.replica.role()
+        if let Role::Leader(_) = local.replica.role()
             && !assignment.is_local_leader()
         {
-            hosted.deposed = Some(hosted.replica.assignment().state.leader_epoch);
+            local.resigned_epoch = Some(local.replica.assignment().state.leader_epoch);
         }
         self.configure(partition, image, out);
-        let Some(hosted) = self.hosted.get_mut(&partition) else {
+        let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };
-        let effects = hosted.replica.apply_assignment(assignment, now);
-        if !matches!(hosted.replica.role(), Role::Leader(_)) {
-            self.proposals.cancel(partition);
+        let effects = local.replica.apply_assignment(assignment, now);
+        if !matches!(local.replica.role(), Role::Leader(_)) {
+            self.alter_partition.cancel(partition);
         }
-        self.carry_out(at, partition, effects, out);
+        self.apply_effects(at, partition, effects, out);
     }
 
     /// What is configured for a log may be something else now.
     pub(super) fn configure(&mut self, partition: PartitionId, image: &Image, out: &mut Vec<Output>) {
-        if let Some(hosted) = self.hosted.get_mut(&partition) {
-            let config = setup::log_config(&self.config, image, &hosted.name.topic);
-            if hosted.log.config() != &config {
+        if let Some(local) = self.partitions.get_mut(&partition) {
+            let config = setup::log_config(&self.config, image, &local.name.topic);
+            if local.log.config() != &config {
                 out.push(Output::Mark(Mark::LogConfigured));
-                hosted.log.update_config(config);
+                local.log.update_config(config);
             }
         }
     }
 
-    fn open(&mut self, at: At, assignment: ReplicaAssignment, image: &Arc<Image>, out: &mut Vec<Output>) {
+    fn open(
+        &mut self,
+        at: SimTime,
+        assignment: ReplicaAssignment,
+        image: &Arc<Image>,
+        out: &mut Vec<Output>,
+    ) {
         let (partition, now) = (assignment.partition, self.now(at));
         let Some(topic) = image.topics.get(&partition.topic) else {
             return;
@@ -76,60 +82,60 @@ impl Broker {
         let config = setup::log_config(&self.config, image, &name.topic);
         let assigned = assignment.state.directory_on(assignment.me);
         let assigned = assigned.unwrap_or(DirectoryId::UNASSIGNED);
-        let held = self.dirs.holding(&name);
-        let dir = held.unwrap_or_else(|| self.dirs.choose(assigned));
+        let existing = self.dirs.dir_of(&name);
+        let dir = existing.unwrap_or_else(|| self.dirs.choose(assigned));
         let (log, dir) = match self.open_log(at, &name, partition, (assigned, config), out) {
             Ok(opened) => opened,
             Err(LogFault::DiskFull { .. }) => {
                 out.push(Output::Mark(Mark::DiskFull));
                 self.unopened.insert(partition, (assignment, Arc::clone(image)));
-                let due = at.world + OPEN_AGAIN;
-                return self.later.put(due, Later::OpenAgain(partition));
+                let due = at.elapsed + OPEN_RETRY_BACKOFF;
+                return self.tasks.schedule(due, Task::RetryOpen(partition));
             }
             // It is out of service with all that lies there.
-            Err(fault @ LogFault::Io { .. }) => return self.disk_failed(dir, &fault, out),
+            Err(fault @ LogFault::Io { .. }) => return self.on_disk_fault(dir, &fault, out),
             Err(fault) => return self.fail(format!("{name} cannot be opened: {fault}"), out),
         };
         let bounds = log.bounds();
-        let facts = LogOffsets::recovered(
+        let offsets = LogOffsets::recovered(
             LogStart(bounds.log_start),
             LogEnd(bounds.log_end),
             HighWatermark(bounds.high_watermark),
         );
-        let in_sync_seen = assignment.state.isr.len();
-        let (replica, effects) = Replica::open(assignment, facts, self.config.lag_max, now);
-        let mut hosted = Hosted {
+        let last_isr_size = assignment.state.isr.len();
+        let (replica, effects) = Replica::open(assignment, offsets, self.config.lag_max, now);
+        let mut local = LocalPartition {
             name,
             replica,
             log,
             dir,
-            deposed: None,
-            told_below: Offset(0),
-            in_sync_seen,
+            resigned_epoch: None,
+            observed_below: Offset(0),
+            last_isr_size,
         };
-        hosted.publish(facts.high_watermark);
-        let news = hosted.news_below(facts.high_watermark.0);
-        out.push(Output::Fact(Fact::Opened {
+        local.publish(offsets.high_watermark);
+        let committed = local.newly_committed(offsets.high_watermark.0);
+        out.push(Output::Observe(Observation::Opened {
             by: self.incarnation,
             registered: self.id,
             partition,
-            log_end: facts.end.0,
+            log_end: offsets.end.0,
         }));
-        self.hosted.insert(partition, hosted);
-        self.tell_below(partition, news, out);
-        self.tell_what_is_kept(partition, out);
-        self.carry_out(at, partition, effects, out);
+        self.partitions.insert(partition, local);
+        self.report_committed(partition, committed, out);
+        self.report_compacted_log(partition, out);
+        self.apply_effects(at, partition, effects, out);
     }
 
     /// Logs that the cluster gives to others are renamed and kept (L-22).
-    pub(super) fn set_strays_aside(&mut self, image: &Image, out: &mut Vec<Output>) {
+    pub(super) fn rename_strays(&mut self, image: &Image, out: &mut Vec<Output>) {
         for name in self.dirs.partitions() {
             let index = PartitionIndex(name.partition);
             if lanes::stray_reason(image, &name.topic, index, self.config.me).is_some() {
                 out.push(Output::Mark(Mark::StrayFound));
-                let place = self.dirs.holding(&name).expect("it was found there");
-                if let Err(fault) = self.dirs.take_name(&name, LogDir::rename_to_stray) {
-                    self.disk_failed(place, &fault, out);
+                let dir_index = self.dirs.dir_of(&name).expect("it was found there");
+                if let Err(fault) = self.dirs.rename_log(&name, LogDir::rename_to_stray) {
+                    self.on_disk_fault(dir_index, &fault, out);
                 }
             }
         }
@@ -137,18 +143,18 @@ impl Broker {
 
     fn open_log(
         &mut self,
-        at: At,
+        at: SimTime,
         name: &TopicPartition,
         partition: PartitionId,
         (assigned, config): (DirectoryId, LogConfig),
         out: &mut Vec<Output>,
-    ) -> Result<(Log, Place), LogFault> {
+    ) -> Result<(Log, DirIndex), LogFault> {
         let (topic, wall) = (partition.topic, Self::wall(at));
         if self.owners.is_owned_by_other(name, topic) {
             // The next process removes the files.
-            self.dirs.take_name(name, LogDir::delete_partition)?;
-        } else if let Some(place) = self.dirs.holding(name) {
-            let (log, report) = self.dirs.open_log(name, place, config.clone(), wall)?;
+            self.dirs.rename_log(name, LogDir::delete_partition)?;
+        } else if let Some(dir_index) = self.dirs.dir_of(name) {
+            let (log, report) = self.dirs.open_log(name, dir_index, config.clone(), wall)?;
             if report.truncated_tail.is_some() {
                 out.push(Output::Mark(Mark::TailLost));
             }
@@ -157,9 +163,9 @@ impl Broker {
                 ExistingLog::SameTopic => {
                     // What is appended to a log that lost its tail is not durable yet.
                     self.dirs
-                        .lower_recovery_point(name, place, log.recovery_point())?;
+                        .lower_recovery_point(name, dir_index, log.recovery_point())?;
                     self.owners.claim(name.clone(), topic);
-                    return Ok((log, place));
+                    return Ok((log, dir_index));
                 }
                 ExistingLog::Uninitialized => {
                     drop(log);
@@ -167,59 +173,59 @@ impl Broker {
                 }
                 ExistingLog::OtherTopic => {
                     drop(log);
-                    self.dirs.take_name(name, LogDir::rename_to_stray)?;
+                    self.dirs.rename_log(name, LogDir::rename_to_stray)?;
                 }
             }
         }
-        let place = self.dirs.choose(assigned);
-        let log = self.dirs.create_log(name, place, config, topic, wall)?;
+        let dir_index = self.dirs.choose(assigned);
+        let log = self.dirs.create_log(name, dir_index, config, topic, wall)?;
         self.owners.claim(name.clone(), topic);
-        Ok((log, place))
+        Ok((log, dir_index))
     }
 
     /// Whether the name of a partition's log is still its own: where the next topic of this name has taken it, the files
     /// went with the name, and the disk is well.
-    pub(super) fn has_name(&self, partition: PartitionId) -> bool {
-        let hosted = self.hosted.get(&partition);
-        hosted.is_some_and(|hosted| self.owners.is_owned_by(&hosted.name, partition.topic))
+    pub(super) fn owns_log_dir(&self, partition: PartitionId) -> bool {
+        let local = self.partitions.get(&partition);
+        local.is_some_and(|local| self.owners.is_owned_by(&local.name, partition.topic))
     }
 
     /// The log of a partition failed.
-    pub(super) fn log_failed(&mut self, partition: PartitionId, fault: &LogFault, out: &mut Vec<Output>) {
-        if self.has_name(partition) {
-            self.disk_failed(self.hosted[&partition].dir, fault, out);
+    pub(super) fn on_log_fault(&mut self, partition: PartitionId, fault: &LogFault, out: &mut Vec<Output>) {
+        if self.owns_log_dir(partition) {
+            self.on_disk_fault(self.partitions[&partition].dir, fault, out);
         }
     }
 
     /// There may be room now.
-    pub(super) fn open_again(&mut self, at: At, partition: PartitionId, out: &mut Vec<Output>) {
+    pub(super) fn retry_open(&mut self, at: SimTime, partition: PartitionId, out: &mut Vec<Output>) {
         if let Some((assignment, image)) = self.unopened.remove(&partition) {
             self.open(at, assignment, &image, out);
         }
     }
 
     /// The replica leaves this broker.
-    pub(super) fn delete(&mut self, at: At, partition: PartitionId, out: &mut Vec<Output>) {
+    pub(super) fn delete(&mut self, at: SimTime, partition: PartitionId, out: &mut Vec<Output>) {
         self.unopened.remove(&partition);
-        self.proposals.cancel(partition);
-        let Some(hosted) = self.hosted.remove(&partition) else {
+        self.alter_partition.cancel(partition);
+        let Some(local) = self.partitions.remove(&partition) else {
             return;
         };
-        let effects = hosted.replica.remove();
-        drop(hosted.log);
-        self.carry_out(at, partition, effects, out);
-        if !self.owners.release(&hosted.name, partition.topic) {
+        let effects = local.replica.remove();
+        drop(local.log);
+        self.apply_effects(at, partition, effects, out);
+        if !self.owners.release(&local.name, partition.topic) {
             return;
         }
-        if let Err(fault) = self.dirs.delete(&hosted.name) {
-            self.disk_failed(hosted.dir, &fault, out);
+        if let Err(fault) = self.dirs.delete(&local.name) {
+            self.on_disk_fault(local.dir, &fault, out);
         }
     }
 
     /// Carries out what a replica wants, in order.
-    pub(super) fn carry_out(
+    pub(super) fn apply_effects(
         &mut self,
-        at: At,
+        at: SimTime,
         partition: PartitionId,
         effects: Vec<Effect>,
         out: &mut Vec<Output>,
@@ -230,7 +236,7 @@ impl Broker {
                     leader_epoch,
                     at: end,
                 } => {
-                    self.epoch_started(partition, leader_epoch, end, out);
+                    self.on_epoch_started(partition, leader_epoch, end, out);
                 }
                 Effect::StartFetching {
                     leader, leader_epoch, ..
@@ -239,43 +245,43 @@ impl Broker {
                 }
                 Effect::StopFetching => self.stop_fetching(partition),
                 Effect::HighWatermarkMoved { to } => {
-                    self.watermark_moved(partition, to, out);
-                    self.wake(at, partition, WakeReason::HighWatermarkMoved, out);
-                    self.look_at_posts(at, partition, out);
+                    self.on_high_watermark_moved(partition, to, out);
+                    self.wake_fetches(at, partition, WakeReason::HighWatermarkMoved, out);
+                    self.check_pending_commits(at, partition, out);
                 }
                 Effect::LogStartMoved { to } => {
-                    if let Some(hosted) = self.hosted.get_mut(&partition) {
+                    if let Some(local) = self.partitions.get_mut(&partition) {
                         // The replica raises it at most to the watermark; then only the disk can object.
-                        let _ = hosted.log.increment_log_start(to.0);
+                        let _ = local.log.increment_log_start(to.0);
                     }
                 }
                 Effect::ProposeIsr(proposal) => {
-                    self.tell_joining(&proposal, out);
-                    self.proposals.submit(proposal);
+                    self.report_isr_expansion(&proposal, out);
+                    self.alter_partition.submit(proposal);
                 }
-                Effect::IsrChanged { isr: in_sync } => self.in_sync_changed(partition, &in_sync, out),
-                Effect::Completed { waiter, outcome } => self.completed(at, waiter, outcome, out),
+                Effect::IsrChanged { isr } => self.on_isr_changed(partition, &isr, out),
+                Effect::Completed { waiter, outcome } => self.on_wait_completed(at, waiter, outcome, out),
                 Effect::RoleChanged => {
-                    self.wake(at, partition, WakeReason::RoleChanged, out);
-                    self.look_at_posts(at, partition, out);
+                    self.wake_fetches(at, partition, WakeReason::RoleChanged, out);
+                    self.check_pending_commits(at, partition, out);
                 }
             }
         }
     }
 
-    fn epoch_started(
+    fn on_epoch_started(
         &mut self,
         partition: PartitionId,
         epoch: LeaderEpoch,
         end: LogEnd,
         out: &mut Vec<Output>,
     ) {
-        let Some(hosted) = self.hosted.get_mut(&partition) else {
+        let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };
-        hosted.log.assign_epoch_start(epoch);
+        local.log.assign_epoch_start(epoch);
         let by = self.incarnation;
-        out.push(Output::Fact(Fact::LeadershipBegan {
+        out.push(Output::Observe(Observation::BecameLeader {
             by,
             partition,
             epoch,
@@ -283,84 +289,84 @@ impl Broker {
         }));
     }
 
-    fn watermark_moved(&mut self, partition: PartitionId, to: HighWatermark, out: &mut Vec<Output>) {
+    fn on_high_watermark_moved(&mut self, partition: PartitionId, to: HighWatermark, out: &mut Vec<Output>) {
         let by = self.incarnation;
-        let Some(hosted) = self.hosted.get_mut(&partition) else {
+        let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };
-        hosted.publish(to);
-        let news = hosted.news_below(to.0);
-        let in_sync = match hosted.replica.role() {
-            Role::Leader(leading) => {
-                let min = hosted.replica.assignment().min_isr.0;
-                Some((leading.isr().members().len(), min))
+        local.publish(to);
+        let committed = local.newly_committed(to.0);
+        let isr = match local.replica.role() {
+            Role::Leader(leader) => {
+                let min = local.replica.assignment().min_isr.0;
+                Some((leader.isr().members().len(), min))
             }
             Role::Follower(_) | Role::Offline(_) => None,
         };
-        out.push(Output::Fact(Fact::WatermarkMoved {
+        out.push(Output::Observe(Observation::HighWatermarkMoved {
             by,
             partition,
             to: to.0,
-            in_sync,
+            isr,
         }));
-        self.tell_below(partition, news, out);
+        self.report_committed(partition, committed, out);
     }
 
-    fn tell_below(&self, partition: PartitionId, news: News, out: &mut Vec<Output>) {
+    fn report_committed(&self, partition: PartitionId, committed: NewlyCommitted, out: &mut Vec<Output>) {
         let by = self.incarnation;
-        let batches = news.batches;
-        let damaged = news.damaged.into_iter();
-        out.extend(damaged.map(|at| Output::Fact(Fact::Damaged { by, partition, at })));
-        out.push(Output::Fact(Fact::Below {
+        let batches = committed.batches;
+        let damaged = committed.corrupt.into_iter();
+        out.extend(damaged.map(|at| Output::Observe(Observation::CorruptBatch { by, partition, at })));
+        out.push(Output::Observe(Observation::CommittedBatches {
             by,
             partition,
             batches,
         }));
-        if !news.keyed.is_empty() {
-            let batches = news.keyed;
-            out.push(Output::Fact(Fact::Keyed {
+        if !committed.keyed.is_empty() {
+            let batches = committed.keyed;
+            out.push(Output::Observe(Observation::CommittedKeyed {
                 by,
                 partition,
                 batches,
             }));
         }
-        let unreadable = news.unreadable.into_iter();
-        out.extend(unreadable.map(|at| Output::Fact(Fact::Unreadable { by, partition, at })));
+        let unreadable = committed.unreadable.into_iter();
+        out.extend(unreadable.map(|at| Output::Observe(Observation::Unreadable { by, partition, at })));
     }
 
     /// Tells the judges who is to join an in-sync set, and what the leader knows of its log.
-    fn tell_joining(&self, proposal: &IsrProposal, out: &mut Vec<Output>) {
+    fn report_isr_expansion(&self, proposal: &IsrProposal, out: &mut Vec<Output>) {
         let (by, partition) = (self.incarnation, proposal.partition);
-        let hosted = self.hosted.get(&partition).map(|hosted| hosted.replica.role());
-        let Some(Role::Leader(leading)) = hosted else {
+        let local = self.partitions.get(&partition).map(|local| local.replica.role());
+        let Some(Role::Leader(leader)) = local else {
             return;
         };
-        let (watermark, epoch_start) = (leading.log().high_watermark.0, leading.epoch_start().0);
+        let (high_watermark, epoch_start) = (leader.log().high_watermark.0, leader.epoch_start().0);
         for member in proposal.isr.iter().map(|member| member.broker) {
-            let Some(progress) = leading.followers().get(&member) else {
+            let Some(progress) = leader.followers().get(&member) else {
                 continue;
             };
-            if leading.isr().members().contains(&member) {
+            if leader.isr().members().contains(&member) {
                 continue;
             }
             let log_end = progress.log_end.map(|end| end.0);
             let follower = member;
-            out.push(Output::Fact(Fact::Joining {
+            out.push(Output::Observe(Observation::IsrExpansion {
                 by,
                 partition,
                 follower,
                 log_end,
-                watermark,
+                high_watermark,
                 epoch_start,
             }));
         }
     }
 
-    fn in_sync_changed(&mut self, partition: PartitionId, members: &[BrokerId], out: &mut Vec<Output>) {
-        let Some(hosted) = self.hosted.get_mut(&partition) else {
+    fn on_isr_changed(&mut self, partition: PartitionId, members: &[BrokerId], out: &mut Vec<Output>) {
+        let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };
-        let before = std::mem::replace(&mut hosted.in_sync_seen, members.len());
+        let before = std::mem::replace(&mut local.last_isr_size, members.len());
         match before.cmp(&members.len()) {
             std::cmp::Ordering::Less => out.push(Output::Mark(Mark::IsrExpanded)),
             std::cmp::Ordering::Greater => out.push(Output::Mark(Mark::IsrShrank)),
@@ -369,15 +375,15 @@ impl Broker {
     }
 
     /// A follower's log was cut.
-    pub(super) fn cut_off(&mut self, partition: PartitionId, out: &mut Vec<Output>) {
-        let Some(hosted) = self.hosted.get_mut(&partition) else {
+    pub(super) fn on_truncated(&mut self, partition: PartitionId, out: &mut Vec<Output>) {
+        let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };
-        let watermark = hosted.watermark();
-        hosted.publish(watermark);
-        hosted.told_below = hosted.told_below.min(watermark.0);
-        let to = hosted.log.log_end();
-        out.push(Output::Fact(Fact::Truncated {
+        let high_watermark = local.high_watermark();
+        local.publish(high_watermark);
+        local.observed_below = local.observed_below.min(high_watermark.0);
+        let to = local.log.log_end();
+        out.push(Output::Observe(Observation::Truncated {
             by: self.incarnation,
             partition,
             to,
@@ -386,7 +392,7 @@ impl Broker {
 
     pub(super) fn sync_as_needed(
         &mut self,
-        at: At,
+        at: SimTime,
         partition: PartitionId,
         need: SyncAction,
         out: &mut Vec<Output>,
@@ -398,56 +404,62 @@ impl Broker {
         }
     }
 
-    pub(super) fn sync_soon(&mut self, at: At, partition: PartitionId, out: &mut Vec<Output>) {
+    pub(super) fn sync_soon(&mut self, at: SimTime, partition: PartitionId, out: &mut Vec<Output>) {
         out.push(Output::Mark(Mark::SegmentRolled));
-        let due = self.write_at(at);
-        let Some(hosted) = self.hosted.get_mut(&partition) else {
+        let due = self.next_write_at(at);
+        let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };
-        match hosted.log.sync_job() {
-            Ok(Some(job)) => self.later.put(due, Later::Sync(partition, job)),
+        match local.log.sync_job() {
+            Ok(Some(job)) => self.tasks.schedule(due, Task::Sync(partition, job)),
             Ok(None) => {}
-            Err(fault) => self.not_synced(at, partition, &fault, out),
+            Err(fault) => self.on_sync_failed(at, partition, &fault, out),
         }
     }
 
     /// Syncs at once: something waits for it.
-    fn sync_now(&mut self, at: At, partition: PartitionId, out: &mut Vec<Output>) {
-        let Some(hosted) = self.hosted.get_mut(&partition) else {
+    fn sync_now(&mut self, at: SimTime, partition: PartitionId, out: &mut Vec<Output>) {
+        let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };
-        match hosted.log.sync_job() {
+        match local.log.sync_job() {
             Ok(Some(job)) => self.sync(at, partition, &job, out),
             Ok(None) => {}
-            Err(fault) => self.not_synced(at, partition, &fault, out),
+            Err(fault) => self.on_sync_failed(at, partition, &fault, out),
         }
     }
 
-    pub(super) fn sync(&mut self, at: At, partition: PartitionId, job: &SyncJob, out: &mut Vec<Output>) {
+    pub(super) fn sync(&mut self, at: SimTime, partition: PartitionId, job: &SyncJob, out: &mut Vec<Output>) {
         match job.run() {
             Ok(synced) => {
-                if let Some(hosted) = self.hosted.get_mut(&partition) {
-                    hosted.log.finish_sync(synced);
+                if let Some(local) = self.partitions.get_mut(&partition) {
+                    local.log.finish_sync(synced);
                 }
             }
-            Err(fault) => self.not_synced(at, partition, &fault, out),
+            Err(fault) => self.on_sync_failed(at, partition, &fault, out),
         }
     }
 
     /// Nobody can answer for what is in this log: it leaves service at once, before anybody is told that it has something.
-    fn not_synced(&mut self, at: At, partition: PartitionId, fault: &LogFault, out: &mut Vec<Output>) {
+    fn on_sync_failed(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        fault: &LogFault,
+        out: &mut Vec<Output>,
+    ) {
         out.push(Output::Mark(Mark::SyncFailed));
-        if self.hosted.contains_key(&partition) {
-            self.log_failed(partition, fault, out);
-            self.leave_service(at, partition, out);
+        if self.partitions.contains_key(&partition) {
+            self.on_log_fault(partition, fault, out);
+            self.take_offline(at, partition, out);
         }
     }
 
-    pub(super) fn leave_service(&mut self, at: At, partition: PartitionId, out: &mut Vec<Output>) {
-        if let Some(hosted) = self.hosted.get_mut(&partition) {
-            let effects = hosted.replica.on_log_failed();
-            self.proposals.cancel(partition);
-            self.carry_out(at, partition, effects, out);
+    pub(super) fn take_offline(&mut self, at: SimTime, partition: PartitionId, out: &mut Vec<Output>) {
+        if let Some(local) = self.partitions.get_mut(&partition) {
+            let effects = local.replica.on_log_failed();
+            self.alter_partition.cancel(partition);
+            self.apply_effects(at, partition, effects, out);
         }
     }
 }

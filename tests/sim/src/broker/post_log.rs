@@ -12,22 +12,22 @@ use partition_log::{EpochPolicy, FirstBatch, LogFault, ReadError, TxnAppend, Ver
 use wire::batch::{Batch, BatchBuilder, Batches, ProducerState};
 use wire::codec::Codec;
 
-use super::hosted::Hosted;
-use super::posts::{Built, Loading};
+use super::hosted::LocalPartition;
+use super::posts::{LoadedShard, WriteBatch};
 use super::{group_log, transaction_log};
 use crate::fact::OffsetKey;
 
 /// A decompressed batch of this simulation is far smaller.
 const BODY_BYTES_MAX: usize = 1 << 20;
 
-pub(super) fn epochs(version: TransactionVersion) -> EpochPolicy {
+pub(super) fn epoch_policy(version: TransactionVersion) -> EpochPolicy {
     match version {
         TransactionVersion::Zero | TransactionVersion::One => EpochPolicy::Kept,
         TransactionVersion::Two => EpochPolicy::Bumped,
     }
 }
 
-pub(super) fn of_marker(marker: TxnMarker, wall_ms: i64) -> (Batch, TxnAppend) {
+pub(super) fn marker_batch(marker: TxnMarker, wall_ms: i64) -> (Batch, TxnAppend) {
     let written = wire::batch::EndTxnMarker {
         producer_id: marker.producer.id.0,
         producer_epoch: marker.producer.epoch,
@@ -36,38 +36,38 @@ pub(super) fn of_marker(marker: TxnMarker, wall_ms: i64) -> (Batch, TxnAppend) {
     };
     (
         written.to_batch(wall_ms),
-        TxnAppend::Marker(epochs(marker.version)),
+        TxnAppend::Marker(epoch_policy(marker.version)),
     )
 }
 
 /// Records that follow each other share a batch: a write is in the log with all of its records or with none.
-pub(super) fn batches(outgoing: &[(WriteId, WriteEntry)], wall_ms: i64) -> Vec<Built> {
+pub(super) fn batches(outgoing: &[(WriteId, WriteEntry)], wall_ms: i64) -> Vec<WriteBatch> {
     let is_plain = |(_, entry): &(WriteId, WriteEntry)| matches!(entry, WriteEntry::Records(_));
     let runs = outgoing.chunk_by(|one, next| is_plain(one) && is_plain(next));
-    runs.map(|run| built(run, wall_ms)).collect()
+    runs.map(|run| build_batch(run, wall_ms)).collect()
 }
 
-fn built(run: &[(WriteId, WriteEntry)], wall_ms: i64) -> Built {
+fn build_batch(run: &[(WriteId, WriteEntry)], wall_ms: i64) -> WriteBatch {
     let writes = run.iter().map(|(write, _)| *write).collect();
     let (mut builder, mut transaction, mut offsets) = (BatchBuilder::new(Codec::None), None, Vec::new());
     for (_, entry) in run {
         let records = match entry {
             WriteEntry::Records(records) => records,
-            WriteEntry::TxnOffsets(staging, records) => {
+            WriteEntry::TxnOffsets(txn_commit, records) => {
                 builder = builder.transactional().producer(ProducerState {
-                    id: staging.producer.id.0,
-                    epoch: staging.producer.epoch,
+                    id: txn_commit.producer.id.0,
+                    epoch: txn_commit.producer.epoch,
                     base_sequence: 0,
                 });
-                transaction = staging
+                transaction = txn_commit
                     .guard
                     .map(|guard| TxnAppend::Records(VerificationGuard(guard.0)));
                 records
             }
             WriteEntry::Marker(marker) => {
-                let (batch, part) = of_marker(*marker, wall_ms);
+                let (batch, part) = marker_batch(*marker, wall_ms);
                 let transaction = Some(part);
-                return Built {
+                return WriteBatch {
                     batch,
                     transaction,
                     writes,
@@ -81,13 +81,13 @@ fn built(run: &[(WriteId, WriteEntry)], wall_ms: i64) -> Built {
                 Record::Transaction(record) => transaction_log::encode(record),
             };
             let (key, value) = encoded.expect("names here are short");
-            let place = i64::try_from(builder.count()).expect("few");
+            let index = i64::try_from(builder.count()).expect("few");
             builder.append(wall_ms, Some(&key), value.as_deref(), &[]);
-            offsets.extend(committed_offset(record).map(|(of, commit)| (place, of, commit)));
+            offsets.extend(committed_offset(record).map(|(offset_key, commit)| (index, offset_key, commit)));
         }
     }
     let batch = Batch::parse(&builder.build()).expect("it was built here");
-    Built {
+    WriteBatch {
         batch,
         transaction,
         writes,
@@ -116,35 +116,39 @@ fn committed_offset(record: &Record) -> Option<(OffsetKey, String)> {
 
 /// Why a log was not read to its end.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Unread {
+pub(super) enum LoadError {
     /// The disk does not answer.
     Disk,
     /// It holds something else than was written.
-    Damaged,
+    Corrupt,
 }
 
 /// Reads the log of a post up to where it must be committed.
-pub(super) fn read(hosted: &Hosted, kind: CoordinatorType, settings: Settings) -> Result<Loading, Unread> {
-    let (view, bounds) = (hosted.log.view(), hosted.log.bounds());
+pub(super) fn load(
+    local: &LocalPartition,
+    kind: CoordinatorType,
+    settings: Settings,
+) -> Result<LoadedShard, LoadError> {
+    let (view, bounds) = (local.log.view(), local.log.bounds());
     let end = coordinator::load_end_offset(LogOffsets {
         start: LogStart(bounds.log_start),
         end: LogEnd(bounds.log_end),
-        high_watermark: hosted.watermark(),
+        high_watermark: local.high_watermark(),
     });
     let (mut shard, mut from) = (Shard::new(kind, settings), bounds.log_start);
     while from < end {
         let slice = view.read(from, end, u32::MAX, FirstBatch::Always);
         let slice = match slice {
-            Err(ReadError::Fault(LogFault::Io { .. })) => return Err(Unread::Disk),
-            Err(_) => return Err(Unread::Damaged),
+            Err(ReadError::Fault(LogFault::Io { .. })) => return Err(LoadError::Disk),
+            Err(_) => return Err(LoadError::Corrupt),
             // Compaction has left nothing of the rest.
             Ok(None) => break,
             Ok(Some(slice)) => slice,
         };
-        let bytes = slice.read().map_err(|_| Unread::Disk)?;
-        from = replay(bytes.into(), kind, &mut shard).ok_or(Unread::Damaged)?;
+        let bytes = slice.read().map_err(|_| LoadError::Disk)?;
+        from = replay(bytes.into(), kind, &mut shard).ok_or(LoadError::Corrupt)?;
     }
-    Ok(Loading { shard, end })
+    Ok(LoadedShard { shard, end })
 }
 
 /// Takes in whole batches; gives the offset behind them.

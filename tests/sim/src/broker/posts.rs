@@ -14,57 +14,57 @@ use metadata::image::Image;
 use partition_log::TxnAppend;
 use wire::batch::Batch;
 
-use super::waits::Place;
-use crate::chance::Chance;
+use super::waits::RequestKey;
+use crate::chance::Rng;
 use crate::fact::OffsetKey;
 use crate::message::CallKey;
 
 /// How the coordinator is configured.
 #[derive(Clone, Debug)]
-pub struct GroupConfig {
+pub struct CoordinatorConfig {
     /// For every shard.
     pub settings: Settings,
     /// `offsets.commit.timeout.ms`
-    pub patience: Duration,
+    pub write_timeout: Duration,
     /// Where its delays come from.
     pub seed: u64,
 }
 
 /// The coordinator's part of a process.
-pub(super) struct Groups {
-    pub config: GroupConfig,
-    pub posts: CoordinatorContexts,
+pub(super) struct Coordinators {
+    pub config: CoordinatorConfig,
+    pub contexts: CoordinatorContexts,
     /// The image that was last looked at for posts.
-    pub seen: Arc<Image>,
-    pub slots: BTreeMap<PartitionId, Slot>,
-    pub following: BTreeMap<WaiterId, Following>,
+    pub last_image: Arc<Image>,
+    pub runtimes: BTreeMap<PartitionId, CoordinatorRuntime>,
+    pub appends: BTreeMap<WaiterId, PendingAppend>,
     pub next_reply: u64,
-    pub next_newcomer: u64,
-    pub looked_at: Moment,
-    pub chance: Chance,
+    pub next_member: u64,
+    pub last_tick: Moment,
+    pub rng: Rng,
 }
 
 /// A partition that this broker leads.
-pub(super) struct Slot {
+pub(super) struct CoordinatorRuntime {
     pub kind: CoordinatorType,
-    pub post: CoordinatorContext,
-    pub loading: Option<Loading>,
-    pub waiting: BTreeMap<ReplyId, Asker>,
+    pub context: CoordinatorContext,
+    pub loading: Option<LoadedShard>,
+    pub waiting: BTreeMap<ReplyId, Caller>,
     /// What is to be appended.
     pub outgoing: Vec<(WriteId, WriteEntry)>,
     /// What is in the log, and nobody waits for any longer.
-    pub overdue: Vec<Following>,
+    pub overdue: Vec<PendingAppend>,
 }
 
 /// A log that is read, and not known to be committed.
-pub(super) struct Loading {
+pub(super) struct LoadedShard {
     pub shard: Shard,
     pub end: Offset,
 }
 
 /// Who waits for a post.
-pub(super) enum Asker {
-    Client(Place, Asked),
+pub(super) enum Caller {
+    Client(RequestKey, ReplyAudit),
     /// A partition's, for a verification.
     Leader(CallKey),
     /// A transaction's, for a marker.
@@ -72,23 +72,23 @@ pub(super) enum Asker {
 }
 
 /// What judges are told of an answer.
-pub(super) enum Asked {
+pub(super) enum ReplyAudit {
     /// Nothing.
-    AsItIs,
+    Skip,
     Commit(Vec<(OffsetKey, String)>),
     Fetch(Vec<OffsetKey>),
 }
 
 /// An append of a post.
-pub(super) struct Following {
+pub(super) struct PendingAppend {
     pub partition: PartitionId,
-    pub under: LeaderEpoch,
+    pub leader_epoch: LeaderEpoch,
     pub writes: Vec<WriteId>,
     pub end: Offset,
 }
 
 /// A batch of whole writes on its way to the log.
-pub(super) struct Built {
+pub(super) struct WriteBatch {
     pub batch: Batch,
     pub transaction: Option<TxnAppend>,
     pub writes: Vec<WriteId>,
@@ -96,30 +96,37 @@ pub(super) struct Built {
     pub offsets: Vec<(i64, OffsetKey, String)>,
 }
 
-impl Groups {
-    pub fn new(config: GroupConfig, process: &str) -> Self {
+impl Coordinators {
+    pub fn new(config: CoordinatorConfig, process: &str) -> Self {
         Self {
-            posts: CoordinatorContexts::default(),
-            seen: Arc::default(),
-            slots: BTreeMap::new(),
-            following: BTreeMap::new(),
+            contexts: CoordinatorContexts::default(),
+            last_image: Arc::default(),
+            runtimes: BTreeMap::new(),
+            appends: BTreeMap::new(),
             next_reply: 0,
-            next_newcomer: 0,
-            looked_at: Moment::START,
-            chance: Chance::of(config.seed, &format!("groups of {process}")),
+            next_member: 0,
+            last_tick: Moment::START,
+            rng: Rng::new(config.seed, &format!("groups of {process}")),
             config,
         }
     }
 
     /// When a post looks at the time.
     pub fn next_tick(&self) -> Option<Moment> {
-        self.slots.values().filter_map(|slot| slot.post.next_tick()).min()
+        self.runtimes
+            .values()
+            .filter_map(|slot| slot.context.next_tick())
+            .min()
     }
 
     /// The post at this place, where it still is that of this leadership.
-    pub fn under(&mut self, place: PartitionId, under: LeaderEpoch) -> Option<&mut Slot> {
-        self.slots
-            .get_mut(&place)
-            .filter(|slot| slot.post.leader_epoch() == under)
+    pub fn runtime_at(
+        &mut self,
+        partition: PartitionId,
+        leader_epoch: LeaderEpoch,
+    ) -> Option<&mut CoordinatorRuntime> {
+        self.runtimes
+            .get_mut(&partition)
+            .filter(|slot| slot.context.leader_epoch() == leader_epoch)
     }
 }

@@ -16,50 +16,51 @@ use partition_log::{
     TxnAppend, VerificationGuard, check_payload,
 };
 
-use super::posts::{Asked, Asker};
-use super::waits::{Connection, Held, Place};
-use super::{Broker, Later};
-use crate::fact::Fact;
+use super::posts::{Caller, ReplyAudit};
+use super::waits::{Connection, HeldProduce, RequestKey};
+use super::{Broker, Task};
+use crate::fact::Observation;
 use crate::marks::Mark;
-use crate::message::{self, ClientAnswer, ClientAsk, ClientError, ClientRequest, StreamKey, Word};
-use crate::node::{At, Output};
+use crate::message::{self, ClientError, ClientRequest, RequestBody, ResponseBody, StreamKey, StreamMessage};
+use crate::node::{Output, SimTime};
 use crate::setup;
 
 /// What clients ask for as `timeout.ms`.
-const TIMEOUT: Duration = Duration::from_millis(1500);
+const PRODUCE_TIMEOUT: Duration = Duration::from_millis(1500);
 
 impl Broker {
-    pub(super) fn client_connected(&mut self, key: StreamKey, _out: &mut Vec<Output>) {
+    pub(super) fn on_client_connected(&mut self, key: StreamKey, _out: &mut Vec<Output>) {
         let connection = Connection {
             pipeline: Pipeline::new(Pipelining::Produce(PipelineLimits::default())),
             socket: VecDeque::new(),
             requests: BTreeMap::new(),
-            answers: BTreeMap::new(),
-            last_answered: None,
+            responses: BTreeMap::new(),
+            last_responded: None,
             effects: VecDeque::new(),
-            carried: false,
+            is_applying: false,
         };
         self.connections.insert(key, connection);
     }
 
-    pub(super) fn client_left(&mut self, _at: At, key: StreamKey, _out: &mut Vec<Output>) {
+    pub(super) fn on_client_closed(&mut self, _at: SimTime, key: StreamKey, _out: &mut Vec<Output>) {
         self.connections.remove(&key);
-        self.held.retain(|held| held.place.connection != key);
-        self.parked.retain(|parked| !parked.is_of(key));
-        let gone: Vec<Place> = self
-            .pendings
+        self.held_produces.retain(|held| held.handle.connection != key);
+        self.delayed_fetches
+            .retain(|delayed| !delayed.is_on_connection(key));
+        let removed: Vec<RequestKey> = self
+            .delayed_produces
             .keys()
-            .filter(|place| place.connection == key)
+            .filter(|handle| handle.connection == key)
             .copied()
             .collect();
-        for place in gone {
-            self.pendings.remove(&place);
+        for handle in removed {
+            self.delayed_produces.remove(&handle);
         }
     }
 
-    pub(super) fn requested(
+    pub(super) fn on_client_request(
         &mut self,
-        at: At,
+        at: SimTime,
         key: StreamKey,
         request: ClientRequest,
         out: &mut Vec<Output>,
@@ -71,14 +72,14 @@ impl Broker {
         self.read_socket(at, key, out);
     }
 
-    fn read_socket(&mut self, at: At, key: StreamKey, out: &mut Vec<Output>) {
+    fn read_socket(&mut self, at: SimTime, key: StreamKey, out: &mut Vec<Output>) {
         let arrived = self.now(at);
         while let Some(connection) = self.connections.get_mut(&key)
             && connection.pipeline.can_read_request()
             && let Some(request) = connection.socket.pop_front()
         {
-            let (kind, bytes) = match &request.what {
-                ClientAsk::Produce { batch, .. } => (RequestKind::Produce, batch.len()),
+            let (kind, bytes) = match &request.body {
+                RequestBody::Produce { batch, .. } => (RequestKind::Produce, batch.len()),
                 _ => (RequestKind::Barrier, 100),
             };
             connection
@@ -88,41 +89,47 @@ impl Broker {
             if effects.is_empty() {
                 out.push(Output::Mark(Mark::PipelineHeld));
             }
-            self.carry_pipeline(at, key, effects, out);
+            self.apply_pipeline_effects(at, key, effects, out);
         }
     }
 
-    fn step_pipeline(&mut self, at: At, key: StreamKey, event: Event, out: &mut Vec<Output>) {
+    fn step_pipeline(&mut self, at: SimTime, key: StreamKey, event: Event, out: &mut Vec<Output>) {
         let Some(connection) = self.connections.get_mut(&key) else {
             return;
         };
         let effects = connection.pipeline.step(event);
-        self.carry_pipeline(at, key, effects, out);
+        self.apply_pipeline_effects(at, key, effects, out);
         self.read_socket(at, key, out);
     }
 
-    fn carry_pipeline(&mut self, at: At, key: StreamKey, effects: Vec<Effect>, out: &mut Vec<Output>) {
+    fn apply_pipeline_effects(
+        &mut self,
+        at: SimTime,
+        key: StreamKey,
+        effects: Vec<Effect>,
+        out: &mut Vec<Output>,
+    ) {
         let Some(connection) = self.connections.get_mut(&key) else {
             return;
         };
         connection.effects.extend(effects);
-        if std::mem::replace(&mut connection.carried, true) {
+        if std::mem::replace(&mut connection.is_applying, true) {
             return;
         }
         while let Some(connection) = self.connections.get_mut(&key) {
             let Some(effect) = connection.effects.pop_front() else {
-                connection.carried = false;
+                connection.is_applying = false;
                 return;
             };
-            self.carry_effect(at, key, effect, out);
+            self.apply_pipeline_effect(at, key, effect, out);
         }
     }
 
-    fn carry_effect(&mut self, at: At, key: StreamKey, effect: Effect, out: &mut Vec<Output>) {
+    fn apply_pipeline_effect(&mut self, at: SimTime, key: StreamKey, effect: Effect, out: &mut Vec<Output>) {
         match effect {
-            Effect::Start(request) => self.begin(
+            Effect::Start(request) => self.start_request(
                 at,
-                Place {
+                RequestKey {
                     connection: key,
                     request,
                 },
@@ -132,73 +139,103 @@ impl Broker {
                 let Some(connection) = self.connections.get_mut(&key) else {
                     return;
                 };
-                let (asked, _) = connection.requests.remove(&request).expect("it was asked");
-                let answer = connection.answers.remove(&request).expect("it has ended");
-                let before = connection.last_answered.replace(asked.number);
-                if let Some(before) = before.filter(|before| asked.number <= *before) {
-                    let (by, number) = (self.incarnation, asked.number);
-                    out.push(Output::Fact(Fact::AnsweredOutOfOrder { by, number, before }));
+                let (pending, _) = connection.requests.remove(&request).expect("it was asked");
+                let response = connection.responses.remove(&request).expect("it has ended");
+                let before = connection.last_responded.replace(pending.correlation_id);
+                if let Some(before) = before.filter(|before| pending.correlation_id <= *before) {
+                    let (by, number) = (self.incarnation, pending.correlation_id);
+                    out.push(Output::Observe(Observation::ResponseOutOfOrder {
+                        by,
+                        number,
+                        before,
+                    }));
                 }
-                out.push(Output::Say(key, Word::Answer(asked.number, answer)));
+                out.push(Output::Send(
+                    key,
+                    StreamMessage::Response(pending.correlation_id, response),
+                ));
                 self.step_pipeline(at, key, Event::Sent(request), out);
             }
             Effect::Close => {
                 out.push(Output::Close(key));
-                self.client_left(at, key, out);
+                self.on_client_closed(at, key, out);
             }
         }
     }
 
     /// A request ends with an answer.
-    pub(super) fn end(&mut self, at: At, place: Place, answer: ClientAnswer, out: &mut Vec<Output>) {
-        let Some(connection) = self.connections.get_mut(&place.connection) else {
+    pub(super) fn respond(
+        &mut self,
+        at: SimTime,
+        handle: RequestKey,
+        response: ResponseBody,
+        out: &mut Vec<Output>,
+    ) {
+        let Some(connection) = self.connections.get_mut(&handle.connection) else {
             return;
         };
-        connection.answers.insert(place.request, answer);
+        connection.responses.insert(handle.request, response);
         self.step_pipeline(
             at,
-            place.connection,
-            Event::Completed(place.request, RequestOutcome::Respond),
+            handle.connection,
+            Event::Completed(handle.request, RequestOutcome::Respond),
             out,
         );
     }
 
-    fn refuse(&mut self, at: At, place: Place, why: ClientError, out: &mut Vec<Output>) {
-        self.end(at, place, ClientAnswer::Produced(Err(why)), out);
+    fn reject_produce(
+        &mut self,
+        at: SimTime,
+        handle: RequestKey,
+        reason: ClientError,
+        out: &mut Vec<Output>,
+    ) {
+        self.respond(at, handle, ResponseBody::Produce(Err(reason)), out);
     }
 
-    fn begin(&mut self, at: At, place: Place, out: &mut Vec<Output>) {
-        let Some(connection) = self.connections.get(&place.connection) else {
+    fn start_request(&mut self, at: SimTime, handle: RequestKey, out: &mut Vec<Output>) {
+        let Some(connection) = self.connections.get(&handle.connection) else {
             return;
         };
-        let (request, arrived) = &connection.requests[&place.request];
+        let (request, arrived) = &connection.requests[&handle.request];
         let arrived = *arrived;
-        let overlaps = |ask: &ClientAsk| matches!(ask, ClientAsk::Produce { .. });
+        let overlaps = |body: &RequestBody| matches!(body, RequestBody::Produce { .. });
         let mut before = connection
             .requests
-            .range(..place.request)
+            .range(..handle.request)
             .map(|(_, (earlier, _))| earlier);
-        let ahead = before.find(|earlier| !(overlaps(&earlier.what) && overlaps(&request.what)));
+        let ahead = before.find(|earlier| !(overlaps(&earlier.body) && overlaps(&request.body)));
         if let Some(earlier) = ahead {
-            let (by, number, before) = (self.incarnation, request.number, earlier.number);
-            out.push(Output::Fact(Fact::StartedBeforeItsTurn { by, number, before }));
+            let (by, number, before) = (self.incarnation, request.correlation_id, earlier.correlation_id);
+            out.push(Output::Observe(Observation::StartedOutOfOrder {
+                by,
+                number,
+                before,
+            }));
         }
-        self.handle(at, place, arrived, request.what.clone(), out);
+        self.handle_request(at, handle, arrived, request.body.clone(), out);
     }
 
-    fn handle(&mut self, at: At, place: Place, arrived: Moment, ask: ClientAsk, out: &mut Vec<Output>) {
-        match ask {
-            ClientAsk::Produce {
+    fn handle_request(
+        &mut self,
+        at: SimTime,
+        handle: RequestKey,
+        arrived: Moment,
+        body: RequestBody,
+        out: &mut Vec<Output>,
+    ) {
+        match body {
+            RequestBody::Produce {
                 partition,
                 writer: Some(writer),
                 ..
-            } => self.enter(at, place, (partition, 0), &writer, out),
-            ClientAsk::Produce { partition, .. } => {
+            } => self.verify_txn(at, handle, (partition, 0), &writer, out),
+            RequestBody::Produce { partition, .. } => {
                 let until = arrived;
-                self.arrived(
+                self.route_produce(
                     at,
-                    Held {
-                        place,
+                    HeldProduce {
+                        handle,
                         partition,
                         arrived,
                         until,
@@ -206,49 +243,49 @@ impl Broker {
                     out,
                 );
             }
-            ClientAsk::Fetch {
+            RequestBody::Fetch {
                 partition,
                 offset,
                 leader_epoch,
                 isolation,
-            } => self.consumer_reads(at, place, (partition, offset, leader_epoch, isolation), out),
-            ask @ (ClientAsk::Locate | ClientAsk::LocateOfTransactions) => {
-                let (upto, located) = (
+            } => self.on_consumer_fetch(at, handle, (partition, offset, leader_epoch, isolation), out),
+            body @ (RequestBody::Metadata | RequestBody::TxnMetadata) => {
+                let (up_to, metadata) = (
                     self.image().next_offset,
-                    self.located(matches!(ask, ClientAsk::Locate)),
+                    self.partition_infos(matches!(body, RequestBody::Metadata)),
                 );
-                self.end(at, place, ClientAnswer::Located(upto, located), out);
+                self.respond(at, handle, ResponseBody::Metadata(up_to, metadata), out);
             }
-            ClientAsk::ProducerId => {
+            RequestBody::InitProducerId => {
                 let now = self.now(at);
                 let (id, effect) = self.producer_ids.generate(now);
                 if effect.is_some() {
-                    self.ask_for_producer_ids(at, out);
+                    self.request_producer_ids(at, out);
                 }
-                self.end(at, place, ClientAnswer::ProducerId(id.ok()), out);
+                self.respond(at, handle, ResponseBody::ProducerId(id.ok()), out);
             }
-            ClientAsk::Coordinator(group) => {
+            RequestBody::FindCoordinator(group) => {
                 let coordinator = self.coordinator_of(&group);
-                self.end(at, place, ClientAnswer::Coordinator(coordinator), out);
+                self.respond(at, handle, ResponseBody::FindCoordinator(coordinator), out);
             }
-            ClientAsk::Group(group, ask) => self.group_asked(at, place, (group, *ask), out),
-            ClientAsk::Transaction(request) => {
-                self.transaction_asked(at, Asker::Client(place, Asked::AsItIs), request, out)
+            RequestBody::Group(group, body) => self.on_group_request(at, handle, (group, *body), out),
+            RequestBody::Transaction(request) => {
+                self.on_txn_request(at, Caller::Client(handle, ReplyAudit::Skip), request, out)
             }
-            ClientAsk::Stage(stage) => self.stage_asked(at, place, &stage, out),
+            RequestBody::TxnOffsetCommit(stage) => self.on_txn_offset_commit(at, handle, &stage, out),
         }
     }
 
-    fn located(&self, is_plain: bool) -> BTreeMap<PartitionId, message::Place> {
+    fn partition_infos(&self, is_plain: bool) -> BTreeMap<PartitionId, message::PartitionInfo> {
         let image = self.image();
         // Clients read and write what is theirs.
         let topics = image
             .topics
             .iter()
             .filter(|(_, held)| setup::is_plain(&held.name) == is_plain);
-        let places = topics.flat_map(|(topic, held)| {
+        let infos = topics.flat_map(|(topic, held)| {
             held.partitions.iter().map(|(index, state)| {
-                let place = message::Place {
+                let handle = message::PartitionInfo {
                     topic: held.name.clone(),
                     leader: state.leader,
                     leader_epoch: state.leader_epoch,
@@ -259,89 +296,94 @@ impl Broker {
                         topic: *topic,
                         index: *index,
                     },
-                    place,
+                    handle,
                 )
             })
         });
-        places.collect()
+        infos.collect()
     }
 
     /// A Produce came: held, refused, or on its way to the log (KIP-951).
-    fn arrived(&mut self, at: At, held: Held, out: &mut Vec<Output>) {
+    fn route_produce(&mut self, at: SimTime, held: HeldProduce, out: &mut Vec<Output>) {
         let now = self.now(at);
-        let deposed = self.hosted.get(&held.partition).and_then(|hosted| hosted.deposed);
+        let deposed = self
+            .partitions
+            .get(&held.partition)
+            .and_then(|local| local.resigned_epoch);
         let image = self.image();
         match hints::route_produce(image, held.partition, self.config.me, deposed, held.arrived, now) {
             ProduceRouting::Accept => {
-                let due = self.write_at(at);
-                self.later.put(due, Later::Produce(held.place, None));
+                let due = self.next_write_at(at);
+                self.tasks.schedule(due, Task::Produce(held.handle, None));
             }
-            ProduceRouting::Delay { until } => self.held.push(Held { until, ..held }),
-            ProduceRouting::Reject(_) => self.refuse(at, held.place, ClientError::NotLeader, out),
+            ProduceRouting::Delay { until } => self.held_produces.push(HeldProduce { until, ..held }),
+            ProduceRouting::Reject(_) => self.reject_produce(at, held.handle, ClientError::NotLeader, out),
             ProduceRouting::UnknownPartition => {
-                self.refuse(at, held.place, ClientError::TryAgain("no such partition"), out);
+                self.reject_produce(at, held.handle, ClientError::Retriable("no such partition"), out);
             }
         }
     }
 
-    pub(super) fn look_at_held(&mut self, at: At, out: &mut Vec<Output>) {
-        for held in std::mem::take(&mut self.held) {
-            self.arrived(at, held, out);
+    pub(super) fn retry_held(&mut self, at: SimTime, out: &mut Vec<Output>) {
+        for held in std::mem::take(&mut self.held_produces) {
+            self.route_produce(at, held, out);
         }
     }
 
     /// The batch of a Produce reaches the log.
     pub(super) fn append(
         &mut self,
-        at: At,
-        place: Place,
+        at: SimTime,
+        handle: RequestKey,
         guard: Option<VerificationGuard>,
         out: &mut Vec<Output>,
     ) {
-        let Some(connection) = self.connections.get(&place.connection) else {
+        let Some(connection) = self.connections.get(&handle.connection) else {
             return;
         };
-        let (request, _) = &connection.requests[&place.request];
-        let ClientAsk::Produce { partition, batch, .. } = request.what.clone() else {
+        let (request, _) = &connection.requests[&handle.request];
+        let RequestBody::Produce { partition, batch, .. } = request.body.clone() else {
             return;
         };
-        let Some(hosted) = self.hosted.get_mut(&partition) else {
-            return self.refuse(at, place, ClientError::NotLeader, out);
+        let Some(local) = self.partitions.get_mut(&partition) else {
+            return self.reject_produce(at, handle, ClientError::NotLeader, out);
         };
         let batch = match check_payload(&batch, ProduceVersionLimits::None) {
             Ok(batch) => batch,
-            Err(refusal) => return self.refuse(at, place, ClientError::Refused(refusal.to_string()), out),
+            Err(refusal) => {
+                return self.reject_produce(at, handle, ClientError::Refused(refusal.to_string()), out);
+            }
         };
-        let leader_epoch = match hosted
+        let leader_epoch = match local
             .replica
-            .validate_append(Acks::All, || hosted.log.is_duplicate(&batch))
+            .validate_append(Acks::All, || local.log.is_duplicate(&batch))
         {
             Ok(epoch) => epoch,
-            Err(refusal) => return self.refuse(at, place, not_admitted(&refusal, out), out),
+            Err(refusal) => return self.reject_produce(at, handle, produce_error(&refusal, out), out),
         };
         let append = LeaderAppendParams {
             leader_epoch,
             now: Self::wall(at),
             origin: AppendOrigin::Client,
         };
-        let appended = match hosted
+        let appended = match local
             .log
             .append_as_leader(guard.map(TxnAppend::Records), &batch, append)
         {
             Ok(appended) => appended,
             Err(AppendError::Rejected(AppendRefusal::OutOfOrderSequence { .. })) => {
                 out.push(Output::Mark(Mark::SequenceRefused));
-                return self.refuse(at, place, ClientError::OutOfOrderSequence, out);
+                return self.reject_produce(at, handle, ClientError::OutOfOrderSequence, out);
             }
             Err(AppendError::Rejected(AppendRefusal::StaleGuard)) => {
-                return self.refuse(at, place, ClientError::NotLeader, out);
+                return self.reject_produce(at, handle, ClientError::NotLeader, out);
             }
             Err(AppendError::Rejected(refusal)) => {
-                return self.refuse(at, place, ClientError::Refused(refusal.to_string()), out);
+                return self.reject_produce(at, handle, ClientError::Refused(refusal.to_string()), out);
             }
             Err(AppendError::Fault(fault)) => {
-                self.log_failed(partition, &fault, out);
-                return self.refuse(at, place, ClientError::TryAgain("the disk"), out);
+                self.on_log_fault(partition, &fault, out);
+                return self.reject_produce(at, handle, ClientError::Retriable("the disk"), out);
             }
         };
         let required = appended.last_offset.next();
@@ -349,7 +391,7 @@ impl Broker {
             AppendOutcome::Duplicate => out.push(Output::Mark(Mark::DuplicateRecognised)),
             AppendOutcome::Written => {
                 let (by, epoch, end) = (self.incarnation, leader_epoch, required);
-                out.push(Output::Fact(Fact::Appended {
+                out.push(Output::Observe(Observation::Appended {
                     by,
                     partition,
                     epoch,
@@ -359,13 +401,13 @@ impl Broker {
         }
         self.sync_as_needed(at, partition, appended.sync, out);
         let first = appended.first_offset;
-        self.await_replicas(at, place, partition, (first, required), appended.outcome, out);
+        self.await_replicas(at, handle, partition, (first, required), appended.outcome, out);
     }
 
     fn await_replicas(
         &mut self,
-        at: At,
-        place: Place,
+        at: SimTime,
+        handle: RequestKey,
         partition: PartitionId,
         (first, required): (Offset, Offset),
         outcome: AppendOutcome,
@@ -374,64 +416,64 @@ impl Broker {
         let now = self.now(at);
         let waiter = WaiterId(self.next_waiter);
         self.next_waiter += 1;
-        let mut pending = PendingProduce::with_deadline(now.after(TIMEOUT));
+        let mut pending = PendingProduce::with_deadline(now.after(PRODUCE_TIMEOUT));
         pending.wait_for(waiter, partition);
-        self.pendings.insert(place, (pending, first, required));
-        self.waiters.insert(waiter, place);
-        let Some(hosted) = self.hosted.get_mut(&partition) else {
+        self.delayed_produces.insert(handle, (pending, first, required));
+        self.waiters.insert(waiter, handle);
+        let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };
         // Whoever waits is known before the watermark moves over what was appended.
         if outcome == AppendOutcome::Written {
-            let grown = hosted.replica.on_appended(LogEnd(required), now);
-            self.carry_out(at, partition, grown, out);
-            self.wake(at, partition, WakeReason::Appended, out);
+            let grown = local.replica.on_appended(LogEnd(required), now);
+            self.apply_effects(at, partition, grown, out);
+            self.wake_fetches(at, partition, WakeReason::Appended, out);
         }
-        self.step_pipeline(at, place.connection, Event::Appended(place.request), out);
-        let Some(hosted) = self.hosted.get_mut(&partition) else {
+        self.step_pipeline(at, handle.connection, Event::Appended(handle.request), out);
+        let Some(local) = self.partitions.get_mut(&partition) else {
             return;
         };
         let effects = match outcome {
-            AppendOutcome::Written => hosted.replica.await_replication(waiter, required),
-            AppendOutcome::Duplicate => hosted.replica.await_duplicate_replication(waiter, required),
+            AppendOutcome::Written => local.replica.await_replication(waiter, required),
+            AppendOutcome::Duplicate => local.replica.await_duplicate_replication(waiter, required),
         };
-        self.carry_out(at, partition, effects, out);
+        self.apply_effects(at, partition, effects, out);
     }
 
-    pub(super) fn completed(
+    pub(super) fn on_wait_completed(
         &mut self,
-        at: At,
+        at: SimTime,
         waiter: WaiterId,
         outcome: WaitOutcome,
         out: &mut Vec<Output>,
     ) {
-        if let Some(call) = self.marking.remove(&waiter) {
-            return Self::marker_completed(call, outcome, out);
+        if let Some(call) = self.pending_markers.remove(&waiter) {
+            return Self::on_marker_replicated(call, outcome, out);
         }
-        let Some(place) = self.waiters.remove(&waiter) else {
-            return self.group_completed(at, waiter, outcome, out);
+        let Some(handle) = self.waiters.remove(&waiter) else {
+            return self.on_write_completed(at, waiter, outcome, out);
         };
         if matches!(outcome, WaitOutcome::NotLeader { .. }) {
-            out.push(Output::Mark(Mark::WaitEndedByMove));
+            out.push(Output::Mark(Mark::WaitEndedByLeaderChange));
         }
-        let Some((pending, ..)) = self.pendings.get_mut(&place) else {
+        let Some((pending, ..)) = self.delayed_produces.get_mut(&handle) else {
             return;
         };
         if pending.on_completed(waiter, outcome) == ProduceStatus::Complete {
-            self.answer_produce(at, place, out);
+            self.complete_produce(at, handle, out);
         }
     }
 
-    fn answer_produce(&mut self, at: At, place: Place, out: &mut Vec<Output>) {
-        let Some((pending, first, end)) = self.pendings.remove(&place) else {
+    fn complete_produce(&mut self, at: SimTime, handle: RequestKey, out: &mut Vec<Output>) {
+        let Some((pending, first, end)) = self.delayed_produces.remove(&handle) else {
             return;
         };
         let outcome = pending.into_outcomes().into_iter().next();
         let result = match outcome {
             Some((partition, WaitOutcome::Replicated)) => {
-                if let Some(hosted) = self.hosted.get(&partition) {
-                    let epoch = hosted.replica.assignment().state.leader_epoch;
-                    out.push(Output::Fact(Fact::Acknowledged {
+                if let Some(local) = self.partitions.get(&partition) {
+                    let epoch = local.replica.assignment().state.leader_epoch;
+                    out.push(Output::Observe(Observation::Acknowledged {
                         partition,
                         epoch,
                         end,
@@ -440,43 +482,43 @@ impl Broker {
                 Ok(first)
             }
             Some((_, WaitOutcome::NotLeader { .. })) => Err(ClientError::NotLeader),
-            Some(_) | None => Err(ClientError::MayBeWritten),
+            Some(_) | None => Err(ClientError::OutcomeUnknown),
         };
-        self.end(at, place, ClientAnswer::Produced(result), out);
+        self.respond(at, handle, ResponseBody::Produce(result), out);
     }
 
     /// Answers what is overdue.
-    pub(super) fn expire(&mut self, at: At, out: &mut Vec<Output>) {
+    pub(super) fn expire(&mut self, at: SimTime, out: &mut Vec<Output>) {
         let now = self.now(at);
-        let due: Vec<Place> = self
-            .pendings
+        let due: Vec<RequestKey> = self
+            .delayed_produces
             .iter()
             .filter(|(_, (pending, ..))| pending.deadline() <= now)
-            .map(|(place, _)| *place)
+            .map(|(handle, _)| *handle)
             .collect();
-        for place in due {
-            let Some((pending, ..)) = self.pendings.get_mut(&place) else {
+        for handle in due {
+            let Some((pending, ..)) = self.delayed_produces.get_mut(&handle) else {
                 continue;
             };
             for (partition, waiter) in pending.expire(now) {
                 self.waiters.remove(&waiter);
-                if let Some(hosted) = self.hosted.get_mut(&partition) {
-                    hosted.replica.cancel_waiter(waiter);
+                if let Some(local) = self.partitions.get_mut(&partition) {
+                    local.replica.cancel_waiter(waiter);
                 }
             }
-            self.answer_produce(at, place, out);
+            self.complete_produce(at, handle, out);
         }
-        self.expire_parked(at, out);
+        self.expire_fetches(at, out);
     }
 }
 
-fn not_admitted(refusal: &ProduceRefusal, out: &mut Vec<Output>) -> ClientError {
+fn produce_error(refusal: &ProduceRefusal, out: &mut Vec<Output>) -> ClientError {
     match refusal {
         ProduceRefusal::NotLeader { .. } => ClientError::NotLeader,
-        ProduceRefusal::LogOffline => ClientError::TryAgain("the log is offline"),
+        ProduceRefusal::LogOffline => ClientError::Retriable("the log is offline"),
         ProduceRefusal::NotEnoughReplicas { .. } => {
             out.push(Output::Mark(Mark::NotEnoughReplicas));
-            ClientError::TryAgain("not enough replicas")
+            ClientError::Retriable("not enough replicas")
         }
     }
 }

@@ -20,7 +20,7 @@ pub(super) fn encode(record: &Record) -> Option<(Bytes, Option<Bytes>)> {
     let value = record
         .value
         .as_ref()
-        .map(|value| encode_value(&written(value), VERSION));
+        .map(|value| encode_value(&to_log_value(value), VERSION));
     Some((
         encode_key(&TransactionLogKey { transactional_id }).ok()?,
         value.transpose().ok()?,
@@ -31,7 +31,7 @@ pub(super) fn encode(record: &Record) -> Option<(Bytes, Option<Bytes>)> {
 pub(super) fn decode(key: &[u8], value: Option<&[u8]>) -> Option<Record> {
     let key: TransactionLogKey = decode_key(Bytes::copy_from_slice(key)).ok()?;
     let value = match value {
-        Some(value) => Some(read(decode_value(Bytes::copy_from_slice(value)).ok()?)?),
+        Some(value) => Some(from_log_value(decode_value(Bytes::copy_from_slice(value)).ok()?)?),
         None => None,
     };
     Some(Record {
@@ -41,7 +41,7 @@ pub(super) fn decode(key: &[u8], value: Option<&[u8]>) -> Option<Record> {
     })
 }
 
-fn written(value: &TransactionMetadata) -> TransactionLogValue {
+fn to_log_value(value: &TransactionMetadata) -> TransactionLogValue {
     let partitions = value.partitions.iter().map(|(topic, index)| PartitionsSchema {
         topic: topic.as_str().to_owned(),
         partition_ids: vec![*index],
@@ -62,16 +62,17 @@ fn written(value: &TransactionMetadata) -> TransactionLogValue {
     }
 }
 
-fn read(value: TransactionLogValue) -> Option<TransactionMetadata> {
-    let given = |number: i64| Some(number).filter(|number| *number != -1);
-    let partition = |held: PartitionsSchema| Some((held.topic.into(), *held.partition_ids.first()?));
+fn from_log_value(value: TransactionLogValue) -> Option<TransactionMetadata> {
+    let present = |number: i64| Some(number).filter(|number| *number != -1);
+    let partition =
+        |existing: PartitionsSchema| Some((existing.topic.into(), *existing.partition_ids.first()?));
     Some(TransactionMetadata {
         producer: ProducerIdAndEpoch {
             id: ProducerId(value.producer_id),
             epoch: value.producer_epoch,
         },
-        previous_producer_id: given(value.previous_producer_id).map(ProducerId),
-        next_producer_id: given(value.next_producer_id).map(ProducerId),
+        previous_producer_id: present(value.previous_producer_id).map(ProducerId),
+        next_producer_id: present(value.next_producer_id).map(ProducerId),
         last_epoch: None,
         timeout_ms: value.transaction_timeout_ms,
         state: *TxnState::ALL.get(usize::try_from(value.transaction_status).ok()?)?,
@@ -80,7 +81,7 @@ fn read(value: TransactionLogValue) -> Option<TransactionMetadata> {
             .into_iter()
             .map(partition)
             .collect::<Option<_>>()?,
-        started_ms: given(value.transaction_start_timestamp_ms),
+        started_ms: present(value.transaction_start_timestamp_ms),
         updated_ms: value.transaction_last_update_timestamp_ms,
         version: TransactionVersion::from_level(value.client_transaction_version),
     })

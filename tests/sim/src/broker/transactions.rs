@@ -15,52 +15,53 @@ use broker_core::transaction::{
 use ids::{LeaderEpoch, PartitionId, PartitionIndex, ProducerId};
 use partition_log::{ProducerEpoch, TxnProducer, VerificationGuard, VerificationStatus};
 
-use super::posts::{Asked, Asker};
-use super::waits::{Errand, Place};
-use super::{Broker, Later, post_log};
+use super::posts::{Caller, ReplyAudit};
+use super::waits::{InFlight, RequestKey};
+use super::{Broker, Task, post_log};
 use crate::marks::Mark;
 use crate::message::{
-    Ask, CallKey, ClientAnswer, ClientAsk, ClientError, LEDGER, NodeId, Stage, Told, Writer,
+    CallKey, ClientError, LEDGER, NodeId, NodeRequest, NodeResponse, RequestBody, ResponseBody, TxnIdentity,
+    TxnOffsetCommit,
 };
-use crate::node::{At, Output};
+use crate::node::{Output, SimTime};
 
 /// How long another broker may take.
-const PATIENCE: Duration = Duration::from_millis(1500);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(1500);
 
 impl Broker {
     /// A request is about to write in a transaction.
-    pub(super) fn enter(
+    pub(super) fn verify_txn(
         &mut self,
-        at: At,
-        place: Place,
+        at: SimTime,
+        handle: RequestKey,
         (partition, sequence): (PartitionId, i32),
-        writer: &Writer,
+        writer: &TxnIdentity,
         out: &mut Vec<Output>,
     ) {
         let image = Arc::clone(self.image());
-        let entrant = TxnProducer {
+        let txn_producer = TxnProducer {
             producer: ProducerId(writer.producer.id.0),
             epoch: ProducerEpoch(writer.producer.epoch),
             sequence,
-            epoch_policy: post_log::epochs(writer.version),
+            epoch_policy: post_log::epoch_policy(writer.version),
         };
-        let guarded = self.hosted.get_mut(&partition).and_then(|hosted| {
-            let under = hosted.replica.validate_append(Acks::Leader, || false).ok()?;
+        let verification = self.partitions.get_mut(&partition).and_then(|local| {
+            let leader_epoch = local.replica.validate_append(Acks::Leader, || false).ok()?;
             Some(
-                hosted
+                local
                     .log
-                    .start_verification(entrant, ids::LeaderEpoch(under.0), Self::wall(at)),
+                    .start_verification(txn_producer, ids::LeaderEpoch(leader_epoch.0), Self::wall(at)),
             )
         });
-        let guard = match guarded.unwrap_or(VerificationStatus::NotRequired(VerificationGuard::NONE)) {
-            VerificationStatus::NotRequired(guard) => return self.entered(at, place, guard, out),
+        let guard = match verification.unwrap_or(VerificationStatus::NotRequired(VerificationGuard::NONE)) {
+            VerificationStatus::NotRequired(guard) => return self.on_verified(at, handle, guard, out),
             VerificationStatus::Required(guard) => guard,
         };
         let coordinator =
             coordinator::coordinator_partition(&image, CoordinatorType::Transactions, writer.id.as_str());
         let coordinator = coordinator.and_then(|(_, state)| state.leader);
         let (Some(coordinator), Some(topic)) = (coordinator, image.topics.get(&partition.topic)) else {
-            return self.verified(at, place, guard, None, out);
+            return self.on_verify_response(at, handle, guard, None, out);
         };
         let add = AddPartitions {
             producer: writer.producer,
@@ -70,77 +71,105 @@ impl Broker {
                 TransactionVersion::Zero | TransactionVersion::One => AddMode::VerifyOnly,
             },
         };
-        let (call, ask) = (self.call(), Ask::Verify(writer.id.clone(), add));
-        self.errands.insert(call, Errand::Verify(place, guard));
-        out.push(Output::Ask(call, NodeId::Broker(coordinator.0), ask, PATIENCE));
+        let (call, node_request) = (self.new_call_key(), NodeRequest::Verify(writer.id.clone(), add));
+        self.in_flight.insert(call, InFlight::Verify(handle, guard));
+        out.push(Output::Request(
+            call,
+            NodeId::Broker(coordinator.0),
+            node_request,
+            REQUEST_TIMEOUT,
+        ));
     }
 
     /// The coordinator has answered, or has not.
-    pub(super) fn verified(
+    pub(super) fn on_verify_response(
         &mut self,
-        at: At,
-        place: Place,
+        at: SimTime,
+        handle: RequestKey,
         guard: VerificationGuard,
-        told: Option<Told>,
+        response: Option<NodeResponse>,
         out: &mut Vec<Output>,
     ) {
-        let why = match told {
-            Some(Told::Verified(Some(Ok(TxnResponse::MissingPartitions(absent))))) if absent.is_empty() => {
-                return self.entered(at, place, guard, out);
+        let reason = match response {
+            Some(NodeResponse::Verify(Some(Ok(TxnResponse::MissingPartitions(absent)))))
+                if absent.is_empty() =>
+            {
+                return self.on_verified(at, handle, guard, out);
             }
-            Some(Told::Verified(Some(
+            Some(NodeResponse::Verify(Some(
                 Ok(_) | Err(Refusal::ProducerFenced | Refusal::InvalidProducerIdMapping),
             ))) => {
                 out.push(Output::Mark(Mark::NotInTransaction));
                 ClientError::Refused("not in the transaction".to_owned())
             }
-            _ => ClientError::TryAgain("not verified"),
+            _ => ClientError::Retriable("not verified"),
         };
-        self.end(at, place, ClientAnswer::Produced(Err(why)), out);
+        self.respond(at, handle, ResponseBody::Produce(Err(reason)), out);
     }
 
-    fn entered(&mut self, at: At, place: Place, guard: VerificationGuard, out: &mut Vec<Output>) {
-        let Some(connection) = self.connections.get(&place.connection) else {
+    fn on_verified(
+        &mut self,
+        at: SimTime,
+        handle: RequestKey,
+        guard: VerificationGuard,
+        out: &mut Vec<Output>,
+    ) {
+        let Some(connection) = self.connections.get(&handle.connection) else {
             return;
         };
-        match connection.requests[&place.request].0.what.clone() {
-            ClientAsk::Stage(stage) => self.stage(at, place, *stage, guard, out),
+        match connection.requests[&handle.request].0.body.clone() {
+            RequestBody::TxnOffsetCommit(txn_offset) => {
+                self.commit_txn_offset(at, handle, *txn_offset, guard, out)
+            }
             _ => {
-                let due = self.write_at(at);
-                self.later.put(due, Later::Produce(place, Some(guard)));
+                let due = self.next_write_at(at);
+                self.tasks.schedule(due, Task::Produce(handle, Some(guard)));
             }
         }
     }
 
     /// A producer commits an offset in its transaction.
-    pub(super) fn stage_asked(&mut self, at: At, place: Place, stage: &Stage, out: &mut Vec<Output>) {
+    pub(super) fn on_txn_offset_commit(
+        &mut self,
+        at: SimTime,
+        handle: RequestKey,
+        txn_offset: &TxnOffsetCommit,
+        out: &mut Vec<Output>,
+    ) {
         match coordinator::local_coordinator_partition(
             self.image(),
             self.config.me,
             CoordinatorType::Groups,
-            &stage.group,
+            &txn_offset.group,
         ) {
-            Some(partition) => self.enter(at, place, (partition, 0), &stage.writer, out),
-            None => self.end(
+            Some(partition) => self.verify_txn(at, handle, (partition, 0), &txn_offset.writer, out),
+            None => self.respond(
                 at,
-                place,
-                ClientAnswer::Produced(Err(ClientError::NotLeader)),
+                handle,
+                ResponseBody::Produce(Err(ClientError::NotLeader)),
                 out,
             ),
         }
     }
 
-    fn stage(&mut self, at: At, place: Place, stage: Stage, guard: VerificationGuard, out: &mut Vec<Output>) {
+    fn commit_txn_offset(
+        &mut self,
+        at: SimTime,
+        handle: RequestKey,
+        txn_offset: TxnOffsetCommit,
+        guard: VerificationGuard,
+        out: &mut Vec<Output>,
+    ) {
         let offset = CommittedOffset {
             topic: LEDGER.into(),
-            topic_id: Some(stage.partition.topic),
-            partition: stage.partition.index.0,
+            topic_id: Some(txn_offset.partition.topic),
+            partition: txn_offset.partition.index.0,
             offset: 0,
             leader_epoch: None,
-            metadata: stage.commit,
+            metadata: txn_offset.commit,
         };
         let commit = OffsetCommit {
-            group: stage.group.as_str().into(),
+            group: txn_offset.group.as_str().into(),
             member: group::MemberId::default(),
             instance: None,
             generation: Generation(-1),
@@ -148,30 +177,30 @@ impl Broker {
             retention: None,
             offsets: vec![offset],
         };
-        let staging = TxnCommit {
-            producer: stage.writer.producer,
+        let txn_commit = TxnCommit {
+            producer: txn_offset.writer.producer,
             guard: Some(transaction::VerificationToken(guard.0)),
         };
-        let post = coordinator::local_coordinator_partition(
+        let owner = coordinator::local_coordinator_partition(
             self.image(),
             self.config.me,
             CoordinatorType::Groups,
-            &stage.group,
+            &txn_offset.group,
         );
-        let request = Request::Group(group::Request::TxnCommit(staging, commit));
-        self.ask_post(at, post, Asker::Client(place, Asked::AsItIs), request, out);
+        let request = Request::Group(group::Request::TxnCommit(txn_commit, commit));
+        self.submit_to_coordinator(at, owner, Caller::Client(handle, ReplyAudit::Skip), request, out);
     }
 
     /// Somebody asks the coordinator of a transactional id.
-    pub(super) fn transaction_asked(
+    pub(super) fn on_txn_request(
         &mut self,
-        at: At,
-        asker: Asker,
+        at: SimTime,
+        caller: Caller,
         request: transaction::Request,
         out: &mut Vec<Output>,
     ) {
         use transaction::Request::{Add, Describe, End, Init, List};
-        let post = match &request {
+        let owner = match &request {
             Init(id, _) | Add(id, _) | End(id, _) | Describe(id) => coordinator::local_coordinator_partition(
                 self.image(),
                 self.config.me,
@@ -180,64 +209,66 @@ impl Broker {
             ),
             List => None,
         };
-        self.ask_post(at, post, asker, Request::Transaction(request), out);
+        self.submit_to_coordinator(at, owner, caller, Request::Transaction(request), out);
     }
 
     /// A post wants markers written.
     pub(super) fn send_markers(
         &mut self,
-        at: At,
-        post: (PartitionId, LeaderEpoch),
-        marking: MarkerRequest,
+        at: SimTime,
+        owner: (PartitionId, LeaderEpoch),
+        marker_request: MarkerRequest,
         out: &mut Vec<Output>,
     ) {
-        let (id, marker) = (marking.id.clone(), marking.marker);
-        let routes = transaction::route_markers(self.image(), marking);
-        if let Some(marked) = routes.unsent {
-            self.soon(at, Later::Marked(post, marked));
+        let (id, marker) = (marker_request.id.clone(), marker_request.marker);
+        let routes = transaction::route_markers(self.image(), marker_request);
+        if let Some(marker_result) = routes.unsent {
+            self.schedule_soon(at, Task::MarkerResult(owner, marker_result));
         }
         for (leader, partitions) in routes.leaders {
             for partition in partitions {
-                let call = self.call();
-                self.errands
-                    .insert(call, Errand::Mark(post, id.clone(), partition.clone()));
-                out.push(Output::Ask(
+                let call = self.new_call_key();
+                self.in_flight
+                    .insert(call, InFlight::WriteMarker(owner, id.clone(), partition.clone()));
+                out.push(Output::Request(
                     call,
                     NodeId::Broker(leader.0),
-                    Ask::Mark(marker, partition),
-                    PATIENCE,
+                    NodeRequest::WriteMarker(marker, partition),
+                    REQUEST_TIMEOUT,
                 ));
             }
         }
     }
 
     /// A leader has answered for a marker, or has not.
-    pub(super) fn marker_answered(
+    pub(super) fn on_marker_response(
         &mut self,
-        at: At,
-        post: (PartitionId, LeaderEpoch),
+        at: SimTime,
+        owner: (PartitionId, LeaderEpoch),
         (id, partition): (transaction::TransactionalId, TopicPartition),
-        told: Option<Told>,
+        response: Option<NodeResponse>,
         out: &mut Vec<Output>,
     ) {
-        let mut marked = MarkerResult {
+        let mut marker_result = MarkerResult {
             id,
             ..MarkerResult::default()
         };
-        match told {
-            Some(Told::Marked(Ok(()) | Err(WriteError::ProducerFenced))) => marked.done.push(partition),
+        match response {
+            Some(NodeResponse::WriteMarker(Ok(()) | Err(WriteError::ProducerFenced))) => {
+                marker_result.done.push(partition)
+            }
             _ => {
-                out.push(Output::Mark(Mark::MarkerSentAgain));
-                marked.failed.push(partition);
+                out.push(Output::Mark(Mark::MarkerRetried));
+                marker_result.failed.push(partition);
             }
         }
-        self.marked(at, post, marked, out);
+        self.on_marker_result(at, owner, marker_result, out);
     }
 
     /// A coordinator asks for a marker.
-    pub(super) fn marker_asked(
+    pub(super) fn on_marker_request(
         &mut self,
-        at: At,
+        at: SimTime,
         call: CallKey,
         marker: TxnMarker,
         (topic, index): &TopicPartition,
@@ -252,13 +283,14 @@ impl Broker {
             });
         match partition {
             Some(partition) if topic.as_str() != GROUP_METADATA_TOPIC => {
-                let due = self.write_at(at);
-                self.later.put(due, Later::Mark(call, partition, marker));
+                let due = self.next_write_at(at);
+                self.tasks
+                    .schedule(due, Task::AppendMarker(call, partition, marker));
             }
-            post => self.ask_post(
+            owner => self.submit_to_coordinator(
                 at,
-                post,
-                Asker::Coordinator(call),
+                owner,
+                Caller::Coordinator(call),
                 Request::Group(group::Request::CompleteTxn(marker)),
                 out,
             ),
@@ -268,30 +300,30 @@ impl Broker {
     /// A marker reaches the log.
     pub(super) fn append_marker(
         &mut self,
-        at: At,
+        at: SimTime,
         call: CallKey,
         partition: PartitionId,
         marker: TxnMarker,
         out: &mut Vec<Output>,
     ) {
-        let (batch, part) = post_log::of_marker(marker, at.wall_ms);
-        match self.append_own(at, (partition, None), &batch, Some(part), out) {
+        let (batch, part) = post_log::marker_batch(marker, at.wall_ms);
+        match self.append_as_coordinator(at, (partition, None), &batch, Some(part), out) {
             Ok((_, end)) => {
                 let waiter = WaiterId(self.next_waiter);
                 self.next_waiter += 1;
-                self.marking.insert(waiter, call);
-                self.await_own(at, partition, waiter, end, out);
+                self.pending_markers.insert(waiter, call);
+                self.await_coordinator_append(at, partition, waiter, end, out);
             }
-            Err(why) => out.push(Output::Answer(call, Told::Marked(Err(why)))),
+            Err(reason) => out.push(Output::Response(call, NodeResponse::WriteMarker(Err(reason)))),
         }
     }
 
     /// The wait of a marker for the in-sync replicas is over.
-    pub(super) fn marker_completed(call: CallKey, outcome: WaitOutcome, out: &mut Vec<Output>) {
+    pub(super) fn on_marker_replicated(call: CallKey, outcome: WaitOutcome, out: &mut Vec<Output>) {
         let result = match outcome {
             WaitOutcome::Replicated => Ok(()),
             _ => Err(WriteError::NotEnoughReplicas),
         };
-        out.push(Output::Answer(call, Told::Marked(result)));
+        out.push(Output::Response(call, NodeResponse::WriteMarker(result)));
     }
 }

@@ -5,107 +5,113 @@ use std::time::Duration;
 use broker_core::{follow, lifecycle, witness};
 use ids::PartitionId;
 
-use super::hosted::Hosted;
-use super::posts::Groups;
-use super::{Broker, Later};
-use crate::node::{At, Input, Output, Process};
+use super::hosted::LocalPartition;
+use super::posts::Coordinators;
+use super::{Broker, Task};
+use crate::node::{Input, Output, Process, SimTime};
 
 /// More than any honest moment needs: what goes on for ever within one is a failure, and takes no memory before it is one.
 const STEPS_MAX: usize = 100_000;
 
 impl Broker {
-    fn do_later(&mut self, at: At, later: Later, out: &mut Vec<Output>) {
-        match later {
-            Later::Lane(lane, image) => self.lane_takes_in(at, lane, image, out),
-            Later::Produce(place, guard) => self.append(at, place, guard, out),
-            Later::Follow(work) => self.carry_work(at, work, out),
-            Later::Sync(partition, job) => self.sync(at, partition, &job, out),
-            Later::OpenAgain(partition) => self.open_again(at, partition, out),
-            Later::Checkpoint => {
-                self.checkpoints(out);
-                self.later
-                    .put(at.world + self.config.checkpoint_interval, Later::Checkpoint);
+    fn run_task(&mut self, at: SimTime, task: Task, out: &mut Vec<Output>) {
+        match task {
+            Task::Lane(lane, image) => self.apply_to_lane(at, lane, image, out),
+            Task::Produce(handle, guard) => self.append(at, handle, guard, out),
+            Task::FollowerWrite(work) => self.apply_log_write(at, work, out),
+            Task::Sync(partition, job) => self.sync(at, partition, &job, out),
+            Task::RetryOpen(partition) => self.retry_open(at, partition, out),
+            Task::Checkpoint => {
+                self.checkpoint_all(out);
+                self.tasks
+                    .schedule(at.elapsed + self.config.checkpoint_interval, Task::Checkpoint);
             }
-            Later::Clean => self.clean(at, out),
-            Later::LookForPosts => self.look_for_posts(at, out),
-            Later::LoadPost(partition, under) => self.load_post(at, partition, under, out),
-            Later::SendWrites(partition, under) => self.send_writes(at, partition, under),
-            Later::AppendWrites(partition, under, built) => {
-                self.append_writes(at, (partition, under), *built, out)
+            Task::Clean => self.clean(at, out),
+            Task::UpdateCoordinators => self.update_coordinators(at, out),
+            Task::LoadCoordinator(partition, leader_epoch) => {
+                self.load_coordinator(at, partition, leader_epoch, out)
             }
-            Later::Mark(call, partition, marker) => self.append_marker(at, call, partition, marker, out),
-            Later::Marked(post, marked) => self.marked(at, post, marked, out),
-            Later::GroupPatience(waiter) => self.group_patience(at, waiter, out),
+            Task::SendWrites(partition, leader_epoch) => self.send_writes(at, partition, leader_epoch),
+            Task::AppendWrites(partition, leader_epoch, built) => {
+                self.append_writes(at, (partition, leader_epoch), *built, out)
+            }
+            Task::AppendMarker(call, partition, marker) => {
+                self.append_marker(at, call, partition, marker, out)
+            }
+            Task::MarkerResult(context, marker_result) => {
+                self.on_marker_result(at, context, marker_result, out)
+            }
+            Task::WriteTimeout(waiter) => self.on_write_timeout(at, waiter, out),
         }
     }
 
-    fn tick(&mut self, at: At, out: &mut Vec<Output>) {
+    fn tick(&mut self, at: SimTime, out: &mut Vec<Output>) {
         let mut steps = 0;
         while !self.stopped
-            && let Some((_, later)) = self.later.take_due(at.world)
+            && let Some((_, task)) = self.tasks.pop_due(at.elapsed)
         {
             steps += 1;
             assert!(steps < STEPS_MAX, "one moment ends");
-            self.do_later(at, later, out);
+            self.run_task(at, task, out);
         }
         let now = self.now(at);
         if self.lifecycle.next_tick().is_some_and(|due| due <= now) {
-            self.live(at, lifecycle::Event::Tick, out);
+            self.step_lifecycle(at, lifecycle::Event::Tick, out);
         }
-        if self.follower.next_tick() <= now {
-            self.follow_metadata(at, follow::Event::Tick, out);
+        if self.loader.next_tick() <= now {
+            self.step_loader(at, follow::Event::Tick, out);
         }
         if self.witness.next_tick().is_some_and(|due| due <= now) {
-            self.bear_witness(at, witness::Event::Tick, out);
+            self.step_witness(at, witness::Event::Tick, out);
         }
-        let is_due = |hosted: &Hosted| hosted.replica.next_tick().is_some_and(|due| due <= now);
+        let is_due = |local: &LocalPartition| local.replica.next_tick().is_some_and(|due| due <= now);
         let due: Vec<PartitionId> = self
-            .hosted
+            .partitions
             .iter()
-            .filter(|(_, hosted)| is_due(hosted))
+            .filter(|(_, local)| is_due(local))
             .map(|(id, _)| *id)
             .collect();
         for partition in due {
-            if let Some(hosted) = self.hosted.get_mut(&partition) {
-                let effects = hosted.replica.tick(now);
-                self.carry_out(at, partition, effects, out);
+            if let Some(local) = self.partitions.get_mut(&partition) {
+                let effects = local.replica.tick(now);
+                self.apply_effects(at, partition, effects, out);
             }
         }
-        if self.held.iter().any(|held| held.until <= now) {
-            self.look_at_held(at, out);
+        if self.held_produces.iter().any(|existing| existing.until <= now) {
+            self.retry_held(at, out);
         }
         self.expire(at, out);
-        self.tick_groups(at, out);
+        self.tick_coordinators(at, out);
     }
 }
 
 impl Process for Broker {
-    fn take(&mut self, at: At, input: Input) -> Vec<Output> {
+    fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
         let mut out = Vec::new();
         if self.stopped {
             return out;
         }
-        self.excuse_groups(at);
+        self.compensate_pause(at);
         match input {
-            Input::StreamOpened(key, _, _) => self.client_connected(key, &mut out),
+            Input::StreamOpened(key, _, _) => self.on_client_connected(key, &mut out),
             Input::StreamReady(key) => {
                 if self.session == Some(key) {
-                    self.live(at, lifecycle::Event::SessionOpened, &mut out);
+                    self.step_lifecycle(at, lifecycle::Event::SessionOpened, &mut out);
                 }
             }
-            Input::Heard(key, word) => self.heard(at, key, word, &mut out),
-            Input::StreamClosed(key, _) => self.stream_closed(at, key, &mut out),
-            Input::Asked(call, ask) => self.asked(at, call, ask, &mut out),
-            Input::Answered(call, told) => self.answered(at, call, told, &mut out),
+            Input::Message(key, message) => self.on_message(at, key, message, &mut out),
+            Input::StreamClosed(key, _) => self.on_stream_closed(at, key, &mut out),
+            Input::Request(call, request) => self.on_node_request(at, call, request, &mut out),
+            Input::Response(call, response) => self.on_response(at, call, response, &mut out),
             Input::Tick => self.tick(at, &mut out),
-            Input::Stop => self.live(at, lifecycle::Event::ShutdownRequested, &mut out),
-            Input::Quorum(_) | Input::Wish(_) => {}
+            Input::Stop => self.step_lifecycle(at, lifecycle::Event::ShutdownRequested, &mut out),
+            Input::Quorum(_) | Input::Client(_) => {}
         }
         if !self.stopped {
-            self.tell_of_directories(at, &mut out);
+            self.report_directories(at, &mut out);
         }
         if !self.stopped {
-            self.pump(at, &mut out);
+            self.send_due(at, &mut out);
         }
         // A process that has ended says nothing more.
         if let Some(exit) = out.iter().position(|output| matches!(output, Output::Exit(_))) {
@@ -121,21 +127,24 @@ impl Process for Broker {
         let moments = [
             self.lifecycle.next_tick(),
             self.witness.next_tick(),
-            Some(self.follower.next_tick()),
-            self.hosted
+            Some(self.loader.next_tick()),
+            self.partitions
                 .values()
-                .filter_map(|hosted| hosted.replica.next_tick())
+                .filter_map(|local| local.replica.next_tick())
                 .min(),
-            self.next_pump(),
-            self.groups.as_ref().and_then(Groups::next_tick),
-            self.held.iter().map(|held| held.until).min(),
-            self.pendings
+            self.next_send_at(),
+            self.coordinators.as_ref().and_then(Coordinators::next_tick),
+            self.held_produces.iter().map(|existing| existing.until).min(),
+            self.delayed_produces
                 .values()
                 .map(|(pending, ..)| pending.deadline())
                 .min(),
         ];
-        let moments = moments.into_iter().flatten().map(|moment| self.world(moment));
-        let parked = self.parked.iter().map(|parked| parked.deadline).min();
-        moments.chain(parked).chain(self.later.next_at()).min()
+        let moments = moments
+            .into_iter()
+            .flatten()
+            .map(|moment| self.sim_time_of(moment));
+        let delayed = self.delayed_fetches.iter().map(|delayed| delayed.deadline).min();
+        moments.chain(delayed).chain(self.tasks.next_at()).min()
     }
 }

@@ -14,42 +14,42 @@ use bytes::Bytes;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 use partition_log::VerificationGuard;
 
-use crate::message::{CallKey, ClientAnswer, ClientRequest, StreamKey};
+use crate::message::{CallKey, ClientRequest, ResponseBody, StreamKey};
 
 /// A question that is open.
-pub(super) enum Errand {
+pub(super) enum InFlight {
     Fetch(BrokerId, fetcher::FetchRequestId),
     LeaderEnd(BrokerId, PartitionId, LeaderEpoch),
     LeaderStart(BrokerId, PartitionId, LeaderEpoch),
-    InSync(Vec<IsrProposal>),
+    AlterPartition(Vec<IsrProposal>),
     ProducerIds,
     /// Of a witness, and when it went out.
-    Watch(Neighbour, Duration),
+    Probe(Neighbour, Duration),
     /// For a request that will write with this guard.
-    Verify(Place, VerificationGuard),
+    Verify(RequestKey, VerificationGuard),
     /// For the post of this leadership.
-    Mark((PartitionId, LeaderEpoch), TransactionalId, TopicPartition),
+    WriteMarker((PartitionId, LeaderEpoch), TransactionalId, TopicPartition),
 }
 
 /// Something to be done to a followed partition's log.
-pub(super) struct Work {
+pub(super) struct FollowerWrite {
     /// Whose fetcher wants it.
     pub leader: BrokerId,
     pub partition: PartitionId,
     /// The leadership under which it was decided.
     pub leader_epoch: LeaderEpoch,
-    pub what: WorkKind,
+    pub kind: FollowerWriteKind,
 }
 
-pub(super) enum WorkKind {
+pub(super) enum FollowerWriteKind {
     Append {
         at: LogEnd,
         batches: Bytes,
-        watermark: HighWatermark,
+        high_watermark: HighWatermark,
         log_start: LogStart,
     },
     Truncate(LogEnd),
-    Restart(LogStart),
+    TruncateFully(LogStart),
 }
 
 /// A client's connection.
@@ -58,24 +58,24 @@ pub(super) struct Connection {
     /// Sent and not read yet.
     pub socket: VecDeque<ClientRequest>,
     pub requests: BTreeMap<pipeline::RequestId, (ClientRequest, Moment)>,
-    pub answers: BTreeMap<pipeline::RequestId, ClientAnswer>,
-    pub last_answered: Option<u64>,
+    pub responses: BTreeMap<pipeline::RequestId, ResponseBody>,
+    pub last_responded: Option<u64>,
     /// To be carried out, in order: what one leads to comes behind those that are there.
     pub effects: VecDeque<pipeline::Effect>,
     /// Somebody carries them out: whoever adds more leaves them to him.
-    pub carried: bool,
+    pub is_applying: bool,
 }
 
 /// One request of one connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct RequestKey {
     pub connection: StreamKey,
     pub request: pipeline::RequestId,
 }
 
 /// A Produce that came before the news it is about.
-pub(super) struct Held {
-    pub place: Place,
+pub(super) struct HeldProduce {
+    pub handle: RequestKey,
     pub partition: PartitionId,
     pub arrived: Moment,
     /// It is looked at again then, if nothing is published before.
@@ -83,15 +83,15 @@ pub(super) struct Held {
 }
 
 /// A fetch that waits.
-pub(super) struct Parked {
+pub(super) struct DelayedFetch {
     pub deadline: Duration,
-    pub what: Waiting,
+    pub waiter: FetchWaiter,
 }
 
 /// Who waits.
 #[derive(Clone)]
-pub(super) enum Waiting {
-    Consumer(Place, Consume),
+pub(super) enum FetchWaiter {
+    Consumer(RequestKey, ConsumerFetch),
     Follower(
         CallKey,
         BrokerId,
@@ -101,21 +101,21 @@ pub(super) enum Waiting {
 }
 
 /// What a consumer wants: a partition, from where, the leader epoch that it knows, and how far.
-pub(super) type Consume = (PartitionId, Offset, Option<LeaderEpoch>, IsolationLevel);
+pub(super) type ConsumerFetch = (PartitionId, Offset, Option<LeaderEpoch>, IsolationLevel);
 
-impl Parked {
+impl DelayedFetch {
     /// Whether it came on this connection.
-    pub fn is_of(&self, connection: StreamKey) -> bool {
-        matches!(&self.what, Waiting::Consumer(place, _) if place.connection == connection)
+    pub fn is_on_connection(&self, connection: StreamKey) -> bool {
+        matches!(&self.waiter, FetchWaiter::Consumer(handle, _) if handle.connection == connection)
     }
 
     pub fn is_woken(&self, partition: PartitionId, wake: WakeReason) -> bool {
-        match &self.what {
-            Waiting::Consumer(_, (wanted, ..)) => {
-                *wanted == partition && should_wake(wake, FetchIsolation::HighWatermark)
+        match &self.waiter {
+            FetchWaiter::Consumer(_, (expected, ..)) => {
+                *expected == partition && should_wake(wake, FetchIsolation::HighWatermark)
             }
-            Waiting::Follower(_, _, _, fetches) => {
-                fetches.iter().any(|(wanted, _)| *wanted == partition)
+            FetchWaiter::Follower(_, _, _, fetches) => {
+                fetches.iter().any(|(expected, _)| *expected == partition)
                     && should_wake(wake, FetchIsolation::LogEnd)
             }
         }

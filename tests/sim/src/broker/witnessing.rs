@@ -7,35 +7,36 @@ use broker_core::witness::{Effect, Event, Neighbour};
 use metadata::testimony::FailureKind;
 
 use super::Broker;
-use super::waits::Errand;
-use crate::message::{Ask, NodeId, Told};
-use crate::node::{At, Output};
+use super::waits::InFlight;
+use crate::message::{NodeId, NodeRequest, NodeResponse};
+use crate::node::{Output, SimTime};
 
 /// As in the broker.
-const PATIENCE: Duration = Duration::from_secs(3);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Broker {
-    pub(super) fn bear_witness(&mut self, at: At, event: Event, out: &mut Vec<Output>) {
+    pub(super) fn step_witness(&mut self, at: SimTime, event: Event, out: &mut Vec<Output>) {
         let now = self.now(at);
         for effect in self.witness.step(event, now) {
             match effect {
                 Effect::Probe(neighbour) => {
-                    let call = self.call();
-                    self.errands.insert(call, Errand::Watch(neighbour, at.world));
-                    out.push(Output::Ask(
+                    let call = self.new_call_key();
+                    self.in_flight
+                        .insert(call, InFlight::Probe(neighbour, at.elapsed));
+                    out.push(Output::Request(
                         call,
                         NodeId::Broker(neighbour.0.0),
-                        Ask::AnybodyThere,
-                        PATIENCE,
+                        NodeRequest::Probe,
+                        PROBE_TIMEOUT,
                     ));
                 }
                 Effect::Report {
-                    witness_reports: testimony,
+                    witness_reports,
                     is_urgent,
                 } => {
-                    self.testimony = testimony;
+                    self.witness_reports = witness_reports;
                     if is_urgent {
-                        self.live(at, lifecycle::Event::HeartbeatNeeded, out);
+                        self.step_lifecycle(at, lifecycle::Event::HeartbeatNeeded, out);
                     }
                 }
             }
@@ -43,27 +44,27 @@ impl Broker {
     }
 
     /// Its port is open from the time at which it serves.
-    pub(super) fn is_there(&self) -> Told {
-        Told::There(matches!(
+    pub(super) fn probe_response(&self) -> NodeResponse {
+        NodeResponse::Probe(matches!(
             self.phase(),
             BrokerState::Running(..) | BrokerState::ShuttingDown { .. }
         ))
     }
 
-    pub(super) fn neighbour_answered(
+    pub(super) fn on_probe_response(
         &mut self,
-        at: At,
-        (neighbour, asked_at): (Neighbour, Duration),
-        told: Option<&Told>,
+        at: SimTime,
+        (neighbour, sent_at): (Neighbour, Duration),
+        response: Option<&NodeResponse>,
         out: &mut Vec<Output>,
     ) {
-        let event = match told {
-            Some(Told::There(true)) => Event::ProbeSucceeded(neighbour),
-            None if asked_at + PATIENCE <= at.world => {
+        let event = match response {
+            Some(NodeResponse::Probe(true)) => Event::ProbeSucceeded(neighbour),
+            None if sent_at + PROBE_TIMEOUT <= at.elapsed => {
                 Event::ProbeFailed(neighbour, FailureKind::Unresponsive)
             }
             _ => Event::ProbeFailed(neighbour, FailureKind::ClosedPort),
         };
-        self.bear_witness(at, event, out);
+        self.step_witness(at, event, out);
     }
 }

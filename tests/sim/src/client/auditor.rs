@@ -10,55 +10,55 @@ use broker_core::group::{self, OffsetFetch, OffsetFetchTopic, OffsetStability};
 use ids::{BrokerId, Offset, PartitionId};
 use wire::batch::{Batches, EndTxnMarker};
 
-use super::errands::{Errand, Errands};
+use super::errands::{PendingRequest, PendingRequests};
 use super::transactor::group_of;
-use crate::chance::Chance;
-use crate::fact::{Fact, TransactionName};
+use crate::chance::Rng;
+use crate::fact::{Observation, TransactionName};
 use crate::marks::Mark;
-use crate::message::{ClientAnswer, ClientAsk, Fetched, GroupAsk, LEDGER};
-use crate::node::{At, Input, Output, Process};
+use crate::message::{FetchedData, GroupRequest, LEDGER, RequestBody, ResponseBody};
+use crate::node::{Input, Output, Process, SimTime};
 
 /// A decompressed batch of this simulation is far smaller.
 const BODY_BYTES_MAX: usize = 1 << 20;
 /// Between two looks at a group's offset.
-const OFFSETS_EVERY: Duration = Duration::from_millis(150);
+const OFFSET_POLL_INTERVAL: Duration = Duration::from_millis(150);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Look {
+enum FetchTarget {
     Records(PartitionId),
     /// Of this client's group.
     Offset(u32),
 }
 
 /// A consumer of what is committed.
-pub struct Auditor {
+pub struct CommittedReader {
     me: u32,
     writers: Vec<u32>,
-    chance: Chance,
-    errands: Errands<Look>,
-    next: BTreeMap<PartitionId, Offset>,
+    rng: Rng,
+    requests: PendingRequests<FetchTarget>,
+    position: BTreeMap<PartitionId, Offset>,
     /// When it was last told each writer's offset.
-    told_at: BTreeMap<u32, Duration>,
+    fetched_at: BTreeMap<u32, Duration>,
 }
 
-impl Auditor {
+impl CommittedReader {
     /// One that reads from the beginning what these clients write.
     #[must_use]
     pub fn new(me: u32, brokers: Vec<BrokerId>, writers: Vec<u32>, seed: u64) -> Self {
         Self {
             me,
             writers,
-            chance: Chance::of(seed, &format!("auditor {me}")),
-            errands: Errands::new(me, brokers, seed),
-            next: BTreeMap::new(),
-            told_at: BTreeMap::new(),
+            rng: Rng::new(seed, &format!("auditor {me}")),
+            requests: PendingRequests::new(me, brokers, seed),
+            position: BTreeMap::new(),
+            fetched_at: BTreeMap::new(),
         }
     }
 
     /// What it wants next of a partition.
     #[must_use]
-    pub fn next(&self, partition: PartitionId) -> Offset {
-        self.next.get(&partition).copied().unwrap_or_default()
+    pub fn position(&self, partition: PartitionId) -> Offset {
+        self.position.get(&partition).copied().unwrap_or_default()
     }
 
     /// Whether it has been told every offset since then.
@@ -66,43 +66,45 @@ impl Auditor {
     pub fn has_offsets_since(&self, since: Duration) -> bool {
         self.writers
             .iter()
-            .all(|writer| self.told_at.get(writer).is_some_and(|at| since < *at))
+            .all(|writer| self.fetched_at.get(writer).is_some_and(|at| since < *at))
     }
 
-    fn look(&mut self, now: Duration) {
-        let ledger = self.errands.partitions(LEDGER);
-        let records = ledger.iter().copied().map(Look::Records);
-        let looks: Vec<Look> = records
-            .chain(self.writers.iter().copied().map(Look::Offset))
+    fn enqueue_fetches(&mut self, now: Duration) {
+        let ledger = self.requests.partitions(LEDGER);
+        let records = ledger.iter().copied().map(FetchTarget::Records);
+        let targets: Vec<FetchTarget> = records
+            .chain(self.writers.iter().copied().map(FetchTarget::Offset))
             .collect();
-        for purpose in looks {
-            if self.errands.purposes().any(|open| *open == purpose) {
+        for target in targets {
+            if self.requests.purposes().any(|open| *open == target) {
                 continue;
             }
-            let (to, ask, due) = match purpose {
-                Look::Records(partition) => {
-                    let ask = ClientAsk::Fetch {
+            let (to, body, due) = match target {
+                FetchTarget::Records(partition) => {
+                    let body = RequestBody::Fetch {
                         partition,
-                        offset: self.next(partition),
+                        offset: self.position(partition),
                         leader_epoch: None,
                         isolation: IsolationLevel::ReadCommitted,
                     };
-                    (Some(partition), ask, now)
+                    (Some(partition), body, now)
                 }
-                Look::Offset(writer) => {
+                FetchTarget::Offset(writer) => {
                     let Some(first) = ledger.first() else { continue };
-                    let to = self.errands.place_of(CoordinatorType::Groups, &group_of(writer));
-                    (to, offset_of(writer, *first), now + OFFSETS_EVERY)
+                    let to = self
+                        .requests
+                        .coordinator_partition(CoordinatorType::Groups, &group_of(writer));
+                    (to, offset_fetch(writer, *first), now + OFFSET_POLL_INTERVAL)
                 }
             };
-            let strays = matches!(purpose, Look::Records(_)) && self.chance.per_mille(400);
+            let any_replica = matches!(target, FetchTarget::Records(_)) && self.rng.per_mille(400);
             if let Some(to) = to {
-                self.errands.begin(
-                    Errand {
-                        purpose,
+                self.requests.enqueue(
+                    PendingRequest {
+                        purpose: target,
                         to,
-                        strays,
-                        ask,
+                        any_replica,
+                        body,
                     },
                     due,
                 );
@@ -111,18 +113,18 @@ impl Auditor {
     }
 
     /// As clients do it: what a producer wrote from the beginning of an aborted transaction up to its marker is passed over.
-    fn read(&mut self, partition: PartitionId, fetched: Fetched, out: &mut Vec<Output>) {
-        let (mut coming, mut aborted) = (fetched.aborted, BTreeSet::new());
-        let next = self.next.entry(partition).or_default();
+    fn read(&mut self, partition: PartitionId, fetched: FetchedData, out: &mut Vec<Output>) {
+        let (mut pending_aborts, mut aborted) = (fetched.aborted, BTreeSet::new());
+        let next = self.position.entry(partition).or_default();
         for batch in Batches::new(fetched.batches).map_while(Result::ok) {
             let Some(body) = batch.check().and_then(|()| batch.body(BODY_BYTES_MAX)).ok() else {
                 break;
             };
             let header = batch.header;
-            let begun = coming.extract_if(.., |transaction| {
+            let started = pending_aborts.extract_if(.., |transaction| {
                 transaction.first_offset.0 <= header.last_offset()
             });
-            aborted.extend(begun.map(|transaction| transaction.producer.0));
+            aborted.extend(started.map(|transaction| transaction.producer.0));
             if EndTxnMarker::from_batch(&batch).is_some_and(|marker| !marker.committed) {
                 aborted.remove(&header.producer_id);
             }
@@ -131,14 +133,14 @@ impl Auditor {
                 continue;
             }
             if aborted.contains(&header.producer_id) {
-                out.push(Output::Mark(Mark::AbortedPassedOver));
+                out.push(Output::Mark(Mark::AbortedSkipped));
                 continue;
             }
             for record in batch.records(&body).map_while(Result::ok) {
                 let name = std::str::from_utf8(record.value.unwrap_or_default())
                     .ok()
-                    .and_then(TransactionName::of);
-                out.push(Output::Fact(Fact::RecordRead {
+                    .and_then(TransactionName::parse);
+                out.push(Output::Observe(Observation::RecordRead {
                     reader: self.me,
                     name: name.expect("only transactors write here"),
                     partition: partition.index.0,
@@ -147,34 +149,40 @@ impl Auditor {
         }
     }
 
-    fn answered(&mut self, now: Duration, errand: Errand<Look>, answer: ClientAnswer, out: &mut Vec<Output>) {
-        match (errand.purpose, answer) {
-            (Look::Records(partition), ClientAnswer::Fetched(Ok(fetched))) => {
-                let before = self.next(partition);
+    fn on_response(
+        &mut self,
+        now: Duration,
+        request: PendingRequest<FetchTarget>,
+        response: ResponseBody,
+        out: &mut Vec<Output>,
+    ) {
+        match (request.purpose, response) {
+            (FetchTarget::Records(partition), ResponseBody::Fetch(Ok(fetched))) => {
+                let before = self.position(partition);
                 self.read(partition, fetched, out);
                 // Nothing yet, or something damaged.
-                if self.next(partition) == before {
-                    self.errands.again(errand, now);
+                if self.position(partition) == before {
+                    self.requests.retry(request, now);
                 }
             }
-            (Look::Offset(writer), ClientAnswer::Group(Ok(group::Reply::Fetch(topics)))) => {
+            (FetchTarget::Offset(writer), ResponseBody::Group(Ok(group::Reply::Fetch(topics)))) => {
                 if !topics[0].unstable.is_empty() {
                     return out.push(Output::Mark(Mark::OffsetUnstable));
                 }
-                self.told_at.insert(writer, now);
+                self.fetched_at.insert(writer, now);
                 let name = topics[0].partitions[0]
                     .1
                     .as_ref()
-                    .and_then(|value| TransactionName::of(&value.metadata));
+                    .and_then(|value| TransactionName::parse(&value.metadata));
                 let reader = self.me;
-                out.push(Output::Fact(Fact::OffsetRead { reader, writer, name }));
+                out.push(Output::Observe(Observation::OffsetRead { reader, writer, name }));
             }
-            _ => self.errands.again(errand, now),
+            _ => self.requests.retry(request, now),
         }
     }
 }
 
-fn offset_of(writer: u32, partition: PartitionId) -> ClientAsk {
+fn offset_fetch(writer: u32, partition: PartitionId) -> RequestBody {
     let topic = OffsetFetchTopic {
         name: LEDGER.into(),
         id: Some(partition.topic),
@@ -185,24 +193,24 @@ fn offset_of(writer: u32, partition: PartitionId) -> ClientAsk {
         topics: Some(vec![topic]),
         stability: OffsetStability::RequireStable,
     };
-    ClientAsk::Group(
+    RequestBody::Group(
         group_of(writer),
-        Box::new(GroupAsk::Member(group::Request::Fetch(fetch))),
+        Box::new(GroupRequest::Member(group::Request::Fetch(fetch))),
     )
 }
 
-impl Process for Auditor {
-    fn take(&mut self, at: At, input: Input) -> Vec<Output> {
+impl Process for CommittedReader {
+    fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
         let mut out = Vec::new();
-        if let Some((errand, answer)) = self.errands.take(at.world, input) {
-            self.answered(at.world, errand, answer, &mut out);
+        if let Some((request, response)) = self.requests.handle_input(at.elapsed, input) {
+            self.on_response(at.elapsed, request, response, &mut out);
         }
-        self.look(at.world);
-        self.errands.pump(at.world, &mut out);
+        self.enqueue_fetches(at.elapsed);
+        self.requests.poll(at.elapsed, &mut out);
         out
     }
 
     fn next_tick(&self) -> Option<Duration> {
-        Some(self.errands.next_tick())
+        Some(self.requests.next_tick())
     }
 }

@@ -5,148 +5,158 @@ use std::time::Duration;
 use broker_core::coordinator::{self, CoordinatorType};
 use ids::{BrokerId, PartitionId};
 
-use super::links::Links;
-use crate::chance::Chance;
-use crate::message::{ClientAnswer, ClientAsk, NodeId, StreamKey, Word};
+use super::links::Connections;
+use crate::chance::Rng;
+use crate::message::{NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
 use crate::node::{Input, Output};
 
 /// An answer that does not come within this is given up, and its connection closed: others would wait behind it.
-const PATIENCE: Duration = Duration::from_secs(3);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// Before a request is sent again.
-const PAUSE: Duration = Duration::from_millis(40);
+const RETRY_BACKOFF: Duration = Duration::from_millis(40);
 
 /// A request, and what its client knows it by.
-pub(super) struct Errand<T> {
+pub(super) struct PendingRequest<T> {
     pub purpose: T,
     pub to: PartitionId,
     /// It may go to any replica.
-    pub strays: bool,
-    pub ask: ClientAsk,
+    pub any_replica: bool,
+    pub body: RequestBody,
 }
 
-struct Open<T> {
-    errand: Errand<T>,
+struct Attempt<T> {
+    request: PendingRequest<T>,
     sent: Option<(u64, StreamKey)>,
     /// When it is sent, or given up.
     due: Duration,
 }
 
 /// All that a client has on its way.
-pub(super) struct Errands<T> {
-    pub links: Links,
-    open: Vec<Open<T>>,
+pub(super) struct PendingRequests<T> {
+    pub connections: Connections,
+    attempts: Vec<Attempt<T>>,
 }
 
-impl<T> Errands<T> {
+impl<T> PendingRequests<T> {
     pub fn new(me: u32, brokers: Vec<BrokerId>, seed: u64) -> Self {
-        let mut links = Links::new(
+        let mut connections = Connections::new(
             NodeId::Client(me),
             brokers,
-            Chance::of(seed, &format!("links {me}")),
+            Rng::new(seed, &format!("links {me}")),
         );
-        links.locate = ClientAsk::LocateOfTransactions;
+        connections.metadata_request = RequestBody::TxnMetadata;
         Self {
-            links,
-            open: Vec::new(),
+            connections,
+            attempts: Vec::new(),
         }
     }
 
     /// The partitions of a topic, as far as they are known.
     pub fn partitions(&self, topic: &str) -> Vec<PartitionId> {
-        let places = self.links.places.iter().filter(|(_, place)| place.topic == topic);
-        places.map(|(partition, _)| *partition).collect()
+        let partitions = self
+            .connections
+            .partitions
+            .iter()
+            .filter(|(_, info)| info.topic == topic);
+        partitions.map(|(partition, _)| *partition).collect()
     }
 
     /// The partition whose leader coordinates a key.
-    pub fn place_of(&self, kind: CoordinatorType, key: &str) -> Option<PartitionId> {
+    pub fn coordinator_partition(&self, kind: CoordinatorType, key: &str) -> Option<PartitionId> {
         let partitions = self.partitions(kind.topic());
-        let place = coordinator::partition_for(key, i32::try_from(partitions.len()).ok()?)?;
-        partitions.get(usize::try_from(place).ok()?).copied()
+        let info = coordinator::partition_for(key, i32::try_from(partitions.len()).ok()?)?;
+        partitions.get(usize::try_from(info).ok()?).copied()
     }
 
     pub fn is_empty(&self) -> bool {
-        self.open.is_empty()
+        self.attempts.is_empty()
     }
 
     pub fn purposes(&self) -> impl Iterator<Item = &T> {
-        self.open.iter().map(|open| &open.errand.purpose)
+        self.attempts.iter().map(|attempt| &attempt.request.purpose)
     }
 
-    pub fn begin(&mut self, errand: Errand<T>, due: Duration) {
-        self.open.push(Open {
-            errand,
+    pub fn enqueue(&mut self, request: PendingRequest<T>, due: Duration) {
+        self.attempts.push(Attempt {
+            request,
             sent: None,
             due,
         });
     }
 
     /// After a refusal that passes.
-    pub fn again(&mut self, errand: Errand<T>, now: Duration) {
-        self.links.refresh_soon(now);
-        self.begin(errand, now + PAUSE);
+    pub fn retry(&mut self, request: PendingRequest<T>, now: Duration) {
+        self.connections.refresh_soon(now);
+        self.enqueue(request, now + RETRY_BACKOFF);
     }
 
     /// Nobody listens for their answers any more. What was sent is still on its way.
-    pub fn drop_all(&mut self) {
-        self.open.clear();
+    pub fn clear(&mut self) {
+        self.attempts.clear();
     }
 
     /// Takes in an input; gives the errand that it answers.
-    pub fn take(&mut self, now: Duration, input: Input) -> Option<(Errand<T>, ClientAnswer)> {
+    pub fn handle_input(&mut self, now: Duration, input: Input) -> Option<(PendingRequest<T>, ResponseBody)> {
         match input {
-            Input::StreamReady(key) => self.links.ready(key),
-            Input::StreamClosed(key, _) => self.lost(now, key),
-            Input::Heard(_, Word::Answer(_, ClientAnswer::Located(upto, places))) => {
-                self.links.located(upto, places)
+            Input::StreamReady(key) => self.connections.on_ready(key),
+            Input::StreamClosed(key, _) => self.on_disconnect(now, key),
+            Input::Message(_, StreamMessage::Response(_, ResponseBody::Metadata(up_to, partitions))) => {
+                self.connections.update_metadata(up_to, partitions)
             }
-            Input::Heard(_, Word::Answer(number, answer)) => {
-                let place = self
-                    .open
+            Input::Message(_, StreamMessage::Response(number, response)) => {
+                let info = self
+                    .attempts
                     .iter()
-                    .position(|open| open.sent.is_some_and(|(sent, _)| sent == number))?;
-                return Some((self.open.remove(place).errand, answer));
+                    .position(|attempt| attempt.sent.is_some_and(|(sent, _)| sent == number))?;
+                return Some((self.attempts.remove(info).request, response));
             }
             _ => {}
         }
         None
     }
 
-    fn lost(&mut self, now: Duration, key: StreamKey) {
-        self.links.closed(now, key);
-        for open in &mut self.open {
-            if open.sent.take_if(|(_, on)| *on == key).is_some() {
-                open.due = now + PAUSE;
+    fn on_disconnect(&mut self, now: Duration, key: StreamKey) {
+        self.connections.on_closed(now, key);
+        for attempt in &mut self.attempts {
+            if attempt.sent.take_if(|(_, on)| *on == key).is_some() {
+                attempt.due = now + RETRY_BACKOFF;
             }
         }
     }
 
     /// Sends what is due.
-    pub fn pump(&mut self, now: Duration, out: &mut Vec<Output>) {
-        self.links.refresh(now, out);
+    pub fn poll(&mut self, now: Duration, out: &mut Vec<Output>) {
+        self.connections.refresh(now, out);
         while let Some((_, key)) = self
-            .open
+            .attempts
             .iter()
-            .find_map(|open| open.sent.filter(|_| open.due <= now))
+            .find_map(|attempt| attempt.sent.filter(|_| attempt.due <= now))
         {
             out.push(Output::Close(key));
-            self.lost(now, key);
+            self.on_disconnect(now, key);
         }
-        for open in self.open.iter_mut().filter(|open| open.due <= now) {
-            let place = self.links.places.get(&open.errand.to).cloned();
-            let to = place.and_then(|place| match open.errand.strays {
-                true => Some(*self.links.chance.pick(&place.replicas)),
-                false => place.leader,
+        for attempt in self.attempts.iter_mut().filter(|attempt| attempt.due <= now) {
+            let info = self.connections.partitions.get(&attempt.request.to).cloned();
+            let to = info.and_then(|info| match attempt.request.any_replica {
+                true => Some(*self.connections.rng.pick(&info.replicas)),
+                false => info.leader,
             });
-            let key = to.and_then(|broker| self.links.to(broker, out));
-            open.sent = key.map(|key| (self.links.send(key, open.errand.ask.clone(), out), key));
-            open.due = now + if key.is_some() { PATIENCE } else { PAUSE };
+            let key = to.and_then(|broker| self.connections.connect(broker, out));
+            attempt.sent =
+                key.map(|key| (self.connections.send(key, attempt.request.body.clone(), out), key));
+            attempt.due = now
+                + if key.is_some() {
+                    REQUEST_TIMEOUT
+                } else {
+                    RETRY_BACKOFF
+                };
         }
     }
 
     pub fn next_tick(&self) -> Duration {
-        self.open
+        self.attempts
             .iter()
-            .map(|open| open.due)
-            .fold(self.links.refresh_at, Duration::min)
+            .map(|attempt| attempt.due)
+            .fold(self.connections.refresh_at, Duration::min)
     }
 }

@@ -15,15 +15,15 @@ use broker_core::shard::WriteError;
 use bytes::Bytes;
 use ids::{BrokerId, PartitionId};
 
-use super::links::Links;
-use crate::chance::Chance;
-use crate::message::{ClientAnswer, ClientAsk, GroupAsk, NodeId, StreamKey, Word};
-use crate::node::{At, Input, Output, Process, Wish};
+use super::links::Connections;
+use crate::chance::Rng;
+use crate::message::{GroupRequest, NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
+use crate::node::{ClientCommand, Input, Output, Process, SimTime};
 
 /// An answer that does not come within this is given up, and its connection closed: others would wait behind it.
-const PATIENCE: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Between two heartbeats.
-const HEARTBEAT: Duration = Duration::from_millis(300);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(300);
 /// How long a rebalance may wait for a member, in ms.
 const REBALANCE_TIMEOUT_MS: i32 = 2_000;
 /// Partitions of one commit, at most.
@@ -31,18 +31,18 @@ const COMMIT_MAX: usize = 3;
 
 /// What all members of a run have in common.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Habits {
+pub struct MemberConfig {
     /// How long a member may be silent, in ms.
     pub session_timeout_ms: i32,
     /// Between two commits.
     pub commit_interval: Duration,
     /// Of a thousand commits so many are followed by something else: a leave, a long silence, a look back.
-    pub restless_per_mille: u64,
+    pub disruption_per_mille: u64,
 }
 
 /// Where a member is.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Stage {
+enum MemberState {
     /// It wants to be in the next generation.
     Joining,
     /// It is; the leader knows who gets what.
@@ -50,10 +50,10 @@ enum Stage {
     /// It has its part, and reads back how far the group has come.
     Fetching,
     /// It commits.
-    Working,
+    Stable,
 }
 
-struct Asked {
+struct InFlight {
     number: u64,
     key: StreamKey,
     since: Duration,
@@ -63,11 +63,11 @@ struct Asked {
 pub struct Member {
     me: u32,
     group: String,
-    links: Links,
-    chance: Chance,
-    habits: Habits,
-    stage: Stage,
-    contact: BrokerId,
+    connections: Connections,
+    rng: Rng,
+    member_config: MemberConfig,
+    state: MemberState,
+    bootstrap_broker: BrokerId,
     coordinator: Option<BrokerId>,
     member: MemberId,
     generation: Generation,
@@ -76,34 +76,34 @@ pub struct Member {
     known: Vec<PartitionId>,
     assigned: Vec<PartitionId>,
     positions: BTreeMap<PartitionId, i64>,
-    asked: Option<Asked>,
+    in_flight: Option<InFlight>,
     pause_until: Duration,
-    next_beat: Duration,
+    next_heartbeat: Duration,
     next_commit: Duration,
     commits: u64,
     settling: bool,
     /// After everything had healed it has read back what is committed.
     has_settled: bool,
-    looked_at: Duration,
+    last_poll: Duration,
 }
 
 impl Member {
     /// A member of this group.
     #[must_use]
-    pub fn new(me: u32, group: &str, brokers: Vec<BrokerId>, habits: Habits, seed: u64) -> Self {
-        let mut links = Links::new(
+    pub fn new(me: u32, group: &str, brokers: Vec<BrokerId>, member_config: MemberConfig, seed: u64) -> Self {
+        let mut connections = Connections::new(
             NodeId::Client(me),
             brokers,
-            Chance::of(seed, &format!("links {me}")),
+            Rng::new(seed, &format!("links {me}")),
         );
         Self {
             me,
             group: group.to_owned(),
-            contact: links.any_broker(),
-            links,
-            chance: Chance::of(seed, &format!("member {me}")),
-            habits,
-            stage: Stage::Joining,
+            bootstrap_broker: connections.any_broker(),
+            connections,
+            rng: Rng::new(seed, &format!("member {me}")),
+            member_config,
+            state: MemberState::Joining,
             coordinator: None,
             member: MemberId::default(),
             generation: Generation(-1),
@@ -111,14 +111,14 @@ impl Member {
             known: Vec::new(),
             assigned: Vec::new(),
             positions: BTreeMap::new(),
-            asked: None,
+            in_flight: None,
             pause_until: Duration::ZERO,
-            next_beat: Duration::ZERO,
+            next_heartbeat: Duration::ZERO,
             next_commit: Duration::ZERO,
             commits: 0,
             settling: false,
             has_settled: false,
-            looked_at: Duration::ZERO,
+            last_poll: Duration::ZERO,
         }
     }
 
@@ -134,22 +134,22 @@ impl Member {
         self.has_settled.then_some(self.assigned.as_slice())
     }
 
-    fn pump(&mut self, now: Duration, out: &mut Vec<Output>) {
-        self.looked_at = now;
-        self.links.refresh(now, out);
-        self.give_up_late(now, out);
-        if self.asked.is_some() || now < self.pause_until {
+    fn poll(&mut self, now: Duration, out: &mut Vec<Output>) {
+        self.last_poll = now;
+        self.connections.refresh(now, out);
+        self.expire_requests(now, out);
+        if self.in_flight.is_some() || now < self.pause_until {
             return;
         }
         let Some(coordinator) = self.coordinator else {
-            let ask = ClientAsk::Coordinator(self.group.clone());
-            return self.send(now, self.contact, ask, out);
+            let body = RequestBody::FindCoordinator(self.group.clone());
+            return self.send(now, self.bootstrap_broker, body, out);
         };
-        let ask = match &self.stage {
-            Stage::Joining => GroupAsk::Join(Box::new(self.join())),
-            Stage::Syncing(parts) => {
+        let body = match &self.state {
+            MemberState::Joining => GroupRequest::Join(Box::new(self.join())),
+            MemberState::Syncing(parts) => {
                 let (member, assignments) = (self.member.clone(), parts.clone());
-                GroupAsk::Member(Request::Sync(SyncGroup {
+                GroupRequest::Member(Request::Sync(SyncGroup {
                     group: self.group.as_str().into(),
                     member,
                     instance: None,
@@ -159,21 +159,21 @@ impl Member {
                     assignments,
                 }))
             }
-            Stage::Fetching => self.fetch(),
-            Stage::Working => match self.work(now) {
-                Some(ask) => ask,
+            MemberState::Fetching => self.fetch(),
+            MemberState::Stable => match self.next_request(now) {
+                Some(body) => body,
                 None => return,
             },
         };
-        let ask = ClientAsk::Group(self.group.clone(), Box::new(ask));
-        self.send(now, coordinator, ask, out);
+        let body = RequestBody::Group(self.group.clone(), Box::new(body));
+        self.send(now, coordinator, body, out);
     }
 
-    fn send(&mut self, now: Duration, to: BrokerId, ask: ClientAsk, out: &mut Vec<Output>) {
-        if let Some(key) = self.links.to(to, out) {
-            let number = self.links.send(key, ask, out);
+    fn send(&mut self, now: Duration, to: BrokerId, body: RequestBody, out: &mut Vec<Output>) {
+        if let Some(key) = self.connections.connect(to, out) {
+            let number = self.connections.send(key, body, out);
             let since = now;
-            self.asked = Some(Asked { number, key, since });
+            self.in_flight = Some(InFlight { number, key, since });
         }
     }
 
@@ -186,7 +186,7 @@ impl Member {
                 id: format!("client-{}", self.me),
                 host: "/sim".to_owned(),
             },
-            session_timeout_ms: self.habits.session_timeout_ms,
+            session_timeout_ms: self.member_config.session_timeout_ms,
             rebalance_timeout_ms: REBALANCE_TIMEOUT_MS,
             protocol_type: "consumer".to_owned(),
             protocols: vec![Protocol {
@@ -201,25 +201,25 @@ impl Member {
         }
     }
 
-    fn fetch(&mut self) -> GroupAsk {
-        let stability = match self.chance.per_mille(500) {
+    fn fetch(&mut self) -> GroupRequest {
+        let stability = match self.rng.per_mille(500) {
             true => OffsetStability::RequireStable,
             false => OffsetStability::Any,
         };
-        GroupAsk::Fetch(self.assigned.clone(), stability)
+        GroupRequest::Fetch(self.assigned.clone(), stability)
     }
 
     /// What a member does that has its part.
-    fn work(&mut self, now: Duration) -> Option<GroupAsk> {
-        let is_there = |partition: &PartitionId| self.links.places.contains_key(partition);
-        if self.is_leader && !self.links.places.keys().eq(&self.known) {
+    fn next_request(&mut self, now: Duration) -> Option<GroupRequest> {
+        let exists = |partition: &PartitionId| self.connections.partitions.contains_key(partition);
+        if self.is_leader && !self.connections.partitions.keys().eq(&self.known) {
             // As clients do when there are other partitions than those that were given out.
-            self.stage = Stage::Joining;
-            return Some(GroupAsk::Join(Box::new(self.join())));
+            self.state = MemberState::Joining;
+            return Some(GroupRequest::Join(Box::new(self.join())));
         }
-        if self.next_beat <= now {
-            self.next_beat = now + HEARTBEAT;
-            return Some(GroupAsk::Member(Request::Heartbeat(GroupHeartbeat {
+        if self.next_heartbeat <= now {
+            self.next_heartbeat = now + HEARTBEAT_INTERVAL;
+            return Some(GroupRequest::Member(Request::Heartbeat(GroupHeartbeat {
                 group: self.group.as_str().into(),
                 member: self.member.clone(),
                 instance: None,
@@ -230,120 +230,125 @@ impl Member {
             if self.has_settled {
                 return None;
             }
-            self.stage = Stage::Fetching;
+            self.state = MemberState::Fetching;
             return Some(self.fetch());
         }
         if now < self.next_commit {
             return None;
         }
-        let there: Vec<PartitionId> = self.assigned.iter().copied().filter(is_there).collect();
-        let interval = self.habits.commit_interval;
-        self.next_commit = now + self.chance.span(interval / 2, interval * 2);
-        if self.chance.per_mille(self.habits.restless_per_mille) {
-            return self.something_else(now);
+        let remaining: Vec<PartitionId> = self.assigned.iter().copied().filter(exists).collect();
+        let interval = self.member_config.commit_interval;
+        self.next_commit = now + self.rng.duration(interval / 2, interval * 2);
+        if self.rng.per_mille(self.member_config.disruption_per_mille) {
+            return self.disrupt(now);
         }
-        let first = usize::try_from(self.chance.below(there.len() as u64)).unwrap_or(0);
+        let first = usize::try_from(self.rng.below(remaining.len() as u64)).unwrap_or(0);
         let mut offsets = Vec::new();
-        for partition in there.iter().cycle().skip(first).take(there.len().min(COMMIT_MAX)) {
+        for partition in remaining
+            .iter()
+            .cycle()
+            .skip(first)
+            .take(remaining.len().min(COMMIT_MAX))
+        {
             let position = self.positions.entry(*partition).or_default();
-            *position += i64::try_from(self.chance.between(1, 9)).unwrap_or(1);
+            *position += i64::try_from(self.rng.between(1, 9)).unwrap_or(1);
             self.commits += 1;
             offsets.push((*partition, *position, format!("{}/{}", self.me, self.commits)));
         }
-        (!offsets.is_empty()).then(|| GroupAsk::Commit {
+        (!offsets.is_empty()).then(|| GroupRequest::Commit {
             member: self.member.clone(),
             generation: self.generation.0,
             offsets,
         })
     }
 
-    fn something_else(&mut self, now: Duration) -> Option<GroupAsk> {
-        match self.chance.below(3) {
+    fn disrupt(&mut self, now: Duration) -> Option<GroupRequest> {
+        match self.rng.below(3) {
             0 => {
                 let member = std::mem::take(&mut self.member);
-                self.stage = Stage::Joining;
-                Some(GroupAsk::Member(Request::Leave(LeaveGroup {
+                self.state = MemberState::Joining;
+                Some(GroupRequest::Member(Request::Leave(LeaveGroup {
                     group: self.group.as_str().into(),
                     members: vec![(member, None)],
                 })))
             }
             1 => {
-                let silent = self
-                    .chance
-                    .span(Duration::from_millis(500), Duration::from_secs(4));
-                self.pause_until = now + silent;
+                let stall = self
+                    .rng
+                    .duration(Duration::from_millis(500), Duration::from_secs(4));
+                self.pause_until = now + stall;
                 None
             }
             _ => {
-                self.stage = Stage::Fetching;
+                self.state = MemberState::Fetching;
                 Some(self.fetch())
             }
         }
     }
 
-    fn give_up_late(&mut self, now: Duration, out: &mut Vec<Output>) {
-        if let Some(asked) = &self.asked
-            && asked.since + PATIENCE <= now
+    fn expire_requests(&mut self, now: Duration, out: &mut Vec<Output>) {
+        if let Some(in_flight) = &self.in_flight
+            && in_flight.since + REQUEST_TIMEOUT <= now
         {
-            let key = asked.key;
+            let key = in_flight.key;
             out.push(Output::Close(key));
-            self.lost(now, key);
+            self.on_disconnect(now, key);
         }
     }
 
     /// A connection is over.
-    fn lost(&mut self, now: Duration, key: StreamKey) {
-        self.links.closed(now, key);
-        self.contact = self.links.any_broker();
-        if self.asked.take_if(|asked| asked.key == key).is_some() {
+    fn on_disconnect(&mut self, now: Duration, key: StreamKey) {
+        self.connections.on_closed(now, key);
+        self.bootstrap_broker = self.connections.any_broker();
+        if self.in_flight.take_if(|in_flight| in_flight.key == key).is_some() {
             self.coordinator = None;
             // What came of a sync is not known: it is asked for again, and answered again.
-            self.pause(now);
-        } else if self.asked.is_none() {
+            self.back_off(now);
+        } else if self.in_flight.is_none() {
             self.coordinator = None;
-            self.pause(now);
+            self.back_off(now);
         }
     }
 
-    fn pause(&mut self, now: Duration) {
+    fn back_off(&mut self, now: Duration) {
         let pause = self
-            .chance
-            .span(Duration::from_millis(20), Duration::from_millis(150));
+            .rng
+            .duration(Duration::from_millis(20), Duration::from_millis(150));
         self.pause_until = self.pause_until.max(now + pause);
     }
 
-    fn answered(&mut self, now: Duration, answer: ClientAnswer) {
-        match answer {
-            ClientAnswer::Coordinator(found) => {
+    fn on_response(&mut self, now: Duration, response: ResponseBody) {
+        match response {
+            ResponseBody::FindCoordinator(found) => {
                 self.coordinator = found;
                 if found.is_none() {
-                    self.contact = self.links.any_broker();
-                    self.pause(now);
+                    self.bootstrap_broker = self.connections.any_broker();
+                    self.back_off(now);
                 }
             }
-            ClientAnswer::Group(Err(why)) => {
-                if why != CoordinatorUnavailable::LoadInProgress {
+            ResponseBody::Group(Err(reason)) => {
+                if reason != CoordinatorUnavailable::LoadInProgress {
                     self.coordinator = None;
-                    self.contact = self.links.any_broker();
+                    self.bootstrap_broker = self.connections.any_broker();
                 }
-                self.pause(now);
+                self.back_off(now);
             }
-            ClientAnswer::Group(Ok(reply)) => self.told(now, reply),
-            ClientAnswer::Offsets(offsets) => {
+            ResponseBody::Group(Ok(reply)) => self.on_group_reply(now, reply),
+            ResponseBody::Offsets(offsets) => {
                 self.positions = offsets
                     .into_iter()
                     .filter_map(|(partition, offset)| Some((partition, offset?)))
                     .collect();
-                self.stage = Stage::Working;
+                self.state = MemberState::Stable;
                 self.has_settled = self.settling;
             }
             _ => {}
         }
     }
 
-    fn told(&mut self, now: Duration, reply: Reply) {
+    fn on_group_reply(&mut self, now: Duration, reply: Reply) {
         let refused = match reply {
-            Reply::Join(Ok(joined)) => return self.joined(joined),
+            Reply::Join(Ok(joined)) => return self.on_joined(joined),
             Reply::Join(Err(JoinGroupError {
                 reason: Refusal::MemberIdRequired,
                 member,
@@ -351,17 +356,19 @@ impl Member {
                 self.member = member;
                 return;
             }
-            Reply::Join(Err(JoinGroupError { reason: why, .. })) => Some(why),
+            Reply::Join(Err(JoinGroupError { reason, .. })) => Some(reason),
             Reply::Sync(Ok(synced)) => {
-                self.assigned = parts_of(&synced.assignment);
-                self.stage = Stage::Fetching;
+                self.assigned = decode_assignment(&synced.assignment);
+                self.state = MemberState::Fetching;
                 return;
             }
-            Reply::Sync(Err(why)) | Reply::Heartbeat(Err(why)) | Reply::Commit(Err(why)) => Some(why),
+            Reply::Sync(Err(reason)) | Reply::Heartbeat(Err(reason)) | Reply::Commit(Err(reason)) => {
+                Some(reason)
+            }
             _ => None,
         };
-        let Some(why) = refused else { return };
-        match why {
+        let Some(reason) = refused else { return };
+        match reason {
             Refusal::WriteFailed(WriteError::NotLeader | WriteError::NotEnoughReplicas) => {
                 self.coordinator = None
             }
@@ -371,34 +378,34 @@ impl Member {
             }
             _ => self.rejoin(),
         }
-        self.pause(now);
+        self.back_off(now);
     }
 
     fn rejoin(&mut self) {
-        self.stage = Stage::Joining;
+        self.state = MemberState::Joining;
         self.has_settled = false;
     }
 
-    fn joined(&mut self, joined: JoinGroupResult) {
+    fn on_joined(&mut self, joined: JoinGroupResult) {
         self.is_leader = joined.leader == joined.member;
         self.member = joined.member;
         self.generation = joined.generation;
         self.has_settled = false;
-        let mut parts = Vec::new();
+        let mut assignments = Vec::new();
         if self.is_leader {
-            self.known = self.links.places.keys().copied().collect();
+            self.known = self.connections.partitions.keys().copied().collect();
             let count = joined.members.len();
-            for (turn, member) in joined.members.into_iter().enumerate() {
-                let part = self.known.iter().skip(turn).step_by(count.max(1));
-                parts.push((member.member, part_to(part)));
+            for (index, member) in joined.members.into_iter().enumerate() {
+                let part = self.known.iter().skip(index).step_by(count.max(1));
+                assignments.push((member.member, encode_assignment(part)));
             }
         }
-        self.stage = Stage::Syncing(parts);
+        self.state = MemberState::Syncing(assignments);
     }
 }
 
 /// What a member is given, in bytes that only members read.
-fn part_to<'a>(partitions: impl Iterator<Item = &'a PartitionId>) -> Bytes {
+fn encode_assignment<'a>(partitions: impl Iterator<Item = &'a PartitionId>) -> Bytes {
     let mut bytes = Vec::new();
     for partition in partitions {
         bytes.extend(partition.topic.0.to_bytes());
@@ -407,7 +414,7 @@ fn part_to<'a>(partitions: impl Iterator<Item = &'a PartitionId>) -> Bytes {
     bytes.into()
 }
 
-fn parts_of(bytes: &[u8]) -> Vec<PartitionId> {
+fn decode_assignment(bytes: &[u8]) -> Vec<PartitionId> {
     let part = |bytes: &[u8]| {
         let (topic, index) = bytes.split_first_chunk::<16>()?;
         Some(PartitionId {
@@ -419,40 +426,43 @@ fn parts_of(bytes: &[u8]) -> Vec<PartitionId> {
 }
 
 impl Process for Member {
-    fn take(&mut self, at: At, input: Input) -> Vec<Output> {
-        let (mut out, now) = (Vec::new(), at.world);
+    fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
+        let (mut out, now) = (Vec::new(), at.elapsed);
         match input {
-            Input::StreamReady(key) => self.links.ready(key),
-            Input::StreamClosed(key, _) => self.lost(now, key),
-            Input::Heard(_, Word::Answer(_, ClientAnswer::Located(upto, places))) => {
-                self.links.located(upto, places);
+            Input::StreamReady(key) => self.connections.on_ready(key),
+            Input::StreamClosed(key, _) => self.on_disconnect(now, key),
+            Input::Message(_, StreamMessage::Response(_, ResponseBody::Metadata(up_to, partitions))) => {
+                self.connections.update_metadata(up_to, partitions);
             }
-            Input::Heard(_, Word::Answer(number, answer))
-                if self.asked.take_if(|asked| asked.number == number).is_some() =>
+            Input::Message(_, StreamMessage::Response(number, response))
+                if self
+                    .in_flight
+                    .take_if(|in_flight| in_flight.number == number)
+                    .is_some() =>
             {
-                self.answered(now, answer);
+                self.on_response(now, response);
             }
-            Input::Wish(Wish::Settle) => self.settling = true,
+            Input::Client(ClientCommand::Settle) => self.settling = true,
             _ => {}
         }
-        self.pump(now, &mut out);
+        self.poll(now, &mut out);
         out
     }
 
     fn next_tick(&self) -> Option<Duration> {
-        let mut moments = vec![self.links.refresh_at];
-        if let Some(asked) = &self.asked {
-            moments.push(asked.since + PATIENCE);
+        let mut moments = vec![self.connections.refresh_at];
+        if let Some(in_flight) = &self.in_flight {
+            moments.push(in_flight.since + REQUEST_TIMEOUT);
         } else {
             let next_commit = if self.settling {
                 Duration::MAX
             } else {
                 self.next_commit
             };
-            let own = [self.pause_until, self.next_beat, next_commit];
+            let own = [self.pause_until, self.next_heartbeat, next_commit];
             let own = own.into_iter().map(|moment| moment.max(self.pause_until));
             // What was due at the last look waits for something else.
-            moments.extend(own.filter(|moment| self.looked_at < *moment && *moment < Duration::MAX));
+            moments.extend(own.filter(|moment| self.last_poll < *moment && *moment < Duration::MAX));
         }
         moments.into_iter().min()
     }

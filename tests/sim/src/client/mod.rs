@@ -13,26 +13,26 @@ mod transactor;
 
 use std::time::Duration;
 
-pub use self::auditor::Auditor;
-pub use self::member::{Habits, Member};
-pub use self::producer::{Kind, Producer, Sent};
-pub use self::reader::{Reader, Seen, records};
-pub use self::transactor::{Manners, Transactor};
-use crate::node::{At, Input, Output, Process};
+pub use self::auditor::CommittedReader;
+pub use self::member::{Member, MemberConfig};
+pub use self::producer::{Producer, ProducerKind, SentRecord};
+pub use self::reader::{ConsumedRecord, Consumer, decode_records};
+pub use self::transactor::{TxnProducer, TxnProducerConfig};
+use crate::node::{Input, Output, Process, SimTime};
 
 /// A client of transactions.
-pub enum Party {
+pub enum TxnClient {
     /// It writes them.
-    Writer(Box<Transactor>),
+    Writer(Box<TxnProducer>),
     /// It reads what is committed.
-    Reader(Box<Auditor>),
+    Reader(Box<CommittedReader>),
 }
 
-impl Process for Party {
-    fn take(&mut self, at: At, input: Input) -> Vec<Output> {
+impl Process for TxnClient {
+    fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
         match self {
-            Self::Writer(writer) => writer.take(at, input),
-            Self::Reader(reader) => reader.take(at, input),
+            Self::Writer(writer) => writer.handle_input(at, input),
+            Self::Reader(reader) => reader.handle_input(at, input),
         }
     }
 

@@ -8,17 +8,17 @@ use ids::{BrokerId, Offset, PartitionId, ProducerId};
 use wire::batch::{BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
-use super::links::Links;
-use crate::chance::Chance;
-use crate::fact::Fact;
-use crate::message::{ClientAnswer, ClientAsk, ClientError, NodeId, StreamKey, Word};
-use crate::node::{At, Input, Output, Process, Wish};
+use super::links::Connections;
+use crate::chance::Rng;
+use crate::fact::Observation;
+use crate::message::{ClientError, NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
+use crate::node::{ClientCommand, Input, Output, Process, SimTime};
 use crate::oracle::Outcome;
 
 /// Batches of a line that may be on their way; brokers remember five.
 const IN_FLIGHT_MAX: usize = 5;
 /// After so long a batch is given up.
-const DELIVERY_MAX: Duration = Duration::from_secs(60);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Batches that wait in a line.
 const QUEUE_MAX: usize = 8;
 /// The time of every record.
@@ -26,16 +26,16 @@ const TIME_MS: i64 = 1_800_000_000_000;
 
 /// Whether a producer has an id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum ProducerKind {
     /// It has: its batches are recognised when they come again.
     Idempotent,
     /// It has none.
-    Plain,
+    NonIdempotent,
 }
 
 /// A record that was handed in, and what became of it.
 #[derive(Clone, Debug)]
-pub struct Sent {
+pub struct SentRecord {
     /// Which identity of this producer sent it.
     pub generation: u32,
     /// Where to.
@@ -48,7 +48,7 @@ pub struct Sent {
     pub outcome: Outcome,
 }
 
-struct Waiting {
+struct ProducerBatch {
     /// Its place among all batches of the line.
     number: usize,
     /// Places in the list of what was sent.
@@ -56,26 +56,26 @@ struct Waiting {
     bytes: Bytes,
     since: Duration,
     /// The request that carries it at present.
-    asked: Option<u64>,
+    request_id: Option<u64>,
 }
 
 #[derive(Default)]
-struct Line {
-    batches: VecDeque<Waiting>,
+struct PartitionQueue {
+    batches: VecDeque<ProducerBatch>,
     next_sequence: i32,
     next_number: usize,
     retry_at: Duration,
-    refused_in_a_row: u32,
+    consecutive_rejections: u32,
     /// A broker takes any sequence from a producer of which its log has nothing. Until one batch is acknowledged, a second
     /// one could therefore stand before a first one that was refused: then only one is on its way.
-    is_known: bool,
+    has_acked: bool,
 }
 
-impl Line {
+impl PartitionQueue {
     /// Batches that may be sent now. The oldest one counts from its own place: when later ones are acknowledged before it,
     /// brokers may still have to recognise it among the last five.
-    fn unsent(&mut self) -> impl Iterator<Item = &mut Waiting> {
-        let in_flight_max = if self.is_known { IN_FLIGHT_MAX } else { 1 };
+    fn unsent(&mut self) -> impl Iterator<Item = &mut ProducerBatch> {
+        let in_flight_max = if self.has_acked { IN_FLIGHT_MAX } else { 1 };
         let end = self
             .batches
             .front()
@@ -84,129 +84,129 @@ impl Line {
             .batches
             .iter_mut()
             .take_while(move |batch| batch.number < end);
-        batches.filter(|batch| batch.asked.is_none())
+        batches.filter(|batch| batch.request_id.is_none())
     }
 }
 
 /// A producer.
 pub struct Producer {
     me: u32,
-    kind: Kind,
-    links: Links,
-    chance: Chance,
+    kind: ProducerKind,
+    connections: Connections,
+    rng: Rng,
     id: Option<ProducerId>,
     generation: u32,
-    id_asked_at: Option<Duration>,
-    lines: BTreeMap<PartitionId, Line>,
+    id_requested_at: Option<Duration>,
+    queues: BTreeMap<PartitionId, PartitionQueue>,
     /// Which partition each request is for, and on which connection it went.
-    asked: BTreeMap<u64, (PartitionId, StreamKey)>,
+    in_flight: BTreeMap<u64, (PartitionId, StreamKey)>,
     /// Everything that was handed in.
-    pub sent: Vec<Sent>,
+    pub sent: Vec<SentRecord>,
     /// Its records have keys, and some are tombstones.
     pub has_keys: bool,
     interval: Duration,
     next_at: Duration,
     settling: bool,
-    looked_at: Duration,
+    last_poll: Duration,
 }
 
 impl Producer {
     /// A producer that hands in a batch about every `interval`.
     #[must_use]
-    pub fn new(me: u32, kind: Kind, brokers: Vec<BrokerId>, interval: Duration, seed: u64) -> Self {
-        let links = Links::new(
+    pub fn new(me: u32, kind: ProducerKind, brokers: Vec<BrokerId>, interval: Duration, seed: u64) -> Self {
+        let connections = Connections::new(
             NodeId::Client(me),
             brokers,
-            Chance::of(seed, &format!("links {me}")),
+            Rng::new(seed, &format!("links {me}")),
         );
         Self {
             me,
             kind,
-            links,
-            chance: Chance::of(seed, &format!("producer {me}")),
+            connections,
+            rng: Rng::new(seed, &format!("producer {me}")),
             id: None,
             generation: 0,
-            id_asked_at: None,
-            lines: BTreeMap::new(),
-            asked: BTreeMap::new(),
+            id_requested_at: None,
+            queues: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             sent: Vec::new(),
             has_keys: false,
             interval,
             next_at: Duration::ZERO,
             settling: false,
-            looked_at: Duration::ZERO,
+            last_poll: Duration::ZERO,
         }
     }
 
     /// Whether it is idempotent.
     #[must_use]
-    pub fn kind(&self) -> Kind {
+    pub fn kind(&self) -> ProducerKind {
         self.kind
     }
 
     /// Whether every record has its outcome.
     #[must_use]
     pub fn is_settled(&self) -> bool {
-        self.settling && self.lines.values().all(|line| line.batches.is_empty())
+        self.settling && self.queues.values().all(|queue| queue.batches.is_empty())
     }
 
-    fn pump(&mut self, now: Duration, out: &mut Vec<Output>) {
-        self.looked_at = now;
-        self.links.refresh(now, out);
-        self.give_up_late(now);
-        if self.kind == Kind::Idempotent && self.id.is_none() {
-            return self.ask_for_id(now, out);
+    fn poll(&mut self, now: Duration, out: &mut Vec<Output>) {
+        self.last_poll = now;
+        self.connections.refresh(now, out);
+        self.expire_batches(now);
+        if self.kind == ProducerKind::Idempotent && self.id.is_none() {
+            return self.request_producer_id(now, out);
         }
         if !self.settling && self.next_at <= now {
-            self.next_at = now + self.chance.span(self.interval / 2, self.interval * 2);
-            self.hand_in(now);
+            self.next_at = now + self.rng.duration(self.interval / 2, self.interval * 2);
+            self.enqueue(now);
         }
-        let partitions: Vec<PartitionId> = self.lines.keys().copied().collect();
+        let partitions: Vec<PartitionId> = self.queues.keys().copied().collect();
         for partition in partitions {
-            self.send_line(now, partition, out);
+            self.send_queue(now, partition, out);
         }
     }
 
-    fn ask_for_id(&mut self, now: Duration, out: &mut Vec<Output>) {
+    fn request_producer_id(&mut self, now: Duration, out: &mut Vec<Output>) {
         if self
-            .id_asked_at
+            .id_requested_at
             .is_some_and(|at| now < at + Duration::from_millis(500))
         {
             return;
         }
-        let broker = self.links.any_broker();
-        if let Some(key) = self.links.to(broker, out) {
-            self.links.send(key, ClientAsk::ProducerId, out);
-            self.id_asked_at = Some(now);
+        let broker = self.connections.any_broker();
+        if let Some(key) = self.connections.connect(broker, out) {
+            self.connections.send(key, RequestBody::InitProducerId, out);
+            self.id_requested_at = Some(now);
         }
     }
 
-    fn hand_in(&mut self, now: Duration) {
-        let partitions: Vec<PartitionId> = self.links.places.keys().copied().collect();
+    fn enqueue(&mut self, now: Duration) {
+        let partitions: Vec<PartitionId> = self.connections.partitions.keys().copied().collect();
         if partitions.is_empty() {
             return;
         }
-        let partition = *self.chance.pick(&partitions);
-        self.hand_in_for(now, partition);
+        let partition = *self.rng.pick(&partitions);
+        self.enqueue_for(now, partition);
     }
 
     /// As much as may be on its way to a partition that knows this producer.
     fn burst(&mut self, now: Duration) {
         let known: Vec<PartitionId> = self
-            .lines
+            .queues
             .iter()
-            .filter(|(_, line)| line.is_known)
+            .filter(|(_, queue)| queue.has_acked)
             .map(|(partition, _)| *partition)
             .collect();
         if !self.settling && !known.is_empty() {
-            let partition = *self.chance.pick(&known);
-            (0..IN_FLIGHT_MAX).for_each(|_| self.hand_in_for(now, partition));
+            let partition = *self.rng.pick(&known);
+            (0..IN_FLIGHT_MAX).for_each(|_| self.enqueue_for(now, partition));
         }
     }
 
-    fn hand_in_for(&mut self, now: Duration, partition: PartitionId) {
-        let line = self.lines.entry(partition).or_default();
-        if QUEUE_MAX <= line.batches.len() {
+    fn enqueue_for(&mut self, now: Duration, partition: PartitionId) {
+        let queue = self.queues.entry(partition).or_default();
+        if QUEUE_MAX <= queue.batches.len() {
             return;
         }
         let mut builder = BatchBuilder::new(Codec::None);
@@ -214,23 +214,29 @@ impl Producer {
             builder = builder.producer(ProducerState {
                 id: id.0,
                 epoch: 0,
-                base_sequence: line.next_sequence,
+                base_sequence: queue.next_sequence,
             });
         }
-        let count = self.chance.between(1, 3);
+        let count = self.rng.between(1, 3);
         let mut records = Vec::new();
         let batch = self.sent.len() as u64;
         for _ in 0..count {
-            let payload = format!("{:?}/{}/{}", self.links.me, self.generation, self.sent.len()).into_bytes();
-            let key = self.has_keys.then(|| key(&mut self.chance));
-            match self.has_keys && self.chance.per_mille(200) {
+            let payload = format!(
+                "{:?}/{}/{}",
+                self.connections.me,
+                self.generation,
+                self.sent.len()
+            )
+            .into_bytes();
+            let key = self.has_keys.then(|| key(&mut self.rng));
+            match self.has_keys && self.rng.per_mille(200) {
                 // What tells it from all others goes with it all the same.
                 true => builder.append(TIME_MS, key.as_deref(), None, &[(b"", Some(&payload))]),
                 false => builder.append(TIME_MS, key.as_deref(), Some(&payload), &[]),
             }
             records.push(self.sent.len());
             let (generation, outcome) = (self.generation, Outcome::Unknown);
-            self.sent.push(Sent {
+            self.sent.push(SentRecord {
                 generation,
                 partition,
                 payload,
@@ -238,86 +244,95 @@ impl Producer {
                 outcome,
             });
         }
-        line.next_sequence += i32::try_from(count).expect("a few");
-        line.next_number += 1;
-        line.batches.push_back(Waiting {
-            number: line.next_number,
+        queue.next_sequence += i32::try_from(count).expect("a few");
+        queue.next_number += 1;
+        queue.batches.push_back(ProducerBatch {
+            number: queue.next_number,
             records,
             bytes: builder.build(),
             since: now,
-            asked: None,
+            request_id: None,
         });
     }
 
-    fn send_line(&mut self, now: Duration, partition: PartitionId, out: &mut Vec<Output>) {
-        let Some(leader) = self.links.places.get(&partition).and_then(|place| place.leader) else {
+    fn send_queue(&mut self, now: Duration, partition: PartitionId, out: &mut Vec<Output>) {
+        let Some(leader) = self
+            .connections
+            .partitions
+            .get(&partition)
+            .and_then(|info| info.leader)
+        else {
             return;
         };
-        let Some(line) = self.lines.get_mut(&partition) else {
+        let Some(queue) = self.queues.get_mut(&partition) else {
             return;
         };
-        if now < line.retry_at || line.unsent().next().is_none() {
+        if now < queue.retry_at || queue.unsent().next().is_none() {
             return;
         }
-        let Some(key) = self.links.to(leader, out) else {
+        let Some(key) = self.connections.connect(leader, out) else {
             return;
         };
-        for batch in line.unsent() {
-            let what = ClientAsk::Produce {
+        for batch in queue.unsent() {
+            let body = RequestBody::Produce {
                 partition,
                 batch: batch.bytes.clone(),
                 writer: None,
             };
-            let number = self.links.send(key, what, out);
-            batch.asked = Some(number);
-            self.asked.insert(number, (partition, key));
+            let number = self.connections.send(key, body, out);
+            batch.request_id = Some(number);
+            self.in_flight.insert(number, (partition, key));
         }
     }
 
-    fn answered(
+    fn on_response(
         &mut self,
         now: Duration,
         number: u64,
         result: Result<Offset, ClientError>,
         out: &mut Vec<Output>,
     ) {
-        let Some((partition, _)) = self.asked.remove(&number) else {
+        let Some((partition, _)) = self.in_flight.remove(&number) else {
             return;
         };
-        let Some(line) = self.lines.get_mut(&partition) else {
+        let Some(queue) = self.queues.get_mut(&partition) else {
             return;
         };
-        let Some(at) = line.batches.iter().position(|batch| batch.asked == Some(number)) else {
+        let Some(at) = queue
+            .batches
+            .iter()
+            .position(|batch| batch.request_id == Some(number))
+        else {
             return;
         };
         match result {
             Ok(first) => {
-                line.refused_in_a_row = 0;
-                line.is_known = true;
-                let done = line.batches.remove(at).expect("it is there");
+                queue.consecutive_rejections = 0;
+                queue.has_acked = true;
+                let done = queue.batches.remove(at).expect("it is there");
                 for (delta, record) in (0_i64..).zip(done.records) {
                     self.sent[record].outcome = Outcome::Acknowledged(first.0 + delta);
                 }
             }
             Err(ClientError::Refused(_)) => {
-                let done = line.batches.remove(at).expect("it is there");
+                let done = queue.batches.remove(at).expect("it is there");
                 done.records
                     .into_iter()
                     .for_each(|record| self.sent[record].outcome = Outcome::Refused);
-                self.begin_anew();
+                self.reset_producer_id();
             }
-            Err(why) => {
-                if why == ClientError::OutOfOrderSequence {
-                    out.push(Output::Fact(Fact::SequenceRefused {
+            Err(reason) => {
+                if reason == ClientError::OutOfOrderSequence {
+                    out.push(Output::Observe(Observation::SequenceRefused {
                         client: self.me,
                         partition,
-                        open_before: at,
+                        in_flight_before: at,
                     }));
                 }
-                if why == ClientError::OutOfOrderSequence && at == 0 {
-                    line.refused_in_a_row += 1;
-                    if 8 < line.refused_in_a_row {
-                        return self.begin_anew();
+                if reason == ClientError::OutOfOrderSequence && at == 0 {
+                    queue.consecutive_rejections += 1;
+                    if 8 < queue.consecutive_rejections {
+                        return self.reset_producer_id();
                     }
                 }
                 self.retry(now, partition);
@@ -328,97 +343,99 @@ impl Producer {
     /// Everything of a line is sent again, in order.
     fn retry(&mut self, now: Duration, partition: PartitionId) {
         let pause = self
-            .chance
-            .span(Duration::from_millis(10), Duration::from_millis(80));
-        if let Some(line) = self.lines.get_mut(&partition) {
-            line.retry_at = now + pause;
-            line.batches.iter_mut().for_each(|batch| batch.asked = None);
+            .rng
+            .duration(Duration::from_millis(10), Duration::from_millis(80));
+        if let Some(queue) = self.queues.get_mut(&partition) {
+            queue.retry_at = now + pause;
+            queue.batches.iter_mut().for_each(|batch| batch.request_id = None);
         }
-        self.links.refresh_soon(now);
+        self.connections.refresh_soon(now);
     }
 
     /// Leaves everything open behind and goes on as another producer.
-    fn begin_anew(&mut self) {
-        self.lines.clear();
-        self.asked.clear();
+    fn reset_producer_id(&mut self) {
+        self.queues.clear();
+        self.in_flight.clear();
         self.generation += 1;
         self.id = None;
-        self.id_asked_at = None;
+        self.id_requested_at = None;
     }
 
-    fn give_up_late(&mut self, now: Duration) {
-        let is_late = |line: &Line| {
-            line.batches
+    fn expire_batches(&mut self, now: Duration) {
+        let is_late = |queue: &PartitionQueue| {
+            queue
+                .batches
                 .front()
-                .is_some_and(|batch| batch.since + DELIVERY_MAX < now)
+                .is_some_and(|batch| batch.since + DELIVERY_TIMEOUT < now)
         };
-        if self.lines.values().any(is_late) {
-            self.begin_anew();
+        if self.queues.values().any(is_late) {
+            self.reset_producer_id();
         }
     }
 }
 
 /// A few keys come again at once, the others so seldom that the loss of one lasts until it is seen.
-fn key(chance: &mut Chance) -> Vec<u8> {
-    let keys = *chance.pick(&[4, 40, 400]);
-    chance.below(keys).to_string().into_bytes()
+fn key(rng: &mut Rng) -> Vec<u8> {
+    let keys = *rng.pick(&[4, 40, 400]);
+    rng.below(keys).to_string().into_bytes()
 }
 
 impl Process for Producer {
-    fn take(&mut self, at: At, input: Input) -> Vec<Output> {
+    fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
         let mut out = Vec::new();
         match input {
-            Input::StreamReady(key) => self.links.ready(key),
+            Input::StreamReady(key) => self.connections.on_ready(key),
             Input::StreamClosed(key, _) => {
-                self.links.closed(at.world, key);
+                self.connections.on_closed(at.elapsed, key);
                 let lost: Vec<u64> = self
-                    .asked
+                    .in_flight
                     .iter()
                     .filter(|(_, (_, on))| *on == key)
                     .map(|(number, _)| *number)
                     .collect();
                 for number in lost {
-                    if let Some((partition, _)) = self.asked.remove(&number) {
-                        self.retry(at.world, partition);
+                    if let Some((partition, _)) = self.in_flight.remove(&number) {
+                        self.retry(at.elapsed, partition);
                     }
                 }
-                self.id_asked_at = None;
+                self.id_requested_at = None;
             }
-            Input::Heard(_, Word::Answer(number, answer)) => match answer {
-                ClientAnswer::Produced(result) => self.answered(at.world, number, result, &mut out),
-                ClientAnswer::Located(upto, places) => {
-                    self.links.located(upto, places);
+            Input::Message(_, StreamMessage::Response(number, response)) => match response {
+                ResponseBody::Produce(result) => self.on_response(at.elapsed, number, result, &mut out),
+                ResponseBody::Metadata(up_to, partitions) => {
+                    self.connections.update_metadata(up_to, partitions);
                     // What was meant for a partition that is gone has no outcome any more.
-                    let places = &self.links.places;
-                    self.lines.retain(|partition, _| places.contains_key(partition));
+                    let partitions = &self.connections.partitions;
+                    self.queues
+                        .retain(|partition, _| partitions.contains_key(partition));
                 }
-                ClientAnswer::ProducerId(id) => self.id = self.id.or(id),
+                ResponseBody::ProducerId(id) => self.id = self.id.or(id),
                 _ => {}
             },
-            Input::Wish(Wish::Settle) => self.settling = true,
-            Input::Wish(Wish::Burst) => self.burst(at.world),
+            Input::Client(ClientCommand::Settle) => self.settling = true,
+            Input::Client(ClientCommand::Burst) => self.burst(at.elapsed),
             _ => {}
         }
-        self.pump(at.world, &mut out);
+        self.poll(at.elapsed, &mut out);
         out
     }
 
     fn next_tick(&self) -> Option<Duration> {
         let retries = self
-            .lines
+            .queues
             .values()
-            .map(|line| line.retry_at)
-            .filter(|at| self.looked_at < *at);
+            .map(|queue| queue.retry_at)
+            .filter(|at| self.last_poll < *at);
         let id = self
-            .id_asked_at
+            .id_requested_at
             .map(|at| at + Duration::from_millis(500))
             .filter(|_| self.id.is_none());
-        let hand_in =
-            (!self.settling && self.id.is_some() || self.kind == Kind::Plain).then_some(self.next_at);
+        let next_send = (!self.settling && self.id.is_some() || self.kind == ProducerKind::NonIdempotent)
+            .then_some(self.next_at);
         retries
             .chain(id)
-            .chain(hand_in)
-            .chain([self.links.refresh_at])
+            .chain(next_send)
+            .chain([self.connections.refresh_at])
             .min()
     }
 }

@@ -8,18 +8,18 @@ use bytes::Bytes;
 use ids::{BrokerId, Offset, PartitionId};
 use wire::batch::Batches;
 
-use super::links::Links;
-use crate::chance::Chance;
+use super::links::Connections;
+use crate::chance::Rng;
 use crate::marks::Mark;
-use crate::message::{ClientAnswer, ClientAsk, NodeId, StreamKey, Word};
-use crate::node::{At, Input, Output, Process};
+use crate::message::{NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
+use crate::node::{Input, Output, Process, SimTime};
 
 /// A decompressed batch of this simulation is far smaller.
 const BODY_BYTES_MAX: usize = 1 << 20;
 
 /// A record that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seen {
+pub struct ConsumedRecord {
     /// Where.
     pub partition: PartitionId,
     /// At which offset.
@@ -29,21 +29,21 @@ pub struct Seen {
 }
 
 /// A consumer.
-pub struct Reader {
-    links: Links,
-    chance: Chance,
-    next: BTreeMap<PartitionId, Offset>,
-    asked: BTreeMap<u64, (PartitionId, StreamKey)>,
+pub struct Consumer {
+    connections: Connections,
+    rng: Rng,
+    position: BTreeMap<PartitionId, Offset>,
+    in_flight: BTreeMap<u64, (PartitionId, StreamKey)>,
     pause_until: BTreeMap<PartitionId, Duration>,
     /// Of a thousand fetches so many go to any replica.
-    stray_per_mille: u64,
+    follower_read_per_mille: u64,
     /// Everything that was read, in order.
-    pub seen: Vec<Seen>,
+    pub consumed: Vec<ConsumedRecord>,
 }
 
 /// The records of whole batches from an offset on, and what to ask for next: compaction leaves batches without their last ones.
 #[must_use]
-pub fn records(partition: PartitionId, from: Offset, bytes: Bytes) -> (Vec<Seen>, Offset) {
+pub fn decode_records(partition: PartitionId, from: Offset, bytes: Bytes) -> (Vec<ConsumedRecord>, Offset) {
     let (mut seen, mut next) = (Vec::new(), from);
     for batch in Batches::new(bytes).map_while(Result::ok) {
         // Clients look at the checksum, and go no further.
@@ -55,7 +55,7 @@ pub fn records(partition: PartitionId, from: Offset, bytes: Bytes) -> (Vec<Seen>
             let offset = batch.header.base_offset + i64::from(record.offset_delta);
             if from.0 <= offset {
                 let payload = record.value.or_else(|| record.headers.next()?.value);
-                seen.push(Seen {
+                seen.push(ConsumedRecord {
                     partition,
                     offset,
                     payload: payload.unwrap_or_default().to_vec(),
@@ -66,56 +66,56 @@ pub fn records(partition: PartitionId, from: Offset, bytes: Bytes) -> (Vec<Seen>
     (seen, next)
 }
 
-impl Reader {
+impl Consumer {
     /// A consumer that reads everything.
     #[must_use]
-    pub fn new(me: u32, brokers: Vec<BrokerId>, stray_per_mille: u64, seed: u64) -> Self {
-        let links = Links::new(
+    pub fn new(me: u32, brokers: Vec<BrokerId>, follower_read_per_mille: u64, seed: u64) -> Self {
+        let connections = Connections::new(
             NodeId::Client(me),
             brokers,
-            Chance::of(seed, &format!("links {me}")),
+            Rng::new(seed, &format!("links {me}")),
         );
         Self {
-            links,
-            chance: Chance::of(seed, &format!("reader {me}")),
-            next: BTreeMap::new(),
-            asked: BTreeMap::new(),
+            connections,
+            rng: Rng::new(seed, &format!("reader {me}")),
+            position: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
             pause_until: BTreeMap::new(),
-            stray_per_mille,
-            seen: Vec::new(),
+            follower_read_per_mille,
+            consumed: Vec::new(),
         }
     }
 
     /// What it wants next of a partition.
     #[must_use]
-    pub fn next(&self, partition: PartitionId) -> Offset {
-        self.next.get(&partition).copied().unwrap_or_default()
+    pub fn position(&self, partition: PartitionId) -> Offset {
+        self.position.get(&partition).copied().unwrap_or_default()
     }
 
-    fn pump(&mut self, now: Duration, out: &mut Vec<Output>) {
-        self.links.refresh(now, out);
+    fn poll(&mut self, now: Duration, out: &mut Vec<Output>) {
+        self.connections.refresh(now, out);
         self.pause_until.retain(|_, until| now < *until);
-        let partitions: Vec<PartitionId> = self.links.places.keys().copied().collect();
+        let partitions: Vec<PartitionId> = self.connections.partitions.keys().copied().collect();
         for partition in partitions {
-            let is_asked = self.asked.values().any(|(asked, _)| *asked == partition);
-            if is_asked || self.pause_until.contains_key(&partition) {
+            let is_in_flight = self.in_flight.values().any(|(request, _)| *request == partition);
+            if is_in_flight || self.pause_until.contains_key(&partition) {
                 continue;
             }
-            let place = self.links.places[&partition].clone();
-            let from = match self.chance.per_mille(self.stray_per_mille) {
-                true => Some(*self.chance.pick(&place.replicas)),
-                false => place.leader,
+            let info = self.connections.partitions[&partition].clone();
+            let from = match self.rng.per_mille(self.follower_read_per_mille) {
+                true => Some(*self.rng.pick(&info.replicas)),
+                false => info.leader,
             };
-            let Some(key) = from.and_then(|broker| self.links.to(broker, out)) else {
+            let Some(key) = from.and_then(|broker| self.connections.connect(broker, out)) else {
                 self.pause_until
                     .insert(partition, now + Duration::from_millis(20));
                 continue;
             };
-            let offset = *self.next.entry(partition).or_default();
-            let leader_epoch = Some(place.leader_epoch);
-            let number = self.links.send(
+            let offset = *self.position.entry(partition).or_default();
+            let leader_epoch = Some(info.leader_epoch);
+            let number = self.connections.send(
                 key,
-                ClientAsk::Fetch {
+                RequestBody::Fetch {
                     partition,
                     offset,
                     leader_epoch,
@@ -123,50 +123,50 @@ impl Reader {
                 },
                 out,
             );
-            self.asked.insert(number, (partition, key));
+            self.in_flight.insert(number, (partition, key));
         }
     }
 }
 
-impl Process for Reader {
-    fn take(&mut self, at: At, input: Input) -> Vec<Output> {
+impl Process for Consumer {
+    fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
         let mut out = Vec::new();
         match input {
-            Input::StreamReady(key) => self.links.ready(key),
+            Input::StreamReady(key) => self.connections.on_ready(key),
             Input::StreamClosed(key, _) => {
-                self.links.closed(at.world, key);
-                self.asked.retain(|_, (_, on)| *on != key);
+                self.connections.on_closed(at.elapsed, key);
+                self.in_flight.retain(|_, (_, on)| *on != key);
             }
-            Input::Heard(_, Word::Answer(number, ClientAnswer::Fetched(result))) => {
-                if let Some((partition, _)) = self.asked.remove(&number) {
+            Input::Message(_, StreamMessage::Response(number, ResponseBody::Fetch(result))) => {
+                if let Some((partition, _)) = self.in_flight.remove(&number) {
                     match result {
                         Ok(fetched) => {
                             let is_empty = fetched.batches.is_empty();
-                            let from = self.next.entry(partition).or_default();
-                            let (seen, next) = records(partition, *from, fetched.batches);
+                            let from = self.position.entry(partition).or_default();
+                            let (seen, next) = decode_records(partition, *from, fetched.batches);
                             if *from < next {
                                 *from = next;
                             } else if !is_empty {
-                                out.push(Output::Mark(Mark::RotRefusedByConsumer));
+                                out.push(Output::Mark(Mark::CorruptionRejectedByConsumer));
                                 self.pause_until
-                                    .insert(partition, at.world + Duration::from_millis(50));
+                                    .insert(partition, at.elapsed + Duration::from_millis(50));
                             }
-                            self.seen.extend(seen);
+                            self.consumed.extend(seen);
                         }
                         Err(_) => {
-                            self.links.refresh_soon(at.world);
+                            self.connections.refresh_soon(at.elapsed);
                             self.pause_until
-                                .insert(partition, at.world + Duration::from_millis(50));
+                                .insert(partition, at.elapsed + Duration::from_millis(50));
                         }
                     }
                 }
             }
-            Input::Heard(_, Word::Answer(_, ClientAnswer::Located(upto, places))) => {
-                self.links.located(upto, places);
+            Input::Message(_, StreamMessage::Response(_, ResponseBody::Metadata(up_to, partitions))) => {
+                self.connections.update_metadata(up_to, partitions);
             }
             _ => {}
         }
-        self.pump(at.world, &mut out);
+        self.poll(at.elapsed, &mut out);
         out
     }
 
@@ -174,7 +174,7 @@ impl Process for Reader {
         self.pause_until
             .values()
             .copied()
-            .chain([self.links.refresh_at])
+            .chain([self.connections.refresh_at])
             .min()
     }
 }

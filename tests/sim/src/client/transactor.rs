@@ -19,21 +19,21 @@ use ids::{BrokerId, PartitionId};
 use wire::batch::{BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
-use super::errands::{Errand, Errands};
-use crate::chance::Chance;
-use crate::fact::{Fact, TransactionName, TransactionPart};
+use super::errands::{PendingRequest, PendingRequests};
+use crate::chance::Rng;
+use crate::fact::{Observation, TransactionName, TransactionPart};
 use crate::marks::Mark;
-use crate::message::{ClientAnswer, ClientAsk, ClientError, LEDGER, Stage, Writer};
-use crate::node::{At, Input, Output, Process, Wish};
+use crate::message::{ClientError, LEDGER, RequestBody, ResponseBody, TxnIdentity, TxnOffsetCommit};
+use crate::node::{ClientCommand, Input, Output, Process, SimTime};
 
 /// `transaction.timeout.ms`
-const TIMEOUT_MS: i32 = 2_000;
+const TXN_TIMEOUT_MS: i32 = 2_000;
 /// Longer than that.
-const STANDSTILL: Duration = Duration::from_millis(2_600);
+const STALL: Duration = Duration::from_millis(2_600);
 
 /// How a transactional producer behaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Manners {
+pub struct TxnProducerConfig {
     /// The number of its transactional id.
     pub id: u32,
     /// Which requests it speaks.
@@ -41,7 +41,7 @@ pub struct Manners {
     /// Between two transactions, at most.
     pub pause: Duration,
     /// Of a thousand transactions so many are aborted in a hurry, and a third as many left open for too long.
-    pub careless_per_mille: u64,
+    pub early_abort_per_mille: u64,
 }
 
 /// What a request is for.
@@ -54,12 +54,12 @@ enum Task {
 }
 
 /// A transactional producer.
-pub struct Transactor {
+pub struct TxnProducer {
     name: TransactionName,
     id: TransactionalId,
-    manners: Manners,
-    chance: Chance,
-    errands: Errands<Task>,
+    txn_config: TxnProducerConfig,
+    rng: Rng,
+    requests: PendingRequests<Task>,
     producer: Option<ProducerIdAndEpoch>,
     /// Of the transaction at hand.
     parts: Vec<TransactionPart>,
@@ -74,19 +74,19 @@ pub fn group_of(client: u32) -> String {
     format!("ledger-{client}")
 }
 
-impl Transactor {
+impl TxnProducer {
     /// One that has no producer id yet.
     #[must_use]
-    pub fn new(me: u32, brokers: Vec<BrokerId>, manners: Manners, seed: u64) -> Self {
+    pub fn new(me: u32, brokers: Vec<BrokerId>, txn_config: TxnProducerConfig, seed: u64) -> Self {
         Self {
             name: TransactionName {
                 client: me,
                 number: 0,
             },
-            id: format!("transactor-{}", manners.id).into(),
-            manners,
-            chance: Chance::of(seed, &format!("transactor {me}")),
-            errands: Errands::new(me, brokers, seed),
+            id: format!("transactor-{}", txn_config.id).into(),
+            txn_config,
+            rng: Rng::new(seed, &format!("transactor {me}")),
+            requests: PendingRequests::new(me, brokers, seed),
             producer: None,
             parts: Vec::new(),
             steps: VecDeque::new(),
@@ -97,102 +97,102 @@ impl Transactor {
     /// Whether it has stopped for good. What it has left open, the timeout ends.
     #[must_use]
     pub fn is_settled(&self) -> bool {
-        self.settling && self.errands.is_empty() && self.steps.is_empty()
+        self.settling && self.requests.is_empty() && self.steps.is_empty()
     }
 
-    fn plan(&mut self) {
-        let pause = self.chance.span(Duration::ZERO, self.manners.pause);
+    fn plan_transaction(&mut self) {
+        let pause = self.rng.duration(Duration::ZERO, self.txn_config.pause);
         if self.producer.is_none() {
             return self.steps.push_back((pause, vec![Task::Init]));
         }
         self.name.number += 1;
         let ledger = self
-            .errands
+            .requests
             .partitions(LEDGER)
             .into_iter()
             .map(|partition| partition.index.0);
         let all = ledger
             .map(TransactionPart::Record)
             .chain([TransactionPart::Offset]);
-        self.parts = all.filter(|_| self.chance.per_mille(700)).collect();
+        self.parts = all.filter(|_| self.rng.per_mille(700)).collect();
         if self.parts.is_empty() {
             self.parts.push(TransactionPart::Record(0));
         }
         let mut writes: Vec<Task> = self.parts.iter().copied().map(Task::Write).collect();
-        let is_old = self.manners.version != TransactionVersion::Two;
+        let is_old = self.txn_config.version != TransactionVersion::Two;
         self.steps
             .push_back((pause, is_old.then_some(Task::Add).into_iter().collect()));
-        let mut standstill = || match self.chance.per_mille(self.manners.careless_per_mille / 6) {
-            true => STANDSTILL,
+        let mut stall = || match self.rng.per_mille(self.txn_config.early_abort_per_mille / 6) {
+            true => STALL,
             false => Duration::ZERO,
         };
-        let (before_last, before_end) = (standstill(), standstill());
-        if self.chance.per_mille(self.manners.careless_per_mille) {
+        let (before_last, before_end) = (stall(), stall());
+        if self.rng.per_mille(self.txn_config.early_abort_per_mille) {
             writes.push(Task::End(TxnResult::Abort));
             return self.steps.push_back((Duration::ZERO, writes));
         }
         if !before_last.is_zero() {
             self.steps.push_back((Duration::ZERO, writes.split_off(1)));
         }
-        let end = Task::End(TxnResult::from_committed(self.chance.per_mille(750)));
+        let end = Task::End(TxnResult::from_committed(self.rng.per_mille(750)));
         self.steps
             .extend([(before_last, writes), (before_end, vec![end])]);
     }
 
     /// Begins the next step, once the last is done.
-    fn go_on(&mut self, at: At, out: &mut Vec<Output>) {
-        let is_located = [
+    fn advance(&mut self, at: SimTime, out: &mut Vec<Output>) {
+        let has_metadata = [
             LEDGER,
             GROUP_METADATA_TOPIC,
             CoordinatorType::Transactions.topic(),
         ]
-        .map(|topic| !self.errands.partitions(topic).is_empty());
-        let mut due = at.world;
-        while self.errands.is_empty() && is_located == [true; 3] && !self.is_settled() {
+        .map(|topic| !self.requests.partitions(topic).is_empty());
+        let mut due = at.elapsed;
+        while self.requests.is_empty() && has_metadata == [true; 3] && !self.is_settled() {
             if self.steps.is_empty() {
-                self.plan();
+                self.plan_transaction();
             }
             let (pause, tasks) = self.steps.pop_front().expect("something is planned");
             due += pause;
             for task in tasks {
                 if task == Task::End(TxnResult::Commit) {
                     let (name, parts) = (self.name, self.parts.clone());
-                    out.push(Output::Fact(Fact::CommitAsked { name, parts }));
+                    out.push(Output::Observe(Observation::CommitRequested { name, parts }));
                 }
-                let errand = self.errand(task, at.wall_ms).expect("all is located");
-                self.errands.begin(errand, due);
+                let request = self.build_request(task, at.wall_ms).expect("all is located");
+                self.requests.enqueue(request, due);
             }
         }
     }
 
-    fn errand(&self, purpose: Task, wall_ms: i64) -> Option<Errand<Task>> {
+    fn build_request(&self, purpose: Task, wall_ms: i64) -> Option<PendingRequest<Task>> {
         let offsets = self
-            .errands
-            .place_of(CoordinatorType::Groups, &group_of(self.name.client))?;
-        let (to, ask) = match purpose {
+            .requests
+            .coordinator_partition(CoordinatorType::Groups, &group_of(self.name.client))?;
+        let (to, body) = match purpose {
             Task::Write(part) => self.write(part, offsets, wall_ms)?,
             _ => {
                 let coordinator = self
-                    .errands
-                    .place_of(CoordinatorType::Transactions, self.id.as_str())?;
+                    .requests
+                    .coordinator_partition(CoordinatorType::Transactions, self.id.as_str())?;
                 (
                     coordinator,
-                    ClientAsk::Transaction(self.request(purpose, offsets)),
+                    RequestBody::Transaction(self.coordinator_request(purpose, offsets)),
                 )
             }
         };
-        Some(Errand {
+        Some(PendingRequest {
             purpose,
             to,
-            strays: false,
-            ask,
+            any_replica: false,
+            body,
         })
     }
 
-    fn request(&self, task: Task, offsets: PartitionId) -> Request {
-        let (id, version) = (self.id.clone(), self.manners.version);
+    fn coordinator_request(&self, task: Task, offsets: PartitionId) -> Request {
+        let (id, version) = (self.id.clone(), self.txn_config.version);
         let Some(producer) = self.producer else {
-            let (timeout, expected) = (TxnTimeout::After(TIMEOUT_MS), None);
+            let (timeout, expected) = (TxnTimeout::After(TXN_TIMEOUT_MS), None);
             return Request::Init(id, InitProducerId { timeout, expected });
         };
         if let Task::End(decision) = task {
@@ -225,12 +225,12 @@ impl Transactor {
         part: TransactionPart,
         offsets: PartitionId,
         wall_ms: i64,
-    ) -> Option<(PartitionId, ClientAsk)> {
-        let ledger = self.errands.partitions(LEDGER);
-        let writer = Writer {
+    ) -> Option<(PartitionId, RequestBody)> {
+        let ledger = self.requests.partitions(LEDGER);
+        let writer = TxnIdentity {
             id: self.id.clone(),
             producer: self.producer?,
-            version: self.manners.version,
+            version: self.txn_config.version,
         };
         if let TransactionPart::Record(index) = part {
             let partition = *ledger.get(usize::try_from(index).ok()?)?;
@@ -239,7 +239,7 @@ impl Transactor {
         let (group, partition, commit) = (group_of(self.name.client), ledger[0], self.name.to_string());
         Some((
             offsets,
-            ClientAsk::Stage(Box::new(Stage {
+            RequestBody::TxnOffsetCommit(Box::new(TxnOffsetCommit {
                 writer,
                 group,
                 partition,
@@ -249,7 +249,7 @@ impl Transactor {
     }
 
     /// Its key is that of no other record: compaction may take only what is aborted.
-    fn produce(&self, partition: PartitionId, writer: Writer, wall_ms: i64) -> ClientAsk {
+    fn produce(&self, partition: PartitionId, writer: TxnIdentity, wall_ms: i64) -> RequestBody {
         let mut builder = BatchBuilder::new(Codec::None)
             .transactional()
             .producer(ProducerState {
@@ -259,78 +259,84 @@ impl Transactor {
             });
         let name = self.name.to_string();
         builder.append(wall_ms, Some(name.as_bytes()), Some(name.as_bytes()), &[]);
-        ClientAsk::Produce {
+        RequestBody::Produce {
             partition,
             batch: builder.build(),
             writer: Some(writer),
         }
     }
 
-    fn answered(&mut self, now: Duration, errand: Errand<Task>, answer: ClientAnswer, out: &mut Vec<Output>) {
-        match (errand.purpose, answer) {
-            (Task::Init, ClientAnswer::Transaction(Ok(TxnResponse::Producer(producer)))) => {
+    fn on_response(
+        &mut self,
+        now: Duration,
+        request: PendingRequest<Task>,
+        response: ResponseBody,
+        out: &mut Vec<Output>,
+    ) {
+        match (request.purpose, response) {
+            (Task::Init, ResponseBody::Transaction(Ok(TxnResponse::Producer(producer)))) => {
                 self.producer = Some(producer)
             }
-            (Task::End(decision), ClientAnswer::Transaction(Ok(TxnResponse::Producer(next)))) => {
-                out.push(Output::Fact(Fact::TransactionEnded {
+            (Task::End(decision), ResponseBody::Transaction(Ok(TxnResponse::Producer(next)))) => {
+                out.push(Output::Observe(Observation::TransactionEnded {
                     name: self.name,
                     decision,
                 }));
-                self.errands.drop_all();
-                self.producer = Some(next).filter(|_| self.manners.version == TransactionVersion::Two);
+                self.requests.clear();
+                self.producer = Some(next).filter(|_| self.txn_config.version == TransactionVersion::Two);
             }
-            (_, ClientAnswer::Transaction(Ok(_)) | ClientAnswer::Produced(Ok(_)))
-            | (_, ClientAnswer::Group(Ok(group::Reply::Commit(Ok(_))))) => {}
-            (_, answer) if is_final(&answer) => {
+            (_, ResponseBody::Transaction(Ok(_)) | ResponseBody::Produce(Ok(_)))
+            | (_, ResponseBody::Group(Ok(group::Reply::Commit(Ok(_))))) => {}
+            (_, response) if is_fatal(&response) => {
                 // Its abort is on its way already.
                 if self
-                    .errands
+                    .requests
                     .purposes()
                     .all(|task| *task != Task::End(TxnResult::Abort))
                 {
                     out.push(Output::Mark(Mark::ProducerFenced));
-                    self.errands.drop_all();
+                    self.requests.clear();
                     self.steps.clear();
                     self.producer = None;
                 }
             }
-            _ => self.errands.again(errand, now),
+            _ => self.requests.retry(request, now),
         }
     }
 }
 
 /// Whether the same request would be refused for ever.
-fn is_final(answer: &ClientAnswer) -> bool {
-    match answer {
-        ClientAnswer::Transaction(Err(why)) => {
+fn is_fatal(response: &ResponseBody) -> bool {
+    match response {
+        ResponseBody::Transaction(Err(reason)) => {
             matches!(
-                why,
+                reason,
                 Refusal::ProducerFenced | Refusal::InvalidProducerIdMapping | Refusal::InvalidState
             )
         }
-        ClientAnswer::Produced(Err(why)) => {
-            matches!(why, ClientError::Refused(_) | ClientError::OutOfOrderSequence)
+        ResponseBody::Produce(Err(reason)) => {
+            matches!(reason, ClientError::Refused(_) | ClientError::OutOfOrderSequence)
         }
-        ClientAnswer::Group(Ok(group::Reply::Commit(Err(group::Refusal::WriteFailed(why))))) => {
-            matches!(why, WriteError::ProducerFenced | WriteError::InvalidTxnState)
+        ResponseBody::Group(Ok(group::Reply::Commit(Err(group::Refusal::WriteFailed(reason))))) => {
+            matches!(reason, WriteError::ProducerFenced | WriteError::InvalidTxnState)
         }
         _ => false,
     }
 }
 
-impl Process for Transactor {
-    fn take(&mut self, at: At, input: Input) -> Vec<Output> {
+impl Process for TxnProducer {
+    fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
         let mut out = Vec::new();
-        self.settling |= matches!(input, Input::Wish(Wish::Settle));
-        if let Some((errand, answer)) = self.errands.take(at.world, input) {
-            self.answered(at.world, errand, answer, &mut out);
+        self.settling |= matches!(input, Input::Client(ClientCommand::Settle));
+        if let Some((request, response)) = self.requests.handle_input(at.elapsed, input) {
+            self.on_response(at.elapsed, request, response, &mut out);
         }
-        self.go_on(at, &mut out);
-        self.errands.pump(at.world, &mut out);
+        self.advance(at, &mut out);
+        self.requests.poll(at.elapsed, &mut out);
         out
     }
 
     fn next_tick(&self) -> Option<Duration> {
-        Some(self.errands.next_tick())
+        Some(self.requests.next_tick())
     }
 }

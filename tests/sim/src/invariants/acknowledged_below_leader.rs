@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use ids::{LeaderEpoch, Offset, PartitionId};
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// The end of what was acknowledged under each epoch.
 #[derive(Default)]
-pub struct AcknowledgedBelowLeader(BTreeMap<(PartitionId, LeaderEpoch), Offset>);
+pub struct LeaderCompleteness(BTreeMap<(PartitionId, LeaderEpoch), Offset>);
 
-impl Invariant for AcknowledgedBelowLeader {
+impl Invariant for LeaderCompleteness {
     fn name(&self) -> &'static str {
         "leaders hold what was acknowledged"
     }
@@ -23,22 +23,22 @@ impl Invariant for AcknowledgedBelowLeader {
         "disks.md, what an acknowledgement promises"
     }
 
-    fn is_given_up_uncleanly(&self) -> bool {
+    fn is_void_after_unclean_election(&self) -> bool {
         true
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match fact {
-            Fact::Acknowledged {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::Acknowledged {
                 partition,
                 epoch,
                 end,
             } => {
-                let held = self.0.entry((*partition, *epoch)).or_default();
-                *held = (*held).max(*end);
+                let existing = self.0.entry((*partition, *epoch)).or_default();
+                *existing = (*existing).max(*end);
                 Ok(())
             }
-            Fact::LeadershipBegan {
+            Observation::BecameLeader {
                 by,
                 partition,
                 epoch,
@@ -48,8 +48,8 @@ impl Invariant for AcknowledgedBelowLeader {
                     .0
                     .range((*partition, LeaderEpoch(i32::MIN))..=(*partition, *epoch));
                 match earlier.max_by_key(|(_, end)| **end) {
-                    Some(((_, under), end)) if log_end < end => Err(format!(
-                        "{by:?} leads {partition} in epoch {epoch} with {log_end} records of {end} acknowledged in epoch {under}"
+                    Some(((_, leader_epoch), end)) if log_end < end => Err(format!(
+                        "{by:?} leads {partition} in epoch {epoch} with {log_end} records of {end} acknowledged in epoch {leader_epoch}"
                     )),
                     _ => Ok(()),
                 }

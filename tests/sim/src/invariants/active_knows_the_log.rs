@@ -3,13 +3,13 @@
 use ids::MetadataOffset;
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// The end of what anybody saw committed.
 #[derive(Default)]
-pub struct ActiveKnowsTheLog(MetadataOffset);
+pub struct ActiveIsCaughtUp(MetadataOffset);
 
-impl Invariant for ActiveKnowsTheLog {
+impl Invariant for ActiveIsCaughtUp {
     fn name(&self) -> &'static str {
         "the active controller has applied the log"
     }
@@ -18,13 +18,13 @@ impl Invariant for ActiveKnowsTheLog {
         "controller/README, promises"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match fact {
-            Fact::Committed { image, .. } => {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::Committed { image, .. } => {
                 self.0 = self.0.max(image.next_offset);
                 Ok(())
             }
-            Fact::Activated {
+            Observation::Activated {
                 controller,
                 term,
                 applied,

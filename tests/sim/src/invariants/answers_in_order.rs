@@ -1,13 +1,13 @@
 //! Answers leave a connection in the order of the requests, and nothing but Produce behind Produce overlaps.
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at each answer by itself.
 #[derive(Default)]
-pub struct AnswersInOrder;
+pub struct ResponsesInOrder;
 
-impl Invariant for AnswersInOrder {
+impl Invariant for ResponsesInOrder {
     fn name(&self) -> &'static str {
         "answers in the order of requests"
     }
@@ -16,12 +16,12 @@ impl Invariant for AnswersInOrder {
         "A-12"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match fact {
-            Fact::AnsweredOutOfOrder { by, number, before } => {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::ResponseOutOfOrder { by, number, before } => {
                 Err(format!("{by:?} answered {number} after {before}"))
             }
-            Fact::StartedBeforeItsTurn { by, number, before } => {
+            Observation::StartedOutOfOrder { by, number, before } => {
                 Err(format!("{by:?} began {number} while {before} was open"))
             }
             _ => Ok(()),

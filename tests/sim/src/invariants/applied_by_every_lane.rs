@@ -1,7 +1,7 @@
 //! What a broker tells as applied, every one of its lanes has carried out.
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at each report by itself.
 #[derive(Default)]
@@ -16,8 +16,8 @@ impl Invariant for AppliedByEveryLane {
         "R1.11"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let Fact::Applied { by, below, lanes } = fact else {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::Applied { by, below, lanes } = observation else {
             return Ok(());
         };
         match lanes.iter().find(|lane| **lane < *below) {

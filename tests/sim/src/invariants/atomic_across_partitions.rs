@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use broker_core::transaction::TxnResult;
 
 use super::Invariant;
-use crate::fact::{Fact, TransactionName, TransactionPart};
+use crate::fact::{Observation, TransactionName, TransactionPart};
 
 /// What each transaction consists of, which of them count, and what each reader has seen.
 #[derive(Default)]
 pub struct AtomicAcrossPartitions {
     parts: BTreeMap<TransactionName, Vec<TransactionPart>>,
-    counts: BTreeSet<TransactionName>,
+    committed: BTreeSet<TransactionName>,
     /// Reader, transaction, partition.
     records: BTreeSet<(u32, TransactionName, i32)>,
     /// By reader and writer, what was told last.
@@ -20,8 +20,8 @@ pub struct AtomicAcrossPartitions {
 }
 
 impl AtomicAcrossPartitions {
-    fn has_all(&self, reader: u32) -> Result<(), String> {
-        for name in &self.counts {
+    fn check_complete(&self, reader: u32) -> Result<(), String> {
+        for name in &self.committed {
             let offset = self.offsets.get(&(reader, name.client)).copied().flatten();
             let is_missing = |part: &&TransactionPart| match part {
                 TransactionPart::Record(partition) => !self.records.contains(&(reader, *name, *partition)),
@@ -46,30 +46,30 @@ impl Invariant for AtomicAcrossPartitions {
         "T-25, T-29, T-34"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match *fact {
-            Fact::CommitAsked { name, ref parts } => drop(self.parts.insert(name, parts.clone())),
-            Fact::TransactionEnded {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match *observation {
+            Observation::CommitRequested { name, ref parts } => drop(self.parts.insert(name, parts.clone())),
+            Observation::TransactionEnded {
                 name,
                 decision: TxnResult::Commit,
-            } => self.counts.extend([name]),
-            Fact::RecordRead {
+            } => self.committed.extend([name]),
+            Observation::RecordRead {
                 reader,
                 name,
                 partition,
             } => {
-                self.counts.insert(name);
+                self.committed.insert(name);
                 if !self.records.insert((reader, name, partition)) {
                     return Err(format!(
                         "client {reader} has read transaction {name} twice in partition {partition}"
                     ));
                 }
             }
-            Fact::OffsetRead { reader, writer, name } => {
-                self.counts.extend(name);
+            Observation::OffsetRead { reader, writer, name } => {
+                self.committed.extend(name);
                 self.offsets.insert((reader, writer), name);
             }
-            Fact::ReadToTheEnd { reader } => return self.has_all(reader),
+            Observation::ReadToEnd { reader } => return self.check_complete(reader),
             _ => {}
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! An unclean election takes the best log of those whose brokers were heard.
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at each election by itself.
 #[derive(Default)]
@@ -16,19 +16,19 @@ impl Invariant for BestLogElected {
         "R3.73"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let Fact::Weighed {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::ElectionCandidates {
             partition,
             leader,
             logs,
-        } = fact
+        } = observation
         else {
             return Ok(());
         };
         let own = logs.iter().find(|(broker, _)| broker == leader);
         match logs
             .iter()
-            .find(|(_, reach)| own.is_some_and(|(_, own)| own < reach))
+            .find(|(_, position)| own.is_some_and(|(_, own)| own < position))
         {
             Some(better) => Err(format!("{partition} is led by {own:?}, and there is {better:?}")),
             None => Ok(()),
@@ -54,7 +54,7 @@ mod tests {
                 },
             )
         };
-        let elected = |leader| Fact::Weighed {
+        let elected = |leader| Observation::ElectionCandidates {
             partition: PartitionId {
                 topic: TopicId::default(),
                 index: PartitionIndex(0),

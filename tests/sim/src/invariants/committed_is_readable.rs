@@ -1,7 +1,7 @@
 //! What a replica counts as committed it can give: no hole is left where a disk refused what was written.
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at each reading by itself.
 #[derive(Default)]
@@ -16,9 +16,9 @@ impl Invariant for CommittedIsReadable {
         "disks.md, what a failed sync leaves"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match fact {
-            Fact::Unreadable { by, partition, at } => Err(format!(
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::Unreadable { by, partition, at } => Err(format!(
                 "{by:?} {partition}: no batch can be read at {at}, below the watermark"
             )),
             _ => Ok(()),

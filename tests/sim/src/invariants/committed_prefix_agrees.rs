@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ids::{Offset, PartitionId};
 
 use super::Invariant;
-use crate::fact::{Fact, StoredBatch};
+use crate::fact::{Observation, StoredBatch};
 
 /// What was below a watermark first, by its base offset.
 #[derive(Default)]
@@ -20,27 +20,27 @@ impl Invariant for CommittedPrefixAgrees {
         "F-34, F-25"
     }
 
-    fn is_given_up_uncleanly(&self) -> bool {
+    fn is_void_after_unclean_election(&self) -> bool {
         true
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let Fact::Below {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::CommittedBatches {
             by,
             partition,
             batches,
-        } = fact
+        } = observation
         else {
             return Ok(());
         };
         for batch in batches {
             let overlapping = self.0.range(..=(*partition, batch.last)).next_back();
-            if let Some((_, held)) =
-                overlapping.filter(|((of, _), held)| of == partition && batch.base <= held.last)
-                && held != batch
+            if let Some((_, existing)) =
+                overlapping.filter(|((key, _), existing)| key == partition && batch.base <= existing.last)
+                && existing != batch
             {
                 return Err(format!(
-                    "{by:?} {partition}: {batch:?} where others have {held:?}"
+                    "{by:?} {partition}: {batch:?} where others have {existing:?}"
                 ));
             }
             self.0.insert((*partition, batch.base), *batch);

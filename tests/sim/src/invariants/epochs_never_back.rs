@@ -5,13 +5,13 @@ use std::sync::Arc;
 use metadata::image::Image;
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// The newest image that was committed.
 #[derive(Default)]
-pub struct EpochsNeverBack(Arc<Image>);
+pub struct EpochsMonotonic(Arc<Image>);
 
-impl Invariant for EpochsNeverBack {
+impl Invariant for EpochsMonotonic {
     fn name(&self) -> &'static str {
         "epochs never back"
     }
@@ -20,8 +20,8 @@ impl Invariant for EpochsNeverBack {
         "R3.1, R3.2, R1.4"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let Fact::Committed { image, .. } = fact else {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::Committed { image, .. } = observation else {
             return Ok(());
         };
         if image.next_offset <= self.0.next_offset {

@@ -4,13 +4,13 @@ use metadata::access::SecurityImage;
 use metadata::feature::MILLRACE_VERSION;
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at each committed image by itself.
 #[derive(Default)]
-pub struct EverybodyCanRead;
+pub struct BrokersSupportFeatures;
 
-impl Invariant for EverybodyCanRead {
+impl Invariant for BrokersSupportFeatures {
     fn name(&self) -> &'static str {
         "every registered broker can read the metadata"
     }
@@ -19,8 +19,8 @@ impl Invariant for EverybodyCanRead {
         "R4.80, R4.89"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let Fact::Committed { image, .. } = fact else {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::Committed { image, .. } = observation else {
             return Ok(());
         };
         for (id, broker) in &image.brokers {
@@ -67,8 +67,8 @@ mod tests {
         image.brokers.insert(BrokerId(1), broker.into());
         let holds = |image: &Image| {
             let (controller, image) = (ControllerId(1), image.clone().into());
-            EverybodyCanRead
-                .observe(&Fact::Committed { controller, image })
+            BrokersSupportFeatures
+                .observe(&Observation::Committed { controller, image })
                 .is_ok()
         };
         assert!(holds(&image));

@@ -4,13 +4,13 @@
 use ids::BrokerId;
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at each committed image by itself.
 #[derive(Default)]
-pub struct FencedNotInSync;
+pub struct FencedNotInIsr;
 
-impl Invariant for FencedNotInSync {
+impl Invariant for FencedNotInIsr {
     fn name(&self) -> &'static str {
         "fenced brokers in no in-sync set"
     }
@@ -19,12 +19,12 @@ impl Invariant for FencedNotInSync {
         "R1.34, R3.17"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let Fact::Committed { image, .. } = fact else {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::Committed { image, .. } = observation else {
             return Ok(());
         };
         let keeps_last = image.feature_level("eligible.leader.replicas.version") == 0;
-        let is_fenced = |broker: &BrokerId| image.brokers.get(broker).is_none_or(|held| held.fenced);
+        let is_fenced = |broker: &BrokerId| image.brokers.get(broker).is_none_or(|existing| existing.fenced);
         for topic in image.topics.values() {
             for (index, state) in &topic.partitions {
                 let Some(member) = state.isr.iter().find(|member| is_fenced(member)) else {

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use ids::BrokerId;
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Brokers of which a disk has failed.
 #[derive(Default)]
-pub struct FullIsNotBroken(BTreeSet<BrokerId>);
+pub struct FullDiskStaysOnline(BTreeSet<BrokerId>);
 
-impl Invariant for FullIsNotBroken {
+impl Invariant for FullDiskStaysOnline {
     fn name(&self) -> &'static str {
         "a full disk is not given up"
     }
@@ -20,14 +20,14 @@ impl Invariant for FullIsNotBroken {
         "L-55"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match fact {
-            Fact::DiskFailed { broker } => {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::DiskFailed { broker } => {
                 self.0.insert(*broker);
             }
-            Fact::DirectoryGivenUp { by, why } if !self.0.contains(&by.broker) => {
+            Observation::LogDirOffline { by, reason } if !self.0.contains(&by.broker) => {
                 return Err(format!(
-                    "{by:?} gives up a log directory, and its disks work: {why}"
+                    "{by:?} gives up a log directory, and its disks work: {reason}"
                 ));
             }
             _ => {}

@@ -1,7 +1,7 @@
 //! Whoever is told yes finds it in the committed image of the controller that said so.
 
 use super::Invariant;
-use crate::fact::{Fact, Grant};
+use crate::fact::{Grant, Observation};
 
 /// Looks at each answer by itself.
 #[derive(Default)]
@@ -16,26 +16,24 @@ impl Invariant for GrantedIsCommitted {
         "R0.1"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let Fact::Granted {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::Granted {
             controller,
-            what,
+            grant: kind,
             image,
-        } = fact
+        } = observation
         else {
             return Ok(());
         };
-        let is_there = match what {
+        let exists = match kind {
             Grant::Registration(epoch) => image.brokers.values().any(|broker| broker.epoch == *epoch),
             Grant::Topic(topic) => image.topics.contains_key(topic),
-            Grant::InSync(partition, epoch) => {
-                image.partition(*partition).is_some_and(|it| *epoch <= it.epoch)
-            }
+            Grant::Isr(partition, epoch) => image.partition(*partition).is_some_and(|it| *epoch <= it.epoch),
         };
-        match is_there {
+        match exists {
             true => Ok(()),
             false => Err(format!(
-                "controller {controller} granted {what:?}, which is not in its image at {}",
+                "controller {controller} granted {kind:?}, which is not in its image at {}",
                 image.next_offset
             )),
         }

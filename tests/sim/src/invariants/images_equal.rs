@@ -7,7 +7,7 @@ use ids::MetadataOffset;
 use metadata::image::Image;
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// The image at each offset, as seen first.
 #[derive(Default)]
@@ -22,17 +22,17 @@ impl Invariant for ImagesEqual {
         "R5.50"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let (who, image) = match fact {
-            Fact::Committed { controller, image } => (format!("controller {controller}"), image),
-            Fact::Published { by, image } => (format!("{by:?}"), image),
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let (who, image) = match observation {
+            Observation::Committed { controller, image } => (format!("controller {controller}"), image),
+            Observation::Published { by, image } => (format!("{by:?}"), image),
             _ => return Ok(()),
         };
-        let held = self
+        let existing = self
             .0
             .entry(image.next_offset)
             .or_insert_with(|| Arc::clone(image));
-        if Arc::ptr_eq(held, image) || held == image {
+        if Arc::ptr_eq(existing, image) || existing == image {
             return Ok(());
         }
         Err(format!(

@@ -1,6 +1,6 @@
 //! What an invariant is: it hears everything that happens, and says what breaks it.
 
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Something that must hold. It takes in every fact, in order, and says how the newest one breaks it.
 pub trait Invariant {
@@ -11,7 +11,7 @@ pub trait Invariant {
     fn source(&self) -> &'static str;
 
     /// Whether an operator gives it up by allowing an unclean election.
-    fn is_given_up_uncleanly(&self) -> bool {
+    fn is_void_after_unclean_election(&self) -> bool {
         false
     }
 
@@ -19,5 +19,5 @@ pub trait Invariant {
     ///
     /// # Errors
     /// How the fact breaks it, in words.
-    fn observe(&mut self, fact: &Fact) -> Result<(), String>;
+    fn observe(&mut self, observation: &Observation) -> Result<(), String>;
 }

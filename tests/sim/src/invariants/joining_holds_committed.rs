@@ -1,13 +1,13 @@
 //! Who joins an in-sync set holds everything that is committed, and everything from before the leadership.
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at each wish by itself.
 #[derive(Default)]
-pub struct JoiningHoldsCommitted;
+pub struct IsrJoinerCaughtUp;
 
-impl Invariant for JoiningHoldsCommitted {
+impl Invariant for IsrJoinerCaughtUp {
     fn name(&self) -> &'static str {
         "who joins holds what is committed"
     }
@@ -16,19 +16,19 @@ impl Invariant for JoiningHoldsCommitted {
         "F-31"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let Fact::Joining {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::IsrExpansion {
             by,
             partition,
             follower,
             log_end,
-            watermark,
+            high_watermark,
             epoch_start,
-        } = fact
+        } = observation
         else {
             return Ok(());
         };
-        let required = watermark.max(epoch_start);
+        let required = high_watermark.max(epoch_start);
         match log_end {
             Some(end) if required <= end => Ok(()),
             _ => Err(format!(

@@ -1,7 +1,7 @@
 //! Once everything has healed, no partition is without a leader while a replica that may lead is alive.
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at the state at the end.
 #[derive(Default)]
@@ -16,8 +16,8 @@ impl Invariant for LeaderAfterHealing {
         "R3.70, R1.26"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let Fact::Converged { live, image, .. } = fact else {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::Converged { live, image, .. } = observation else {
             return Ok(());
         };
         for topic in image.topics.values() {

@@ -13,7 +13,7 @@ use metadata::record::{BrokerRegistered, LeaderRecovery, PartitionCreated, Recor
 
 use super::all;
 use crate::fact::{
-    Fact, Grant, Incarnation, KeyedBatch, KeyedRecord, OffsetKey, StoredBatch, TransactionName,
+    Grant, Incarnation, KeyedBatch, KeyedRecord, Observation, OffsetKey, StoredBatch, TransactionName,
     TransactionPart,
 };
 
@@ -23,7 +23,7 @@ const PARTITION: PartitionId = PartitionId {
     index: PartitionIndex(0),
 };
 
-fn process(broker: i32) -> Incarnation {
+fn incarnation(broker: i32) -> Incarnation {
     Incarnation {
         broker: BrokerId(broker),
         boot: 1,
@@ -31,12 +31,12 @@ fn process(broker: i32) -> Incarnation {
 }
 
 /// Whoever rejects the last of these facts; everybody must accept those before.
-fn rejected_by(facts: &[Fact]) -> Vec<&'static str> {
+fn rejected_by(observations: &[Observation]) -> Vec<&'static str> {
     let mut invariants = all();
-    let (last, before) = facts.split_last().unwrap();
-    for fact in before {
+    let (last, before) = observations.split_last().unwrap();
+    for observation in before {
         for invariant in &mut invariants {
-            invariant.observe(fact).unwrap();
+            invariant.observe(observation).unwrap();
         }
     }
     invariants
@@ -103,41 +103,41 @@ fn image(next_offset: i64, second_is_fenced: bool, partition: Partition) -> Arc<
     Arc::new(image)
 }
 
-fn committed(image: &Arc<Image>) -> Fact {
-    Fact::Committed {
+fn committed(image: &Arc<Image>) -> Observation {
+    Observation::Committed {
         controller: ControllerId(1),
         image: Arc::clone(image),
     }
 }
 
-fn led(broker: i32, epoch: i32, log_end: i64) -> Fact {
+fn became_leader(broker: i32, epoch: i32, log_end: i64) -> Observation {
     let (epoch, log_end) = (LeaderEpoch(epoch), Offset(log_end));
-    Fact::LeadershipBegan {
-        by: process(broker),
+    Observation::BecameLeader {
+        by: incarnation(broker),
         partition: PARTITION,
         epoch,
         log_end,
     }
 }
 
-fn watermark(to: i64, in_sync: Option<(usize, usize)>) -> Fact {
-    Fact::WatermarkMoved {
-        by: process(1),
+fn high_watermark(to: i64, isr: Option<(usize, usize)>) -> Observation {
+    Observation::HighWatermarkMoved {
+        by: incarnation(1),
         partition: PARTITION,
         to: Offset(to),
-        in_sync,
+        isr,
     }
 }
 
-fn below(broker: i32, crc: u32) -> Fact {
+fn committed_batch(broker: i32, crc: u32) -> Observation {
     let batch = StoredBatch {
         base: Offset(4),
         last: Offset(6),
         leader_epoch: LeaderEpoch(1),
         crc,
     };
-    Fact::Below {
-        by: process(broker),
+    Observation::CommittedBatches {
+        by: incarnation(broker),
         partition: PARTITION,
         batches: vec![batch],
     }
@@ -146,7 +146,11 @@ fn below(broker: i32, crc: u32) -> Fact {
 #[test]
 fn two_leaders_in_one_epoch_are_rejected() {
     assert_eq!(
-        rejected_by(&[led(1, 3, 0), led(2, 4, 0), led(2, 3, 0)]),
+        rejected_by(&[
+            became_leader(1, 3, 0),
+            became_leader(2, 4, 0),
+            became_leader(2, 3, 0)
+        ]),
         ["one writable leader per epoch"]
     );
 }
@@ -200,8 +204,8 @@ fn a_new_leader_without_a_new_epoch_is_rejected() {
 #[test]
 fn two_images_at_one_offset_are_rejected() {
     let one = committed(&image(10, false, state(|_| {})));
-    let other = Fact::Published {
-        by: process(2),
+    let other = Observation::Published {
+        by: incarnation(2),
         image: image(10, false, state(|it| it.epoch = PartitionEpoch(8))),
     };
     assert_eq!(rejected_by(&[one, other]), ["images equal at equal offsets"]);
@@ -209,8 +213,8 @@ fn two_images_at_one_offset_are_rejected() {
 
 #[test]
 fn a_lower_publication_is_rejected() {
-    let published = |offset| Fact::Published {
-        by: process(1),
+    let published = |offset| Observation::Published {
+        by: incarnation(1),
         image: image(offset, false, state(|_| {})),
     };
     let ends = [10, 11].map(|offset| committed(&image(offset, false, state(|_| {}))));
@@ -224,8 +228,8 @@ fn a_lower_publication_is_rejected() {
 #[test]
 fn an_offset_that_a_lane_has_not_applied_is_rejected() {
     let lanes = vec![MetadataOffset(5), MetadataOffset(4)];
-    let applied = Fact::Applied {
-        by: process(1),
+    let applied = Observation::Applied {
+        by: incarnation(1),
         below: MetadataOffset(5),
         lanes,
     };
@@ -234,13 +238,18 @@ fn an_offset_that_a_lane_has_not_applied_is_rejected() {
 
 #[test]
 fn a_watermark_that_moves_back_is_rejected_unless_the_log_was_cut() {
-    let cut = Fact::Truncated {
-        by: process(1),
+    let cut = Observation::Truncated {
+        by: incarnation(1),
         partition: PARTITION,
         to: Offset(3),
     };
     assert_eq!(
-        rejected_by(&[watermark(5, None), cut, watermark(4, None), watermark(3, None)]),
+        rejected_by(&[
+            high_watermark(5, None),
+            cut,
+            high_watermark(4, None),
+            high_watermark(3, None)
+        ]),
         ["watermarks never back"]
     );
 }
@@ -248,7 +257,7 @@ fn a_watermark_that_moves_back_is_rejected_unless_the_log_was_cut() {
 #[test]
 fn a_watermark_that_moves_below_the_minimum_is_rejected() {
     assert_eq!(
-        rejected_by(&[watermark(5, Some((2, 2))), watermark(6, Some((1, 2)))]),
+        rejected_by(&[high_watermark(5, Some((2, 2))), high_watermark(6, Some((1, 2)))]),
         ["no watermark moves below min.insync.replicas"]
     );
 }
@@ -256,14 +265,18 @@ fn a_watermark_that_moves_below_the_minimum_is_rejected() {
 #[test]
 fn other_bytes_below_the_watermark_are_rejected() {
     assert_eq!(
-        rejected_by(&[below(1, 77), below(2, 77), below(3, 78)]),
+        rejected_by(&[
+            committed_batch(1, 77),
+            committed_batch(2, 77),
+            committed_batch(3, 78)
+        ]),
         ["logs equal below the watermark"]
     );
 }
 
-fn acknowledged(epoch: i32, end: i64) -> Fact {
+fn acknowledged(epoch: i32, end: i64) -> Observation {
     let (epoch, end) = (LeaderEpoch(epoch), Offset(end));
-    Fact::Acknowledged {
+    Observation::Acknowledged {
         partition: PARTITION,
         epoch,
         end,
@@ -273,23 +286,33 @@ fn acknowledged(epoch: i32, end: i64) -> Fact {
 #[test]
 fn a_leader_without_what_was_acknowledged_before_it_is_rejected() {
     assert_eq!(
-        rejected_by(&[acknowledged(1, 8), led(1, 2, 8), led(2, 3, 7)]),
+        rejected_by(&[acknowledged(1, 8), became_leader(1, 2, 8), became_leader(2, 3, 7)]),
         ["leaders hold what was acknowledged"]
     );
 }
 
 #[test]
 fn a_leader_that_was_replaced_before_it_knew_need_not_hold_what_came_later() {
-    let facts = [acknowledged(1, 5), led(1, 3, 5), acknowledged(3, 8), led(2, 2, 6)];
-    assert_eq!(rejected_by(&facts), [""; 0]);
-    let facts = [acknowledged(1, 5), led(1, 3, 5), acknowledged(3, 8), led(2, 2, 4)];
-    assert_eq!(rejected_by(&facts), ["leaders hold what was acknowledged"]);
+    let observations = [
+        acknowledged(1, 5),
+        became_leader(1, 3, 5),
+        acknowledged(3, 8),
+        became_leader(2, 2, 6),
+    ];
+    assert_eq!(rejected_by(&observations), [""; 0]);
+    let observations = [
+        acknowledged(1, 5),
+        became_leader(1, 3, 5),
+        acknowledged(3, 8),
+        became_leader(2, 2, 4),
+    ];
+    assert_eq!(rejected_by(&observations), ["leaders hold what was acknowledged"]);
 }
 
 #[test]
 fn an_answer_that_overtakes_is_rejected() {
-    let answered = Fact::AnsweredOutOfOrder {
-        by: process(1),
+    let answered = Observation::ResponseOutOfOrder {
+        by: incarnation(1),
         number: 3,
         before: 4,
     };
@@ -298,9 +321,9 @@ fn an_answer_that_overtakes_is_rejected() {
 
 #[test]
 fn a_call_for_help_is_rejected() {
-    let alarm = Fact::Alarm {
+    let alarm = Observation::Alarm {
         by: "controller 1".to_owned(),
-        what: "quarantined".to_owned(),
+        message: "quarantined".to_owned(),
     };
     assert_eq!(rejected_by(&[alarm]), ["nobody calls for help"]);
 }
@@ -317,7 +340,7 @@ fn a_partition_that_could_have_a_leader_must_have_one() {
         }),
     );
     let live = BTreeSet::from([BrokerId(2)]);
-    let converged = Fact::Converged {
+    let converged = Observation::Converged {
         live,
         image: Arc::clone(&leaderless),
         replayed: leaderless,
@@ -332,7 +355,7 @@ fn a_partition_that_could_have_a_leader_must_have_one() {
 #[test]
 fn a_replay_that_leads_elsewhere_is_rejected() {
     let (image, replayed) = (image(10, false, state(|_| {})), image(9, false, state(|_| {})));
-    let converged = Fact::Converged {
+    let converged = Observation::Converged {
         live: BTreeSet::new(),
         image,
         replayed,
@@ -342,8 +365,8 @@ fn a_replay_that_leads_elsewhere_is_rejected() {
 
 #[test]
 fn a_request_that_begins_before_its_turn_is_rejected() {
-    let started = Fact::StartedBeforeItsTurn {
-        by: process(1),
+    let started = Observation::StartedOutOfOrder {
+        by: incarnation(1),
         number: 4,
         before: 3,
     };
@@ -352,12 +375,12 @@ fn a_request_that_begins_before_its_turn_is_rejected() {
 
 #[test]
 fn a_follower_that_joins_below_the_watermark_is_rejected() {
-    let joining = |log_end| Fact::Joining {
-        by: process(1),
+    let joining = |log_end| Observation::IsrExpansion {
+        by: incarnation(1),
         partition: PARTITION,
         follower: BrokerId(2),
         log_end: Some(Offset(log_end)),
-        watermark: Offset(8),
+        high_watermark: Offset(8),
         epoch_start: Offset(5),
     };
     assert_eq!(
@@ -368,8 +391,8 @@ fn a_follower_that_joins_below_the_watermark_is_rejected() {
 
 #[test]
 fn an_image_from_the_middle_of_a_batch_is_rejected() {
-    let published = |offset| Fact::Published {
-        by: process(1),
+    let published = |offset| Observation::Published {
+        by: incarnation(1),
         image: image(offset, false, state(|_| {})),
     };
     let batch_end = committed(&image(10, false, state(|_| {})));
@@ -381,7 +404,7 @@ fn an_image_from_the_middle_of_a_batch_is_rejected() {
 
 #[test]
 fn a_controller_that_is_active_before_it_has_applied_the_log_is_rejected() {
-    let activated = |applied| Fact::Activated {
+    let activated = |applied| Observation::Activated {
         controller: ControllerId(2),
         term: Term(4),
         applied: MetadataOffset(applied),
@@ -395,19 +418,19 @@ fn a_controller_that_is_active_before_it_has_applied_the_log_is_rejected() {
 
 #[test]
 fn a_grant_of_what_was_never_committed_is_rejected() {
-    let granted = |what| Fact::Granted {
+    let granted = |kind| Observation::Granted {
         controller: ControllerId(1),
-        what,
+        grant: kind,
         image: image(10, false, state(|_| {})),
     };
-    let refused = |what| rejected_by(&[granted(what)]);
+    let refused = |kind| rejected_by(&[granted(kind)]);
     assert_eq!(refused(Grant::Registration(BrokerEpoch(0))), [""; 0]);
     assert_eq!(refused(Grant::Topic(TOPIC)), [""; 0]);
-    assert_eq!(refused(Grant::InSync(PARTITION, PartitionEpoch(7))), [""; 0]);
+    assert_eq!(refused(Grant::Isr(PARTITION, PartitionEpoch(7))), [""; 0]);
     let name = ["what is granted is committed"];
     assert_eq!(refused(Grant::Registration(BrokerEpoch(9))), name);
     assert_eq!(refused(Grant::Topic(TopicId(Uuid(501)))), name);
-    assert_eq!(refused(Grant::InSync(PARTITION, PartitionEpoch(8))), name);
+    assert_eq!(refused(Grant::Isr(PARTITION, PartitionEpoch(8))), name);
 }
 
 #[test]
@@ -420,8 +443,8 @@ fn an_eligible_process_that_lost_what_was_acknowledged_is_rejected() {
             it.elr = vec![BrokerId(2)];
         }),
     ));
-    let opened = |log_end| Fact::Opened {
-        by: process(2),
+    let opened = |log_end| Observation::Opened {
+        by: incarnation(2),
         registered: IncarnationId(Uuid(1000)),
         partition: PARTITION,
         log_end: Offset(log_end),
@@ -432,36 +455,36 @@ fn an_eligible_process_that_lost_what_was_acknowledged_is_rejected() {
     );
 }
 
-fn offset_of() -> OffsetKey {
+fn offset_key() -> OffsetKey {
     OffsetKey {
         group: "g".to_owned(),
         partition: PARTITION,
     }
 }
 
-fn offset_appended(commit: &str, at: i64) -> Fact {
-    Fact::OffsetAppended {
-        by: process(1),
+fn offset_appended(commit: &str, at: i64) -> Observation {
+    Observation::OffsetAppended {
+        by: incarnation(1),
         at: Offset(at),
-        of: offset_of(),
+        key: offset_key(),
         commit: commit.to_owned(),
     }
 }
 
-fn offset_acknowledged(commit: &str, epoch: i32) -> Fact {
-    Fact::OffsetAcknowledged {
-        by: process(1),
+fn offset_acknowledged(commit: &str, epoch: i32) -> Observation {
+    Observation::OffsetAcknowledged {
+        by: incarnation(1),
         epoch: LeaderEpoch(epoch),
-        of: offset_of(),
+        key: offset_key(),
         commit: commit.to_owned(),
     }
 }
 
-fn offset_told(commit: Option<&str>, epoch: i32) -> Fact {
-    Fact::OffsetTold {
-        by: process(2),
+fn offset_fetched(commit: Option<&str>, epoch: i32) -> Observation {
+    Observation::OffsetFetched {
+        by: incarnation(2),
         epoch: LeaderEpoch(epoch),
-        of: offset_of(),
+        key: offset_key(),
         commit: commit.map(ToOwned::to_owned),
     }
 }
@@ -470,76 +493,79 @@ fn offset_told(commit: Option<&str>, epoch: i32) -> Fact {
 fn a_committed_offset_that_goes_back_after_a_failover_is_rejected() {
     let [a, b] = [offset_appended("a", 4), offset_appended("b", 9)];
     let name = ["committed offsets never back"];
-    let told = |commit, epoch| {
+    let response = |commit, epoch| {
         rejected_by(&[
             a.clone(),
             b.clone(),
             offset_acknowledged("a", 1),
             offset_acknowledged("b", 2),
-            offset_told(Some("b"), 2),
-            offset_told(commit, epoch),
+            offset_fetched(Some("b"), 2),
+            offset_fetched(commit, epoch),
         ])
     };
-    assert_eq!(told(Some("b"), 3), [""; 0]);
-    assert_eq!(told(Some("a"), 3), name, "an older one");
-    assert_eq!(told(None, 3), name, "none");
+    assert_eq!(response(Some("b"), 3), [""; 0]);
+    assert_eq!(response(Some("a"), 3), name, "an older one");
+    assert_eq!(response(None, 3), name, "none");
     assert_eq!(
-        told(Some("a"), 1),
+        response(Some("a"), 1),
         [""; 0],
         "a former coordinator does not know better"
     );
-    assert_eq!(told(None, 1), name, "but what it acknowledged itself");
-    assert_eq!(told(Some("c"), 3), name, "a commit that is in no log");
+    assert_eq!(response(None, 1), name, "but what it acknowledged itself");
+    assert_eq!(response(Some("c"), 3), name, "a commit that is in no log");
 }
 
 #[test]
 fn a_committed_offset_that_was_told_counts_and_goes_with_its_topic() {
-    let facts = [
+    let observations = [
         offset_appended("a", 4),
-        offset_told(Some("a"), 1),
-        offset_told(None, 2),
+        offset_fetched(Some("a"), 1),
+        offset_fetched(None, 2),
     ];
-    assert_eq!(rejected_by(&facts), ["committed offsets never back"]);
+    assert_eq!(rejected_by(&observations), ["committed offsets never back"]);
     let without = |next_offset| {
         let mut image = image(next_offset, false, state(|_| {})).as_ref().clone();
         image.topics.remove(&TOPIC);
         Arc::new(image)
     };
-    let facts = [
+    let observations = [
         committed(&image(10, false, state(|_| {}))),
         offset_appended("a", 4),
-        offset_told(Some("a"), 1),
+        offset_fetched(Some("a"), 1),
         committed(&without(11)),
-        offset_told(None, 2),
+        offset_fetched(None, 2),
     ];
-    assert_eq!(rejected_by(&facts), [""; 0]);
+    assert_eq!(rejected_by(&observations), [""; 0]);
 }
 
 #[test]
 fn damage_that_comes_to_another_disk_is_rejected() {
-    let damaged = |broker| Fact::Damaged {
-        by: process(broker),
+    let damaged = |broker| Observation::CorruptBatch {
+        by: incarnation(broker),
         partition: PARTITION,
         at: Offset(4),
     };
     let (first, second) = (BrokerId(1), BrokerId(2));
-    let rotted = Fact::Rotted { broker: first };
+    let corrupted = Observation::BitRot { broker: first };
     let name = ["damage stays on its disk"];
-    assert_eq!(rejected_by(&[rotted.clone(), damaged(1), damaged(2)]), name);
-    let replaced = |broker| Fact::DiskReplaced { broker };
-    assert_eq!(rejected_by(&[rotted.clone(), replaced(first), damaged(1)]), name);
-    assert_eq!(rejected_by(&[rotted, replaced(second), damaged(1)]), [""; 0]);
+    assert_eq!(rejected_by(&[corrupted.clone(), damaged(1), damaged(2)]), name);
+    let replaced = |broker| Observation::DiskReplaced { broker };
+    assert_eq!(
+        rejected_by(&[corrupted.clone(), replaced(first), damaged(1)]),
+        name
+    );
+    assert_eq!(rejected_by(&[corrupted, replaced(second), damaged(1)]), [""; 0]);
 }
 
 #[test]
 fn a_hole_below_the_watermark_is_rejected() {
-    let hole = Fact::Unreadable {
-        by: process(1),
+    let hole = Observation::Unreadable {
+        by: incarnation(1),
         partition: PARTITION,
         at: Offset(4),
     };
     assert_eq!(
-        rejected_by(&[watermark(3, None), hole]),
+        rejected_by(&[high_watermark(3, None), hole]),
         ["what is committed can be read"]
     );
 }
@@ -547,9 +573,9 @@ fn a_hole_below_the_watermark_is_rejected() {
 #[test]
 fn a_replica_in_a_failed_directory_that_is_in_sync_is_rejected() {
     let (works, failed) = (DirectoryId(Uuid(600)), DirectoryId(Uuid(601)));
-    let in_sync = |there, members: &[i32], leader: Option<i32>| {
+    let isr = |remaining, members: &[i32], leader: Option<i32>| {
         let partition = state(|state| {
-            state.directories = vec![there, works];
+            state.directories = vec![remaining, works];
             state.isr = members.iter().copied().map(BrokerId).collect();
             state.leader = leader.map(BrokerId);
         });
@@ -562,20 +588,20 @@ fn a_replica_in_a_failed_directory_that_is_in_sync_is_rejected() {
         rejected_by(&[committed(&Arc::new(image))])
     };
     let name = ["replicas in failed directories in no in-sync set"];
-    assert_eq!(in_sync(works, &[1, 2], Some(1)), [""; 0]);
-    assert_eq!(in_sync(failed, &[1, 2], Some(2)), name);
-    assert_eq!(in_sync(failed, &[2], Some(2)), [""; 0]);
-    assert_eq!(in_sync(failed, &[1], None), [""; 0], "nobody can take its place");
-    assert_eq!(in_sync(failed, &[1], Some(1)), name);
+    assert_eq!(isr(works, &[1, 2], Some(1)), [""; 0]);
+    assert_eq!(isr(failed, &[1, 2], Some(2)), name);
+    assert_eq!(isr(failed, &[2], Some(2)), [""; 0]);
+    assert_eq!(isr(failed, &[1], None), [""; 0], "nobody can take its place");
+    assert_eq!(isr(failed, &[1], Some(1)), name);
 }
 
 #[test]
 fn a_producer_whose_oldest_open_batch_is_out_of_order_is_rejected() {
     let refused = |open_before| {
-        rejected_by(&[Fact::SequenceRefused {
+        rejected_by(&[Observation::SequenceRefused {
             client: 1,
             partition: PARTITION,
-            open_before,
+            in_flight_before: open_before,
         }])
     };
     assert_eq!(refused(0), ["producers go on where they were"]);
@@ -588,15 +614,15 @@ fn a_producer_whose_oldest_open_batch_is_out_of_order_is_rejected() {
 
 #[test]
 fn a_directory_that_is_given_up_for_want_of_room_is_rejected() {
-    let (by, why) = (process(1), "no space left".to_owned());
-    let given_up = Fact::DirectoryGivenUp { by, why };
-    let failed = |broker| Fact::DiskFailed {
+    let (by, reason) = (incarnation(1), "no space left".to_owned());
+    let fenced = Observation::LogDirOffline { by, reason };
+    let failed = |broker| Observation::DiskFailed {
         broker: BrokerId(broker),
     };
     let name = ["a full disk is not given up"];
-    assert_eq!(rejected_by(std::slice::from_ref(&given_up)), name);
-    assert_eq!(rejected_by(&[failed(2), given_up.clone()]), name);
-    assert_eq!(rejected_by(&[failed(1), given_up]), [""; 0]);
+    assert_eq!(rejected_by(std::slice::from_ref(&fenced)), name);
+    assert_eq!(rejected_by(&[failed(2), fenced.clone()]), name);
+    assert_eq!(rejected_by(&[failed(1), fenced]), [""; 0]);
 }
 
 /// Batches of one record each: offset, key, and value unless it is a tombstone.
@@ -604,7 +630,7 @@ fn keyed(records: &[(i64, u8, Option<u64>)]) -> Vec<KeyedBatch> {
     let batch = |&(offset, key, value): &(i64, u8, Option<u64>)| KeyedBatch {
         producer: None,
         last: Offset(offset),
-        has_horizon: false,
+        has_delete_horizon: false,
         records: vec![KeyedRecord {
             offset: Offset(offset),
             key: vec![key],
@@ -616,16 +642,16 @@ fn keyed(records: &[(i64, u8, Option<u64>)]) -> Vec<KeyedBatch> {
 
 #[test]
 fn a_compacted_log_that_says_something_else_than_was_written_is_rejected() {
-    let (by, partition) = (process(1), PARTITION);
+    let (by, partition) = (incarnation(1), PARTITION);
     let (old, new) = ((0, b'a', Some(1)), (2, b'a', Some(3)));
     let (deleted, tombstone) = ((1, b'b', Some(2)), (3, b'b', None));
     let mut batches = keyed(&[old, deleted, new, tombstone]);
-    let written = Fact::Keyed {
+    let written = Observation::CommittedKeyed {
         by,
         partition,
         batches: batches.clone(),
     };
-    let kept = |batches| Fact::Kept {
+    let kept = |batches| Observation::CompactedLog {
         by,
         partition,
         committed: Some(Offset(4)),
@@ -640,13 +666,13 @@ fn a_compacted_log_that_says_something_else_than_was_written_is_rejected() {
     assert_eq!(at_once(&[(1, b'a', Some(3)), tombstone]), name, "another offset");
     assert_eq!(at_once(&[new]), name, "a tombstone went at its first cleaning");
 
-    batches[3].has_horizon = true;
+    batches[3].has_delete_horizon = true;
     let later = |records: &[_]| rejected_by(&[written.clone(), kept(batches.clone()), kept(keyed(records))]);
     assert_eq!(later(&[new]), [""; 0]);
     assert_eq!(later(&[deleted, new]), name, "a deleted key is back");
 
     batches[0].producer = Some(7);
-    let written = Fact::Keyed {
+    let written = Observation::CommittedKeyed {
         by,
         partition,
         batches,
@@ -663,31 +689,31 @@ const FIRST: TransactionName = TransactionName {
     number: 1,
 };
 
-fn commit_asked() -> Fact {
+fn commit_requested() -> Observation {
     let parts = vec![
         TransactionPart::Record(0),
         TransactionPart::Record(1),
         TransactionPart::Offset,
     ];
-    Fact::CommitAsked { name: FIRST, parts }
+    Observation::CommitRequested { name: FIRST, parts }
 }
 
-fn record_read(partition: i32) -> Fact {
+fn record_read(partition: i32) -> Observation {
     let (reader, name) = (400, FIRST);
-    Fact::RecordRead {
+    Observation::RecordRead {
         reader,
         name,
         partition,
     }
 }
 
-fn offset_read(name: Option<TransactionName>) -> Fact {
+fn offset_read(name: Option<TransactionName>) -> Observation {
     let (reader, writer) = (400, 300);
-    Fact::OffsetRead { reader, writer, name }
+    Observation::OffsetRead { reader, writer, name }
 }
 
-fn ended(decision: TxnResult) -> Fact {
-    Fact::TransactionEnded {
+fn ended(decision: TxnResult) -> Observation {
+    Observation::TransactionEnded {
         name: FIRST,
         decision,
     }
@@ -696,7 +722,7 @@ fn ended(decision: TxnResult) -> Fact {
 #[test]
 fn a_read_of_what_nobody_has_committed_is_rejected() {
     let name = ["no aborted read"];
-    assert_eq!(rejected_by(&[commit_asked(), record_read(0)]), [""; 0]);
+    assert_eq!(rejected_by(&[commit_requested(), record_read(0)]), [""; 0]);
     assert_eq!(rejected_by(&[record_read(0)]), name, "it is open");
     assert_eq!(rejected_by(&[ended(TxnResult::Abort), record_read(0)]), name);
     assert_eq!(
@@ -708,27 +734,38 @@ fn a_read_of_what_nobody_has_committed_is_rejected() {
 #[test]
 fn a_transaction_that_counts_in_part_is_rejected() {
     let name = ["atomic across partitions"];
-    let in_the_end = |seen: &[Fact]| {
-        rejected_by(&[&[commit_asked()], seen, &[Fact::ReadToTheEnd { reader: 400 }]].concat())
+    let final_state = |seen: &[Observation]| {
+        rejected_by(
+            &[
+                &[commit_requested()],
+                seen,
+                &[Observation::ReadToEnd { reader: 400 }],
+            ]
+            .concat(),
+        )
     };
-    assert_eq!(in_the_end(&[]), [""; 0], "its outcome was never told");
+    assert_eq!(final_state(&[]), [""; 0], "its outcome was never told");
     assert_eq!(
-        in_the_end(&[record_read(0), record_read(1), offset_read(Some(FIRST))]),
+        final_state(&[record_read(0), record_read(1), offset_read(Some(FIRST))]),
         [""; 0]
     );
-    assert_eq!(in_the_end(&[ended(TxnResult::Commit)]), name, "all of it is lost");
     assert_eq!(
-        in_the_end(&[record_read(0), offset_read(Some(FIRST))]),
+        final_state(&[ended(TxnResult::Commit)]),
+        name,
+        "all of it is lost"
+    );
+    assert_eq!(
+        final_state(&[record_read(0), offset_read(Some(FIRST))]),
         name,
         "a partition lacks it"
     );
     assert_eq!(
-        in_the_end(&[record_read(0), record_read(1), offset_read(None)]),
+        final_state(&[record_read(0), record_read(1), offset_read(None)]),
         name,
         "its offset is lost"
     );
     assert_eq!(
-        rejected_by(&[commit_asked(), record_read(0), record_read(0)]),
+        rejected_by(&[commit_requested(), record_read(0), record_read(0)]),
         name,
         "it is doubled"
     );

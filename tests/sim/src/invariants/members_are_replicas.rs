@@ -1,13 +1,13 @@
 //! The leader is in sync, and whoever is in sync holds a replica.
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at each committed image by itself.
 #[derive(Default)]
-pub struct MembersAreReplicas;
+pub struct IsrWithinReplicas;
 
-impl Invariant for MembersAreReplicas {
+impl Invariant for IsrWithinReplicas {
     fn name(&self) -> &'static str {
         "leader and in-sync set within the replicas"
     }
@@ -16,8 +16,8 @@ impl Invariant for MembersAreReplicas {
         "R3.14, R3.17"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let Fact::Committed { image, .. } = fact else {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::Committed { image, .. } = observation else {
             return Ok(());
         };
         for topic in image.topics.values() {

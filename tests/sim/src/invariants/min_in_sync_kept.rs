@@ -1,13 +1,13 @@
 //! A leader's watermark never moves while its in-sync set is below the effective minimum.
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at each move by itself.
 #[derive(Default)]
-pub struct MinInSyncKept;
+pub struct MinIsrEnforced;
 
-impl Invariant for MinInSyncKept {
+impl Invariant for MinIsrEnforced {
     fn name(&self) -> &'static str {
         "no watermark moves below min.insync.replicas"
     }
@@ -16,15 +16,15 @@ impl Invariant for MinInSyncKept {
         "F-35"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match fact {
-            Fact::WatermarkMoved {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::HighWatermarkMoved {
                 by,
                 partition,
                 to,
-                in_sync: Some((held, required)),
-            } if held < required => Err(format!(
-                "{by:?} {partition}: to {to} with {held} of {required} in sync"
+                isr: Some((existing, required)),
+            } if existing < required => Err(format!(
+                "{by:?} {partition}: to {to} with {existing} of {required} in sync"
             )),
             _ => Ok(()),
         }

@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 
 use super::Invariant;
-use crate::fact::{Fact, TransactionName};
+use crate::fact::{Observation, TransactionName};
 
 /// The transactions that may be committed.
 #[derive(Default)]
 pub struct NoAbortedRead {
-    asked: BTreeSet<TransactionName>,
+    commit_requested: BTreeSet<TransactionName>,
 }
 
 impl Invariant for NoAbortedRead {
@@ -21,24 +21,24 @@ impl Invariant for NoAbortedRead {
         "F-7, F-8, G-49"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let (reader, name, what) = match fact {
-            Fact::CommitAsked { name, .. } => {
-                self.asked.insert(*name);
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let (reader, name, kind) = match observation {
+            Observation::CommitRequested { name, .. } => {
+                self.commit_requested.insert(*name);
                 return Ok(());
             }
-            Fact::RecordRead { reader, name, .. } => (reader, name, "a record"),
-            Fact::OffsetRead {
+            Observation::RecordRead { reader, name, .. } => (reader, name, "a record"),
+            Observation::OffsetRead {
                 reader,
                 name: Some(name),
                 ..
             } => (reader, name, "the offset"),
             _ => return Ok(()),
         };
-        match self.asked.contains(name) {
+        match self.commit_requested.contains(name) {
             true => Ok(()),
             false => Err(format!(
-                "client {reader} has read {what} of transaction {name}, which nobody has committed"
+                "client {reader} has read {kind} of transaction {name}, which nobody has committed"
             )),
         }
     }

@@ -1,7 +1,7 @@
 //! No process calls for help: no contradiction in replay, no foreign lineage, no damage where none was done.
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at each call by itself.
 #[derive(Default)]
@@ -16,9 +16,9 @@ impl Invariant for NoAlarm {
         "R0.9"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match fact {
-            Fact::Alarm { by, what } => Err(format!("{by}: {what}")),
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::Alarm { by, message: kind } => Err(format!("{by}: {kind}")),
             _ => Ok(()),
         }
     }

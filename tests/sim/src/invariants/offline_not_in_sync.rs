@@ -4,13 +4,13 @@
 use ids::BrokerId;
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at each committed image by itself.
 #[derive(Default)]
-pub struct OfflineNotInSync;
+pub struct OfflineNotInIsr;
 
-impl Invariant for OfflineNotInSync {
+impl Invariant for OfflineNotInIsr {
     fn name(&self) -> &'static str {
         "replicas in failed directories in no in-sync set"
     }
@@ -19,8 +19,8 @@ impl Invariant for OfflineNotInSync {
         "R1.29, R3.82"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let Fact::Committed { image, .. } = fact else {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::Committed { image, .. } = observation else {
             return Ok(());
         };
         let keeps_last = image.feature_level("eligible.leader.replicas.version") == 0;

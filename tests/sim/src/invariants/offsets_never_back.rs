@@ -11,48 +11,53 @@ use ids::{LeaderEpoch, Offset, TopicId};
 use metadata::image::Image;
 
 use super::Invariant;
-use crate::fact::{Fact, OffsetKey};
+use crate::fact::{Observation, OffsetKey};
 
 /// Where each commit stands in its log, and the newest that is known to count under each leadership.
 #[derive(Default)]
-pub struct OffsetsNeverBack {
-    places: BTreeMap<String, Offset>,
+pub struct OffsetsMonotonic {
+    offsets: BTreeMap<String, Offset>,
     known: BTreeMap<(OffsetKey, LeaderEpoch), (Offset, String)>,
     newest: Arc<Image>,
     /// Nobody remembers anything of topics that are no more.
-    gone: BTreeSet<TopicId>,
+    deleted_topics: BTreeSet<TopicId>,
 }
 
-impl OffsetsNeverBack {
-    fn is_known(&mut self, of: &OffsetKey, epoch: LeaderEpoch, commit: &str) -> Result<Offset, String> {
-        let Some(place) = self.places.get(commit) else {
-            return Err(format!("{of:?}: commit {commit} counts and was never appended"));
+impl OffsetsMonotonic {
+    fn record_known(&mut self, key: &OffsetKey, epoch: LeaderEpoch, commit: &str) -> Result<Offset, String> {
+        let Some(offset) = self.offsets.get(commit) else {
+            return Err(format!("{key:?}: commit {commit} counts and was never appended"));
         };
-        let known = self.known.entry((of.clone(), epoch)).or_default();
-        if known.0 <= *place {
-            *known = (*place, commit.to_owned());
+        let known = self.known.entry((key.clone(), epoch)).or_default();
+        if known.0 <= *offset {
+            *known = (*offset, commit.to_owned());
         }
-        Ok(*place)
+        Ok(*offset)
     }
 
-    fn told(&mut self, of: &OffsetKey, epoch: LeaderEpoch, commit: Option<&str>) -> Result<(), String> {
-        let from = (of.clone(), LeaderEpoch(i32::MIN));
-        let earlier = self.known.range(from..=(of.clone(), epoch));
+    fn check_fetched(
+        &mut self,
+        key: &OffsetKey,
+        epoch: LeaderEpoch,
+        commit: Option<&str>,
+    ) -> Result<(), String> {
+        let from = (key.clone(), LeaderEpoch(i32::MIN));
+        let earlier = self.known.range(from..=(key.clone(), epoch));
         let newest = earlier.map(|(_, known)| known.clone()).max();
-        let place = match commit {
-            Some(commit) => Some(self.is_known(of, epoch, commit)?),
+        let offset = match commit {
+            Some(commit) => Some(self.record_known(key, epoch, commit)?),
             None => None,
         };
         match newest {
-            Some((at, before)) if place < Some(at) => Err(format!(
-                "{of:?}: commit {commit:?} at {place:?} is told in epoch {epoch}, after {before} at {at}"
+            Some((at, before)) if offset < Some(at) => Err(format!(
+                "{key:?}: commit {commit:?} at {offset:?} is told in epoch {epoch}, after {before} at {at}"
             )),
             _ => Ok(()),
         }
     }
 }
 
-impl Invariant for OffsetsNeverBack {
+impl Invariant for OffsetsMonotonic {
     fn name(&self) -> &'static str {
         "committed offsets never back"
     }
@@ -61,25 +66,26 @@ impl Invariant for OffsetsNeverBack {
         "disks.md, what an acknowledgement promises, G-2, BC-005"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match fact {
-            Fact::OffsetAppended { at, commit, .. } => {
-                self.places.insert(commit.clone(), *at);
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::OffsetAppended { at, commit, .. } => {
+                self.offsets.insert(commit.clone(), *at);
             }
-            Fact::OffsetAcknowledged {
-                epoch, of, commit, ..
-            } if !self.gone.contains(&of.partition.topic) => {
-                self.is_known(of, *epoch, commit)?;
+            Observation::OffsetAcknowledged {
+                epoch, key, commit, ..
+            } if !self.deleted_topics.contains(&key.partition.topic) => {
+                self.record_known(key, *epoch, commit)?;
             }
-            Fact::OffsetTold {
-                epoch, of, commit, ..
-            } if !self.gone.contains(&of.partition.topic) => {
-                self.told(of, *epoch, commit.as_deref())?;
+            Observation::OffsetFetched {
+                epoch, key, commit, ..
+            } if !self.deleted_topics.contains(&key.partition.topic) => {
+                self.check_fetched(key, *epoch, commit.as_deref())?;
             }
-            Fact::Committed { image, .. } if self.newest.next_offset < image.next_offset => {
+            Observation::Committed { image, .. } if self.newest.next_offset < image.next_offset => {
                 let before = std::mem::replace(&mut self.newest, Arc::clone(image));
-                let is_gone = |topic: &&TopicId| !image.topics.contains_key(*topic);
-                self.gone.extend(before.topics.keys().filter(is_gone));
+                let is_deleted = |topic: &&TopicId| !image.topics.contains_key(*topic);
+                self.deleted_topics
+                    .extend(before.topics.keys().filter(is_deleted));
             }
             _ => {}
         }

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use ids::{BrokerId, LeaderEpoch, PartitionId};
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Who wrote in which epoch.
 #[derive(Default)]
-pub struct OneLeaderAnEpoch(BTreeMap<(PartitionId, LeaderEpoch), BrokerId>);
+pub struct OneLeaderPerEpoch(BTreeMap<(PartitionId, LeaderEpoch), BrokerId>);
 
-impl Invariant for OneLeaderAnEpoch {
+impl Invariant for OneLeaderPerEpoch {
     fn name(&self) -> &'static str {
         "one writable leader per epoch"
     }
@@ -20,22 +20,22 @@ impl Invariant for OneLeaderAnEpoch {
         "R3.2, F-37"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let (by, partition, epoch) = match fact {
-            Fact::LeadershipBegan {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let (by, partition, epoch) = match observation {
+            Observation::BecameLeader {
                 by, partition, epoch, ..
             }
-            | Fact::Appended {
+            | Observation::Appended {
                 by, partition, epoch, ..
             } => (by, partition, epoch),
             _ => return Ok(()),
         };
-        let held = *self.0.entry((*partition, *epoch)).or_insert(by.broker);
-        if held == by.broker {
+        let existing = *self.0.entry((*partition, *epoch)).or_insert(by.broker);
+        if existing == by.broker {
             return Ok(());
         }
         Err(format!(
-            "{partition} epoch {epoch}: broker {held} led, and so does broker {}",
+            "{partition} epoch {epoch}: broker {existing} led, and so does broker {}",
             by.broker
         ))
     }

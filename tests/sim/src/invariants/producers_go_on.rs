@@ -2,13 +2,13 @@
 //! told OUT_OF_ORDER_SEQUENCE_NUMBER, for everything before it was acknowledged.
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at each refusal by itself.
 #[derive(Default)]
-pub struct ProducersGoOn;
+pub struct NoSequenceGap;
 
-impl Invariant for ProducersGoOn {
+impl Invariant for NoSequenceGap {
     fn name(&self) -> &'static str {
         "producers go on where they were"
     }
@@ -17,12 +17,12 @@ impl Invariant for ProducersGoOn {
         "T-1, T-2, T-10"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match fact {
-            Fact::SequenceRefused {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::SequenceRefused {
                 client,
                 partition,
-                open_before: 0,
+                in_flight_before: 0,
             } => Err(format!(
                 "client {client} has everything acknowledged before a batch for {partition}, which is out of order"
             )),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ids::MetadataOffset;
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Where batches end.
 #[derive(Default)]
@@ -20,13 +20,13 @@ impl Invariant for PublishedBetweenBatches {
         "R5.50"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match fact {
-            Fact::Committed { image, .. } => {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::Committed { image, .. } => {
                 self.0.insert(image.next_offset);
                 Ok(())
             }
-            Fact::Published { by, image } if !self.0.contains(&image.next_offset) => Err(format!(
+            Observation::Published { by, image } if !self.0.contains(&image.next_offset) => Err(format!(
                 "{by:?} published {}, where no batch ends",
                 image.next_offset
             )),

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use ids::MetadataOffset;
 
 use super::Invariant;
-use crate::fact::{Fact, Incarnation};
+use crate::fact::{Incarnation, Observation};
 
 /// What each process published last.
 #[derive(Default)]
-pub struct PublishedNeverLower(BTreeMap<Incarnation, MetadataOffset>);
+pub struct PublishedMonotonic(BTreeMap<Incarnation, MetadataOffset>);
 
-impl Invariant for PublishedNeverLower {
+impl Invariant for PublishedMonotonic {
     fn name(&self) -> &'static str {
         "a broker never publishes a lower offset"
     }
@@ -20,8 +20,8 @@ impl Invariant for PublishedNeverLower {
         "R5.51"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let Fact::Published { by, image } = fact else {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::Published { by, image } = observation else {
             return Ok(());
         };
         match self.0.insert(*by, image.next_offset) {

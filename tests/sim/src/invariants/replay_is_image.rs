@@ -4,7 +4,7 @@ use metadata::dump::snapshot_records;
 use metadata::image::Image;
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Looks at the state at the end.
 #[derive(Default)]
@@ -19,8 +19,8 @@ impl Invariant for ReplayIsImage {
         "R5.50"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        let Fact::Converged { image, replayed, .. } = fact else {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::Converged { image, replayed, .. } = observation else {
             return Ok(());
         };
         if image != replayed {

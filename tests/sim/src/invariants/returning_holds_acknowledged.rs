@@ -7,16 +7,16 @@ use ids::{Offset, PartitionId};
 use metadata::image::Image;
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// The end of what was acknowledged, and who may lead by the newest image.
 #[derive(Default)]
-pub struct ReturningHoldsAcknowledged {
+pub struct RestartedHasAcknowledged {
     acknowledged: BTreeMap<PartitionId, Offset>,
     newest: Arc<Image>,
 }
 
-impl Invariant for ReturningHoldsAcknowledged {
+impl Invariant for RestartedHasAcknowledged {
     fn name(&self) -> &'static str {
         "who comes back eligible holds what was acknowledged"
     }
@@ -25,33 +25,34 @@ impl Invariant for ReturningHoldsAcknowledged {
         "R1.6, R3.30"
     }
 
-    fn is_given_up_uncleanly(&self) -> bool {
+    fn is_void_after_unclean_election(&self) -> bool {
         true
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match fact {
-            Fact::Acknowledged { partition, end, .. } => {
-                let held = self.acknowledged.entry(*partition).or_default();
-                *held = (*held).max(*end);
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::Acknowledged { partition, end, .. } => {
+                let existing = self.acknowledged.entry(*partition).or_default();
+                *existing = (*existing).max(*end);
             }
-            Fact::Committed { image, .. } if self.newest.next_offset < image.next_offset => {
+            Observation::Committed { image, .. } if self.newest.next_offset < image.next_offset => {
                 self.newest = Arc::clone(image);
             }
-            Fact::Opened {
+            Observation::Opened {
                 by,
                 registered,
                 partition,
                 log_end,
             } => {
-                let held = self.newest.brokers.get(&by.broker);
-                let is_it = held.is_some_and(|held| held.incarnation == *registered);
+                let existing = self.newest.brokers.get(&by.broker);
+                let is_same_incarnation =
+                    existing.is_some_and(|existing| existing.incarnation == *registered);
                 let may_lead = self
                     .newest
                     .partition(*partition)
                     .is_some_and(|state| state.isr.contains(&by.broker) || state.elr.contains(&by.broker));
                 if let Some(end) = self.acknowledged.get(partition)
-                    && is_it
+                    && is_same_incarnation
                     && may_lead
                     && log_end < end
                 {

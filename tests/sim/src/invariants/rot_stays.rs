@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use ids::BrokerId;
 
 use super::Invariant;
-use crate::fact::Fact;
+use crate::fact::Observation;
 
 /// Brokers whose disk has damaged something.
 #[derive(Default)]
-pub struct RotStays(BTreeSet<BrokerId>);
+pub struct CorruptionNotReplicated(BTreeSet<BrokerId>);
 
-impl Invariant for RotStays {
+impl Invariant for CorruptionNotReplicated {
     fn name(&self) -> &'static str {
         "damage stays on its disk"
     }
@@ -20,15 +20,15 @@ impl Invariant for RotStays {
         "R-37, F-26"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match fact {
-            Fact::Rotted { broker } => {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::BitRot { broker } => {
                 self.0.insert(*broker);
             }
-            Fact::DiskReplaced { broker } => {
+            Observation::DiskReplaced { broker } => {
                 self.0.remove(broker);
             }
-            Fact::Damaged { by, partition, at } if !self.0.contains(&by.broker) => {
+            Observation::CorruptBatch { by, partition, at } if !self.0.contains(&by.broker) => {
                 return Err(format!(
                     "{by:?} {partition}: the batch at {at} is damaged, and the disk is well"
                 ));

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use ids::{Offset, PartitionId};
 
 use super::Invariant;
-use crate::fact::{Fact, Incarnation};
+use crate::fact::{Incarnation, Observation};
 
 /// The watermark of each replica of each process.
 #[derive(Default)]
-pub struct WatermarkNeverBack(BTreeMap<(Incarnation, PartitionId), Offset>);
+pub struct HighWatermarkMonotonic(BTreeMap<(Incarnation, PartitionId), Offset>);
 
-impl Invariant for WatermarkNeverBack {
+impl Invariant for HighWatermarkMonotonic {
     fn name(&self) -> &'static str {
         "watermarks never back"
     }
@@ -20,23 +20,23 @@ impl Invariant for WatermarkNeverBack {
         "F-34, F-25"
     }
 
-    fn observe(&mut self, fact: &Fact) -> Result<(), String> {
-        match fact {
-            Fact::WatermarkMoved {
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::HighWatermarkMoved {
                 by, partition, to, ..
             } => match self.0.insert((*by, *partition), *to) {
                 Some(before) if *to < before => Err(format!("{by:?} {partition}: from {before} to {to}")),
                 _ => Ok(()),
             },
-            Fact::Truncated { by, partition, to }
-            | Fact::Opened {
+            Observation::Truncated { by, partition, to }
+            | Observation::Opened {
                 by,
                 partition,
                 log_end: to,
                 ..
             } => {
-                if let Some(held) = self.0.get_mut(&(*by, *partition)) {
-                    *held = (*held).min(*to);
+                if let Some(existing) = self.0.get_mut(&(*by, *partition)) {
+                    *existing = (*existing).min(*to);
                 }
                 Ok(())
             }

@@ -7,7 +7,7 @@ use super::history::{History, Outcome, Partition, Read, Reader};
 
 /// Which promise was broken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Class {
+pub enum AnomalyClass {
     /// An acknowledged record is not there any more.
     Lost,
     /// A record stands at two offsets though its producer is idempotent.
@@ -46,11 +46,11 @@ pub enum Class {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anomaly {
     /// Which promise.
-    pub class: Class,
+    pub class: AnomalyClass,
     /// How often it was broken.
     pub count: usize,
     /// The breach with the lowest partition and offset, in words.
-    pub witness: String,
+    pub example: String,
 }
 
 /// What the oracle says about a history.
@@ -61,19 +61,19 @@ pub struct Verdict {
     /// Sends of which nobody knows the end.
     pub unknown: usize,
     /// Records in the final log.
-    pub in_the_log: usize,
+    pub in_log: usize,
     /// What was broken, one entry a class.
     pub anomalies: Vec<Anomaly>,
 }
 
 impl Verdict {
     /// Whether every promise was kept.
-    pub fn holds(&self) -> bool {
+    pub fn is_valid(&self) -> bool {
         self.anomalies.is_empty()
     }
 
     /// The classes that were found, sorted.
-    pub fn classes(&self) -> Vec<Class> {
+    pub fn classes(&self) -> Vec<AnomalyClass> {
         self.anomalies.iter().map(|anomaly| anomaly.class).collect()
     }
 }
@@ -83,20 +83,20 @@ impl fmt::Display for Verdict {
         let Verdict {
             acknowledged,
             unknown,
-            in_the_log,
+            in_log,
             anomalies,
         } = self;
         write!(
             f,
-            "{acknowledged} acknowledged, {unknown} unknown, {in_the_log} in the log"
+            "{acknowledged} acknowledged, {unknown} unknown, {in_log} in the log"
         )?;
         for Anomaly {
             class,
             count,
-            witness,
+            example,
         } in anomalies
         {
-            write!(f, "\n{class:?} × {count}: {witness}")?;
+            write!(f, "\n{class:?} × {count}: {example}")?;
         }
         Ok(())
     }
@@ -104,60 +104,63 @@ impl fmt::Display for Verdict {
 
 /// Collects breaches; the witness of a class is the one at the lowest place.
 #[derive(Default)]
-struct Breaches(BTreeMap<Class, (usize, (Partition, i64), String)>);
+struct Violations(BTreeMap<AnomalyClass, (usize, (Partition, i64), String)>);
 
-impl Breaches {
-    fn add(&mut self, class: Class, partition: Partition, offset: i64, witness: String) {
-        let place = (partition, offset);
-        let entry = self.0.entry(class).or_insert_with(|| (0, place, witness.clone()));
+impl Violations {
+    fn add(&mut self, class: AnomalyClass, partition: Partition, offset: i64, example: String) {
+        let position = (partition, offset);
+        let entry = self
+            .0
+            .entry(class)
+            .or_insert_with(|| (0, position, example.clone()));
         entry.0 += 1;
-        if place < entry.1 {
-            (entry.1, entry.2) = (place, witness);
+        if position < entry.1 {
+            (entry.1, entry.2) = (position, example);
         }
     }
 }
 
 /// A history with the indexes that the checks share.
-struct Facts<'a> {
+struct HistoryIndex<'a> {
     history: &'a History,
     /// Index of each send by what it says.
     sent: BTreeMap<(Partition, &'a [u8]), usize>,
     /// What complete readers saw, by place.
     log: BTreeMap<(Partition, i64), &'a [u8]>,
     /// Where complete readers saw each payload.
-    places: BTreeMap<(Partition, &'a [u8]), BTreeSet<i64>>,
+    offsets: BTreeMap<(Partition, &'a [u8]), BTreeSet<i64>>,
 }
 
-impl<'a> Facts<'a> {
-    fn of(history: &'a History) -> Facts<'a> {
+impl<'a> HistoryIndex<'a> {
+    fn new(history: &'a History) -> HistoryIndex<'a> {
         let sends = history.sends.iter().enumerate();
         let sent = sends
             .map(|(index, send)| ((send.partition, send.payload.as_slice()), index))
             .collect();
         let mut log = BTreeMap::new();
-        let mut places: BTreeMap<_, BTreeSet<i64>> = BTreeMap::new();
+        let mut offsets_by_payload: BTreeMap<_, BTreeSet<i64>> = BTreeMap::new();
         for read in history
             .reads
             .iter()
             .filter(|read| history.complete.contains(&read.reader))
         {
             log.insert((read.partition, read.offset), read.payload.as_slice());
-            places
+            offsets_by_payload
                 .entry((read.partition, read.payload.as_slice()))
                 .or_default()
                 .insert(read.offset);
         }
-        Facts {
+        HistoryIndex {
             history,
             sent,
             log,
-            places,
+            offsets: offsets_by_payload,
         }
     }
 }
 
 /// Payloads are long; a witness shows how they begin.
-fn short(payload: &[u8]) -> String {
+fn abbreviate(payload: &[u8]) -> String {
     let text = String::from_utf8_lossy(&payload[..payload.len().min(32)]);
     if payload.len() > 32 {
         format!("`{text}…`")
@@ -168,230 +171,246 @@ fn short(payload: &[u8]) -> String {
 
 /// Whether every promise was kept in `history`.
 pub fn check(history: &History) -> Verdict {
-    let facts = Facts::of(history);
-    let mut breaches = Breaches::default();
-    acknowledged_is_there(&facts, &mut breaches);
-    each_record_stands_once(&facts, &mut breaches);
-    one_record_an_offset(&facts, &mut breaches);
-    producers_keep_their_order(&facts, &mut breaches);
-    offsets_are_dense(&facts, &mut breaches);
-    only_what_was_sent(&facts, &mut breaches);
-    readers_go_forward(&facts, &mut breaches);
-    what_was_read_stays(&facts, &mut breaches);
-    readers_skip_nothing(&facts, &mut breaches);
-    readers_see_everything(&facts, &mut breaches);
-    batches_stay_whole(&facts, &mut breaches);
-    acknowledgements_are_in_order(&facts, &mut breaches);
-    let count =
-        |wanted: fn(&Outcome) -> bool| history.sends.iter().filter(|send| wanted(&send.outcome)).count();
+    let indexed = HistoryIndex::new(history);
+    let mut violations = Violations::default();
+    check_no_loss(&indexed, &mut violations);
+    check_no_duplicates(&indexed, &mut violations);
+    check_no_divergence(&indexed, &mut violations);
+    check_producer_order(&indexed, &mut violations);
+    check_no_holes(&indexed, &mut violations);
+    check_no_phantoms(&indexed, &mut violations);
+    check_monotonic_reads(&indexed, &mut violations);
+    check_no_rollback(&indexed, &mut violations);
+    check_no_skips(&indexed, &mut violations);
+    check_all_read(&indexed, &mut violations);
+    check_atomic_batches(&indexed, &mut violations);
+    check_ack_order(&indexed, &mut violations);
+    let count = |expected: fn(&Outcome) -> bool| {
+        history
+            .sends
+            .iter()
+            .filter(|send| expected(&send.outcome))
+            .count()
+    };
     let acknowledged = count(|outcome| matches!(outcome, Outcome::Acknowledged(_) | Outcome::Confirmed));
     if acknowledged == 0 || history.complete.is_empty() {
         let readers = history.complete.len();
-        let witness = format!("{acknowledged} acknowledged, {readers} complete readers");
-        breaches.add(Class::ProvesNothing, Partition(0), 0, witness);
+        let example = format!("{acknowledged} acknowledged, {readers} complete readers");
+        violations.add(AnomalyClass::ProvesNothing, Partition(0), 0, example);
     }
-    let anomalies = breaches.0.into_iter();
+    let anomalies = violations.0.into_iter();
     Verdict {
         acknowledged,
         unknown: count(|outcome| matches!(outcome, Outcome::Unknown)),
-        in_the_log: facts.log.len(),
+        in_log: indexed.log.len(),
         anomalies: anomalies
-            .map(|(class, (count, _, witness))| Anomaly {
+            .map(|(class, (count, _, example))| Anomaly {
                 class,
                 count,
-                witness,
+                example,
             })
             .collect(),
     }
 }
 
-fn acknowledged_is_there(facts: &Facts<'_>, breaches: &mut Breaches) {
-    if facts.history.complete.is_empty() {
+fn check_no_loss(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
+    if indexed.history.complete.is_empty() {
         return;
     }
-    for send in &facts.history.sends {
-        let told = match send.outcome {
+    for send in &indexed.history.sends {
+        let acked_offset = match send.outcome {
             Outcome::Acknowledged(offset) => Some(offset),
             Outcome::Confirmed => None,
             Outcome::Refused | Outcome::Unknown => continue,
         };
-        let what = short(&send.payload);
-        let at = told.map_or("?".to_owned(), |offset| offset.to_string());
-        let acknowledged = format!("{what} acknowledged at {:?}@{at}", send.partition);
-        let offset = told.unwrap_or(-1);
-        match facts.places.get(&(send.partition, send.payload.as_slice())) {
+        let payload = abbreviate(&send.payload);
+        let at = acked_offset.map_or("?".to_owned(), |offset| offset.to_string());
+        let acknowledged = format!("{payload} acknowledged at {:?}@{at}", send.partition);
+        let offset = acked_offset.unwrap_or(-1);
+        match indexed.offsets.get(&(send.partition, send.payload.as_slice())) {
             None => {
-                let witness = format!("{acknowledged}, never read");
-                breaches.add(Class::Lost, send.partition, offset, witness);
+                let example = format!("{acknowledged}, never read");
+                violations.add(AnomalyClass::Lost, send.partition, offset, example);
             }
-            Some(offsets) if told.is_some_and(|offset| !offsets.contains(&offset)) => {
-                let witness = format!("{acknowledged}, read at {offsets:?}");
-                breaches.add(Class::Moved, send.partition, offset, witness);
+            Some(offsets) if acked_offset.is_some_and(|offset| !offsets.contains(&offset)) => {
+                let example = format!("{acknowledged}, read at {offsets:?}");
+                violations.add(AnomalyClass::Moved, send.partition, offset, example);
             }
             Some(_) => {}
         }
     }
 }
 
-fn each_record_stands_once(facts: &Facts<'_>, breaches: &mut Breaches) {
-    for ((partition, payload), offsets) in facts.places.iter().filter(|(_, offsets)| offsets.len() > 1) {
-        let send = facts
+fn check_no_duplicates(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
+    for ((partition, payload), offsets) in indexed.offsets.iter().filter(|(_, offsets)| offsets.len() > 1) {
+        let send = indexed
             .sent
             .get(&(*partition, payload))
-            .map(|index| &facts.history.sends[*index]);
-        if send.is_some_and(|send| !facts.history.plain_producers.contains(&send.producer)) {
+            .map(|index| &indexed.history.sends[*index]);
+        if send.is_some_and(|send| !indexed.history.non_idempotent.contains(&send.producer)) {
             let first = offsets.first().copied().unwrap_or_default();
-            let witness = format!("{} stands at {partition:?}@{offsets:?}", short(payload));
-            breaches.add(Class::Duplicate, *partition, first, witness);
+            let example = format!("{} stands at {partition:?}@{offsets:?}", abbreviate(payload));
+            violations.add(AnomalyClass::Duplicate, *partition, first, example);
         }
     }
 }
 
-fn one_record_an_offset(facts: &Facts<'_>, breaches: &mut Breaches) {
+fn check_no_divergence(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
     let mut seen: BTreeMap<(Partition, i64), &Read> = BTreeMap::new();
-    for read in &facts.history.reads {
+    for read in &indexed.history.reads {
         let first = seen.entry((read.partition, read.offset)).or_insert(read);
         if first.payload != read.payload {
-            let (one, other) = (short(&first.payload), short(&read.payload));
-            let place = format!("{:?}@{}", read.partition, read.offset);
-            let witness = format!(
-                "{place}: {:?} read {one}, {:?} read {other}",
+            let (one, other) = (abbreviate(&first.payload), abbreviate(&read.payload));
+            let position = format!("{:?}@{}", read.partition, read.offset);
+            let example = format!(
+                "{position}: {:?} read {one}, {:?} read {other}",
                 first.reader, read.reader
             );
-            breaches.add(Class::Divergent, read.partition, read.offset, witness);
+            violations.add(AnomalyClass::Divergent, read.partition, read.offset, example);
         }
     }
 }
 
-fn producers_keep_their_order(facts: &Facts<'_>, breaches: &mut Breaches) {
+fn check_producer_order(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
     // For each producer and partition: the offset of the newest record seen so far, and what was skipped.
     let mut newest: BTreeMap<(u32, Partition), i64> = BTreeMap::new();
     let mut skipped: BTreeMap<(u32, Partition), usize> = BTreeMap::new();
-    for (index, send) in facts.history.sends.iter().enumerate() {
-        if facts.history.plain_producers.contains(&send.producer) {
+    for (index, send) in indexed.history.sends.iter().enumerate() {
+        if indexed.history.non_idempotent.contains(&send.producer) {
             continue;
         }
-        let line = (send.producer, send.partition);
-        let place = facts.places.get(&(send.partition, send.payload.as_slice()));
-        let Some(offset) = place.and_then(|offsets| offsets.first().copied()) else {
+        let key = (send.producer, send.partition);
+        let position = indexed.offsets.get(&(send.partition, send.payload.as_slice()));
+        let Some(offset) = position.and_then(|offsets| offsets.first().copied()) else {
             // An acknowledged one that is missing is lost already, and a refused one was never owed.
             if send.outcome == Outcome::Unknown {
-                skipped.entry(line).or_insert(index);
+                skipped.entry(key).or_insert(index);
             }
             continue;
         };
-        if let Some(before) = skipped.remove(&line) {
-            let (missing, later) = (short(&facts.history.sends[before].payload), short(&send.payload));
-            let witness = format!(
+        if let Some(before) = skipped.remove(&key) {
+            let (missing, later) = (
+                abbreviate(&indexed.history.sends[before].payload),
+                abbreviate(&send.payload),
+            );
+            let example = format!(
                 "{missing} is missing, {later} of the same producer is at {:?}@{offset}",
-                line.1
+                key.1
             );
-            breaches.add(Class::Gap, send.partition, offset, witness);
+            violations.add(AnomalyClass::Gap, send.partition, offset, example);
         }
-        if newest.get(&line).is_some_and(|before| *before > offset) {
-            let witness = format!(
+        if newest.get(&key).is_some_and(|before| *before > offset) {
+            let example = format!(
                 "{} was sent later and stands earlier, at {:?}@{offset}",
-                short(&send.payload),
-                line.1
+                abbreviate(&send.payload),
+                key.1
             );
-            breaches.add(Class::Reordered, send.partition, offset, witness);
+            violations.add(AnomalyClass::Reordered, send.partition, offset, example);
         }
-        let newest = newest.entry(line).or_insert(offset);
+        let newest = newest.entry(key).or_insert(offset);
         *newest = offset.max(*newest);
     }
 }
 
-fn offsets_are_dense(facts: &Facts<'_>, breaches: &mut Breaches) {
+fn check_no_holes(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
     let mut before: Option<(Partition, i64)> = None;
-    for (partition, offset) in facts.log.keys().copied() {
-        let wanted = match before {
+    for (partition, offset) in indexed.log.keys().copied() {
+        let expected = match before {
             Some((same, last)) if same == partition => last + 1,
             _ => 0,
         };
-        if offset != wanted {
-            let witness = format!("{partition:?} goes from {} to {offset}", wanted - 1);
-            breaches.add(Class::Hole, partition, wanted, witness);
+        if offset != expected {
+            let example = format!("{partition:?} goes from {} to {offset}", expected - 1);
+            violations.add(AnomalyClass::Hole, partition, expected, example);
         }
         before = Some((partition, offset));
     }
 }
 
-fn only_what_was_sent(facts: &Facts<'_>, breaches: &mut Breaches) {
-    for read in &facts.history.reads {
-        let place = format!("{} at {:?}@{}", short(&read.payload), read.partition, read.offset);
-        match facts.sent.get(&(read.partition, read.payload.as_slice())) {
-            None => breaches.add(
-                Class::Phantom,
+fn check_no_phantoms(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
+    for read in &indexed.history.reads {
+        let position = format!(
+            "{} at {:?}@{}",
+            abbreviate(&read.payload),
+            read.partition,
+            read.offset
+        );
+        match indexed.sent.get(&(read.partition, read.payload.as_slice())) {
+            None => violations.add(
+                AnomalyClass::Phantom,
                 read.partition,
                 read.offset,
-                format!("nobody sent {place}"),
+                format!("nobody sent {position}"),
             ),
-            Some(index) if facts.history.sends[*index].outcome == Outcome::Refused => {
-                let witness = format!("{place} had been refused");
-                breaches.add(Class::RefusedYetRead, read.partition, read.offset, witness);
+            Some(index) if indexed.history.sends[*index].outcome == Outcome::Refused => {
+                let example = format!("{position} had been refused");
+                violations.add(AnomalyClass::RefusedYetRead, read.partition, read.offset, example);
             }
             Some(_) => {}
         }
     }
 }
 
-fn readers_go_forward(facts: &Facts<'_>, breaches: &mut Breaches) {
+fn check_monotonic_reads(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
     let mut last: BTreeMap<(Reader, Partition), i64> = BTreeMap::new();
-    for read in &facts.history.reads {
+    for read in &indexed.history.reads {
         let before = last.insert((read.reader, read.partition), read.offset);
         if let Some(before) = before.filter(|before| *before >= read.offset) {
-            let place = format!("{:?} of {:?}", read.reader, read.partition);
-            let witness = format!("{place} was given {} after {before}", read.offset);
-            breaches.add(Class::WentBack, read.partition, read.offset, witness);
+            let position = format!("{:?} of {:?}", read.reader, read.partition);
+            let example = format!("{position} was given {} after {before}", read.offset);
+            violations.add(AnomalyClass::WentBack, read.partition, read.offset, example);
         }
     }
 }
 
-fn readers_skip_nothing(facts: &Facts<'_>, breaches: &mut Breaches) {
+fn check_no_skips(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
     let mut last: BTreeMap<(Reader, Partition), i64> = BTreeMap::new();
-    for read in &facts.history.reads {
+    for read in &indexed.history.reads {
         let before = last.insert((read.reader, read.partition), read.offset);
         let Some(before) = before.filter(|before| *before < read.offset) else {
             continue;
         };
         let between = (read.partition, before + 1)..(read.partition, read.offset);
-        if let Some(((partition, offset), payload)) = facts.log.range(between).next() {
-            let witness = format!(
+        if let Some(((partition, offset), payload)) = indexed.log.range(between).next() {
+            let example = format!(
                 "{:?} was given {} after {before} of {partition:?}, and not {} at {offset}",
                 read.reader,
                 read.offset,
-                short(payload)
+                abbreviate(payload)
             );
-            breaches.add(Class::Skipped, *partition, *offset, witness);
+            violations.add(AnomalyClass::Skipped, *partition, *offset, example);
         }
     }
 }
 
-fn readers_see_everything(facts: &Facts<'_>, breaches: &mut Breaches) {
-    for reader in &facts.history.settled {
-        let reads = facts.history.reads.iter().filter(|read| read.reader == *reader);
+fn check_all_read(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
+    for reader in &indexed.history.settled {
+        let reads = indexed.history.reads.iter().filter(|read| read.reader == *reader);
         let seen: BTreeSet<(Partition, i64)> = reads.map(|read| (read.partition, read.offset)).collect();
-        let unseen = facts.log.iter().filter(|(place, _)| !seen.contains(place));
+        let unseen = indexed
+            .log
+            .iter()
+            .filter(|(position, _)| !seen.contains(position));
         for ((partition, offset), payload) in unseen {
-            let witness = format!(
+            let example = format!(
                 "{reader:?} never got {} at {partition:?}@{offset}",
-                short(payload)
+                abbreviate(payload)
             );
-            breaches.add(Class::Unseen, *partition, *offset, witness);
+            violations.add(AnomalyClass::Unseen, *partition, *offset, example);
         }
     }
 }
 
-fn batches_stay_whole(facts: &Facts<'_>, breaches: &mut Breaches) {
+fn check_atomic_batches(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
     // For each batch: the offsets of its records, in the order of sending; none for one that is not there.
     let mut batches: BTreeMap<(u32, Partition, u64), Vec<Option<i64>>> = BTreeMap::new();
-    for send in &facts.history.sends {
+    for send in &indexed.history.sends {
         let Some(batch) = send.batch else { continue };
-        if facts.history.plain_producers.contains(&send.producer) {
+        if indexed.history.non_idempotent.contains(&send.producer) {
             continue;
         }
-        let place = facts.places.get(&(send.partition, send.payload.as_slice()));
-        let offset = place.and_then(|offsets| offsets.first().copied());
+        let position = indexed.offsets.get(&(send.partition, send.payload.as_slice()));
+        let offset = position.and_then(|offsets| offsets.first().copied());
         let batch = batches.entry((send.producer, send.partition, batch));
         batch.or_default().push(offset);
     }
@@ -399,55 +418,60 @@ fn batches_stay_whole(facts: &Facts<'_>, breaches: &mut Breaches) {
         let Some(first) = offsets.iter().flatten().min().copied() else {
             continue;
         };
-        let is_whole = (first..)
+        let is_complete = (first..)
             .zip(&offsets)
-            .all(|(wanted, held)| *held == Some(wanted));
-        if !is_whole {
-            let witness = format!("a batch of producer {producer} stands at {partition:?}@{offsets:?}");
-            breaches.add(Class::TornBatch, partition, first, witness);
+            .all(|(expected, actual)| *actual == Some(expected));
+        if !is_complete {
+            let example = format!("a batch of producer {producer} stands at {partition:?}@{offsets:?}");
+            violations.add(AnomalyClass::TornBatch, partition, first, example);
         }
     }
 }
 
-fn what_was_read_stays(facts: &Facts<'_>, breaches: &mut Breaches) {
-    if facts.history.complete.is_empty() {
+fn check_no_rollback(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
+    if indexed.history.complete.is_empty() {
         return;
     }
-    for read in facts
+    for read in indexed
         .history
         .reads
         .iter()
-        .filter(|read| !facts.history.complete.contains(&read.reader))
+        .filter(|read| !indexed.history.complete.contains(&read.reader))
     {
-        if !facts.log.contains_key(&(read.partition, read.offset)) {
-            let place = format!("{:?}@{}", read.partition, read.offset);
-            let witness = format!(
-                "{:?} read {} at {place}, now gone",
+        if !indexed.log.contains_key(&(read.partition, read.offset)) {
+            let position = format!("{:?}@{}", read.partition, read.offset);
+            let example = format!(
+                "{:?} read {} at {position}, now gone",
                 read.reader,
-                short(&read.payload)
+                abbreviate(&read.payload)
             );
-            breaches.add(Class::RolledBack, read.partition, read.offset, witness);
+            violations.add(AnomalyClass::RolledBack, read.partition, read.offset, example);
         }
     }
 }
 
-fn acknowledgements_are_in_order(facts: &Facts<'_>, breaches: &mut Breaches) {
+fn check_ack_order(indexed: &HistoryIndex<'_>, violations: &mut Violations) {
     let mut last: BTreeMap<(u32, Partition), i64> = BTreeMap::new();
-    for send in &facts.history.sends {
+    for send in &indexed.history.sends {
         let Outcome::Acknowledged(offset) = send.outcome else {
             continue;
         };
-        if facts.history.plain_producers.contains(&send.producer) {
+        if indexed.history.non_idempotent.contains(&send.producer) {
             continue;
         }
         let before = last.insert((send.producer, send.partition), offset);
         if let Some(before) = before.filter(|before| *before >= offset) {
-            let what = short(&send.payload);
-            let witness = format!(
-                "{what} acknowledged at {:?}@{offset}, after {before}",
+            let payload = abbreviate(&send.payload);
+            let example = format!(
+                "{payload} acknowledged at {:?}@{offset}, after {before}",
                 send.partition
             );
-            breaches.add(Class::AcknowledgedOutOfOrder, send.partition, offset, witness);
+            violations.add(
+                AnomalyClass::AcknowledgedOutOfOrder,
+                send.partition,
+                offset,
+                example,
+            );
         }
     }
 }

@@ -65,5 +65,5 @@ pub struct History {
     /// Readers that began every partition at its start, and read on until there was nothing more.
     pub settled: BTreeSet<Reader>,
     /// Producers without idempotence: duplicates and gaps are no anomaly of theirs.
-    pub plain_producers: BTreeSet<u32>,
+    pub non_idempotent: BTreeSet<u32>,
 }

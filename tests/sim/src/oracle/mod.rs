@@ -9,7 +9,7 @@
 mod check;
 mod history;
 
-pub use check::{Anomaly, Class, Verdict, check};
+pub use check::{Anomaly, AnomalyClass, Verdict, check};
 pub use history::{History, Outcome, Partition, Read, Reader, Send};
 
 #[cfg(test)]

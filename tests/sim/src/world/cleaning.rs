@@ -12,25 +12,25 @@ const CHANGES_MAX: u64 = 70;
 
 impl World {
     /// So that there is something to clean when the fault is over.
-    pub(super) fn rest_cleaner(&mut self, broker: i32) -> Option<String> {
+    pub(super) fn pause_cleaner(&mut self, broker: i32) -> Option<String> {
         self.plan.compaction?;
-        self.brokers.get_mut(&broker)?.process.as_mut()?.cleaner_rests = true;
+        self.brokers.get_mut(&broker)?.process.as_mut()?.cleaner_paused = true;
         Some(format!("the cleaner of broker {broker} rests"))
     }
 
-    pub(super) fn end_while_cleaning(&mut self, broker: i32, fault: Fault) -> Option<String> {
+    pub(super) fn crash_while_cleaning(&mut self, broker: i32, fault: Fault) -> Option<String> {
         let may_end = !self.healed && self.may_kill(broker);
-        let at = self.at(self.brokers.get(&broker)?.wall_offset_ms);
+        let at = self.sim_time(self.brokers.get(&broker)?.wall_offset_ms);
         let process = self.brokers.get_mut(&broker)?.process.as_mut()?;
-        if !std::mem::take(&mut process.cleaner_rests) || !may_end {
+        if !std::mem::take(&mut process.cleaner_paused) || !may_end {
             return None;
         }
-        let changes = u32::try_from((fault.dice >> 32) % CHANGES_MAX).expect("few");
+        let changes = u32::try_from((fault.entropy >> 32) % CHANGES_MAX).expect("few");
         let stopped_at = process.clean_until(at, &self.disks[&broker], changes);
         match stopped_at {
-            Some(DiskOp::Create | DiskOp::Write) => self.marks.reached(Mark::EndedAtCleanersWrite),
-            Some(DiskOp::Sync) => self.marks.reached(Mark::EndedAtCleanersSync),
-            Some(DiskOp::Rename | DiskOp::Remove) => self.marks.reached(Mark::EndedAtCleanersRename),
+            Some(DiskOp::Create | DiskOp::Write) => self.coverage.hit(Mark::CrashAtCleanerWrite),
+            Some(DiskOp::Sync) => self.coverage.hit(Mark::CrashAtCleanerSync),
+            Some(DiskOp::Rename | DiskOp::Remove) => self.coverage.hit(Mark::CrashAtCleanerRename),
             None => {}
         }
         let ended = self.lose_power(broker, fault)?;

@@ -6,7 +6,7 @@
 use controller_core::command::{AlterConfigs, Command, ConfigAlteration, ConfigChange, ConfigOperation};
 use metadata::record::ConfigResource;
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::plan::Fault;
 use crate::setup;
 
@@ -14,39 +14,37 @@ use super::World;
 
 impl World {
     pub(super) fn alter_configs(&mut self, fault: Fault) -> Option<String> {
-        let places = self.plan.topics.len() as u64;
-        let place = usize::try_from((fault.dice >> 8) % places).expect("few");
+        let count = self.plan.topics.len() as u64;
+        let index = usize::try_from((fault.entropy >> 8) % count).expect("few");
         let active = self.active()?;
-        if !self.topics_created.contains(&place) {
+        if !self.topics_created.contains(&index) {
             return None;
         }
-        let mut chance = Chance::of(fault.dice, "configs");
-        let (key, value) = match chance.below(4) {
+        let mut rng = Rng::new(fault.entropy, "configs");
+        let (key, value) = match rng.below(4) {
             0 | 1 => {
                 // Whoever lost data counts on the others that may lead, and these are forgotten with this change.
-                if !self.tainted.is_empty() {
+                if !self.lost_data.is_empty() {
                     return None;
                 }
-                let min = usize::try_from(chance.between(1, 2)).expect("few");
+                let min = usize::try_from(rng.between(1, 2)).expect("few");
                 let min = min.min(self.plan.replication);
-                self.min_in_sync = self.min_in_sync.min(min);
-                (setup::MIN_IN_SYNC, Some(min.to_string()))
+                self.min_isr = self.min_isr.min(min);
+                (setup::MIN_ISR, Some(min.to_string()))
             }
             // What a run counts on from its beginning stays.
             2 if self.plan.flush_every_batch => return None,
             2 => {
-                let each = chance.per_mille(500).then(|| "1".to_owned());
+                let each = rng.per_mille(500).then(|| "1".to_owned());
                 (setup::FLUSH_MESSAGES, each)
             }
             _ => {
-                let age = chance
-                    .per_mille(700)
-                    .then(|| chance.between(200, 2_000).to_string());
+                let age = rng.per_mille(700).then(|| rng.between(200, 2_000).to_string());
                 (setup::SEGMENT_MS, age)
             }
         };
-        let name = setup::topic_name(&self.plan, place);
-        let told = format!(
+        let name = setup::topic_name(&self.plan, index);
+        let description = format!(
             "{key} of {name} becomes {}",
             value.as_deref().unwrap_or("what it was")
         );
@@ -57,13 +55,13 @@ impl World {
         };
         let resources = vec![alteration];
         let validate_only = false;
-        self.wish(
+        self.send_command(
             active,
             Command::AlterConfigs(AlterConfigs {
                 resources,
                 validate_only,
             }),
         );
-        Some(told)
+        Some(description)
     }
 }

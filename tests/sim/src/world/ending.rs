@@ -11,38 +11,47 @@ use metadata::image::Image;
 use partition_log::FirstBatch;
 
 use crate::broker::Broker;
-use crate::client::{self, Kind};
-use crate::fact::Fact;
+use crate::client::{self, ProducerKind};
+use crate::fact::Observation;
 use crate::message::NodeId;
-use crate::network::Weather;
-use crate::node::{Input, Wish};
-use crate::oracle::{self, Class, History, Partition, Read, Send};
+use crate::network::LinkProfile;
+use crate::node::{ClientCommand, Input};
+use crate::oracle::{self, AnomalyClass, History, Partition, Read, Send};
 use crate::setup;
 use crate::streams::Address;
 
-use super::{Happening, World};
+use super::{World, WorldEvent};
 
 /// Between two looks whether everything is well.
-const LOOK: Duration = Duration::from_millis(500);
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// The reader that reads everything in the end.
 const LAST_READER: oracle::Reader = oracle::Reader(9999);
 
 /// Of a compacted partition records may be missing; which ones, "the newest value of each key is kept" judges.
-const OF_WHAT_IS_MISSING: [Class; 4] = [Class::Gap, Class::Hole, Class::Skipped, Class::TornBatch];
+const ALLOWED_BY_COMPACTION: [AnomalyClass; 4] = [
+    AnomalyClass::Gap,
+    AnomalyClass::Hole,
+    AnomalyClass::Skipped,
+    AnomalyClass::TornBatch,
+];
 
 /// An unclean election loses records, and gives their offsets to others.
-const OF_WHAT_IS_GIVEN_UP: [Class; 3] = [Class::Lost, Class::Moved, Class::AcknowledgedOutOfOrder];
+const ALLOWED_BY_UNCLEAN_ELECTION: [AnomalyClass; 3] = [
+    AnomalyClass::Lost,
+    AnomalyClass::Moved,
+    AnomalyClass::AcknowledgedOutOfOrder,
+];
 
 impl World {
     pub(super) fn heal(&mut self) {
         self.healed = true;
-        self.tell("everything heals".to_owned());
-        self.network.mend_all();
-        self.network.weather = Weather::FAIR;
+        self.log_trace("everything heals".to_owned());
+        self.network.unblock_all();
+        self.network.link_profile = LinkProfile::RELIABLE;
         let deliveries = self.streams.resume(self.now, &mut self.network);
-        self.put_deliveries(deliveries);
+        self.schedule_deliveries(deliveries);
         self.refuse_until = Duration::ZERO;
-        self.mend_disks();
+        self.repair_disks();
         let mut down = Vec::new();
         for (id, slot) in &mut self.controllers {
             if slot.process.is_none() {
@@ -52,20 +61,20 @@ impl World {
         for (id, slot) in &mut self.brokers {
             match &mut slot.process {
                 None => down.push(NodeId::Broker(*id)),
-                Some(process) => process.disk_penalty = Duration::ZERO,
+                Some(process) => process.disk_delay = Duration::ZERO,
             }
         }
         for node in down {
-            self.agenda.put(self.now, Happening::Restart(node));
+            self.queue.schedule(self.now, WorldEvent::Restart(node));
         }
-        for id in self.rotten.clone() {
-            self.agenda.put(self.now, Happening::ReplaceDisk(id));
+        for id in self.corrupted.clone() {
+            self.queue.schedule(self.now, WorldEvent::ReplaceDisk(id));
         }
         let ids: Vec<u32> = self
             .producers
             .keys()
             .chain(self.members.keys())
-            .chain(self.parties.keys())
+            .chain(self.txn_clients.keys())
             .copied()
             .collect();
         for id in ids {
@@ -73,29 +82,30 @@ impl World {
                 node: NodeId::Client(id),
                 boot: 0,
             };
-            self.agenda.put(
+            self.queue.schedule(
                 self.now + Duration::from_secs(2),
-                Happening::Input(to, Input::Wish(Wish::Settle)),
+                WorldEvent::Input(to, Input::Client(ClientCommand::Settle)),
             );
         }
-        self.agenda
-            .put(self.now + Duration::from_secs(3), Happening::Look);
+        self.queue
+            .schedule(self.now + Duration::from_secs(3), WorldEvent::CheckConvergence);
     }
 
-    pub(super) fn look(&mut self) {
-        self.restart_with_directories();
-        let missing = self.missing();
+    pub(super) fn check_convergence(&mut self) {
+        self.restart_for_failed_dirs();
+        let missing = self.unconverged();
         match missing {
             None => self.finish(),
             Some(_) if self.now < self.plan.safety + self.plan.converge_max => {
-                self.agenda.put(self.now + LOOK, Happening::Look);
+                self.queue
+                    .schedule(self.now + CHECK_INTERVAL, WorldEvent::CheckConvergence);
             }
-            Some(missing) => self.broken("convergence after healing", missing),
+            Some(missing) => self.record_violation("convergence after healing", missing),
         }
     }
 
     /// What is not well yet.
-    fn missing(&self) -> Option<String> {
+    fn unconverged(&self) -> Option<String> {
         let Some(active) = self.active() else {
             return Some("no controller is active".to_owned());
         };
@@ -111,17 +121,17 @@ impl World {
             let Some(process) = &slot.process else {
                 return Some(format!("broker {id} is down"));
             };
-            let held = image.brokers.get(&BrokerId(*id));
-            if held.is_none_or(|held| held.fenced || Some(held.epoch) != process.epoch()) {
+            let existing = image.brokers.get(&BrokerId(*id));
+            if existing.is_none_or(|existing| existing.fenced || Some(existing.epoch) != process.epoch()) {
                 return Some(format!("broker {id} is fenced: {:?}", process.phase()));
             }
         }
-        if let Some(id) = self.rotten.first() {
+        if let Some(id) = self.corrupted.first() {
             return Some(format!("the disk of broker {id} is damaged"));
         }
-        let mut places = 0..setup::topics(&self.plan).len();
-        if let Some(place) = places.find(|place| !self.topics_created.contains(place)) {
-            return Some(format!("topic {place} is not created"));
+        let mut indexes = 0..setup::topics(&self.plan).len();
+        if let Some(position) = indexes.find(|position| !self.topics_created.contains(position)) {
+            return Some(format!("topic {position} is not created"));
         }
         for topic in image.topics.values() {
             for (index, state) in &topic.partitions {
@@ -142,7 +152,7 @@ impl World {
             }
         }
         for (id, slot) in &self.brokers {
-            let hosted = slot.process.iter().flat_map(Broker::hosted);
+            let hosted = slot.process.iter().flat_map(Broker::partitions);
             for (partition, ..) in hosted {
                 let state = image.partition(partition);
                 if state.is_none_or(|state| !state.replicas.contains(&BrokerId(*id))) {
@@ -150,12 +160,12 @@ impl World {
                 }
             }
         }
-        self.client_behind(image)
+        self.lagging_client(image)
     }
 
-    fn client_behind(&self, image: &Image) -> Option<String> {
-        let behind = self.reader_behind(image).or_else(|| self.group_behind());
-        if let Some(behind) = behind.or_else(|| self.party_behind(image)) {
+    fn lagging_client(&self, image: &Image) -> Option<String> {
+        let behind = self.lagging_consumer(image).or_else(|| self.unsettled_group());
+        if let Some(behind) = behind.or_else(|| self.lagging_txn_client(image)) {
             return Some(behind);
         }
         let open = self
@@ -166,14 +176,14 @@ impl World {
     }
 
     /// A consumer that has not read on to the end.
-    fn reader_behind(&self, image: &Image) -> Option<String> {
-        for (id, slot) in &self.readers {
+    fn lagging_consumer(&self, image: &Image) -> Option<String> {
+        for (id, slot) in &self.consumers {
             let reader = slot.process.as_ref()?;
             for partition in self.live_partitions() {
                 let leader = image.partition(partition)?.leader?;
                 let process = self.brokers.get(&leader.0)?.process.as_ref()?;
-                let (_, _, log) = process.hosted().find(|(id, ..)| *id == partition)?;
-                let (next, end) = (reader.next(partition), log.bounds().high_watermark);
+                let (_, _, log) = process.partitions().find(|(id, ..)| *id == partition)?;
+                let (next, end) = (reader.position(partition), log.bounds().high_watermark);
                 if next.0 < end.0 {
                     return Some(format!("client {id} has read {partition} up to {next} of {end}"));
                 }
@@ -183,7 +193,7 @@ impl World {
     }
 
     /// A group whose members do not share all partitions among them, or have not read back how far it has come.
-    fn group_behind(&self) -> Option<String> {
+    fn unsettled_group(&self) -> Option<String> {
         let mut shared: BTreeMap<&str, Vec<PartitionId>> = BTreeMap::new();
         for (id, slot) in &self.members {
             let member = slot.process.as_ref()?;
@@ -202,21 +212,22 @@ impl World {
     fn lag(&self, partition: PartitionId, leader: BrokerId, replicas: &[BrokerId]) -> Option<String> {
         let bounds = |broker: &BrokerId| {
             let process = self.brokers.get(&broker.0)?.process.as_ref()?;
-            let (_, _, log) = process.hosted().find(|(id, ..)| *id == partition)?;
+            let (_, _, log) = process.partitions().find(|(id, ..)| *id == partition)?;
             Some(log.bounds())
         };
-        let Some(lead) = bounds(&leader) else {
+        let Some(leader_bounds) = bounds(&leader) else {
             return Some(format!("broker {leader} has no log"));
         };
-        if lead.high_watermark != lead.log_end {
+        if leader_bounds.high_watermark != leader_bounds.log_end {
             return Some(format!(
                 "the leader's watermark is {} of {}",
-                lead.high_watermark, lead.log_end
+                leader_bounds.high_watermark, leader_bounds.log_end
             ));
         }
         let behind = replicas.iter().find(|replica| {
-            bounds(replica)
-                .is_none_or(|held| held.log_end != lead.log_end || held.high_watermark != lead.log_end)
+            bounds(replica).is_none_or(|existing| {
+                existing.log_end != leader_bounds.log_end || existing.high_watermark != leader_bounds.log_end
+            })
         });
         behind.map(|replica| format!("broker {replica} is behind: {:?}", bounds(replica)))
     }
@@ -230,9 +241,9 @@ impl World {
         else {
             return;
         };
-        let replayed = match self.replayed(&image) {
+        let replayed = match self.replay_log(&image) {
             Ok(replayed) => Arc::new(replayed),
-            Err(why) => return self.broken("replay of the log is the image [R5.50]", why),
+            Err(reason) => return self.record_violation("replay of the log is the image [R5.50]", reason),
         };
         let live: BTreeSet<BrokerId> = image
             .brokers
@@ -240,57 +251,65 @@ impl World {
             .filter(|(_, broker)| broker.is_active())
             .map(|(id, _)| *id)
             .collect();
-        self.judge(&Fact::Converged {
+        self.observe(&Observation::Converged {
             live,
             image,
             replayed,
         });
-        self.finish_parties();
+        self.finish_txn_clients();
         let processes = self.brokers.values().filter_map(|slot| slot.process.as_ref());
-        let kept =
-            processes.flat_map(|process| process.hosted().filter_map(|(id, ..)| process.what_is_kept(id)));
-        for fact in kept.collect::<Vec<_>>() {
-            self.judge(&fact);
+        let kept = processes.flat_map(|process| {
+            process
+                .partitions()
+                .filter_map(|(id, ..)| process.compacted_log(id))
+        });
+        for observation in kept.collect::<Vec<_>>() {
+            self.observe(&observation);
         }
-        if !self.gave_up.is_empty()
-            && let Some(partition) = self.diverged(&self.newest)
+        if !self.unclean_elections.is_empty()
+            && let Some(partition) = self.diverged(&self.latest_image)
         {
-            self.broken("replicas agree after unclean elections", partition);
+            self.record_violation("replicas agree after unclean elections", partition);
         }
-        self.ask_the_oracle();
+        self.run_oracle();
     }
 
-    fn ask_the_oracle(&mut self) {
-        let [verdict, of_deleted, mut of_compacted] = self.histories().map(|history| oracle::check(&history));
-        of_compacted
+    fn run_oracle(&mut self) {
+        let [verdict, deleted_verdict, mut compacted_verdict] =
+            self.histories().map(|history| oracle::check(&history));
+        compacted_verdict
             .anomalies
-            .retain(|anomaly| !OF_WHAT_IS_MISSING.contains(&anomaly.class));
-        self.tally.acknowledged = verdict.acknowledged + of_deleted.acknowledged + of_compacted.acknowledged;
+            .retain(|anomaly| !ALLOWED_BY_COMPACTION.contains(&anomaly.class));
+        self.stats.acknowledged =
+            verdict.acknowledged + deleted_verdict.acknowledged + compacted_verdict.acknowledged;
         let anomalies: Vec<String> = verdict
             .anomalies
             .iter()
-            .chain(&of_deleted.anomalies)
-            .chain(&of_compacted.anomalies)
-            .filter(|anomaly| anomaly.class != Class::ProvesNothing)
-            .filter(|anomaly| self.gave_up.is_empty() || !OF_WHAT_IS_GIVEN_UP.contains(&anomaly.class))
-            .map(|anomaly| format!("{:?} × {}: {}", anomaly.class, anomaly.count, anomaly.witness))
+            .chain(&deleted_verdict.anomalies)
+            .chain(&compacted_verdict.anomalies)
+            .filter(|anomaly| anomaly.class != AnomalyClass::ProvesNothing)
+            .filter(|anomaly| {
+                self.unclean_elections.is_empty() || !ALLOWED_BY_UNCLEAN_ELECTION.contains(&anomaly.class)
+            })
+            .map(|anomaly| format!("{:?} × {}: {}", anomaly.class, anomaly.count, anomaly.example))
             .collect();
         if !anomalies.is_empty() {
-            self.broken("the oracle", anomalies.join("; "));
+            self.record_violation("the oracle", anomalies.join("; "));
         }
-        self.digest.note(format!("{verdict}{of_deleted}").as_bytes());
+        self.digest
+            .update(format!("{verdict}{deleted_verdict}").as_bytes());
         self.verdict = Some(verdict);
         self.done = true;
     }
 
     /// The committed log replayed from nothing, up to where an image is.
-    fn replayed(&self, upto: &Image) -> Result<Image, String> {
+    fn replay_log(&self, up_to: &Image) -> Result<Image, String> {
         let mut image = Image::default();
         for entry in self.quorum.committed() {
             let Entry::Batch(bytes) = &entry.entry else {
                 continue;
             };
-            if upto.next_offset <= image.next_offset {
+            if up_to.next_offset <= image.next_offset {
                 break;
             }
             let batch = MetadataBatch::decode(bytes).map_err(|error| error.to_string())?;
@@ -304,23 +323,23 @@ impl World {
     /// What clients did and saw: of the partitions that are there, of those that were deleted, and of compacted ones. Of the
     /// latter two nobody can read everything in the end, so nothing can be missed there.
     fn histories(&self) -> [History; 3] {
-        let mut numbers = Numbers::default();
+        let mut numbers = PartitionNumbers::default();
         for partition in &self.compacted {
-            numbers.enter(*partition, 2);
+            numbers.assign(*partition, 2);
         }
         for partition in self.live_partitions() {
-            numbers.enter(partition, 0);
+            numbers.assign(partition, 0);
         }
         let mut histories = <[History; 3]>::default();
         for (id, slot) in &self.producers {
             let Some(producer) = &slot.process else { continue };
             for sent in &producer.sent {
-                let (which, partition) = numbers.of(sent.partition);
+                let (history_index, partition) = numbers.number_for(sent.partition);
                 let number = id * 1000 + sent.generation;
-                if producer.kind() == Kind::Plain {
-                    histories[which].plain_producers.insert(number);
+                if producer.kind() == ProducerKind::NonIdempotent {
+                    histories[history_index].non_idempotent.insert(number);
                 }
-                histories[which].sends.push(Send {
+                histories[history_index].sends.push(Send {
                     producer: number,
                     partition,
                     payload: sent.payload.clone(),
@@ -329,33 +348,33 @@ impl World {
                 });
             }
         }
-        let mut read = |reader: oracle::Reader, seen: &client::Seen| {
-            let (which, partition) = numbers.of(seen.partition);
-            histories[which].reads.push(Read {
+        let mut read = |reader: oracle::Reader, seen: &client::ConsumedRecord| {
+            let (history_index, partition) = numbers.number_for(seen.partition);
+            histories[history_index].reads.push(Read {
                 reader,
                 partition,
                 offset: seen.offset,
                 payload: seen.payload.clone(),
             });
         };
-        for (id, slot) in &self.readers {
-            let seen = slot.process.iter().flat_map(|reader| &reader.seen);
+        for (id, slot) in &self.consumers {
+            let seen = slot.process.iter().flat_map(|reader| &reader.consumed);
             seen.for_each(|seen| read(oracle::Reader(*id), seen));
         }
         for partition in self.live_partitions() {
-            self.whole_log(partition)
+            self.read_committed_log(partition)
                 .iter()
                 .for_each(|seen| read(LAST_READER, seen));
         }
         histories[0].complete.insert(LAST_READER);
-        histories[0].settled = self.readers.keys().map(|id| oracle::Reader(*id)).collect();
+        histories[0].settled = self.consumers.keys().map(|id| oracle::Reader(*id)).collect();
         histories
     }
 
     /// The partitions that clients read and write.
     fn live_partitions(&self) -> Vec<PartitionId> {
         let topics = self
-            .newest
+            .latest_image
             .topics
             .values()
             .filter(|topic| setup::is_plain(&topic.name));
@@ -370,17 +389,20 @@ impl World {
     }
 
     /// Everything that a consumer can read of a partition at its leader.
-    fn whole_log(&self, partition: PartitionId) -> Vec<client::Seen> {
-        let mut seen: Vec<client::Seen> = Vec::new();
-        let leader = self.newest.partition(partition).and_then(|state| state.leader);
+    fn read_committed_log(&self, partition: PartitionId) -> Vec<client::ConsumedRecord> {
+        let mut seen: Vec<client::ConsumedRecord> = Vec::new();
+        let leader = self
+            .latest_image
+            .partition(partition)
+            .and_then(|state| state.leader);
         let process = leader.and_then(|leader| self.brokers.get(&leader.0)?.process.as_ref());
-        let hosted = process.and_then(|process| process.hosted().find(|(id, ..)| *id == partition));
+        let hosted = process.and_then(|process| process.partitions().find(|(id, ..)| *id == partition));
         let Some((_, _, log)) = hosted else { return seen };
-        let (view, watermark) = (log.view(), log.bounds().high_watermark);
+        let (view, high_watermark) = (log.view(), log.bounds().high_watermark);
         let mut from = log.log_start();
-        while let Ok(Some(slice)) = view.read(from, watermark, u32::MAX, FirstBatch::Always) {
+        while let Ok(Some(slice)) = view.read(from, high_watermark, u32::MAX, FirstBatch::Always) {
             let Ok(bytes) = slice.read() else { break };
-            let (records, next) = client::records(partition, Offset(from.0), bytes.into());
+            let (records, next) = client::decode_records(partition, Offset(from.0), bytes.into());
             if next.0 == from.0 {
                 break;
             }
@@ -393,15 +415,15 @@ impl World {
 
 /// Numbers of partitions, and whether they belong to the history of what is there (0), was deleted (1) or is compacted (2).
 #[derive(Default)]
-struct Numbers(BTreeMap<PartitionId, (usize, Partition)>);
+struct PartitionNumbers(BTreeMap<PartitionId, (usize, Partition)>);
 
-impl Numbers {
-    fn enter(&mut self, partition: PartitionId, which: usize) -> (usize, Partition) {
+impl PartitionNumbers {
+    fn assign(&mut self, partition: PartitionId, history_index: usize) -> (usize, Partition) {
         let next = Partition(u32::try_from(self.0.len()).expect("few"));
-        *self.0.entry(partition).or_insert((which, next))
+        *self.0.entry(partition).or_insert((history_index, next))
     }
 
-    fn of(&mut self, partition: PartitionId) -> (usize, Partition) {
-        self.enter(partition, 1)
+    fn number_for(&mut self, partition: PartitionId) -> (usize, Partition) {
+        self.assign(partition, 1)
     }
 }

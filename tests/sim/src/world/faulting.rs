@@ -9,75 +9,76 @@ use ids::BrokerId;
 use metadata::dump::snapshot_records;
 use metadata::image::{Image, Partition};
 
-use crate::fact::Fact;
+use crate::fact::Observation;
 use crate::marks::Mark;
-use crate::message::{Ask, CallKey, NodeId};
+use crate::message::{CallKey, NodeId, NodeRequest};
 use crate::node::Input;
 use crate::plan::{Fault, FaultKind};
 use crate::setup;
 use crate::streams::Address;
 
-use super::{Happening, World};
+use super::{World, WorldEvent};
 
 /// The operator, who is no node.
 const OPERATOR: NodeId = NodeId::Client(999);
 
 impl World {
-    pub(super) fn fault(&mut self, place: usize) {
+    pub(super) fn inject_fault(&mut self, index: usize) {
         if self.healed {
             return;
         }
-        let fault = self.plan.faults[place];
-        if let Some(what) = self.begin_fault(fault) {
-            self.tally.faults += 1;
-            self.tell(format!("fault {place}: {what}"));
-            self.agenda
-                .put(self.now + fault.lasts, Happening::FaultOver(place));
+        let fault = self.plan.faults[index];
+        if let Some(description) = self.apply_fault(fault) {
+            self.stats.faults += 1;
+            self.log_trace(format!("fault {index}: {description}"));
+            self.queue
+                .schedule(self.now + fault.duration, WorldEvent::FaultEnd(index));
         }
     }
 
     /// Does a fault; says what was done, if anything.
-    fn begin_fault(&mut self, fault: Fault) -> Option<String> {
-        let broker = self.broker_of(fault.dice);
-        let node = self.node_of(fault.dice);
+    fn apply_fault(&mut self, fault: Fault) -> Option<String> {
+        let broker = self.pick_broker(fault.entropy);
+        let node = self.pick_node(fault.entropy);
         match fault.kind {
             FaultKind::Crash => self
-                .kill(node, fault.lasts)
+                .kill(node, fault.duration)
                 .then(|| format!("{node:?} is killed")),
             FaultKind::PowerLoss => self.lose_power(broker, fault),
             FaultKind::Wipe => self.wipe(broker, fault),
-            FaultKind::CleanStop => self
+            FaultKind::CleanShutdown => self
                 .stop(broker)
                 .then(|| format!("broker {broker} is asked to stop")),
             FaultKind::Pause => {
-                self.pause(node, self.now + fault.lasts);
-                Some(format!("{node:?} stands still for {:?}", fault.lasts))
+                self.pause(node, self.now + fault.duration);
+                Some(format!("{node:?} stands still for {:?}", fault.duration))
             }
             FaultKind::ClockJump => {
-                let jump = i64::try_from(fault.dice % 2_400_000).ok()? - 1_200_000;
-                self.jump(node, jump);
+                let jump = i64::try_from(fault.entropy % 2_400_000).ok()? - 1_200_000;
+                self.jump_clock(node, jump);
                 Some(format!("the wall clock of {node:?} jumps by {jump} ms"))
             }
-            FaultKind::CutOneWay
+            FaultKind::PartitionOneWay
             | FaultKind::Isolate
-            | FaultKind::CutControllers
-            | FaultKind::CutBrokers
-            | FaultKind::CutHosts
-            | FaultKind::LapseLease => {
-                let links = self.links_of(fault);
-                links.iter().for_each(|(from, to)| self.network.cut(*from, *to));
-                (!links.is_empty()).then(|| format!("{} for {:?}: {links:?}", fault.kind.name(), fault.lasts))
+            | FaultKind::PartitionControllers
+            | FaultKind::PartitionBrokers
+            | FaultKind::PartitionHosts
+            | FaultKind::ExpireLease => {
+                let links = self.affected_links(fault);
+                links.iter().for_each(|(from, to)| self.network.block(*from, *to));
+                (!links.is_empty())
+                    .then(|| format!("{} for {:?}: {links:?}", fault.kind.name(), fault.duration))
             }
-            FaultKind::HandOver => self.hand_over(),
+            FaultKind::TransferLeadership => self.transfer_leadership(),
             FaultKind::RestartInPlace => self.restart_in_place(),
             FaultKind::RefuseProposals => {
-                self.refuse_until = self.now + fault.lasts.min(Duration::from_secs(2));
+                self.refuse_until = self.now + fault.duration.min(Duration::from_secs(2));
                 Some("proposals are refused".to_owned())
             }
             FaultKind::SlowDisk => {
-                let penalty = Duration::from_millis(5 + fault.dice % 100);
+                let penalty = Duration::from_millis(5 + fault.entropy % 100);
                 let process = self.brokers.get_mut(&broker)?.process.as_mut()?;
-                process.disk_penalty = penalty;
+                process.disk_delay = penalty;
                 Some(format!("the disk of broker {broker} is slow by {penalty:?}"))
             }
             FaultKind::FullDisk => {
@@ -85,69 +86,69 @@ impl World {
                 if !self.may_kill(broker) {
                     return None;
                 }
-                self.shaky.insert(broker);
-                self.disk_of(broker, fault).set_capacity(Some(0));
+                self.may_exit.insert(broker);
+                self.pick_disk(broker, fault).set_capacity(Some(0));
                 Some(format!("the disk of broker {broker} is full"))
             }
-            FaultKind::Roll => Some(self.roll()),
+            FaultKind::RollingRestart => Some(self.rolling_restart()),
             FaultKind::DeleteTopic => self.delete_topic(fault),
-            FaultKind::BitRot => self.rot(broker, fault),
+            FaultKind::BitRot => self.inject_bit_rot(broker, fault),
             FaultKind::AlterConfigs => self.alter_configs(fault),
             FaultKind::FailedSync => self.fail_sync(broker, fault),
-            FaultKind::CrampedDisk => self.cramp(broker, fault),
+            FaultKind::NearlyFullDisk => self.limit_disk_space(broker, fault),
             FaultKind::BrokenDisk => self.break_disk(broker, fault),
             FaultKind::StopAll => Some(self.stop_all(fault)),
-            FaultKind::Reassign => self.reassign(fault.dice, |_| true),
-            FaultKind::CleanerCrash => self.rest_cleaner(broker),
+            FaultKind::Reassign => self.reassign(fault.entropy, |_| true),
+            FaultKind::CleanerCrash => self.pause_cleaner(broker),
             FaultKind::Upgrade => Some(self.upgrade(fault)),
-            FaultKind::LoseInSync => self.lose_in_sync(fault),
+            FaultKind::LoseIsr => self.lose_isr(fault),
             FaultKind::BusyController => self.keep_controller_busy(fault),
             FaultKind::RestartHalf => self.restart_half(fault),
         }
     }
 
-    fn roll(&mut self) -> String {
+    fn rolling_restart(&mut self) -> String {
         let brokers: Vec<i32> = self.brokers.keys().copied().collect();
-        for (turn, id) in (0..).zip(brokers) {
-            self.agenda
-                .put(self.now + Duration::from_secs(3) * turn, Happening::Stop(id));
+        for (index, id) in (0..).zip(brokers) {
+            self.queue
+                .schedule(self.now + Duration::from_secs(3) * index, WorldEvent::Stop(id));
         }
         "all brokers are rolled".to_owned()
     }
 
     fn restart_in_place(&mut self) -> Option<String> {
         let leader = self.quorum.leader()?;
-        let told = self.quorum.restart_in_place(leader, self.now);
-        self.tell_controllers(told);
+        let events = self.quorum.restart_in_place(leader, self.now);
+        self.notify_controllers(events);
         Some(format!(
             "the quorum core of controller {leader} is rebuilt in place"
         ))
     }
 
-    fn hand_over(&mut self) -> Option<String> {
+    fn transfer_leadership(&mut self) -> Option<String> {
         let network = &self.network;
-        let reach = |from, to| network.reaches(NodeId::Controller(from), NodeId::Controller(to));
-        let told = self.quorum.hand_over(self.now, &reach);
-        let moved = !told.is_empty();
-        self.tell_controllers(told);
+        let reach = |from, to| network.can_reach(NodeId::Controller(from), NodeId::Controller(to));
+        let events = self.quorum.transfer_leadership(self.now, &reach);
+        let moved = !events.is_empty();
+        self.notify_controllers(events);
         moved.then(|| "the quorum's leader hands over".to_owned())
     }
 
-    pub(super) fn fault_over(&mut self, place: usize) {
-        let fault = self.plan.faults[place];
-        let broker = self.broker_of(fault.dice);
+    pub(super) fn end_fault(&mut self, index: usize) {
+        let fault = self.plan.faults[index];
+        let broker = self.pick_broker(fault.entropy);
         match fault.kind {
-            FaultKind::CutOneWay
+            FaultKind::PartitionOneWay
             | FaultKind::Isolate
-            | FaultKind::CutControllers
-            | FaultKind::CutBrokers
-            | FaultKind::CutHosts
-            | FaultKind::LapseLease => {
-                for (from, to) in self.links_of(fault) {
-                    self.network.mend(from, to);
+            | FaultKind::PartitionControllers
+            | FaultKind::PartitionBrokers
+            | FaultKind::PartitionHosts
+            | FaultKind::ExpireLease => {
+                for (from, to) in self.affected_links(fault) {
+                    self.network.unblock(from, to);
                 }
                 let deliveries = self.streams.resume(self.now, &mut self.network);
-                self.put_deliveries(deliveries);
+                self.schedule_deliveries(deliveries);
             }
             FaultKind::SlowDisk => {
                 if let Some(process) = self
@@ -155,41 +156,41 @@ impl World {
                     .get_mut(&broker)
                     .and_then(|slot| slot.process.as_mut())
                 {
-                    process.disk_penalty = Duration::ZERO;
+                    process.disk_delay = Duration::ZERO;
                 }
             }
             FaultKind::FullDisk => {
-                self.shaky.remove(&broker);
-                self.disk_of(broker, fault).set_capacity(None);
+                self.may_exit.remove(&broker);
+                self.pick_disk(broker, fault).set_capacity(None);
             }
-            FaultKind::CrampedDisk | FaultKind::BrokenDisk => self.mend_disk(broker, fault),
+            FaultKind::NearlyFullDisk | FaultKind::BrokenDisk => self.repair_disk(broker, fault),
             FaultKind::Reassign if !self.healed => {
-                if let Some(what) = self.reassign(!fault.dice, Partition::is_reassigning) {
-                    self.tell(what);
+                if let Some(description) = self.reassign(!fault.entropy, Partition::is_reassigning) {
+                    self.log_trace(description);
                 }
             }
             FaultKind::CleanerCrash => {
-                if let Some(what) = self.end_while_cleaning(broker, fault) {
-                    self.tell(what);
+                if let Some(description) = self.crash_while_cleaning(broker, fault) {
+                    self.log_trace(description);
                 }
             }
             _ => return,
         }
-        self.tell(format!("fault {place} is over"));
+        self.log_trace(format!("fault {index} is over"));
     }
 
-    fn broker_of(&self, dice: u64) -> i32 {
+    fn pick_broker(&self, entropy: u64) -> i32 {
         let ids: Vec<i32> = self.brokers.keys().copied().collect();
-        ids[usize::try_from((dice >> 8) % ids.len() as u64).expect("few")]
+        ids[usize::try_from((entropy >> 8) % ids.len() as u64).expect("few")]
     }
 
     /// A controller in one of three cases, else a broker.
-    fn node_of(&self, dice: u64) -> NodeId {
-        if !dice.is_multiple_of(3) {
-            return NodeId::Broker(self.broker_of(dice));
+    fn pick_node(&self, entropy: u64) -> NodeId {
+        if !entropy.is_multiple_of(3) {
+            return NodeId::Broker(self.pick_broker(entropy));
         }
         let ids: Vec<i32> = self.controllers.keys().copied().collect();
-        NodeId::Controller(ids[usize::try_from((dice >> 8) % ids.len() as u64).expect("few")])
+        NodeId::Controller(ids[usize::try_from((entropy >> 8) % ids.len() as u64).expect("few")])
     }
 
     fn nodes(&self) -> Vec<NodeId> {
@@ -200,14 +201,14 @@ impl World {
     }
 
     /// The links that a fault cuts, one way each.
-    pub(super) fn links_of(&self, fault: Fault) -> Vec<(NodeId, NodeId)> {
-        let (nodes, node) = (self.nodes(), self.node_of(fault.dice));
-        let broker = NodeId::Broker(self.broker_of(fault.dice));
+    pub(super) fn affected_links(&self, fault: Fault) -> Vec<(NodeId, NodeId)> {
+        let (nodes, node) = (self.nodes(), self.pick_node(fault.entropy));
+        let broker = NodeId::Broker(self.pick_broker(fault.entropy));
         let both = |one: NodeId, others: Vec<NodeId>| -> Vec<(NodeId, NodeId)> {
             let others = others.into_iter().filter(|other| *other != one);
             others.flat_map(|other| [(one, other), (other, one)]).collect()
         };
-        let pick = |of: &[NodeId]| of[usize::try_from((fault.dice >> 24) % of.len() as u64).expect("few")];
+        let pick = |of: &[NodeId]| of[usize::try_from((fault.entropy >> 24) % of.len() as u64).expect("few")];
         let controllers = || {
             self.controllers
                 .keys()
@@ -215,7 +216,7 @@ impl World {
                 .collect::<Vec<_>>()
         };
         match fault.kind {
-            FaultKind::CutOneWay => {
+            FaultKind::PartitionOneWay => {
                 let other = pick(&nodes);
                 if other == node {
                     Vec::new()
@@ -224,20 +225,20 @@ impl World {
                 }
             }
             FaultKind::Isolate => both(node, nodes),
-            FaultKind::CutControllers => both(broker, controllers()),
-            FaultKind::CutBrokers => {
+            FaultKind::PartitionControllers => both(broker, controllers()),
+            FaultKind::PartitionBrokers => {
                 let brokers: Vec<NodeId> = self.brokers.keys().map(|id| NodeId::Broker(*id)).collect();
                 both(broker, vec![pick(&brokers)])
             }
-            FaultKind::CutHosts => self.links_between_hosts(fault.dice),
+            FaultKind::PartitionHosts => self.links_between_hosts(fault.entropy),
             // Any controller: the one that leads at the beginning may not lead at the end.
-            FaultKind::LapseLease => both(pick(&controllers()), controllers()),
+            FaultKind::ExpireLease => both(pick(&controllers()), controllers()),
             _ => Vec::new(),
         }
     }
 
     /// Kills a process; it comes back after a while.
-    pub(super) fn crash(&mut self, node: NodeId, lasts: Duration) -> bool {
+    pub(super) fn crash(&mut self, node: NodeId, duration: Duration) -> bool {
         let boot = match node {
             NodeId::Controller(id) => {
                 let Some(slot) = self.controllers.get_mut(&id) else {
@@ -248,7 +249,7 @@ impl World {
                 };
                 let image = process.image();
                 let dumped = Image::from_snapshot(image.snapshot_header(), snapshot_records(image));
-                if self.chance.per_mille(700)
+                if self.rng.per_mille(700)
                     && let Ok(dumped) = dumped
                 {
                     self.snapshots.insert(id, (dumped, process.applied()));
@@ -267,20 +268,21 @@ impl World {
             }
             NodeId::Client(_) => return false,
         };
-        let noticed = self.chance.span(Duration::ZERO, Duration::from_millis(5));
+        let detection_delay = self.rng.duration(Duration::ZERO, Duration::from_millis(5));
         let deliveries = self
             .streams
-            .lose_process(Address { node, boot }, self.now, noticed);
-        self.put_deliveries(deliveries);
-        self.agenda.put(self.now + lasts, Happening::Restart(node));
+            .on_process_exit(Address { node, boot }, self.now, detection_delay);
+        self.schedule_deliveries(deliveries);
+        self.queue
+            .schedule(self.now + duration, WorldEvent::Restart(node));
         true
     }
 
-    pub(super) fn kill(&mut self, node: NodeId, lasts: Duration) -> bool {
+    pub(super) fn kill(&mut self, node: NodeId, duration: Duration) -> bool {
         let NodeId::Broker(id) = node else {
-            return self.crash(node, lasts);
+            return self.crash(node, duration);
         };
-        if !self.may_kill(id) || !self.crash(node, lasts) {
+        if !self.may_kill(id) || !self.crash(node, duration) {
             return false;
         }
         self.killed.insert(id, self.brokers[&id].boot);
@@ -290,11 +292,11 @@ impl World {
     /// Whether one more broker may lose what only it has written: the promise covers fewer than
     /// `min.insync.replicas` of them, and nobody but a member of the in-sync set, an eligible replica or the last known
     /// leader can lead, so the last of these must keep what it has.
-    pub(super) fn may_taint(&self, broker: i32) -> bool {
-        let others = self.tainted.keys().filter(|id| **id != broker).count();
+    pub(super) fn may_lose_data(&self, broker: i32) -> bool {
+        let others = self.lost_data.keys().filter(|id| **id != broker).count();
         let me = BrokerId(broker);
         let mut states = self
-            .newest
+            .latest_image
             .topics
             .values()
             .flat_map(|topic| topic.partitions.values());
@@ -305,42 +307,42 @@ impl World {
         let mut may_be_killed = self
             .killed
             .keys()
-            .chain(&self.shaky)
-            .chain(self.without_directory());
-        others + 1 < self.min_in_sync && !is_needed && may_be_killed.all(|id| *id == broker)
+            .chain(&self.may_exit)
+            .chain(self.with_failed_dir());
+        others + 1 < self.min_isr && !is_needed && may_be_killed.all(|id| *id == broker)
     }
 
     /// Brokers that have given a directory up, until they are started again: however they stop, it counts as a kill.
-    fn without_directory(&self) -> impl Iterator<Item = &i32> {
-        let asked = self.brokers.iter().filter(|(id, slot)| match &slot.process {
+    fn with_failed_dir(&self) -> impl Iterator<Item = &i32> {
+        let failed = self.brokers.iter().filter(|(id, slot)| match &slot.process {
             Some(process) => process.has_failed_directory(),
             None => self.restarted.get(id) == Some(&slot.boot),
         });
-        asked.map(|(id, _)| id)
+        failed.map(|(id, _)| id)
     }
 
     /// Whether a broker may be killed: a controller cannot tell a kill from a power loss, and would give the place of
     /// one that kept everything to one that did not.
     pub(super) fn may_kill(&self, broker: i32) -> bool {
-        self.tainted.keys().all(|id| *id == broker)
+        self.lost_data.keys().all(|id| *id == broker)
     }
 
     pub(super) fn lose_power(&mut self, broker: i32, fault: Fault) -> Option<String> {
         // Where each batch is synced before its answer, a broker keeps with its power gone what a killed one keeps.
-        let as_a_kill = self.plan.flush_every_batch;
-        if !as_a_kill && self.may_taint(broker) && self.crash(NodeId::Broker(broker), fault.lasts) {
-            self.tainted.insert(broker, self.brokers[&broker].boot);
-        } else if !self.kill(NodeId::Broker(broker), fault.lasts) {
+        let acts_as_kill = self.plan.flush_every_batch;
+        if !acts_as_kill && self.may_lose_data(broker) && self.crash(NodeId::Broker(broker), fault.duration) {
+            self.lost_data.insert(broker, self.brokers[&broker].boot);
+        } else if !self.kill(NodeId::Broker(broker), fault.duration) {
             return None;
-        } else if !as_a_kill {
+        } else if !acts_as_kill {
             return Some(format!("broker {broker} is killed"));
         }
-        self.lose_unsynced(broker, fault.dice);
+        self.lose_unsynced(broker, fault.entropy);
         Some(format!("broker {broker} loses power"))
     }
 
     fn wipe(&mut self, broker: i32, fault: Fault) -> Option<String> {
-        if !self.may_taint(broker) || !self.crash(NodeId::Broker(broker), fault.lasts) {
+        if !self.may_lose_data(broker) || !self.crash(NodeId::Broker(broker), fault.duration) {
             return None;
         }
         self.empty_disk(broker);
@@ -349,13 +351,13 @@ impl World {
 
     /// Puts an empty disk into a broker that does not run.
     pub(super) fn empty_disk(&mut self, broker: i32) {
-        self.tainted.insert(broker, self.brokers[&broker].boot);
+        self.lost_data.insert(broker, self.brokers[&broker].boot);
         let disks = self.disks.get_mut(&broker).expect("each broker has some");
         disks.iter_mut().for_each(|disk| *disk = SimDisk::new());
-        self.marks.reached(Mark::DiskWiped);
-        if self.rotten.remove(&broker) {
+        self.coverage.hit(Mark::DiskWiped);
+        if self.corrupted.remove(&broker) {
             let broker = BrokerId(broker);
-            self.judge(&Fact::DiskReplaced { broker });
+            self.observe(&Observation::DiskReplaced { broker });
         }
     }
 
@@ -365,7 +367,7 @@ impl World {
             .get(&broker)
             .is_some_and(|slot| slot.process.is_some());
         if up && self.stopping.insert(broker) {
-            self.give_current(NodeId::Broker(broker), Input::Stop);
+            self.deliver_to_node(NodeId::Broker(broker), Input::Stop);
             return true;
         }
         false
@@ -387,7 +389,7 @@ impl World {
         }
     }
 
-    fn jump(&mut self, node: NodeId, by_ms: i64) {
+    fn jump_clock(&mut self, node: NodeId, by_ms: i64) {
         match node {
             NodeId::Controller(id) => {
                 if let Some(slot) = self.controllers.get_mut(&id) {
@@ -404,60 +406,60 @@ impl World {
     }
 
     /// An operator creates a topic, again and again until it is there.
-    pub(super) fn create_topic(&mut self, place: usize) {
-        let name = setup::topic_name(&self.plan, place);
+    pub(super) fn create_topic(&mut self, index: usize) {
+        let name = setup::topic_name(&self.plan, index);
         let active = self.active();
         let image = active
             .and_then(|id| self.controllers[&id].process.as_ref())
             .map(|p| Arc::clone(p.image()));
         let Some((active, image)) = active.zip(image) else {
-            return self.agenda.put(
+            return self.queue.schedule(
                 self.now + Duration::from_millis(300),
-                Happening::CreateTopic(place),
+                WorldEvent::CreateTopic(index),
             );
         };
         if image.topic_by_name(&name).is_some() {
-            self.topics_created.insert(place);
+            self.topics_created.insert(index);
             return;
         }
         let usable = image.brokers.values().filter(|broker| broker.is_active()).count();
         if self.plan.replication <= usable {
-            let request = setup::topic(&self.plan, place, self.chance.wide_bits());
-            self.wish(active, Command::CreateTopics(request));
+            let request = setup::create_topic_request(&self.plan, index, self.rng.next_u128());
+            self.send_command(active, Command::CreateTopics(request));
         }
-        self.agenda.put(
+        self.queue.schedule(
             self.now + Duration::from_millis(300),
-            Happening::CreateTopic(place),
+            WorldEvent::CreateTopic(index),
         );
     }
 
     /// The operator asks a controller, and does not wait for the answer.
-    pub(super) fn wish(&mut self, controller: i32, command: Command) {
+    pub(super) fn send_command(&mut self, controller: i32, command: Command) {
         let call = CallKey {
-            asker: OPERATOR,
-            number: self.tally.events,
+            caller: OPERATOR,
+            number: self.stats.events,
         };
-        let ask = Ask::Command(Box::new(command));
-        self.give_current(NodeId::Controller(controller), Input::Asked(call, ask));
+        let request = NodeRequest::Command(Box::new(command));
+        self.deliver_to_node(NodeId::Controller(controller), Input::Request(call, request));
     }
 
     /// An operator deletes a topic, once, and creates one of its name after a while.
     pub(super) fn delete_topic(&mut self, fault: Fault) -> Option<String> {
-        let places = self.plan.topics.len() as u64;
-        let place = usize::try_from((fault.dice >> 8) % places).expect("few");
+        let count = self.plan.topics.len() as u64;
+        let index = usize::try_from((fault.entropy >> 8) % count).expect("few");
         let active = self.active()?;
-        if !self.topics_created.remove(&place) {
+        if !self.topics_created.remove(&index) {
             return None;
         }
-        let name = format!("topic-{place}");
+        let name = format!("topic-{index}");
         let command = Command::DeleteTopics(DeleteTopics {
             topics: vec![TopicRef::Name(name.clone())],
             timeout_ms: 5000,
             strict_quota: false,
         });
-        self.wish(active, command);
-        self.agenda
-            .put(self.now + fault.lasts, Happening::CreateTopic(place));
+        self.send_command(active, command);
+        self.queue
+            .schedule(self.now + fault.duration, WorldEvent::CreateTopic(index));
         Some(format!("{name} is deleted"))
     }
 
@@ -471,59 +473,59 @@ impl World {
     }
 
     /// Takes note of what concerns the world itself.
-    pub(super) fn notice(&mut self, fact: &Fact) {
-        match fact {
-            Fact::Committed { image, .. } => self.notice_image(image),
-            Fact::GivenUp(lapse) => self.notice_given_up(lapse),
-            Fact::ElectedUncleanly(survey) => {
-                if let Some(last_known) = self.gave_up.get(&survey.id).copied() {
-                    self.notice_election(survey, last_known);
+    pub(super) fn track(&mut self, observation: &Observation) {
+        match observation {
+            Observation::Committed { image, .. } => self.track_image(image),
+            Observation::BrokerFenced(expired) => self.track_fenced(expired),
+            Observation::UncleanElection(election) => {
+                if let Some(last_known) = self.unclean_elections.get(&election.id).copied() {
+                    self.track_election(election, last_known);
                 }
             }
-            Fact::Appended { .. } => self.appended_at = self.now,
-            Fact::Keyed { partition, .. } => {
+            Observation::Appended { .. } => self.appended_at = self.now,
+            Observation::CommittedKeyed { partition, .. } => {
                 self.compacted.insert(*partition);
             }
-            Fact::OffsetAppended { by, commit, .. } => {
-                self.offsets_by.insert(commit.clone(), by.broker);
+            Observation::OffsetAppended { by, commit, .. } => {
+                self.offset_writers.insert(commit.clone(), by.broker);
             }
-            Fact::OffsetTold {
+            Observation::OffsetFetched {
                 by,
                 commit: Some(commit),
                 ..
             } if self
-                .offsets_by
+                .offset_writers
                 .get(commit)
                 .is_some_and(|other| *other != by.broker) =>
             {
-                self.marks.reached(Mark::OffsetReadBackElsewhere);
+                self.coverage.hit(Mark::OffsetReadBackElsewhere);
             }
             _ => {}
         }
     }
 
-    fn notice_image(&mut self, image: &Arc<Image>) {
-        if image.next_offset <= self.newest.next_offset {
+    fn track_image(&mut self, image: &Arc<Image>) {
+        if image.next_offset <= self.latest_image.next_offset {
             return;
         }
-        let before = std::mem::replace(&mut self.newest, Arc::clone(image));
-        self.tally_tainted(image);
-        self.notice_levels(&before, image);
-        self.notice_unclean(&before, image);
+        let before = std::mem::replace(&mut self.latest_image, Arc::clone(image));
+        self.clear_recovered(image);
+        self.track_levels(&before, image);
+        self.track_unclean(&before, image);
         if before
             .topics
             .keys()
             .any(|topic| !image.topics.contains_key(topic))
         {
-            self.marks.reached(Mark::TopicDeleted);
+            self.coverage.hit(Mark::TopicDeleted);
         }
-        if setup::min_in_sync_altered(&before, image) {
-            self.marks.reached(Mark::MinInSyncAltered);
+        if setup::min_isr_altered(&before, image) {
+            self.coverage.hit(Mark::MinIsrAltered);
         }
         for topic in image.topics.values() {
             for (index, state) in &topic.partitions {
                 if state.leader.is_none() {
-                    self.marks.reached(Mark::Leaderless);
+                    self.coverage.hit(Mark::Leaderless);
                 }
                 let was = before
                     .topics
@@ -533,7 +535,7 @@ impl World {
                     .and_then(|was| was.adding_replicas.first())
                     .filter(|_| !state.is_reassigning())
                 {
-                    self.marks.reached(match state.replicas.contains(new) {
+                    self.coverage.hit(match state.replicas.contains(new) {
                         true => Mark::Reassigned,
                         false => Mark::ReassignmentCancelled,
                     });
@@ -541,14 +543,14 @@ impl World {
                 if let (Some(was), Some(leader)) = (was, state.leader)
                     && was.elr.contains(&leader)
                 {
-                    self.marks.reached(Mark::ElectedFromEligible);
+                    self.coverage.hit(Mark::ElectedFromElr);
                 }
             }
         }
     }
 
     /// A broker that lost data is whole again once its new process is in every in-sync set.
-    fn tally_tainted(&mut self, image: &Image) {
+    fn clear_recovered(&mut self, image: &Image) {
         let brokers = &self.brokers;
         let is_missing = |id: &i32, boot: &mut u32| {
             let broker = ids::BrokerId(*id);
@@ -557,16 +559,15 @@ impl World {
             };
             let Some(process) = &slot.process else { return true };
             let registered = image.brokers.get(&broker);
-            let is_present =
-                registered.is_some_and(|held| Some(held.epoch) == process.epoch() && !held.fenced);
+            let is_present = registered
+                .is_some_and(|existing| Some(existing.epoch) == process.epoch() && !existing.fenced);
             let mut states = image.topics.values().flat_map(|topic| topic.partitions.values());
-            let in_sync =
-                states.all(|state| !state.replicas.contains(&broker) || state.isr.contains(&broker));
-            !(is_present && in_sync)
+            let isr = states.all(|state| !state.replicas.contains(&broker) || state.isr.contains(&broker));
+            !(is_present && isr)
         };
-        let rotten = &self.rotten;
-        self.tainted
-            .retain(|id, boot| rotten.contains(id) || is_missing(id, boot));
+        let corrupted = &self.corrupted;
+        self.lost_data
+            .retain(|id, boot| corrupted.contains(id) || is_missing(id, boot));
         self.killed.retain(is_missing);
     }
 }

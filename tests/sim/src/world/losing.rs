@@ -11,24 +11,24 @@ use metadata::delta::Delta;
 use metadata::image::{Image, LogEndPosition};
 use partition_log::FirstBatch;
 
-use super::steps::Losing as Step;
-use super::{Happening, World};
-use crate::chance::Chance;
-use crate::fact::Fact;
+use super::steps::IsrLossStep as Step;
+use super::{World, WorldEvent};
+use crate::chance::Rng;
+use crate::fact::Observation;
 use crate::marks::Mark;
 use crate::message::NodeId;
 use crate::plan::Fault;
 
 impl World {
-    pub(super) fn lose_in_sync(&mut self, fault: Fault) -> Option<String> {
-        let mut chance = Chance::of(fault.dice, "losing");
+    pub(super) fn lose_isr(&mut self, fault: Fault) -> Option<String> {
+        let mut rng = Rng::new(fault.entropy, "losing");
         let all: Vec<_> = self
-            .newest
+            .latest_image
             .topics
             .values()
             .flat_map(|topic| topic.partitions.values())
             .collect();
-        let state = (!all.is_empty()).then(|| *chance.pick(&all))?;
+        let state = (!all.is_empty()).then(|| *rng.pick(&all))?;
         let leader = state.leader?.0;
         let mut followers: Vec<i32> = state
             .replicas
@@ -36,40 +36,40 @@ impl World {
             .map(|id| id.0)
             .filter(|id| *id != leader)
             .collect();
-        followers.sort_by_cached_key(|_| chance.bits());
+        followers.sort_by_cached_key(|_| rng.next_u64());
         let mut at = self.now;
         for follower in &followers {
-            self.agenda
-                .put(at, Happening::Losing(Step::Cut(*follower, leader)));
+            self.queue
+                .schedule(at, WorldEvent::IsrLoss(Step::Partition(*follower, leader)));
             at += self.plan.lag_max * 2;
         }
-        self.agenda
-            .put(at, Happening::Losing(Step::Kill(leader, followers)));
+        self.queue
+            .schedule(at, WorldEvent::IsrLoss(Step::Kill(leader, followers)));
         Some(format!("broker {leader} loses its followers, and then its life"))
     }
 
-    pub(super) fn go_on_losing(&mut self, step: Step) {
+    pub(super) fn step_isr_loss(&mut self, step: Step) {
         let both = |one, other| {
             [(one, other), (other, one)].map(|(from, to)| (NodeId::Broker(from), NodeId::Broker(to)))
         };
         match step {
             _ if self.healed => {}
-            Step::Cut(follower, leader) => both(follower, leader)
+            Step::Partition(follower, leader) => both(follower, leader)
                 .into_iter()
-                .for_each(|(from, to)| self.network.cut(from, to)),
+                .for_each(|(from, to)| self.network.block(from, to)),
             Step::Kill(leader, followers) => {
                 self.kill(
                     NodeId::Broker(leader),
                     self.plan.session_timeout + Duration::from_secs(3),
                 );
                 for (from, to) in followers.into_iter().flat_map(|follower| both(follower, leader)) {
-                    self.network.mend(from, to);
+                    self.network.unblock(from, to);
                 }
             }
         }
     }
 
-    pub(super) fn notice_unclean(&mut self, before: &Image, after: &Image) {
+    pub(super) fn track_unclean(&mut self, before: &Image, after: &Image) {
         if !self.plan.unclean {
             return;
         }
@@ -78,42 +78,43 @@ impl World {
                 .before
                 .filter(|was| change.after.was_elected_uncleanly(was))
             {
-                self.gave_up.insert(id, was.last_known_leader);
+                self.unclean_elections.insert(id, was.last_known_leader);
                 self.invariants
-                    .retain(|invariant| !invariant.is_given_up_uncleanly());
+                    .retain(|invariant| !invariant.is_void_after_unclean_election());
             }
         }
     }
 
     /// Shows the judges what the logs of those who were heard really hold.
-    pub(super) fn notice_election(&mut self, survey: &UncleanElection, last_known: Option<BrokerId>) {
-        let heard = survey
+    pub(super) fn track_election(&mut self, election: &UncleanElection, last_known: Option<BrokerId>) {
+        let reported = election
             .replicas
             .iter()
             .filter(|it| it.can_lead && it.log_end.is_some());
-        let logs: Vec<(BrokerId, LogEndPosition)> = heard
-            .filter_map(|it| Some((it.broker, self.reach(it.broker, survey.id)?)))
+        let logs: Vec<(BrokerId, LogEndPosition)> = reported
+            .filter_map(|it| Some((it.broker, self.log_end_position(it.broker, election.id)?)))
             .collect();
-        let Some(leader) = survey.chosen.filter(|leader| Some(*leader) != last_known) else {
+        let Some(leader) = election.chosen.filter(|leader| Some(*leader) != last_known) else {
             return;
         };
         if logs.first().is_some_and(|(first, _)| *first != leader) {
-            self.marks.reached(Mark::BetterLogElected);
+            self.coverage.hit(Mark::BetterLogElected);
         }
-        self.judge(&Fact::Weighed {
-            partition: survey.id,
+        self.observe(&Observation::ElectionCandidates {
+            partition: election.id,
             leader,
             logs,
         });
     }
 
     fn log_of(&self, broker: BrokerId, partition: PartitionId) -> Option<&partition_log::Log> {
-        let mut hosted = self.brokers.get(&broker.0)?.process.as_ref()?.hosted();
+        let mut hosted = self.brokers.get(&broker.0)?.process.as_ref()?.partitions();
         hosted.find(|(id, ..)| *id == partition).map(|(.., log)| log)
     }
 
-    fn reach(&self, broker: BrokerId, partition: PartitionId) -> Option<LogEndPosition> {
-        self.log_of(broker, partition).map(crate::broker::reach)
+    fn log_end_position(&self, broker: BrokerId, partition: PartitionId) -> Option<LogEndPosition> {
+        self.log_of(broker, partition)
+            .map(crate::broker::log_end_position)
     }
 
     /// A partition whose replicas do not hold the same bytes.
@@ -127,7 +128,9 @@ impl World {
             {
                 let read = slice.read().ok()?;
                 all.extend_from_slice(&read);
-                from.0 = crate::client::records(id, ids::Offset(from.0), read.into()).1.0;
+                from.0 = crate::client::decode_records(id, ids::Offset(from.0), read.into())
+                    .1
+                    .0;
             }
             Some(all)
         };

@@ -26,17 +26,17 @@ use host::{SimDisk, WallMs};
 use ids::{BrokerId, ControllerId, MetadataOffset, PartitionId, Term};
 use metadata::image::Image;
 
-use crate::agenda::Agenda;
+use crate::agenda::EventQueue;
 use crate::broker::Broker;
-use crate::chance::Chance;
-use crate::client::{Kind, Member, Party, Producer, Reader};
+use crate::chance::Rng;
+use crate::client::{Consumer, Member, Producer, ProducerKind, TxnClient};
 use crate::controller::Controller;
 use crate::digest::Digest;
 use crate::invariants::{self, Invariant};
-use crate::marks::{Mark, Marks};
-use crate::message::{CallKey, NodeId, StreamKey, Told};
+use crate::marks::{Coverage, Mark};
+use crate::message::{CallKey, NodeId, NodeResponse, StreamKey};
 use crate::network::Network;
-use crate::node::{At, Input, Process, QuorumTold};
+use crate::node::{Input, Process, QuorumEvent, SimTime};
 use crate::plan::{Fault, Plan};
 use crate::quorum::{self, Quorum};
 use crate::setup;
@@ -46,38 +46,38 @@ use crate::streams::{Address, Delivery, Streams};
 const EVENTS_MAX: u64 = 2_000_000;
 
 /// The wall clock at the beginning, in milliseconds since 1970.
-const WALL_BEGIN_MS: i64 = 1_800_000_000_000;
+const WALL_START_MS: i64 = 1_800_000_000_000;
 
 /// Something that is to happen.
-enum Happening {
+enum WorldEvent {
     Input(Address, Input),
     Stream(Delivery),
-    Answer(CallKey, Told),
-    CallPatience(CallKey),
-    StreamPatience(StreamKey),
+    Response(CallKey, NodeResponse),
+    CallTimeout(CallKey),
+    StreamTimeout(StreamKey),
     Tick(Address),
     Resume(Address),
     QuorumRound,
     Propose(Address, Term, MetadataOffset, bytes::Bytes),
     Fault(usize),
-    FaultOver(usize),
+    FaultEnd(usize),
     Restart(NodeId),
     Stop(i32),
     CreateTopic(usize),
     ReplaceDisk(i32),
     /// Clients and brokers hear each other no more.
-    CutClients,
-    MendClients,
+    BlockClients,
+    UnblockClients,
     /// An operator deletes a topic, for its disk is full.
-    MakeRoom(Fault),
-    Upgrading(steps::Upgrading),
-    Losing(steps::Losing),
+    FreeSpace(Fault),
+    Upgrade(steps::UpgradeStep),
+    IsrLoss(steps::IsrLossStep),
     Heal,
-    Look,
+    CheckConvergence,
 }
 
 /// One node's place in the world.
-struct Slot<P> {
+struct NodeSlot<P> {
     boot: u32,
     process: Option<P>,
     paused_until: Duration,
@@ -96,14 +96,14 @@ pub struct Violation {
     /// When.
     pub at: Duration,
     /// What was broken.
-    pub what: String,
+    pub property: String,
     /// How.
-    pub how: String,
+    pub details: String,
 }
 
 /// What a run was like.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct RunStats {
     /// Things that happened.
     pub events: u64,
     /// Faults that were done.
@@ -118,19 +118,19 @@ pub struct Tally {
 pub struct World {
     plan: Plan,
     now: Duration,
-    agenda: Agenda<Happening>,
-    chance: Chance,
+    queue: EventQueue<WorldEvent>,
+    rng: Rng,
     network: Network,
     quorum: Quorum,
-    controllers: BTreeMap<i32, Slot<Controller>>,
+    controllers: BTreeMap<i32, NodeSlot<Controller>>,
     snapshots: BTreeMap<i32, (Image, u64)>,
-    brokers: BTreeMap<i32, Slot<Broker>>,
+    brokers: BTreeMap<i32, NodeSlot<Broker>>,
     /// One for each log directory.
     disks: BTreeMap<i32, Vec<SimDisk>>,
-    producers: BTreeMap<u32, Slot<Producer>>,
-    readers: BTreeMap<u32, Slot<Reader>>,
-    members: BTreeMap<u32, Slot<Member>>,
-    parties: BTreeMap<u32, Slot<Party>>,
+    producers: BTreeMap<u32, NodeSlot<Producer>>,
+    consumers: BTreeMap<u32, NodeSlot<Consumer>>,
+    members: BTreeMap<u32, NodeSlot<Member>>,
+    txn_clients: BTreeMap<u32, NodeSlot<TxnClient>>,
     /// When a log last grew.
     appended_at: Duration,
     streams: Streams,
@@ -139,40 +139,40 @@ pub struct World {
     invariants: Vec<Box<dyn Invariant>>,
     refuse_until: Duration,
     /// Brokers that lost what they had not synced, or everything, and are not back in every in-sync set: with their process number then.
-    tainted: BTreeMap<i32, u32>,
+    lost_data: BTreeMap<i32, u32>,
     /// Brokers that were killed, or ended for want of room, and are not back in every in-sync set.
     killed: BTreeMap<i32, u32>,
     /// Brokers that may end by themselves: a disk is full, does not answer, or has refused something.
-    shaky: BTreeSet<i32>,
+    may_exit: BTreeSet<i32>,
     /// Brokers whose machine loses its power once they have stopped in order, and what becomes of what was not synced.
     power_cuts: BTreeMap<i32, u64>,
     /// Processes that were asked to end because a log directory of theirs had failed.
     restarted: BTreeMap<i32, u32>,
     /// The lowest `min.insync.replicas` under which anything may have been acknowledged.
-    min_in_sync: usize,
+    min_isr: usize,
     /// Brokers whose disk has damaged a record, and was not replaced since.
-    rotten: BTreeSet<i32>,
+    corrupted: BTreeSet<i32>,
     stopping: BTreeSet<i32>,
     topics_created: BTreeSet<usize>,
     /// Which broker wrote each commit of an offset.
-    offsets_by: BTreeMap<String, BrokerId>,
+    offset_writers: BTreeMap<String, BrokerId>,
     /// Partitions of which a record with a key was committed to a compacted log.
     compacted: BTreeSet<PartitionId>,
     /// Whether the operator has given a broker the newer release.
-    newer: BTreeMap<i32, bool>,
+    upgraded: BTreeMap<i32, bool>,
     /// The last known leaders of the partitions that had an unclean election, in a run that allows them.
-    gave_up: BTreeMap<PartitionId, Option<BrokerId>>,
+    unclean_elections: BTreeMap<PartitionId, Option<BrokerId>>,
     /// The newest committed image.
-    newest: Arc<Image>,
+    latest_image: Arc<Image>,
     healed: bool,
     done: bool,
     verdict: Option<crate::oracle::Verdict>,
     violation: Option<Violation>,
     digest: Digest,
-    tally: Tally,
+    stats: RunStats,
     /// Rare branches that were reached.
-    pub marks: Marks,
-    story: Vec<(Duration, String)>,
+    pub coverage: Coverage,
+    trace: Vec<(Duration, String)>,
 }
 
 impl World {
@@ -180,51 +180,49 @@ impl World {
     #[must_use]
     pub fn new(plan: Plan) -> Self {
         let seed = plan.seed;
-        let ids: Vec<i32> = (0..plan.topology.controllers)
-            .map(setup::controller_number)
-            .collect();
+        let ids: Vec<i32> = (0..plan.topology.controllers).map(setup::controller_id).collect();
         let mut world = Self {
             now: Duration::ZERO,
-            agenda: Agenda::default(),
-            chance: Chance::of(seed, "world"),
-            network: Network::new(Chance::of(seed, "network"), plan.weather),
-            quorum: Quorum::new(Chance::of(seed, "quorum"), ids.iter().copied()),
+            queue: EventQueue::default(),
+            rng: Rng::new(seed, "world"),
+            network: Network::new(Rng::new(seed, "network"), plan.link_profile),
+            quorum: Quorum::new(Rng::new(seed, "quorum"), ids.iter().copied()),
             controllers: BTreeMap::new(),
             snapshots: BTreeMap::new(),
             brokers: BTreeMap::new(),
             disks: BTreeMap::new(),
             producers: BTreeMap::new(),
-            readers: BTreeMap::new(),
+            consumers: BTreeMap::new(),
             members: BTreeMap::new(),
-            parties: BTreeMap::new(),
+            txn_clients: BTreeMap::new(),
             appended_at: Duration::ZERO,
             streams: Streams::default(),
             calls: BTreeSet::new(),
             settings: setup::controller_settings(&plan),
             invariants: invariants::all(),
             refuse_until: Duration::ZERO,
-            tainted: BTreeMap::new(),
+            lost_data: BTreeMap::new(),
             killed: BTreeMap::new(),
-            shaky: BTreeSet::new(),
+            may_exit: BTreeSet::new(),
             power_cuts: BTreeMap::new(),
             restarted: BTreeMap::new(),
-            rotten: BTreeSet::new(),
-            min_in_sync: plan.min_in_sync,
+            corrupted: BTreeSet::new(),
+            min_isr: plan.min_isr,
             stopping: BTreeSet::new(),
             topics_created: BTreeSet::new(),
-            offsets_by: BTreeMap::new(),
+            offset_writers: BTreeMap::new(),
             compacted: BTreeSet::new(),
-            newer: BTreeMap::new(),
-            gave_up: BTreeMap::new(),
-            newest: Arc::default(),
+            upgraded: BTreeMap::new(),
+            unclean_elections: BTreeMap::new(),
+            latest_image: Arc::default(),
             healed: false,
             done: false,
             verdict: None,
             violation: None,
             digest: Digest::default(),
-            tally: Tally::default(),
-            marks: Marks::default(),
-            story: Vec::new(),
+            stats: RunStats::default(),
+            coverage: Coverage::default(),
+            trace: Vec::new(),
             plan,
         };
         world.populate(&ids);
@@ -233,23 +231,24 @@ impl World {
 
     fn populate(&mut self, controllers: &[i32]) {
         for id in controllers {
-            self.controllers.insert(*id, Slot::empty());
+            self.controllers.insert(*id, NodeSlot::empty());
             let at = self.jitter();
-            self.agenda.put(at, Happening::Restart(NodeId::Controller(*id)));
+            self.queue
+                .schedule(at, WorldEvent::Restart(NodeId::Controller(*id)));
         }
         for number in 0..self.plan.topology.brokers {
-            let id = setup::broker_number(number);
-            self.brokers.insert(id, Slot::empty());
+            let id = setup::broker_id(number);
+            self.brokers.insert(id, NodeSlot::empty());
             let disks = (0..self.plan.directories).map(|_| SimDisk::new());
             self.disks.insert(id, disks.collect());
             let at = self.jitter();
-            self.agenda.put(at, Happening::Restart(NodeId::Broker(id)));
+            self.queue.schedule(at, WorldEvent::Restart(NodeId::Broker(id)));
         }
         let brokers: Vec<_> = self.brokers.keys().map(|id| BrokerId(*id)).collect();
         let (seed, interval) = (self.plan.seed, self.plan.produce_interval);
         let kinds = [
-            (Kind::Idempotent, self.plan.idempotent),
-            (Kind::Plain, self.plan.plain),
+            (ProducerKind::Idempotent, self.plan.idempotent),
+            (ProducerKind::NonIdempotent, self.plan.non_idempotent),
         ];
         let kinds = kinds
             .into_iter()
@@ -257,75 +256,82 @@ impl World {
         for (id, kind) in (0..).zip(kinds) {
             let mut producer = Producer::new(id, kind, brokers.clone(), interval, seed);
             producer.has_keys = self.plan.compaction.is_some();
-            self.producers.insert(id, Slot::of(producer));
+            self.producers.insert(id, NodeSlot::running(producer));
         }
-        for id in 0..u32::try_from(self.plan.readers).expect("few") {
-            let stray = self.plan.stray_reads_per_mille;
-            let reader = Reader::new(100 + id, brokers.clone(), stray, seed);
-            self.readers.insert(100 + id, Slot::of(reader));
+        for id in 0..u32::try_from(self.plan.consumers).expect("few") {
+            let follower_reads = self.plan.follower_reads_per_mille;
+            let reader = Consumer::new(100 + id, brokers.clone(), follower_reads, seed);
+            self.consumers.insert(100 + id, NodeSlot::running(reader));
         }
         let groups = self.plan.groups.iter().flat_map(|groups| {
-            let groups_of = groups.members.iter().enumerate();
-            let members = groups_of.flat_map(|(group, count)| std::iter::repeat_n(group, *count));
-            members.map(move |group| (group, groups.habits))
+            let group_sizes = groups.members.iter().enumerate();
+            let members = group_sizes.flat_map(|(group, count)| std::iter::repeat_n(group, *count));
+            members.map(move |group| (group, groups.member_config))
         });
-        for (id, (group, habits)) in (200..).zip(groups) {
-            let member = Member::new(id, &format!("group-{group}"), brokers.clone(), habits, seed);
-            self.members.insert(id, Slot::of(member));
+        for (id, (group, member_config)) in (200..).zip(groups) {
+            let member = Member::new(
+                id,
+                &format!("group-{group}"),
+                brokers.clone(),
+                member_config,
+                seed,
+            );
+            self.members.insert(id, NodeSlot::running(member));
         }
-        self.populate_parties(&brokers);
+        self.populate_txn_clients(&brokers);
         let others = self
-            .readers
+            .consumers
             .keys()
             .chain(self.members.keys())
-            .chain(self.parties.keys());
+            .chain(self.txn_clients.keys());
         let clients: Vec<u32> = self.producers.keys().chain(others).copied().collect();
         for id in clients {
             let address = Address {
                 node: NodeId::Client(id),
                 boot: 0,
             };
-            self.agenda.put(Duration::from_secs(1), Happening::Tick(address));
+            self.queue
+                .schedule(Duration::from_secs(1), WorldEvent::Tick(address));
         }
-        self.agenda.put(Duration::ZERO, Happening::QuorumRound);
+        self.queue.schedule(Duration::ZERO, WorldEvent::QuorumRound);
         for topic in 0..setup::topics(&self.plan).len() {
-            self.agenda
-                .put(Duration::from_millis(1200), Happening::CreateTopic(topic));
+            self.queue
+                .schedule(Duration::from_millis(1200), WorldEvent::CreateTopic(topic));
         }
-        for (place, fault) in self.plan.faults.clone().into_iter().enumerate() {
-            self.agenda.put(fault.at, Happening::Fault(place));
+        for (index, fault) in self.plan.faults.clone().into_iter().enumerate() {
+            self.queue.schedule(fault.at, WorldEvent::Fault(index));
         }
-        self.agenda.put(self.plan.safety, Happening::Heal);
+        self.queue.schedule(self.plan.safety, WorldEvent::Heal);
     }
 
     fn jitter(&mut self) -> Duration {
-        self.chance.span(Duration::ZERO, Duration::from_millis(100))
+        self.rng.duration(Duration::ZERO, Duration::from_millis(100))
     }
 
     /// Lets everything happen until the end, or until something is broken.
     pub fn run(&mut self) {
         while !self.done && self.violation.is_none() {
-            let Some(at) = self.agenda.next_at() else { return };
+            let Some(at) = self.queue.next_at() else { return };
             self.now = at;
-            while let Some((_, happening)) = self.agenda.take_due(at) {
-                self.tally.events += 1;
-                self.digest.note(&self.now.as_nanos().to_le_bytes());
-                self.happen(happening);
-                if EVENTS_MAX < self.tally.events {
-                    self.broken("the run ends", format!("{EVENTS_MAX} events and no end"));
+            while let Some((_, event)) = self.queue.pop_due(at) {
+                self.stats.events += 1;
+                self.digest.update(&self.now.as_nanos().to_le_bytes());
+                self.dispatch(event);
+                if EVENTS_MAX < self.stats.events {
+                    self.record_violation("the run ends", format!("{EVENTS_MAX} events and no end"));
                 }
                 if self.done || self.violation.is_some() {
                     break;
                 }
             }
         }
-        self.tally.hash = self.digest.value();
+        self.stats.hash = self.digest.value();
     }
 
     /// What the run was like.
     #[must_use]
-    pub fn tally(&self) -> &Tally {
-        &self.tally
+    pub fn stats(&self) -> &RunStats {
+        &self.stats
     }
 
     /// What is wrong, if anything.
@@ -354,74 +360,75 @@ impl World {
 
     /// The last things worth telling, oldest first.
     #[must_use]
-    pub fn story(&self, lines: usize) -> Vec<String> {
-        let from = self.story.len().saturating_sub(lines);
-        let line = |(at, what): &(Duration, String)| format!("{:>9.3}s  {what}", at.as_secs_f64());
-        self.story[from..].iter().map(line).collect()
+    pub fn trace(&self, lines: usize) -> Vec<String> {
+        let from = self.trace.len().saturating_sub(lines);
+        let line =
+            |(at, description): &(Duration, String)| format!("{:>9.3}s  {description}", at.as_secs_f64());
+        self.trace[from..].iter().map(line).collect()
     }
 
-    fn tell(&mut self, what: String) {
-        self.digest.note(what.as_bytes());
-        self.story.push((self.now, what));
+    fn log_trace(&mut self, description: String) {
+        self.digest.update(description.as_bytes());
+        self.trace.push((self.now, description));
     }
 
-    fn broken(&mut self, what: &str, how: String) {
+    fn record_violation(&mut self, description: &str, details: String) {
         if self.violation.is_none() {
-            self.tell(format!("BROKEN: {what}: {how}"));
+            self.log_trace(format!("BROKEN: {description}: {details}"));
             self.violation = Some(Violation {
                 at: self.now,
-                what: what.to_owned(),
-                how,
+                property: description.to_owned(),
+                details,
             });
         }
     }
 
-    fn happen(&mut self, happening: Happening) {
-        match happening {
-            Happening::Input(to, input) => self.give(to, input),
-            Happening::Stream(delivery) => self.arrive(delivery),
-            Happening::Answer(call, told) => {
+    fn dispatch(&mut self, event: WorldEvent) {
+        match event {
+            WorldEvent::Input(to, input) => self.deliver(to, input),
+            WorldEvent::Stream(delivery) => self.on_delivery(delivery),
+            WorldEvent::Response(call, response) => {
                 if self.calls.remove(&call) {
-                    self.give_current(call.asker, Input::Answered(call, Some(told)));
+                    self.deliver_to_node(call.caller, Input::Response(call, Some(response)));
                 }
             }
-            Happening::CallPatience(call) => {
+            WorldEvent::CallTimeout(call) => {
                 if self.calls.remove(&call) {
-                    self.give_current(call.asker, Input::Answered(call, None));
+                    self.deliver_to_node(call.caller, Input::Response(call, None));
                 }
             }
-            Happening::StreamPatience(key) => {
-                let deliveries = self.streams.lose_patience(key, self.now);
-                self.put_deliveries(deliveries);
+            WorldEvent::StreamTimeout(key) => {
+                let deliveries = self.streams.on_timeout(key, self.now);
+                self.schedule_deliveries(deliveries);
             }
-            Happening::Tick(to) => {
-                self.ticked(to);
-                self.give(to, Input::Tick);
+            WorldEvent::Tick(to) => {
+                self.clear_tick(to);
+                self.deliver(to, Input::Tick);
             }
-            Happening::Resume(to) => self.resume(to),
-            Happening::QuorumRound => self.quorum_round(),
-            Happening::Propose(by, term, base, batch) => self.propose(by, term, base, batch),
-            Happening::Fault(place) => self.fault(place),
-            Happening::FaultOver(place) => self.fault_over(place),
-            Happening::Restart(node) => self.start(node),
-            Happening::Stop(broker) => {
+            WorldEvent::Resume(to) => self.resume(to),
+            WorldEvent::QuorumRound => self.quorum_round(),
+            WorldEvent::Propose(by, term, base, batch) => self.propose(by, term, base, batch),
+            WorldEvent::Fault(index) => self.inject_fault(index),
+            WorldEvent::FaultEnd(index) => self.end_fault(index),
+            WorldEvent::Restart(node) => self.start(node),
+            WorldEvent::Stop(broker) => {
                 if !self.healed && self.stop(broker) {
-                    self.tell(format!("broker {broker} is asked to stop"));
+                    self.log_trace(format!("broker {broker} is asked to stop"));
                 }
             }
-            Happening::CreateTopic(topic) => self.create_topic(topic),
-            Happening::ReplaceDisk(broker) => self.replace_disk(broker),
-            Happening::CutClients => self.cut_clients(),
-            Happening::MendClients => self.mend_clients(),
-            Happening::MakeRoom(fault) => self.make_room(fault),
-            Happening::Upgrading(step) => self.go_on_upgrading(step),
-            Happening::Losing(step) => self.go_on_losing(step),
-            Happening::Heal => self.heal(),
-            Happening::Look => self.look(),
+            WorldEvent::CreateTopic(topic) => self.create_topic(topic),
+            WorldEvent::ReplaceDisk(broker) => self.replace_disk(broker),
+            WorldEvent::BlockClients => self.block_clients(),
+            WorldEvent::UnblockClients => self.unblock_clients(),
+            WorldEvent::FreeSpace(fault) => self.free_space(fault),
+            WorldEvent::Upgrade(step) => self.step_upgrade(step),
+            WorldEvent::IsrLoss(step) => self.step_isr_loss(step),
+            WorldEvent::Heal => self.heal(),
+            WorldEvent::CheckConvergence => self.check_convergence(),
         }
     }
 
-    fn ticked(&mut self, to: Address) {
+    fn clear_tick(&mut self, to: Address) {
         let now = self.now;
         let tick_at = match to.node {
             NodeId::Controller(id) => self.controllers.get_mut(&id).map(|slot| &mut slot.tick_at),
@@ -429,9 +436,9 @@ impl World {
             NodeId::Client(id) => {
                 let producer = self.producers.get_mut(&id).map(|slot| &mut slot.tick_at);
                 producer
-                    .or_else(|| self.readers.get_mut(&id).map(|slot| &mut slot.tick_at))
+                    .or_else(|| self.consumers.get_mut(&id).map(|slot| &mut slot.tick_at))
                     .or_else(|| self.members.get_mut(&id).map(|slot| &mut slot.tick_at))
-                    .or_else(|| self.parties.get_mut(&id).map(|slot| &mut slot.tick_at))
+                    .or_else(|| self.txn_clients.get_mut(&id).map(|slot| &mut slot.tick_at))
             }
         };
         if let Some(tick_at) = tick_at
@@ -449,15 +456,16 @@ impl World {
                 .is_some_and(|slot| slot.paused_until <= now.max(slot.busy_until))
         };
         let reach = |from, to| {
-            runs(&from) && runs(&to) && network.reaches(NodeId::Controller(from), NodeId::Controller(to))
+            runs(&from) && runs(&to) && network.can_reach(NodeId::Controller(from), NodeId::Controller(to))
         };
-        let told = self.quorum.round(self.now, &reach, &mut self.marks);
-        self.tell_controllers(told);
-        self.agenda.put(self.quorum.next_round(), Happening::QuorumRound);
+        let response = self.quorum.round(self.now, &reach, &mut self.coverage);
+        self.notify_controllers(response);
+        self.queue
+            .schedule(self.quorum.next_round(), WorldEvent::QuorumRound);
     }
 
-    fn tell_controllers(&mut self, told: Vec<(i32, quorum::Told)>) {
-        for (id, told) in told {
+    fn notify_controllers(&mut self, response: Vec<(i32, quorum::VoterEvent)>) {
+        for (id, response) in response {
             let Some(slot) = self.controllers.get(&id) else {
                 continue;
             };
@@ -465,19 +473,19 @@ impl World {
                 node: NodeId::Controller(id),
                 boot: slot.boot,
             };
-            let told = match told {
-                quorum::Told::Led(term, end) => {
-                    self.tell(format!("controller {id} leads the quorum in term {term}"));
-                    QuorumTold::Led(term, end)
+            let response = match response {
+                quorum::VoterEvent::Elected(term, end) => {
+                    self.log_trace(format!("controller {id} leads the quorum in term {term}"));
+                    QuorumEvent::Elected(term, end)
                 }
-                quorum::Told::Acknowledged(term, at) => QuorumTold::Acknowledged(term, at),
-                quorum::Told::Lost => QuorumTold::Lost,
-                quorum::Told::Committed(position, entry) => {
-                    QuorumTold::Committed(position, entry.term, entry.entry)
+                quorum::VoterEvent::Acknowledged(term, at) => QuorumEvent::Acknowledged(term, at),
+                quorum::VoterEvent::LeadershipLost => QuorumEvent::LeadershipLost,
+                quorum::VoterEvent::Committed(position, entry) => {
+                    QuorumEvent::Committed(position, entry.term, entry.entry)
                 }
             };
-            self.agenda
-                .put(self.now, Happening::Input(to, Input::Quorum(told)));
+            self.queue
+                .schedule(self.now, WorldEvent::Input(to, Input::Quorum(response)));
         }
     }
 
@@ -491,21 +499,21 @@ impl World {
             return;
         }
         let refused = self.now < self.refuse_until
-            || !self.healed && self.chance.per_mille(self.plan.refused_per_mille)
+            || !self.healed && self.rng.per_mille(self.plan.refused_per_mille)
             || !self.quorum.propose(id, term, batch);
         if refused {
-            self.marks.reached(Mark::ProposalRefused);
-            let at = self.now + self.chance.span(Duration::ZERO, Duration::from_millis(20));
-            self.agenda.put(
+            self.coverage.hit(Mark::ProposalRefused);
+            let at = self.now + self.rng.duration(Duration::ZERO, Duration::from_millis(20));
+            self.queue.schedule(
                 at,
-                Happening::Input(by, Input::Quorum(QuorumTold::Refused(term, base))),
+                WorldEvent::Input(by, Input::Quorum(QuorumEvent::Refused(term, base))),
             );
         }
     }
 
-    fn put_deliveries(&mut self, deliveries: Vec<Delivery>) {
+    fn schedule_deliveries(&mut self, deliveries: Vec<Delivery>) {
         for delivery in deliveries {
-            self.agenda.put(delivery.at, Happening::Stream(delivery));
+            self.queue.schedule(delivery.at, WorldEvent::Stream(delivery));
         }
     }
 
@@ -528,7 +536,7 @@ impl World {
         }
         slot.boot += 1;
         if position > 0 {
-            self.marks.reached(Mark::SnapshotInstalled);
+            self.coverage.hit(Mark::SnapshotInstalled);
         }
         let process = Controller::start(ControllerId(id), settings, image, position, feed, now);
         slot.process = Some(process);
@@ -539,14 +547,14 @@ impl World {
             boot: slot.boot,
         };
         self.quorum.start(id, position, now);
-        self.agenda.put(now, Happening::Tick(to));
-        self.tell(format!(
+        self.queue.schedule(now, WorldEvent::Tick(to));
+        self.log_trace(format!(
             "controller {id} starts, with a snapshot up to {position}"
         ));
     }
 
     fn start_broker(&mut self, id: i32) {
-        let config = setup::broker_config(&self.plan, id, self.release_of(id));
+        let config = setup::broker_config(&self.plan, id, self.supported_features(id));
         let disks = self.disks[&id].clone();
         let now = self.now;
         let Some(slot) = self.brokers.get_mut(&id) else {
@@ -557,9 +565,9 @@ impl World {
         }
         slot.boot += 1;
         let boot = slot.boot;
-        let chance = Chance::of(self.plan.seed, &format!("broker {id} process {boot}"));
-        disks.iter().for_each(|disk| disk.set_wall(WallMs(WALL_BEGIN_MS)));
-        match Broker::start(config, disks, boot, now, chance) {
+        let rng = Rng::new(self.plan.seed, &format!("broker {id} process {boot}"));
+        disks.iter().for_each(|disk| disk.set_wall(WallMs(WALL_START_MS)));
+        match Broker::start(config, disks, boot, now, rng) {
             Ok(process) => {
                 slot.process = Some(process);
                 slot.stalled.clear();
@@ -568,82 +576,82 @@ impl World {
                     node: NodeId::Broker(id),
                     boot,
                 };
-                self.agenda.put(now, Happening::Tick(to));
-                self.tell(format!("broker {id} starts as process {boot}"));
+                self.queue.schedule(now, WorldEvent::Tick(to));
+                self.log_trace(format!("broker {id} starts as process {boot}"));
             }
             Err(error) => {
-                self.tell(format!("broker {id} cannot start: {error}"));
-                self.agenda.put(
+                self.log_trace(format!("broker {id} cannot start: {error}"));
+                self.queue.schedule(
                     now + Duration::from_secs(1),
-                    Happening::Restart(NodeId::Broker(id)),
+                    WorldEvent::Restart(NodeId::Broker(id)),
                 );
             }
         }
     }
 
-    fn at(&self, wall_offset_ms: i64) -> At {
+    fn sim_time(&self, wall_offset_ms: i64) -> SimTime {
         let elapsed = i64::try_from(self.now.as_millis()).unwrap_or(i64::MAX);
-        At {
-            world: self.now,
-            wall_ms: WALL_BEGIN_MS + elapsed + wall_offset_ms,
+        SimTime {
+            elapsed: self.now,
+            wall_ms: WALL_START_MS + elapsed + wall_offset_ms,
             leader: self.quorum.leader().map(ControllerId),
         }
     }
 
     /// Gives an input to the process of a node that runs now.
-    fn give_current(&mut self, node: NodeId, input: Input) {
+    fn deliver_to_node(&mut self, node: NodeId, input: Input) {
         let boot = match node {
             NodeId::Controller(id) => self.controllers.get(&id).map(|slot| slot.boot),
             NodeId::Broker(id) => self.brokers.get(&id).map(|slot| slot.boot),
             NodeId::Client(_) => Some(0),
         };
         if let Some(boot) = boot {
-            self.give(Address { node, boot }, input);
+            self.deliver(Address { node, boot }, input);
         }
     }
 
     /// Gives an input to a process, if it is still there; one that stands still gets it later.
-    fn give(&mut self, to: Address, input: Input) {
+    fn deliver(&mut self, to: Address, input: Input) {
         let now = self.now;
-        let taken = match to.node {
-            NodeId::Controller(id) => take(self.controllers.get_mut(&id), to.boot, now, input),
-            NodeId::Broker(id) => take(self.brokers.get_mut(&id), to.boot, now, input),
+        let admission = match to.node {
+            NodeId::Controller(id) => admit(self.controllers.get_mut(&id), to.boot, now, input),
+            NodeId::Broker(id) => admit(self.brokers.get_mut(&id), to.boot, now, input),
             NodeId::Client(id) if self.producers.contains_key(&id) => {
-                take(self.producers.get_mut(&id), to.boot, now, input)
+                admit(self.producers.get_mut(&id), to.boot, now, input)
             }
             NodeId::Client(id) if self.members.contains_key(&id) => {
-                take(self.members.get_mut(&id), to.boot, now, input)
+                admit(self.members.get_mut(&id), to.boot, now, input)
             }
-            NodeId::Client(id) if self.parties.contains_key(&id) => {
-                take(self.parties.get_mut(&id), to.boot, now, input)
+            NodeId::Client(id) if self.txn_clients.contains_key(&id) => {
+                admit(self.txn_clients.get_mut(&id), to.boot, now, input)
             }
-            NodeId::Client(id) => take(self.readers.get_mut(&id), to.boot, now, input),
+            NodeId::Client(id) => admit(self.consumers.get_mut(&id), to.boot, now, input),
         };
-        match taken {
-            Taken::Gone(input) => self.nobody_there(input),
-            Taken::Stalled(None) => {}
-            Taken::Stalled(Some(until)) => self.agenda.put(until, Happening::Resume(to)),
-            Taken::There(wall_offset_ms, input) => self.let_take(to, wall_offset_ms, input),
+        match admission {
+            Admission::Gone(input) => self.reject_undeliverable(input),
+            Admission::Stalled(None) => {}
+            Admission::Stalled(Some(until)) => self.queue.schedule(until, WorldEvent::Resume(to)),
+            Admission::Ready(wall_offset_ms, input) => self.step_process(to, wall_offset_ms, input),
         }
     }
 
     /// A process that stood still goes on with what came meanwhile, unless it was stopped again.
     fn resume(&mut self, to: Address) {
         let (paused_until, stalled) = match to.node {
-            NodeId::Controller(id) => resumed(self.controllers.get_mut(&id), to.boot, self.now),
-            NodeId::Broker(id) => resumed(self.brokers.get_mut(&id), to.boot, self.now),
-            NodeId::Client(id) => resumed(self.parties.get_mut(&id), to.boot, self.now),
+            NodeId::Controller(id) => take_stalled(self.controllers.get_mut(&id), to.boot, self.now),
+            NodeId::Broker(id) => take_stalled(self.brokers.get_mut(&id), to.boot, self.now),
+            NodeId::Client(id) => take_stalled(self.txn_clients.get_mut(&id), to.boot, self.now),
         };
         if self.now < paused_until {
-            return self.agenda.put(paused_until, Happening::Resume(to));
+            return self.queue.schedule(paused_until, WorldEvent::Resume(to));
         }
         for input in stalled {
-            self.give(to, input);
+            self.deliver(to, input);
         }
     }
 
-    fn let_take(&mut self, to: Address, wall_offset_ms: i64, input: Input) {
-        let at = self.at(wall_offset_ms);
+    fn step_process(&mut self, to: Address, wall_offset_ms: i64, input: Input) {
+        let at = self.sim_time(wall_offset_ms);
         let (outputs, next) = match to.node {
             NodeId::Controller(id) => step(self.controllers.get_mut(&id), at, input),
             NodeId::Broker(id) => step(self.brokers.get_mut(&id), at, input),
@@ -653,29 +661,29 @@ impl World {
             NodeId::Client(id) if self.members.contains_key(&id) => {
                 step(self.members.get_mut(&id), at, input)
             }
-            NodeId::Client(id) if self.parties.contains_key(&id) => {
-                step(self.parties.get_mut(&id), at, input)
+            NodeId::Client(id) if self.txn_clients.contains_key(&id) => {
+                step(self.txn_clients.get_mut(&id), at, input)
             }
-            NodeId::Client(id) => step(self.readers.get_mut(&id), at, input),
+            NodeId::Client(id) => step(self.consumers.get_mut(&id), at, input),
         };
         if let Some(next) = next {
-            self.agenda.put(next, Happening::Tick(to));
+            self.queue.schedule(next, WorldEvent::Tick(to));
         }
         for output in outputs {
-            self.carry(to, output);
+            self.apply_output(to, output);
         }
     }
 
     /// A question to nobody is refused at once.
-    fn nobody_there(&mut self, input: Input) {
-        if let Input::Asked(call, _) = input {
+    fn reject_undeliverable(&mut self, input: Input) {
+        if let Input::Request(call, _) = input {
             let at = self.now + self.network.delay();
-            self.agenda.put(at, Happening::CallPatience(call));
+            self.queue.schedule(at, WorldEvent::CallTimeout(call));
         }
     }
 }
 
-impl<P> Slot<P> {
+impl<P> NodeSlot<P> {
     fn empty() -> Self {
         Self {
             boot: 0,
@@ -688,7 +696,7 @@ impl<P> Slot<P> {
         }
     }
 
-    fn of(process: P) -> Self {
+    fn running(process: P) -> Self {
         Self {
             process: Some(process),
             ..Self::empty()
@@ -696,35 +704,35 @@ impl<P> Slot<P> {
     }
 }
 
-enum Taken {
+enum Admission {
     Gone(Input),
     /// It waits in line; a moment if it is the first.
     Stalled(Option<Duration>),
-    There(i64, Input),
+    Ready(i64, Input),
 }
 
-fn take<P>(slot: Option<&mut Slot<P>>, boot: u32, now: Duration, input: Input) -> Taken {
+fn admit<P>(slot: Option<&mut NodeSlot<P>>, boot: u32, now: Duration, input: Input) -> Admission {
     match slot {
         Some(slot) if slot.boot == boot && slot.process.is_some() => {
             if slot.paused_until <= now && slot.stalled.is_empty() {
-                return Taken::There(slot.wall_offset_ms, input);
+                return Admission::Ready(slot.wall_offset_ms, input);
             }
             let is_first = slot.stalled.is_empty();
             slot.stalled.push_back(input);
-            Taken::Stalled(is_first.then_some(slot.paused_until))
+            Admission::Stalled(is_first.then_some(slot.paused_until))
         }
-        _ => Taken::Gone(input),
+        _ => Admission::Gone(input),
     }
 }
 
 /// Until when a process stands still, and what waits for it once that is over.
-fn resumed<P>(slot: Option<&mut Slot<P>>, boot: u32, now: Duration) -> (Duration, VecDeque<Input>) {
+fn take_stalled<P>(slot: Option<&mut NodeSlot<P>>, boot: u32, now: Duration) -> (Duration, VecDeque<Input>) {
     match slot {
         Some(slot) if slot.boot == boot && slot.paused_until <= now => {
             if slot.busy_until == slot.paused_until {
                 slot.stalled
                     .make_contiguous()
-                    .sort_by_key(Input::turn_at_a_busy_driver);
+                    .sort_by_key(Input::busy_driver_priority);
             }
             (slot.paused_until, std::mem::take(&mut slot.stalled))
         }
@@ -735,8 +743,8 @@ fn resumed<P>(slot: Option<&mut Slot<P>>, boot: u32, now: Duration) -> (Duration
 
 /// Lets a process take an input; gives what it wants carried, and a tick to be put down.
 fn step<P: Process>(
-    slot: Option<&mut Slot<P>>,
-    at: At,
+    slot: Option<&mut NodeSlot<P>>,
+    at: SimTime,
     input: Input,
 ) -> (Vec<crate::node::Output>, Option<Duration>) {
     let Some(slot) = slot else {
@@ -745,12 +753,12 @@ fn step<P: Process>(
     let Some(process) = &mut slot.process else {
         return (Vec::new(), None);
     };
-    let outputs = process.take(at, input);
+    let outputs = process.handle_input(at, input);
     // A tick that is due already must not stop the time.
-    let wanted = process
+    let expected = process
         .next_tick()
-        .map(|next| next.max(at.world + Duration::from_micros(100)));
-    let tick = wanted.filter(|wanted| slot.tick_at.is_none_or(|put_down| *wanted < put_down));
+        .map(|next| next.max(at.elapsed + Duration::from_micros(100)));
+    let tick = expected.filter(|expected| slot.tick_at.is_none_or(|scheduled| *expected < scheduled));
     if tick.is_some() {
         slot.tick_at = tick;
     }

@@ -2,47 +2,47 @@
 
 use std::time::Duration;
 
-use crate::fact::Fact;
+use crate::fact::Observation;
 use crate::marks::Mark;
 use crate::message::{CallKey, NodeId, StreamKey};
 use crate::node::{Exit, Input, Output, StreamEnd};
-use crate::streams::{Address, Arrival, Delivery, Waits};
+use crate::streams::{Address, Buffered, Delivery, StreamEvent};
 
-use super::{Happening, World};
+use super::{World, WorldEvent};
 
 /// A stream whose words wait breaks after so long, at least.
-const PATIENCE_MIN: Duration = Duration::from_millis(700);
+const STREAM_TIMEOUT_MIN: Duration = Duration::from_millis(700);
 /// At most.
-const PATIENCE_MAX: Duration = Duration::from_millis(4000);
+const STREAM_TIMEOUT_MAX: Duration = Duration::from_millis(4000);
 
 impl World {
-    pub(super) fn carry(&mut self, from: Address, output: Output) {
+    pub(super) fn apply_output(&mut self, from: Address, output: Output) {
         match output {
             Output::Open(key, to, purpose) => self.open(from, key, to, purpose),
-            Output::Say(key, word) => self.send(from, key, Arrival::Word(word)),
-            Output::Close(key) => self.send(from, key, Arrival::Closed(StreamEnd::Closed)),
-            Output::Ask(call, to, ask, patience) => {
+            Output::Send(key, message) => self.send(from, key, StreamEvent::Message(message)),
+            Output::Close(key) => self.send(from, key, StreamEvent::Closed(StreamEnd::Closed)),
+            Output::Request(call, to, request, timeout) => {
                 self.calls.insert(call);
-                self.agenda
-                    .put(self.now + patience, Happening::CallPatience(call));
+                self.queue
+                    .schedule(self.now + timeout, WorldEvent::CallTimeout(call));
                 let boot = self.boot_of(to);
-                for delay in self.network.copies(from.node, to) {
-                    let input = Input::Asked(call, ask.clone());
-                    self.agenda.put(
+                for delay in self.network.delivery_delays(from.node, to) {
+                    let input = Input::Request(call, request.clone());
+                    self.queue.schedule(
                         self.now + delay,
-                        Happening::Input(Address { node: to, boot }, input),
+                        WorldEvent::Input(Address { node: to, boot }, input),
                     );
                 }
             }
-            Output::Answer(call, told) => self.answer(from, call, told),
+            Output::Response(call, response) => self.send_response(from, call, response),
             Output::Propose(term, base, batch) => {
                 // Proposals reach the quorum in the order they were made.
-                self.agenda
-                    .put(self.now, Happening::Propose(from, term, base, batch));
+                self.queue
+                    .schedule(self.now, WorldEvent::Propose(from, term, base, batch));
             }
-            Output::Fact(fact) => self.judge(&fact),
-            Output::Mark(mark) => self.reached(from, mark),
-            Output::Exit(exit) => self.exited(from, exit),
+            Output::Observe(observation) => self.observe(&observation),
+            Output::Mark(mark) => self.hit_mark(from, mark),
+            Output::Exit(exit) => self.on_exit(from, exit),
         }
     }
 
@@ -65,8 +65,8 @@ impl World {
         }
     }
 
-    fn open(&mut self, from: Address, key: StreamKey, to: NodeId, purpose: crate::message::Purpose) {
-        if self.is_up(to) && self.network.connects(from.node, to) {
+    fn open(&mut self, from: Address, key: StreamKey, to: NodeId, purpose: crate::message::StreamPurpose) {
+        if self.is_up(to) && self.network.is_connected(from.node, to) {
             let to = Address {
                 node: to,
                 boot: self.boot_of(to),
@@ -74,97 +74,98 @@ impl World {
             let deliveries = self
                 .streams
                 .open(key, from, to, purpose, self.now, &mut self.network);
-            return self.put_deliveries(deliveries);
+            return self.schedule_deliveries(deliveries);
         }
         // A closed port answers at once, a cut never.
-        let after = match self.network.connects(from.node, to) {
+        let after = match self.network.is_connected(from.node, to) {
             true => self.network.delay(),
             false => self
-                .chance
-                .span(Duration::from_millis(200), Duration::from_secs(1)),
+                .rng
+                .duration(Duration::from_millis(200), Duration::from_secs(1)),
         };
         let closed = Input::StreamClosed(key, StreamEnd::Broken);
-        self.agenda.put(self.now + after, Happening::Input(from, closed));
+        self.queue
+            .schedule(self.now + after, WorldEvent::Input(from, closed));
     }
 
-    fn send(&mut self, from: Address, key: StreamKey, what: Arrival) {
-        let (delivery, waits) = self.streams.send(key, from, what, self.now, &mut self.network);
+    fn send(&mut self, from: Address, key: StreamKey, event: StreamEvent) {
+        let (delivery, waits) = self.streams.send(key, from, event, self.now, &mut self.network);
         if let Some(delivery) = delivery {
-            self.agenda.put(delivery.at, Happening::Stream(delivery));
+            self.queue.schedule(delivery.at, WorldEvent::Stream(delivery));
         }
-        if waits == Waits::Yes {
-            let patience = self.chance.span(PATIENCE_MIN, PATIENCE_MAX);
-            self.agenda
-                .put(self.now + patience, Happening::StreamPatience(key));
+        if waits == Buffered::Yes {
+            let timeout = self.rng.duration(STREAM_TIMEOUT_MIN, STREAM_TIMEOUT_MAX);
+            self.queue
+                .schedule(self.now + timeout, WorldEvent::StreamTimeout(key));
         }
     }
 
-    pub(super) fn arrive(&mut self, delivery: Delivery) {
-        let Delivery { key, to, what, .. } = delivery;
-        if !self.streams.takes(key, to, &what) {
+    pub(super) fn on_delivery(&mut self, delivery: Delivery) {
+        let Delivery { key, to, event, .. } = delivery;
+        if !self.streams.accepts(key, to, &event) {
             return;
         }
-        let input = match what {
-            Arrival::Opened(purpose) => Input::StreamOpened(key, key.opener, purpose),
-            Arrival::Ready => Input::StreamReady(key),
-            Arrival::Word(word) => Input::Heard(key, word),
-            Arrival::Closed(end) => Input::StreamClosed(key, end),
+        let input = match event {
+            StreamEvent::Opened(purpose) => Input::StreamOpened(key, key.opener, purpose),
+            StreamEvent::Ready => Input::StreamReady(key),
+            StreamEvent::Message(message) => Input::Message(key, message),
+            StreamEvent::Closed(end) => Input::StreamClosed(key, end),
         };
-        self.give(to, input);
+        self.deliver(to, input);
     }
 
-    fn answer(&mut self, from: Address, call: CallKey, told: crate::message::Told) {
-        for delay in self.network.copies(from.node, call.asker) {
-            self.agenda
-                .put(self.now + delay, Happening::Answer(call, told.clone()));
+    fn send_response(&mut self, from: Address, call: CallKey, response: crate::message::NodeResponse) {
+        for delay in self.network.delivery_delays(from.node, call.caller) {
+            self.queue
+                .schedule(self.now + delay, WorldEvent::Response(call, response.clone()));
         }
     }
 
     /// Tells every judge.
-    pub(super) fn judge(&mut self, fact: &Fact) {
-        fact.note(&mut self.digest);
-        if let Some(line) = fact.told() {
-            self.story.push((self.now, line));
+    pub(super) fn observe(&mut self, observation: &Observation) {
+        observation.update_digest(&mut self.digest);
+        if let Some(line) = observation.trace_line() {
+            self.trace.push((self.now, line));
         }
-        let broken = self.invariants.iter_mut().find_map(|invariant| {
-            let how = invariant.observe(fact).err()?;
-            Some((format!("{} [{}]", invariant.name(), invariant.source()), how))
+        let violation = self.invariants.iter_mut().find_map(|invariant| {
+            let details = invariant.observe(observation).err()?;
+            Some((format!("{} [{}]", invariant.name(), invariant.source()), details))
         });
-        if let Some((what, how)) = broken {
-            self.broken(&what, how);
+        if let Some((event, details)) = violation {
+            self.record_violation(&event, details);
         }
-        self.notice(fact);
+        self.track(observation);
     }
 
-    fn exited(&mut self, from: Address, exit: Exit) {
+    fn on_exit(&mut self, from: Address, exit: Exit) {
         let NodeId::Broker(id) = from.node else { return };
-        let in_order = matches!(exit, Exit::Stopped(_));
-        let (word, why) = match exit {
-            Exit::Stopped(why) => ("stopped", why),
-            Exit::Failed(why) => {
+        let is_clean = matches!(exit, Exit::Stopped(_));
+        let (message, reason) = match exit {
+            Exit::Stopped(reason) => ("stopped", reason),
+            Exit::Failed(reason) => {
                 self.killed.insert(id, from.boot);
-                ("failed", why)
+                ("failed", reason)
             }
         };
-        self.tell(format!("broker {id} {word}: {why}"));
+        self.log_trace(format!("broker {id} {message}: {reason}"));
         if let Some(slot) = self.brokers.get_mut(&id) {
             slot.process = None;
         }
-        if in_order {
+        if is_clean {
             self.cut_power_of_stopped(id);
         }
         if 1 < self.brokers.len() && self.brokers.values().all(|slot| slot.process.is_none()) {
-            self.marks.reached(Mark::AllStopped);
+            self.coverage.hit(Mark::AllStopped);
         }
         self.stopping.remove(&id);
         let deliveries = self
             .streams
-            .lose_process(from, self.now, self.now.min(Duration::from_millis(1)));
-        self.put_deliveries(deliveries);
+            .on_process_exit(from, self.now, self.now.min(Duration::from_millis(1)));
+        self.schedule_deliveries(deliveries);
         let back = self.now
             + self
-                .chance
-                .span(Duration::from_millis(200), Duration::from_secs(3));
-        self.agenda.put(back, Happening::Restart(from.node));
+                .rng
+                .duration(Duration::from_millis(200), Duration::from_secs(3));
+        self.queue.schedule(back, WorldEvent::Restart(from.node));
     }
 }

@@ -4,7 +4,7 @@ use controller_core::command::{AlterPartitionReassignments, Command, Reassignmen
 use ids::BrokerId;
 use metadata::image::Partition;
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 
 use super::World;
 
@@ -13,34 +13,34 @@ const REPLICAS_MIN: usize = 2;
 const REPLICAS_MAX: usize = 4;
 
 impl World {
-    pub(super) fn reassign(&mut self, dice: u64, is_meant: fn(&Partition) -> bool) -> Option<String> {
+    pub(super) fn reassign(&mut self, entropy: u64, filter: fn(&Partition) -> bool) -> Option<String> {
         let active = self.active()?;
-        let mut chance = Chance::of(dice, "reassign");
+        let mut rng = Rng::new(entropy, "reassign");
         let mut partitions = Vec::new();
-        for topic in self.newest.topics.values() {
-            for (index, state) in topic.partitions.iter().filter(|(_, state)| is_meant(state)) {
-                let is_cancelled = state.is_reassigning() && chance.per_mille(500);
+        for topic in self.latest_image.topics.values() {
+            for (index, state) in topic.partitions.iter().filter(|(_, state)| filter(state)) {
+                let is_cancelled = state.is_reassigning() && rng.per_mille(500);
                 partitions.push(Reassignment {
                     topic: topic.name.clone(),
                     partition: index.0,
-                    target: (!is_cancelled).then(|| self.some_brokers(&mut chance)),
+                    target: (!is_cancelled).then(|| self.random_replicas(&mut rng)),
                 });
             }
         }
-        let told = format!("reassigned: {partitions:?}");
+        let description = format!("reassigned: {partitions:?}");
         let command = Command::AlterPartitionReassignments(AlterPartitionReassignments {
             partitions,
             keep_replication_factor: false,
             timeout_ms: 5000,
         });
-        self.wish(active, command);
-        Some(told)
+        self.send_command(active, command);
+        Some(description)
     }
 
-    fn some_brokers(&self, chance: &mut Chance) -> Vec<BrokerId> {
+    fn random_replicas(&self, rng: &mut Rng) -> Vec<BrokerId> {
         let mut brokers: Vec<BrokerId> = self.brokers.keys().copied().map(BrokerId).collect();
-        brokers.sort_by_cached_key(|_| chance.bits());
-        brokers.truncate(*chance.pick(&[REPLICAS_MIN, 3, 3, REPLICAS_MAX]));
+        brokers.sort_by_cached_key(|_| rng.next_u64());
+        brokers.truncate(*rng.pick(&[REPLICAS_MIN, 3, 3, REPLICAS_MAX]));
         brokers
     }
 }

@@ -13,14 +13,14 @@ use host::{Disk, EntryKind, SimDisk};
 use ids::BrokerId;
 use wire::batch::{Batches, HEADER_SIZE};
 
-use crate::chance::Chance;
-use crate::fact::Fact;
+use crate::chance::Rng;
+use crate::fact::Observation;
 use crate::marks::Mark;
 use crate::message::NodeId;
 use crate::plan::Fault;
 use crate::streams::Address;
 
-use super::{Happening, World};
+use super::{World, WorldEvent};
 
 /// A log of this simulation is far smaller.
 const LOG_BYTES_MAX: u64 = 64 << 20;
@@ -28,57 +28,57 @@ const LOG_BYTES_MAX: u64 = 64 << 20;
 const RECENT: usize = 4;
 
 impl World {
-    pub(super) fn rot(&mut self, broker: i32, fault: Fault) -> Option<String> {
-        if !self.may_taint(broker) {
+    pub(super) fn inject_bit_rot(&mut self, broker: i32, fault: Fault) -> Option<String> {
+        if !self.may_lose_data(broker) {
             return None;
         }
-        let mut chance = Chance::of(fault.dice, "rot");
-        let disk = self.disk_of(broker, fault);
-        let bit = (chance.bits() % 8) as u8;
-        let what = if chance.per_mille(500) {
+        let mut rng = Rng::new(fault.entropy, "rot");
+        let disk = self.pick_disk(broker, fault);
+        let bit = (rng.next_u64() % 8) as u8;
+        let description = if rng.per_mille(500) {
             disk.corrupt_next_write(".log", bit);
             "the next batch".to_owned()
         } else {
-            let (path, at) = place(&disk, &mut chance)?;
+            let (path, at) = pick_record_byte(&disk, &mut rng)?;
             disk.flip_bit(&path, at, bit).ok()?;
             format!("the byte at {at} of {}", path.display())
         };
-        self.tainted.insert(broker, self.brokers[&broker].boot);
-        self.rotten.insert(broker);
-        self.judge(&Fact::Rotted {
+        self.lost_data.insert(broker, self.brokers[&broker].boot);
+        self.corrupted.insert(broker);
+        self.observe(&Observation::BitRot {
             broker: BrokerId(broker),
         });
-        Some(format!("the disk of broker {broker} damages {what}"))
+        Some(format!("the disk of broker {broker} damages {description}"))
     }
 
     /// The operator replaces a damaged disk, as soon as nobody needs what is on it.
     pub(super) fn replace_disk(&mut self, broker: i32) {
-        if !self.rotten.contains(&broker) {
+        if !self.corrupted.contains(&broker) {
             return;
         }
-        if !self.may_taint(broker) {
+        if !self.may_lose_data(broker) {
             let again = self.now + Duration::from_millis(500);
-            return self.agenda.put(again, Happening::ReplaceDisk(broker));
+            return self.queue.schedule(again, WorldEvent::ReplaceDisk(broker));
         }
         self.crash(NodeId::Broker(broker), Duration::from_millis(200));
         self.empty_disk(broker);
-        self.tell(format!("the damaged disk of broker {broker} is replaced"));
+        self.log_trace(format!("the damaged disk of broker {broker} is replaced"));
     }
 
     /// A rare branch was reached by a process.
-    pub(super) fn reached(&mut self, by: Address, mark: Mark) {
-        self.marks.reached(mark);
+    pub(super) fn hit_mark(&mut self, by: Address, mark: Mark) {
+        self.coverage.hit(mark);
         if let NodeId::Broker(id) = by.node
             && mark == Mark::TailLost
-            && self.rotten.contains(&id)
+            && self.corrupted.contains(&id)
         {
-            self.marks.reached(Mark::RotCutOff);
+            self.coverage.hit(Mark::CorruptionTruncated);
         }
     }
 }
 
 /// A byte of a record in some log on a disk.
-fn place(disk: &SimDisk, chance: &mut Chance) -> Option<(PathBuf, u64)> {
+fn pick_record_byte(disk: &SimDisk, rng: &mut Rng) -> Option<(PathBuf, u64)> {
     let mut files = Vec::new();
     let data = Path::new("/data");
     for dir in disk.list(data).ok()? {
@@ -94,7 +94,7 @@ fn place(disk: &SimDisk, chance: &mut Chance) -> Option<(PathBuf, u64)> {
     if files.is_empty() {
         return None;
     }
-    let path = chance.pick(&files).clone();
+    let path = rng.pick(&files).clone();
     let bytes = disk.read_file(&path, LOG_BYTES_MAX).ok()?;
     let (mut records, mut begin) = (Vec::new(), 0);
     for batch in Batches::new(bytes.into()).map_while(Result::ok) {
@@ -103,12 +103,12 @@ fn place(disk: &SimDisk, chance: &mut Chance) -> Option<(PathBuf, u64)> {
         begin = end;
     }
     records.retain(|(begin, end)| begin < end);
-    if chance.per_mille(500) {
+    if rng.per_mille(500) {
         records.drain(..records.len().saturating_sub(RECENT));
     }
     if records.is_empty() {
         return None;
     }
-    let (begin, end) = *chance.pick(&records);
-    Some((path, chance.between(begin, end - 1)))
+    let (begin, end) = *rng.pick(&records);
+    Some((path, rng.between(begin, end - 1)))
 }

@@ -4,7 +4,7 @@ use controller_core::command::UpgradeType;
 
 /// One thing that the operator of an upgrade does.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Upgrading {
+pub(super) enum UpgradeStep {
     /// Restarts a broker with this release.
     Roll(i32),
     /// With the older one.
@@ -16,9 +16,9 @@ pub(super) enum Upgrading {
 
 /// One part of the loss of all that are in sync.
 #[derive(Clone, Debug)]
-pub(super) enum Losing {
+pub(super) enum IsrLossStep {
     /// A follower hears its leader no more.
-    Cut(i32, i32),
+    Partition(i32, i32),
     /// The leader is killed, and the way to it is free again.
     Kill(i32, Vec<i32>),
 }

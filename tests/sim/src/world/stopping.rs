@@ -3,16 +3,16 @@
 
 use std::time::Duration;
 
-use crate::chance::Chance;
+use crate::chance::Rng;
 use crate::message::NodeId;
-use crate::node::{Input, Wish};
+use crate::node::{ClientCommand, Input};
 use crate::plan::Fault;
 use crate::streams::Address;
 
-use super::{Happening, World};
+use super::{World, WorldEvent};
 
 /// What a producer hands in at once is on its way, or in some logs, after this.
-const ON_THE_WAY_MAX: Duration = Duration::from_millis(15);
+const IN_FLIGHT_DELAY_MAX: Duration = Duration::from_millis(15);
 
 impl World {
     /// Producers send as much as they may; then no answer reaches them any more, and every broker is asked to stop.
@@ -20,17 +20,17 @@ impl World {
         let producers: Vec<u32> = self.producers.keys().copied().collect();
         for id in producers {
             let node = NodeId::Client(id);
-            self.give(Address { node, boot: 0 }, Input::Wish(Wish::Burst));
+            self.deliver(Address { node, boot: 0 }, Input::Client(ClientCommand::Burst));
         }
-        let mut chance = Chance::of(fault.dice, "stop-all");
-        let cut_at = self.now + chance.span(Duration::ZERO, ON_THE_WAY_MAX);
-        self.agenda.put(cut_at, Happening::CutClients);
-        let mended_at = cut_at + chance.span(Duration::from_millis(200), Duration::from_secs(2));
-        self.agenda.put(mended_at, Happening::MendClients);
+        let mut rng = Rng::new(fault.entropy, "stop-all");
+        let blocked_at = self.now + rng.duration(Duration::ZERO, IN_FLIGHT_DELAY_MAX);
+        self.queue.schedule(blocked_at, WorldEvent::BlockClients);
+        let healed_at = blocked_at + rng.duration(Duration::from_millis(200), Duration::from_secs(2));
+        self.queue.schedule(healed_at, WorldEvent::UnblockClients);
         let brokers: Vec<i32> = self.brokers.keys().copied().collect();
         for id in brokers {
-            let at = cut_at + chance.span(Duration::ZERO, ON_THE_WAY_MAX);
-            self.agenda.put(at, Happening::Stop(id));
+            let at = blocked_at + rng.duration(Duration::ZERO, IN_FLIGHT_DELAY_MAX);
+            self.queue.schedule(at, WorldEvent::Stop(id));
         }
         "all brokers are stopped in order at once".to_owned()
     }
@@ -45,19 +45,19 @@ impl World {
             .collect()
     }
 
-    pub(super) fn cut_clients(&mut self) {
+    pub(super) fn block_clients(&mut self) {
         if !self.healed {
             for (from, to) in self.client_links() {
-                self.network.cut(from, to);
+                self.network.block(from, to);
             }
         }
     }
 
-    pub(super) fn mend_clients(&mut self) {
+    pub(super) fn unblock_clients(&mut self) {
         for (from, to) in self.client_links() {
-            self.network.mend(from, to);
+            self.network.unblock(from, to);
         }
         let deliveries = self.streams.resume(self.now, &mut self.network);
-        self.put_deliveries(deliveries);
+        self.schedule_deliveries(deliveries);
     }
 }

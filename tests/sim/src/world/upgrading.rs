@@ -10,21 +10,21 @@ use metadata::access::Rate;
 use metadata::feature::{self, MILLRACE_VERSION, SupportedFeatures};
 use metadata::image::Image;
 
-use super::steps::Upgrading as Step;
-use super::{Happening, World};
-use crate::chance::Chance;
+use super::steps::UpgradeStep as Step;
+use super::{World, WorldEvent};
+use crate::chance::Rng;
 use crate::marks::Mark;
 use crate::plan::Fault;
 
 impl World {
     pub(super) fn upgrade(&mut self, fault: Fault) -> String {
-        let mut chance = Chance::of(fault.dice, "upgrade");
+        let mut rng = Rng::new(fault.entropy, "upgrade");
         let brokers: Vec<i32> = self.brokers.keys().copied().collect();
         let mut steps: Vec<(u64, Step)> = brokers
             .iter()
-            .map(|id| (chance.below(1_500), Step::Roll(*id)))
+            .map(|id| (rng.below(1_500), Step::Roll(*id)))
             .collect();
-        let wishes = [
+        let actions = [
             Step::Level(2, UpgradeType::Upgrade),
             Step::Level(1, UpgradeType::Upgrade),
             Step::Level(0, UpgradeType::SafeDowngrade),
@@ -32,29 +32,26 @@ impl World {
             Step::Quota(true),
             Step::Quota(false),
         ];
-        steps.extend((0..24).map(|_| (chance.below(9_000), *chance.pick(&wishes))));
-        steps.push((
-            chance.between(4_000, 9_000),
-            Step::RollBack(*chance.pick(&brokers)),
-        ));
+        steps.extend((0..24).map(|_| (rng.below(9_000), *rng.pick(&actions))));
+        steps.push((rng.between(4_000, 9_000), Step::RollBack(*rng.pick(&brokers))));
         for (after_ms, step) in steps {
-            self.agenda.put(
+            self.queue.schedule(
                 self.now + Duration::from_millis(after_ms),
-                Happening::Upgrading(step),
+                WorldEvent::Upgrade(step),
             );
         }
         "an upgrade begins".to_owned()
     }
 
-    pub(super) fn go_on_upgrading(&mut self, step: Step) {
+    pub(super) fn step_upgrade(&mut self, step: Step) {
         if self.healed {
             return;
         }
         let command = match step {
             Step::Roll(id) | Step::RollBack(id) => {
                 let is_newer = matches!(step, Step::Roll(_));
-                if self.newer.insert(id, is_newer).unwrap_or(false) != is_newer && self.stop(id) {
-                    self.tell(format!("{step:?}"));
+                if self.upgraded.insert(id, is_newer).unwrap_or(false) != is_newer && self.stop(id) {
+                    self.log_trace(format!("{step:?}"));
                 }
                 return;
             }
@@ -70,27 +67,27 @@ impl World {
             Step::Quota(is_set) => quota(is_set),
         };
         if let Some(active) = self.active() {
-            self.wish(active, command);
+            self.send_command(active, command);
         }
     }
 
-    pub(super) fn notice_levels(&mut self, before: &Image, after: &Image) {
+    pub(super) fn track_levels(&mut self, before: &Image, after: &Image) {
         let [was, is] = [before, after].map(|image| image.feature_level(MILLRACE_VERSION));
-        let marks = [
+        let coverage = [
             (was < is && !before.is_empty(), Mark::LevelRaised),
             (is < was, Mark::LevelLowered),
             (before.security != after.security, Mark::NewRecordWritten),
         ];
-        marks
+        coverage
             .into_iter()
             .filter(|(is_reached, _)| *is_reached)
-            .for_each(|(_, mark)| self.marks.reached(mark));
+            .for_each(|(_, mark)| self.coverage.hit(mark));
     }
 
     /// What the next process of a broker runs. Nobody starts the older release once he has seen that the newer one is finalised.
-    pub(super) fn release_of(&self, broker: i32) -> SupportedFeatures {
-        let is_older = self.plan.upgrades && self.newer.get(&broker) != Some(&true);
-        match is_older && self.newest.feature_level(MILLRACE_VERSION) == 0 {
+    pub(super) fn supported_features(&self, broker: i32) -> SupportedFeatures {
+        let is_older = self.plan.upgrades && self.upgraded.get(&broker) != Some(&true);
+        match is_older && self.latest_image.feature_level(MILLRACE_VERSION) == 0 {
             true => feature::first_release_features(),
             false => feature::supported_features(),
         }
@@ -98,7 +95,7 @@ impl World {
 }
 
 fn quota(is_set: bool) -> Command {
-    let wish = QuotaAlteration {
+    let request = QuotaAlteration {
         entity: vec![("user".to_owned(), Some("alice".to_owned()))],
         ops: vec![(
             "producer_byte_rate".to_owned(),
@@ -108,7 +105,7 @@ fn quota(is_set: bool) -> Command {
         )],
     };
     Command::AlterClientQuotas(AlterClientQuotas {
-        entries: vec![wish],
+        entries: vec![request],
         validate_only: false,
     })
 }

@@ -5,9 +5,9 @@ mod interchange;
 mod speed;
 
 use anyhow::{Context, Result, ensure};
-use sim::hunt::{Order, hunt};
+use sim::hunt::{SearchConfig, search_seeds};
 use sim::marks::Mark;
-use sim::plan::{FaultKind, Limits};
+use sim::plan::{Constraints, FaultKind};
 
 use super::sim::{line_of, no_failure};
 use super::{Board, at_least, mutants};
@@ -132,25 +132,25 @@ fn upgraded() -> Result<String> {
 
 /// So many seeds with these faults, in which each kind of end must come at least so often.
 fn cleanings(count: u64, only: Option<Vec<FaultKind>>, least: u64) -> Result<String> {
-    let found = hunt(&Order {
+    let found = search_seeds(&SearchConfig {
         first: 1,
         count,
         until: None,
         jobs: 2,
-        limits: Limits {
+        limits: Constraints {
             only,
-            ..Limits::default()
+            ..Constraints::default()
         },
     });
     no_failure(&found)?;
     let marks = [
         Mark::LogCleaned,
-        Mark::EndedAtCleanersWrite,
-        Mark::EndedAtCleanersSync,
-        Mark::EndedAtCleanersRename,
+        Mark::CrashAtCleanerWrite,
+        Mark::CrashAtCleanerSync,
+        Mark::CrashAtCleanerRename,
     ];
     let reached = marks.into_iter().map(|mark| {
-        let count = at_least(mark.name(), found.marks.count(mark), least)?;
+        let count = at_least(mark.name(), found.coverage.count(mark), least)?;
         Ok(format!("{} {count}", mark.name()))
     });
     let reached = reached.collect::<Result<Vec<_>>>()?.join(", ");

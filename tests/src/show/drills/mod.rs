@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use sim::hunt::{Order, hunt};
+use sim::hunt::{SearchConfig, search_seeds};
 use sim::marks::Mark;
-use sim::plan::{Limits, Plan};
+use sim::plan::{Constraints, Plan};
 
 use self::page::PHASES;
 use super::sim::no_failure;
@@ -114,11 +114,11 @@ fn told(report: &Value, has_goal: bool) -> Result<String> {
 }
 
 fn an_hour_simulated() -> Result<String> {
-    let limits = Limits {
-        trouble: true,
-        ..Limits::default()
+    let limits = Constraints {
+        benign_faults: true,
+        ..Constraints::default()
     };
-    let found = hunt(&Order {
+    let found = search_seeds(&SearchConfig {
         first: 1,
         count: 60,
         until: None,
@@ -127,7 +127,7 @@ fn an_hour_simulated() -> Result<String> {
     });
     no_failure(&found)?;
     let (mut time, mut injected) = (Duration::ZERO, std::collections::BTreeMap::<_, u64>::new());
-    for plan in found.runs.iter().map(|(seed, _)| Plan::of(*seed, &limits)) {
+    for plan in found.runs.iter().map(|(seed, _)| Plan::generate(*seed, &limits)) {
         time += plan.safety;
         plan.faults
             .iter()
@@ -137,6 +137,6 @@ fn an_hour_simulated() -> Result<String> {
         "{} minutes, no broker that served was given up on evidence; injected {injected:?}\n\
          {} were cut off from the active controller until their session timeout",
         at_least("minutes", time.as_secs() / 60, 60)?,
-        found.marks.count(Mark::CutOffUntilTimeout),
+        found.coverage.count(Mark::IsolatedUntilTimeout),
     ))
 }

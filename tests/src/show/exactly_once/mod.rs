@@ -9,9 +9,9 @@ mod tools;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use sim::hunt::{Order, hunt};
+use sim::hunt::{SearchConfig, search_seeds};
 use sim::marks::Mark;
-use sim::plan::Limits;
+use sim::plan::Constraints;
 
 use super::sim::{line_of, no_failure};
 use super::{Board, at_least, mutants};
@@ -122,24 +122,24 @@ fn simulated(board: &mut Board) {
 
 /// Half of them have transactions, and each rare branch of those must be reached often.
 fn seeds() -> Result<String> {
-    let found = hunt(&Order {
+    let found = search_seeds(&SearchConfig {
         first: 1,
         count: 300,
         until: None,
         jobs: 2,
-        limits: Limits::default(),
+        limits: Constraints::default(),
     });
     no_failure(&found)?;
     let marks = [
         Mark::TransactionTimedOut,
         Mark::ProducerFenced,
         Mark::NotInTransaction,
-        Mark::MarkerSentAgain,
-        Mark::AbortedPassedOver,
+        Mark::MarkerRetried,
+        Mark::AbortedSkipped,
         Mark::OffsetUnstable,
     ];
     let reached = marks.into_iter().map(|mark| {
-        let count = at_least(mark.name(), found.marks.count(mark), 100)?;
+        let count = at_least(mark.name(), found.coverage.count(mark), 100)?;
         Ok(format!("{} {count}", mark.name()))
     });
     let reached = reached.collect::<Result<Vec<_>>>()?.join(", ");

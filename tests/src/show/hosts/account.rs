@@ -4,7 +4,7 @@ use std::fmt::{self, Write as _};
 use std::time::Duration;
 
 use super::reading::Reading;
-use crate::oracle::{Class, History, Reader, Send, Verdict, check};
+use crate::oracle::{AnomalyClass, History, Reader, Send, Verdict, check};
 
 /// The records of one client, and what readers found of them.
 pub struct Account {
@@ -38,11 +38,11 @@ impl Account {
     /// Whether nothing was lost, doubled, given up or otherwise wrong.
     pub fn is_clean(&self) -> bool {
         let mut readings = self.readings.iter();
-        self.given_up.is_empty() && readings.all(|(_, verdict, stops)| verdict.holds() && stops.is_empty())
+        self.given_up.is_empty() && readings.all(|(_, verdict, stops)| verdict.is_valid() && stops.is_empty())
     }
 }
 
-fn count(verdict: &Verdict, class: Class) -> usize {
+fn count(verdict: &Verdict, class: AnomalyClass) -> usize {
     let found = verdict.anomalies.iter().find(|anomaly| anomaly.class == class);
     found.map_or(0, |anomaly| anomaly.count)
 }
@@ -63,10 +63,13 @@ impl fmt::Display for Account {
         )?;
         let mut witnesses = String::new();
         for (source, verdict, stops) in &self.readings {
-            let (lost, doubled) = (count(verdict, Class::Lost), count(verdict, Class::Duplicate));
+            let (lost, doubled) = (
+                count(verdict, AnomalyClass::Lost),
+                count(verdict, AnomalyClass::Duplicate),
+            );
             write!(f, "; {source}: {lost} lost, {doubled} doubled")?;
             for anomaly in &verdict.anomalies {
-                let (class, count, witness) = (anomaly.class, anomaly.count, &anomaly.witness);
+                let (class, count, witness) = (anomaly.class, anomaly.count, &anomaly.example);
                 write!(witnesses, "\n  {source}: {class:?} × {count}: {witness}")?;
             }
             for stop in stops {

@@ -83,7 +83,7 @@ fn script(board: &mut Board) {
     });
     board.row("kill oracle", || {
         let verdict = siege.lift()?;
-        ensure!(verdict.holds(), "{verdict}");
+        ensure!(verdict.is_valid(), "{verdict}");
         at_least(
             "records acknowledged",
             verdict.acknowledged as u64,
@@ -200,7 +200,7 @@ fn cut() -> Result<String> {
     ensure_controller_gap(&siege, blow)?;
     let figure = figure(&siege, blow)?;
     let verdict = siege.lift()?;
-    ensure!(verdict.holds(), "{verdict}");
+    ensure!(verdict.is_valid(), "{verdict}");
     let commit = commit.context("a commit")?;
     Ok(format!(
         "commit after {} ms; {figure}; {verdict}",

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use sim::corpus;
-use sim::hunt::{Order, hunt};
-use sim::plan::{FaultKind, Limits};
+use sim::hunt::{SearchConfig, search_seeds};
+use sim::plan::{Constraints, FaultKind};
 
 use super::sim::{line_of, no_failure};
 use super::{Board, at_least, mutants};
@@ -47,8 +47,8 @@ pub fn show(board: &mut Board) {
             100,
             Some(vec![
                 FaultKind::Upgrade,
-                FaultKind::LoseInSync,
-                FaultKind::HandOver,
+                FaultKind::LoseIsr,
+                FaultKind::TransferLeadership,
             ]),
             20,
         )
@@ -104,11 +104,11 @@ fn cases(board: &mut Board) {
 
 /// So many seeds with these faults, in which each rare branch must be reached at least so often.
 fn seeds(count: u64, only: Option<Vec<FaultKind>>, least: u64) -> Result<String> {
-    let limits = Limits {
+    let limits = Constraints {
         only,
-        ..Limits::default()
+        ..Constraints::default()
     };
-    let found = hunt(&Order {
+    let found = search_seeds(&SearchConfig {
         first: 1,
         count,
         until: None,
@@ -116,11 +116,11 @@ fn seeds(count: u64, only: Option<Vec<FaultKind>>, least: u64) -> Result<String>
         limits,
     });
     no_failure(&found)?;
-    let reached = corpus::OF_VERSIONS.iter().map(|mark| {
+    let reached = corpus::VERSION_MARKS.iter().map(|mark| {
         Ok(format!(
             "{} {}",
             mark.name(),
-            at_least(mark.name(), found.marks.count(*mark), least)?
+            at_least(mark.name(), found.coverage.count(*mark), least)?
         ))
     });
     Ok(format!(

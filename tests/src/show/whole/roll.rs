@@ -132,7 +132,7 @@ impl Roll {
         let said = self.java.finish()?;
         ensure!(said.errors.is_empty(), "the Java client saw {:?}", said.errors);
         let verdict = self.siege.lift()?;
-        ensure!(verdict.holds(), "{verdict}");
+        ensure!(verdict.is_valid(), "{verdict}");
         let java = said.acknowledgements.count();
         Ok(format!(
             "{verdict}; no error surfaced by either client, {java} acknowledged to the Java client"
