@@ -11,17 +11,17 @@ use tests::raw::bytes::{Reader, Writer};
 use tests::raw::requests::NewTopic;
 use tests::wait;
 
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 const NONE: i16 = 0;
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
 /// What becomes of a topic that somebody without a name wants to create.
-fn created(address: &str, topic: &str) -> Result<i16> {
+fn try_create_topic(address: &str, topic: &str) -> Result<i16> {
     let mut connection = Connection::open(address)?;
-    let answers = connection.create_topics(&[NewTopic::new(topic, 1, 1)])?;
-    let (_, code, _) = answers.first().context("an answer for the topic")?;
+    let responses = connection.create_topics(&[NewTopic::new(topic, 1, 1)])?;
+    let (_, code, _) = responses.first().context("an answer for the topic")?;
     Ok(*code)
 }
 
@@ -31,13 +31,16 @@ fn created(address: &str, topic: &str) -> Result<i16> {
 fn a_cluster_with_rules_starts_at_once_and_nobody_slips_in_before_they_are_read() {
     let mut cluster = Cluster::builder()
         .controllers(3)
-        .protected()
+        .tls()
         .set("authorizer.class.name", AUTHORIZER)
         .set("super.users", "User:CN=node")
         .start()
         .unwrap();
     let address = cluster.address(broker(1)).unwrap();
-    assert_eq!(created(&address, "intruder").unwrap(), TOPIC_AUTHORIZATION_FAILED);
+    assert_eq!(
+        try_create_topic(&address, "intruder").unwrap(),
+        TOPIC_AUTHORIZATION_FAILED
+    );
     let all: Vec<NodeId> = cluster
         .controllers()
         .into_iter()
@@ -47,16 +50,24 @@ fn a_cluster_with_rules_starts_at_once_and_nobody_slips_in_before_they_are_read(
     cluster.kill_all(&all).unwrap();
     all.iter().for_each(|id| cluster.start(*id).unwrap());
 
-    let refused = wait::until("clients are answered", LIMIT, || created(&address, "intruder"));
-    assert_eq!(refused.unwrap(), TOPIC_AUTHORIZATION_FAILED);
+    let rejected = wait::until("clients are answered", TIMEOUT, || {
+        try_create_topic(&address, "intruder")
+    });
+    assert_eq!(rejected.unwrap(), TOPIC_AUTHORIZATION_FAILED);
 
     // Whoever is one of `super.users` may.
-    let own = cluster.folder().join("keystore.pem");
-    let access = cluster.access_by_tls().holding(&own);
-    let properties = cluster.folder().join("client.properties");
-    std::fs::write(&properties, access.properties()).unwrap();
+    let own = cluster.dir().join("keystore.pem");
+    let client_config = cluster.tls_config().with_keystore(&own);
+    let properties = cluster.dir().join("client.properties");
+    std::fs::write(&properties, client_config.properties()).unwrap();
     let mut millrace = Command::new(binary("millrace").unwrap());
-    millrace.args(["topic", "create", "orders", "--bootstrap", &access.bootstrap]);
+    millrace.args([
+        "topic",
+        "create",
+        "orders",
+        "--bootstrap",
+        &client_config.bootstrap,
+    ]);
     let output = millrace
         .arg("--command-config")
         .arg(&properties)
@@ -77,55 +88,55 @@ fn brokers_that_may_not_replicate_say_what_is_missing() {
         .unwrap();
     let address = cluster.address(broker(1)).unwrap();
     let mut connection = Connection::open(&address).unwrap();
-    let answers = connection
+    let responses = connection
         .create_topics(&[NewTopic::new("orders", 1, 2)])
         .unwrap();
-    assert_eq!(answers[0].1, NONE, "{answers:?}");
+    assert_eq!(responses[0].1, NONE, "{responses:?}");
     let brokers = cluster.brokers();
     cluster.kill_all(&brokers).unwrap();
     for id in &brokers {
-        let file = cluster.folder().join(format!("node-{id}.properties"));
-        let told = std::fs::read_to_string(&file).unwrap();
-        let other = told.replace("super.users=User:ANONYMOUS", "super.users=User:admin");
-        assert_ne!(told, other);
+        let file = cluster.dir().join(format!("node-{id}.properties"));
+        let text = std::fs::read_to_string(&file).unwrap();
+        let other = text.replace("super.users=User:ANONYMOUS", "super.users=User:admin");
+        assert_ne!(text, other);
         std::fs::write(&file, other).unwrap();
     }
 
     cluster.start_all().unwrap();
 
-    let said = |id: &NodeId, what: &str| cluster.log(*id).unwrap().contains(what);
+    let output = |id: &NodeId, what: &str| cluster.log(*id).unwrap().contains(what);
     let missing = "brokers come to each other as User:ANONYMOUS, which is not in super.users";
-    assert!(brokers.iter().all(|id| said(id, missing)));
-    let refused = "the leader does not take this broker for one";
-    wait::until_equal("the follower tells why it stays behind", LIMIT, true, || {
-        Ok(brokers.iter().any(|id| said(id, refused)))
+    assert!(brokers.iter().all(|id| output(id, missing)));
+    let rejected = "the leader does not take this broker for one";
+    wait::until_equal("the follower tells why it stays behind", TIMEOUT, true, || {
+        Ok(brokers.iter().any(|id| output(id, rejected)))
     })
     .unwrap();
 }
 
 /// `User:bob` may read the topic `orders`, as CreateAcls v1 says it.
-fn add_rule(address: &str) -> Result<i16> {
+fn create_acl(address: &str) -> Result<i16> {
     let mut body = Writer::new();
     body.count(1).i8(2).string("orders").i8(3);
     body.string("User:bob").string("*").i8(3).i8(3);
-    let answer = Connection::open(address)?.ask(30, 1, body.bytes())?;
-    let mut reader = Reader::new(&answer);
+    let response = Connection::open(address)?.request(30, 1, body.bytes())?;
+    let mut reader = Reader::new(&response);
     reader.i32()?;
     let codes = reader.list(|reader| Ok((reader.i16()?, reader.nullable_string()?)))?;
     Ok(codes.first().context("an answer for the rule")?.0)
 }
 
 /// How many rules a broker knows, by DescribeAcls v1.
-fn rules(connection: &mut Connection) -> Result<usize> {
+fn count_acls(connection: &mut Connection) -> Result<usize> {
     let mut body = Writer::new();
     body.i8(1).null_string().i8(1);
     body.null_string().null_string().i8(1).i8(1);
-    let answer = connection.ask(29, 1, body.bytes())?;
-    let mut reader = Reader::new(&answer);
+    let response = connection.request(29, 1, body.bytes())?;
+    let mut reader = Reader::new(&response);
     reader.i32()?;
     ensure!(reader.i16()? == NONE, "an error");
     reader.nullable_string()?;
-    let rule = |reader: &mut Reader<'_>| {
+    let acl = |reader: &mut Reader<'_>| {
         let (_, _) = (reader.string()?, reader.string()?);
         Ok((reader.i8()?, reader.i8()?))
     };
@@ -133,13 +144,13 @@ fn rules(connection: &mut Connection) -> Result<usize> {
         reader.i8()?;
         reader.string()?;
         reader.i8()?;
-        reader.list(rule)
+        reader.list(acl)
     })?;
     Ok(resources.iter().map(Vec::len).sum())
 }
 
 /// How often a broker that has shown a rule is asked for it again.
-const ASKED_AGAIN: usize = 100;
+const REPEAT_QUERIES: usize = 100;
 
 #[test]
 fn a_rule_that_was_added_at_one_broker_is_soon_at_all_and_stays() {
@@ -150,13 +161,17 @@ fn a_rule_that_was_added_at_one_broker_is_soon_at_all_and_stays() {
         .start()
         .unwrap();
 
-    assert_eq!(add_rule(&cluster.address(broker(1)).unwrap()).unwrap(), NONE);
+    assert_eq!(create_acl(&cluster.address(broker(1)).unwrap()).unwrap(), NONE);
 
     for id in cluster.brokers() {
         let mut connection = Connection::open(&cluster.address(id).unwrap()).unwrap();
-        wait::until_equal("the rule", LIMIT, 1, || rules(&mut connection)).unwrap();
-        for _ in 0..ASKED_AGAIN {
-            assert_eq!(rules(&mut connection).unwrap(), 1, "broker {id} had it before");
+        wait::until_equal("the rule", TIMEOUT, 1, || count_acls(&mut connection)).unwrap();
+        for _ in 0..REPEAT_QUERIES {
+            assert_eq!(
+                count_acls(&mut connection).unwrap(),
+                1,
+                "broker {id} had it before"
+            );
         }
     }
 }

@@ -9,25 +9,28 @@ use tests::{ask, wait};
 #[test]
 fn configurations_act_while_the_cluster_runs() {
     let cluster = Cluster::builder().start().unwrap();
-    configs::act_live(&cluster).unwrap();
-    configs::of_brokers_act_live(&cluster).unwrap();
+    configs::dynamic_topic_configs(&cluster).unwrap();
+    configs::dynamic_broker_configs(&cluster).unwrap();
 }
 
 #[test]
 fn a_topic_gets_more_partitions_and_keeps_those_it_has() {
     let cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
     let mut connection = Connection::open(&bootstrap).unwrap();
-    assert_eq!(connection.grow("orders", 3).unwrap(), code::NONE);
+    assert_eq!(connection.create_partitions("orders", 3).unwrap(), code::NONE);
     wait::until_equal("three partitions", std::time::Duration::from_secs(10), 3, || {
         Ok(ask::partitions(&bootstrap, "orders")?.len())
     })
     .unwrap();
     ask::leader(&bootstrap, "orders", 2).unwrap();
-    assert_eq!(connection.grow("orders", 3).unwrap(), code::INVALID_PARTITIONS);
     assert_eq!(
-        connection.grow("nothing", 3).unwrap(),
+        connection.create_partitions("orders", 3).unwrap(),
+        code::INVALID_PARTITIONS
+    );
+    assert_eq!(
+        connection.create_partitions("nothing", 3).unwrap(),
         code::UNKNOWN_TOPIC_OR_PARTITION
     );
 }
@@ -41,7 +44,7 @@ fn a_named_topic_gets_the_defaults() {
         .start()
         .unwrap();
     assert_eq!(
-        deletions::named_topics(&cluster).unwrap(),
+        deletions::auto_created_topics(&cluster).unwrap(),
         "3 partitions with 2 replicas"
     );
 }
@@ -54,7 +57,7 @@ fn leadership_goes_where_somebody_wants_it() {
         .start()
         .unwrap();
     elections::preferred(&mut cluster).unwrap();
-    deletions::everywhere(&mut cluster).unwrap();
+    deletions::delete_records_on_all_replicas(&mut cluster).unwrap();
 }
 
 #[test]
@@ -82,6 +85,6 @@ fn rules_and_quotas_are_kept_as_they_were_given() {
         .set("super.users", "User:ANONYMOUS")
         .start()
         .unwrap();
-    access::too_many_rules(&cluster).unwrap();
-    access::default_entities(&mut cluster).unwrap();
+    access::too_many_acls(&cluster).unwrap();
+    access::default_quota_entities(&mut cluster).unwrap();
 }

@@ -10,7 +10,7 @@ use tests::cluster::ports;
 use tests::process::Process;
 use tests::{kafka, wait};
 
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Both ends by the files as they were made; gives whom each sees, or why they do not agree.
 fn handshake(dir: &Path, server: &str, client: &str, host: &str) -> Result<String, String> {
@@ -38,8 +38,8 @@ fn kafka_takes_the_properties_of_a_node_and_of_a_client_as_they_are() {
 
     let seen = handshake(dir.path(), node, client, "broker-1.example").unwrap();
     assert_eq!(seen, "server sees CN=orders\nclient sees CN=broker-1\n");
-    let refused = handshake(dir.path(), node, client, "broker-2.example").unwrap_err();
-    assert!(refused.contains("broker-2.example"), "{refused}");
+    let rejected = handshake(dir.path(), node, client, "broker-2.example").unwrap_err();
+    assert!(rejected.contains("broker-2.example"), "{rejected}");
 }
 
 /// A cluster from `port` on, and what it says when it serves.
@@ -52,31 +52,31 @@ fn up(dir: &Path, port: u16, more: &[&str]) -> (Process, serde_json::Value) {
         .args(more);
     let log = dir.join(format!("up{}", more.concat()));
     let process = Process::start(command, &log).unwrap();
-    let told = wait::until("it serves", LIMIT, || {
+    let output = wait::until("it serves", TIMEOUT, || {
         let log = std::fs::read_to_string(&log)?;
         let line = log.lines().find(|line| line.starts_with('{'));
         Ok(serde_json::from_str(line.context(log.clone())?)?)
     });
-    (process, told.unwrap())
+    (process, output.unwrap())
 }
 
 #[test]
 fn a_protected_cluster_serves_kafkas_tools_and_can_go_back_to_plain_text() {
     let dir = tempfile::tempdir().unwrap();
-    let port = ports::row(5).unwrap();
+    let port = ports::consecutive(5).unwrap();
     let at = format!("127.0.0.1:{port}");
-    let (mut secure, told) = up(dir.path(), port, &["--secure"]);
-    let config = told["command_config"].as_str().unwrap();
+    let (mut secure, output) = up(dir.path(), port, &["--secure"]);
+    let config = output["command_config"].as_str().unwrap();
     let create = ["--bootstrap-server", &at, "--create", "--topic", "orders"];
     kafka::run(
         "kafka-topics",
         &[&create[..], &["--command-config", config]].concat(),
     )
     .unwrap();
-    assert!(secure.terminate(LIMIT).unwrap().success());
+    assert!(secure.terminate(TIMEOUT).unwrap().success());
 
     let (mut plain, _) = up(dir.path(), port, &[]);
     let topics = kafka::run("kafka-topics", &["--bootstrap-server", &at, "--list"]).unwrap();
     assert_eq!(topics, "orders\n");
-    assert!(plain.terminate(LIMIT).unwrap().success());
+    assert!(plain.terminate(TIMEOUT).unwrap().success());
 }

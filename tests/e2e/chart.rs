@@ -2,7 +2,7 @@
 
 use metadata::config::{BrokerSettings, ControllerSettings, NodeConfig, Role};
 use serde_json::{Value, json};
-use tests::chart::{examine, helm, kustomized, objects, path, rendered, values};
+use tests::chart::{helm, kustomize, objects, path, render, run_checker, values};
 
 /// Between them they take every branch of the templates.
 fn variants() -> Vec<Value> {
@@ -29,7 +29,7 @@ fn variants() -> Vec<Value> {
 
 #[test]
 fn the_plain_manifests_are_what_the_chart_renders() {
-    for (folders, values) in [
+    for (dirs, values) in [
         (&["plain"][..], json!({})),
         (&["restricted"], json!({ "ownVolumes": false })),
         (
@@ -38,19 +38,12 @@ fn the_plain_manifests_are_what_the_chart_renders() {
         ),
         (&["plain", "drills"], json!({ "drills": true })),
     ] {
-        let plain: Vec<_> = folders
-            .iter()
-            .map(|folder| kustomized(&path(folder)).unwrap())
-            .collect();
+        let plain: Vec<_> = dirs.iter().map(|dir| kustomize(&path(dir)).unwrap()).collect();
         let plain = objects(&plain.join(&b"---\n"[..])).unwrap();
-        let chart = objects(&rendered(&values).unwrap()).unwrap();
-        assert_eq!(
-            plain.len(),
-            chart.len(),
-            "{folders:?}: run deploy/kubernetes/render"
-        );
+        let chart = objects(&render(&values).unwrap()).unwrap();
+        assert_eq!(plain.len(), chart.len(), "{dirs:?}: run deploy/kubernetes/render");
         for (plain, chart) in plain.iter().zip(&chart) {
-            assert_eq!(plain, chart, "{folders:?}: run deploy/kubernetes/render");
+            assert_eq!(plain, chart, "{dirs:?}: run deploy/kubernetes/render");
         }
     }
     assert_eq!(
@@ -64,14 +57,14 @@ fn every_variant_passes_the_lints_and_fits_the_schemas() {
     let mut all = Vec::new();
     for values in variants() {
         helm("lint --strict", &values).unwrap();
-        all.extend(rendered(&values).unwrap());
+        all.extend(render(&values).unwrap());
     }
-    examine("schemas", &all).unwrap();
+    run_checker("schemas", &all).unwrap();
     let misspelt = String::from_utf8(all)
         .unwrap()
         .replace("maxUnavailable", "maxUnavailible");
-    let refused = examine("schemas", misspelt.as_bytes()).unwrap_err();
-    assert!(refused.to_string().contains("maxUnavailible"), "{refused}");
+    let rejected = run_checker("schemas", misspelt.as_bytes()).unwrap_err();
+    assert!(rejected.to_string().contains("maxUnavailible"), "{rejected}");
 }
 
 /// What the first pod of each StatefulSet is told, as the kubelet fills it in: the broker, then the controller.
@@ -90,15 +83,15 @@ fn configurations(values: &Value) -> Vec<NodeConfig> {
         let (key, value) = text.split_once('=')?;
         Some((key.to_owned(), value.replace('\0', "$")))
     };
-    let told = |set: &Value| {
+    let config_of = |set: &Value| {
         let arguments = set["spec"]["template"]["spec"]["containers"][0]["args"].as_array();
         let sets: Vec<_> = arguments.unwrap().iter().filter_map(pair).collect();
         // What `locate` writes.
-        let before = set["spec"]["template"]["spec"]["initContainers"]
+        let init_containers = set["spec"]["template"]["spec"]["initContainers"]
             .as_array()
             .into_iter()
             .flatten();
-        let mut arguments = before
+        let mut arguments = init_containers
             .filter_map(|container| container["args"].as_array())
             .flatten();
         let located = arguments
@@ -116,10 +109,10 @@ fn configurations(values: &Value) -> Vec<NodeConfig> {
             });
         NodeConfig::resolve(located.as_deref(), &[], &sets).unwrap()
     };
-    let all = objects(&rendered(values).unwrap()).unwrap();
+    let all = objects(&render(values).unwrap()).unwrap();
     all.iter()
         .filter(|object| object["kind"] == "StatefulSet")
-        .map(told)
+        .map(config_of)
         .collect()
 }
 
@@ -143,7 +136,7 @@ fn nodes_take_what_every_variant_tells_them() {
 #[test]
 fn keys_reach_a_node_as_people_write_them() {
     let rack = "a: \"b\" $(POD) $$ #c";
-    let told = configurations(&json!({
+    let config_of = configurations(&json!({
         "config": { "log.retention.bytes": 107_374_182_400_u64, "min": { "insync": { "replicas": 3 } }, "num.partitions": 4 },
         "broker": { "config": {
             "broker.rack": rack, "num.partitions": 8, "ssl.allow.san.changes": false, "authorizer.class.name": "",
@@ -159,9 +152,9 @@ fn keys_reach_a_node_as_people_write_them() {
         ("authorizer.class.name", ""),
         ("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512"),
     ] {
-        assert_eq!(told[0].raw_value(key), Some(text), "{key}");
+        assert_eq!(config_of[0].raw_value(key), Some(text), "{key}");
     }
-    assert_eq!(told[1].raw_value("num.partitions"), Some("4"));
+    assert_eq!(config_of[1].raw_value("num.partitions"), Some("4"));
 }
 
 #[test]
@@ -185,8 +178,8 @@ fn values_that_cannot_work_are_refused_by_name() {
             "{id}",
         ),
     ] {
-        let refused = rendered(&values).map(drop).unwrap_err().to_string();
-        assert!(refused.contains(named), "{values}: {refused}");
+        let rejected = render(&values).map(drop).unwrap_err().to_string();
+        assert!(rejected.contains(named), "{values}: {rejected}");
     }
 }
 
@@ -201,7 +194,7 @@ fn leaves(value: &Value, keys: &[String]) -> Vec<(Vec<String>, Value)> {
     }
 }
 
-fn other_than(keys: &[String], value: &Value) -> Value {
+fn different_value(keys: &[String], value: &Value) -> Value {
     match (keys.join(".").as_str(), value) {
         ("image.pullPolicy", _) => json!("Never"),
         ("placement.whenZonesAreUneven", _) => json!("DoNotSchedule"),
@@ -220,13 +213,13 @@ fn other_than(keys: &[String], value: &Value) -> Value {
 fn every_value_changes_what_is_rendered() {
     let variants = variants().into_iter().skip(1);
     let variants: Vec<_> = variants
-        .map(|values| (rendered(&values).unwrap(), values))
+        .map(|values| (render(&values).unwrap(), values))
         .collect();
     for (keys, value) in leaves(&values("values.yaml").unwrap(), &[]) {
-        let changes = |(before, values): &(Vec<u8>, Value)| {
+        let changes = |(init_containers, values): &(Vec<u8>, Value)| {
             let mut values = values.clone();
-            *keys.iter().fold(&mut values, |inner, key| &mut inner[key]) = other_than(&keys, &value);
-            rendered(&values).is_ok_and(|after| after != *before)
+            *keys.iter().fold(&mut values, |inner, key| &mut inner[key]) = different_value(&keys, &value);
+            render(&values).is_ok_and(|after| after != *init_containers)
         };
         assert!(variants.iter().any(changes), "{}", keys.join("."));
     }
@@ -235,15 +228,15 @@ fn every_value_changes_what_is_rendered() {
 #[test]
 fn brokers_start_again_when_their_outside_addresses_change() {
     let brokers = |external: Value| {
-        let all = objects(&rendered(&json!({ "external": external })).unwrap()).unwrap();
+        let all = objects(&render(&json!({ "external": external })).unwrap()).unwrap();
         all.into_iter()
             .find(|object| object["kind"] == "StatefulSet")
             .unwrap()
     };
-    let before = brokers(json!({ "type": "NodePort" }));
-    assert_ne!(before, brokers(json!({ "type": "LoadBalancer" })));
+    let init_containers = brokers(json!({ "type": "NodePort" }));
+    assert_ne!(init_containers, brokers(json!({ "type": "LoadBalancer" })));
     assert_ne!(
-        before,
+        init_containers,
         brokers(json!({ "type": "NodePort", "firstNodePort": 31000 }))
     );
 }
@@ -252,7 +245,7 @@ fn brokers_start_again_when_their_outside_addresses_change() {
 fn scaling_between_three_and_five_replaces_no_pod_and_no_node_gets_a_token() {
     let pods = |replicas: u32| {
         let values = json!({ "controller": { "replicas": replicas }, "broker": { "replicas": replicas } });
-        let all = objects(&rendered(&values).unwrap()).unwrap().into_iter();
+        let all = objects(&render(&values).unwrap()).unwrap().into_iter();
         let sets = all.filter(|object| object["kind"] == "StatefulSet");
         sets.map(|set| set["spec"]["template"].clone())
             .collect::<Vec<_>>()

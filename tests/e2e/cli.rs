@@ -27,9 +27,9 @@ fn millrace(bootstrap: &str, arguments: &[&str], input: &[u8]) -> Output {
     output
 }
 
-fn done(output: Output) -> String {
-    let complaints = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.success(), "{complaints}");
+fn expect_success(output: Output) -> String {
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert!(output.status.success(), "{stderr}");
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -43,13 +43,13 @@ fn sorted(text: &str) -> Vec<&str> {
 fn what_is_produced_is_consumed_with_each_codec_and_stands_on_disk() {
     let cluster = Cluster::builder().brokers(3).start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create(&bootstrap, NewTopic::new("orders", 4, 3)).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("orders", 4, 3)).unwrap();
     let lines: String = (0..20_000)
         .map(|n| format!("line {n} {}\n", "x".repeat(n % 90)))
         .collect();
 
     for codec in ["none", "gzip", "snappy", "lz4", "zstd"] {
-        let written = done(millrace(
+        let written = expect_success(millrace(
             &bootstrap,
             &["produce", "orders", "--compression", codec, "--json"],
             lines.as_bytes(),
@@ -58,7 +58,7 @@ fn what_is_produced_is_consumed_with_each_codec_and_stands_on_disk() {
         assert_eq!(written["records"], 20_000);
     }
 
-    let read = done(millrace(
+    let read = expect_success(millrace(
         &bootstrap,
         &[
             "consume",
@@ -82,22 +82,22 @@ fn what_is_produced_is_consumed_with_each_codec_and_stands_on_disk() {
     for partition in 0..4 {
         let (leader, ..) = leader(&cluster, "orders", partition);
         let segment = cluster
-            .data(leader)
+            .data_dir(leader)
             .unwrap()
             .join(format!("orders-{partition}/00000000000000000000.log"));
-        let shown = done(millrace(
+        let output = expect_success(millrace(
             &bootstrap,
             &["log", "dump", "--json", segment.to_str().unwrap()],
             b"",
         ));
-        let batches = shown
+        let batches = output
             .lines()
             .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
         for batch in batches {
             assert_eq!(batch["valid"], true);
             dumped += batch["count"].as_u64().unwrap();
         }
-        let text = done(millrace(
+        let text = expect_success(millrace(
             &bootstrap,
             &["log", "dump", segment.to_str().unwrap()],
             b"",
@@ -114,9 +114,9 @@ fn a_group_commits_nothing_that_its_reader_did_not_take_in() {
     let builder = Cluster::builder().set("offsets.topic.replication.factor", 1);
     let cluster = builder.start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create(&bootstrap, NewTopic::new("pages", 1, 1)).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("pages", 1, 1)).unwrap();
     let lines: String = (0..20_000).map(|n| format!("{n:0100}\n")).collect();
-    done(millrace(&bootstrap, &["produce", "pages"], lines.as_bytes()));
+    expect_success(millrace(&bootstrap, &["produce", "pages"], lines.as_bytes()));
 
     let mut command = Command::new(binary("millrace").unwrap());
     let arguments = ["consume", "pages", "--from-beginning", "--group", "readers"];
@@ -132,7 +132,7 @@ fn a_group_commits_nothing_that_its_reader_did_not_take_in() {
     drop(stdout);
     assert!(child.wait().unwrap().success());
 
-    let rest = done(millrace(
+    let rest = expect_success(millrace(
         &bootstrap,
         &[
             "consume",
@@ -154,7 +154,7 @@ fn a_group_commits_nothing_that_its_reader_did_not_take_in() {
 
 /// Who leads, as the command says it.
 fn leader(cluster: &Cluster, topic: &str, partition: usize) -> (NodeId, serde_json::Value) {
-    let described = done(millrace(
+    let described = expect_success(millrace(
         &cluster.bootstrap(),
         &["topic", "describe", topic, "--json"],
         b"",
@@ -173,17 +173,17 @@ fn leader(cluster: &Cluster, topic: &str, partition: usize) -> (NodeId, serde_js
 fn keys_go_where_other_clients_send_them_and_come_back_in_order() {
     let cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create(&bootstrap, NewTopic::new("keyed", 6, 1)).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("keyed", 6, 1)).unwrap();
     let lines: String = (0..600).map(|n| format!("key-{}:value {n}\n", n % 20)).collect();
 
-    done(millrace(
+    expect_success(millrace(
         &bootstrap,
         &["produce", "keyed", "--key-separator", ":"],
         lines.as_bytes(),
     ));
 
     let format = r"%p %k %v\n";
-    let read = done(millrace(
+    let read = expect_success(millrace(
         &bootstrap,
         &[
             "consume",
@@ -217,10 +217,10 @@ fn keys_go_where_other_clients_send_them_and_come_back_in_order() {
 fn kcat_reads_what_the_command_writes_and_the_other_way_round() {
     let cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create(&bootstrap, NewTopic::new("both", 1, 1)).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("both", 1, 1)).unwrap();
     let lines: String = (0..1000).map(|n| format!("line {n}\n")).collect();
 
-    done(millrace(
+    expect_success(millrace(
         &bootstrap,
         &["produce", "both", "--acks", "1"],
         lines.as_bytes(),
@@ -231,13 +231,13 @@ fn kcat_reads_what_the_command_writes_and_the_other_way_round() {
     );
 
     clients::kcat_produce(&bootstrap, "both", "lz4", lines.as_bytes()).unwrap();
-    let read = done(millrace(
+    let read = expect_success(millrace(
         &bootstrap,
         &["consume", "both", "--offset", "1000", "--max-messages", "1000"],
         b"",
     ));
     assert_eq!(read, lines);
-    let last = done(millrace(
+    let last = expect_success(millrace(
         &bootstrap,
         &["consume", "both", "--offset", "-1", "--max-messages", "1"],
         b"",
@@ -249,7 +249,7 @@ fn kcat_reads_what_the_command_writes_and_the_other_way_round() {
 fn scripts_are_told_by_the_exit_code() {
     let cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create(&bootstrap, NewTopic::new("empty", 1, 1)).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("empty", 1, 1)).unwrap();
 
     let missing = millrace(&bootstrap, &["produce", "nowhere"], b"x\n");
     assert_eq!(missing.status.code(), Some(1));
@@ -279,15 +279,15 @@ fn a_status_does_not_wait_for_a_stopped_broker() {
         bootstrap.starts_with(&stopped),
         "{stopped} is the first of {bootstrap}"
     );
-    cluster.stop(first).unwrap();
+    cluster.pause(first).unwrap();
 
-    let began = Instant::now();
-    let shown = done(millrace(&bootstrap, &["status"], b""));
-    let took = began.elapsed();
+    let started = Instant::now();
+    let output = expect_success(millrace(&bootstrap, &["status"], b""));
+    let elapsed = started.elapsed();
 
-    cluster.cont(first).unwrap();
-    assert!(shown.contains("brokers: 3"), "{shown}");
-    assert!(took < Duration::from_secs(5), "{took:?}");
+    cluster.resume(first).unwrap();
+    assert!(output.contains("brokers: 3"), "{output}");
+    assert!(elapsed < Duration::from_secs(5), "{elapsed:?}");
 }
 
 #[test]
@@ -305,24 +305,24 @@ fn a_bench_measures_what_was_acknowledged_and_what_it_cost() {
             "100",
             "--json",
         ];
-        let shown = done(millrace(&bootstrap, &[&line[..], extra].concat(), b""));
-        serde_json::from_str(&shown).unwrap()
+        let output = expect_success(millrace(&bootstrap, &[&line[..], extra].concat(), b""));
+        serde_json::from_str(&output).unwrap()
     };
 
     let full = run(&[]);
-    let figure = |shown: &serde_json::Value, name: &str| shown["figures"][name].as_f64().unwrap();
-    assert!(1000.0 < figure(&full, "records/s acknowledged"), "{full}");
-    assert!(1000.0 < figure(&full, "records/s read"), "{full}");
+    let summary = |output: &serde_json::Value, name: &str| output["figures"][name].as_f64().unwrap();
+    assert!(1000.0 < summary(&full, "records/s acknowledged"), "{full}");
+    assert!(1000.0 < summary(&full, "records/s read"), "{full}");
     assert!(
-        0.0 < figure(&full, "brokers' CPU s per million records"),
+        0.0 < summary(&full, "brokers' CPU s per million records"),
         "{full}"
     );
 
     let half = run(&["--rate", "1000"]);
-    let rate = figure(&half, "records/s acknowledged");
+    let rate = summary(&half, "records/s acknowledged");
     assert!((900.0..=1100.0).contains(&rate), "{half}");
     assert!(
-        figure(&half, "ack p50 ms, from due") <= figure(&half, "end to end p99 ms"),
+        summary(&half, "ack p50 ms, from due") <= summary(&half, "end to end p99 ms"),
         "{half}"
     );
     let stages = half["stages"].as_array().unwrap();
@@ -334,33 +334,37 @@ fn a_bench_measures_what_was_acknowledged_and_what_it_cost() {
     );
     assert!(0.0 < mean(&stages[3]), "{half}");
     let inside: f64 = stages.iter().map(mean).sum();
-    assert!(inside <= figure(&half, "ack max ms, from due"), "{half}");
+    assert!(inside <= summary(&half, "ack max ms, from due"), "{half}");
 
     let unread = run(&["--rate", "1000", "--write-only"]);
     assert!(unread["figures"]["end to end p99 ms"].is_null(), "{unread}");
-    let topics = done(millrace(&bootstrap, &["topic", "list"], b""));
+    let topics = expect_success(millrace(&bootstrap, &["topic", "list"], b""));
     assert_eq!(topics, "no topics\n", "what a bench makes it takes away");
 }
 
 #[test]
 fn the_floor_takes_the_same_load_and_leaves_no_file() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let line = "bench floor --seconds 1 --warm-up 0 --replication-factor 3 --batch-size 2000 --json --dir";
     let mut line: Vec<&str> = line.split(' ').collect();
-    line.extend(folder.path().to_str());
+    line.extend(dir.path().to_str());
 
-    let shown: serde_json::Value = serde_json::from_str(&done(millrace("127.0.0.1:1", &line, b""))).unwrap();
+    let output: serde_json::Value =
+        serde_json::from_str(&expect_success(millrace("127.0.0.1:1", &line, b""))).unwrap();
 
-    let figure = |name: &str| shown["figures"][name].as_f64().unwrap();
-    assert!(0.0 < figure("records/s acknowledged"), "{shown}");
-    assert!(0.0 < figure("brokers' CPU s per million records"), "{shown}");
-    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0);
+    let summary = |name: &str| output["figures"][name].as_f64().unwrap();
+    assert!(0.0 < summary("records/s acknowledged"), "{output}");
+    assert!(0.0 < summary("brokers' CPU s per million records"), "{output}");
+    assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
 }
 
 /// Histograms of openraft and sled that nobody reads took 27 and 21 MB.
 #[test]
 fn a_controller_at_rest_has_little_memory_of_its_own() {
     let cluster = Cluster::builder().start().unwrap();
-    let bytes = cluster.figures(cluster.controllers()[0]).unwrap().own_bytes;
+    let bytes = cluster
+        .process_stats(cluster.controllers()[0])
+        .unwrap()
+        .anonymous_bytes;
     assert!(bytes < 20_000_000, "{bytes} bytes");
 }

@@ -7,7 +7,7 @@ use tests::{ask, clients, kafka};
 #[test]
 fn kcat_reads_what_kcat_wrote() {
     let cluster = Cluster::builder().start().unwrap();
-    ask::create(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
+    ask::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
 
     clients::kcat_produce(&cluster.bootstrap(), "orders", "none", b"one\ntwo\nthree\n").unwrap();
 
@@ -19,17 +19,17 @@ fn kcat_reads_what_kcat_wrote() {
 #[test]
 fn what_kcat_writes_by_tls_java_reads_and_the_other_way_round() {
     let builder = Cluster::builder().set("offsets.topic.replication.factor", 1);
-    let cluster = builder.protected().start().unwrap();
-    ask::create(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
-    let access = cluster.access_by_tls();
+    let cluster = builder.tls().start().unwrap();
+    ask::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
+    let client_config = cluster.tls_config();
 
-    clients::kcat_produce(access.clone(), "orders", "none", b"one\ntwo\n").unwrap();
-    let (mut producer, _settings) = kafka::tool_by(&access, "kafka-console-producer").unwrap();
+    clients::kcat_produce(client_config.clone(), "orders", "none", b"one\ntwo\n").unwrap();
+    let (mut producer, _settings) = kafka::tool_with(&client_config, "kafka-console-producer").unwrap();
     producer.args(["--topic", "orders"]);
     clients::run(producer, b"three\n").unwrap();
 
     let read = ["--topic", "orders", "--from-beginning", "--max-messages", "3"];
-    let read = kafka::run_by(&access, "kafka-console-consumer", &read).unwrap();
+    let read = kafka::run_with(&client_config, "kafka-console-consumer", &read).unwrap();
     assert_eq!(read, "one\ntwo\nthree\n");
     let plain = clients::kcat_consume(&cluster.bootstrap(), "orders", 0, 3).unwrap();
     assert_eq!(plain, read.as_bytes());

@@ -5,11 +5,11 @@ use std::process::{Command, Output};
 use tests::binaries::binary;
 use tests::cluster::{Cluster, broker, ports};
 
-fn broker_with(pairs: &[&str]) -> Output {
-    let folder = tempfile::tempdir().unwrap();
+fn run_broker_with(pairs: &[&str]) -> Output {
+    let dir = tempfile::tempdir().unwrap();
     let port = ports::free().unwrap();
-    let file = folder.path().join("server.properties");
-    let data = folder.path().join("data");
+    let file = dir.path().join("server.properties");
+    let data = dir.path().join("data");
     let text = format!(
         "process.roles=broker\nnode.id=1\ncontroller.quorum.voters=101@127.0.0.1:{}\n\
          listeners=PLAINTEXT://127.0.0.1:{port}\nlog.dirs={}\n",
@@ -34,8 +34,8 @@ fn broker_with(pairs: &[&str]) -> Output {
 }
 
 /// The line that says why, which has to name every one of `parts`.
-fn refused(pairs: &[&str], parts: &[&str]) {
-    let output = broker_with(pairs);
+fn assert_rejected(pairs: &[&str], parts: &[&str]) {
+    let output = run_broker_with(pairs);
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(2), "{pairs:?}: {text}");
     // One line for each key; what another line complains of may follow from the first.
@@ -49,16 +49,16 @@ fn refused(pairs: &[&str], parts: &[&str]) {
 
 #[test]
 fn a_configuration_that_cannot_be_right_ends_with_status_2() {
-    refused(&["num.network.thraeds=3"], &["num.network.thraeds", "3"]);
-    refused(&["log.segment.bytes=many"], &["log.segment.bytes", "many"]);
-    refused(&["log.segment.bytes=-1"], &["log.segment.bytes", "-1"]);
-    refused(&["node.id=-7"], &["node.id", "-7"]);
-    refused(&["process.roles=conductor"], &["process.roles", "conductor"]);
+    assert_rejected(&["num.network.thraeds=3"], &["num.network.thraeds", "3"]);
+    assert_rejected(&["log.segment.bytes=many"], &["log.segment.bytes", "many"]);
+    assert_rejected(&["log.segment.bytes=-1"], &["log.segment.bytes", "-1"]);
+    assert_rejected(&["node.id=-7"], &["node.id", "-7"]);
+    assert_rejected(&["process.roles=conductor"], &["process.roles", "conductor"]);
 }
 
 #[test]
 fn a_key_that_promises_a_protection_not_given_is_refused() {
-    refused(
+    assert_rejected(
         &["create.topic.policy.class.name=org.Any"],
         &["create.topic.policy.class.name", "org.Any"],
     );
@@ -66,14 +66,14 @@ fn a_key_that_promises_a_protection_not_given_is_refused() {
 
 #[test]
 fn a_cordon_of_what_is_no_log_directory_is_refused() {
-    refused(&["cordoned.log.dirs=/data"], &["cordoned.log.dirs", "/data"]);
+    assert_rejected(&["cordoned.log.dirs=/data"], &["cordoned.log.dirs", "/data"]);
 }
 
 #[test]
 fn the_data_of_another_node_is_refused() {
     let mut cluster = Cluster::builder().start().unwrap();
-    cluster.term(broker(1)).unwrap();
-    let file = cluster.folder().join("node-1.properties");
+    cluster.terminate(broker(1)).unwrap();
+    let file = cluster.dir().join("node-1.properties");
     let stranger = Command::new("timeout")
         .arg("20")
         .arg(binary("millrace-broker").unwrap())
@@ -95,7 +95,7 @@ fn a_taken_port_is_a_clear_end() {
     let cluster = Cluster::builder().start().unwrap();
     let listener = format!("listeners=PLAINTEXT://{}", cluster.bootstrap());
     // With a line of the log in front: a key that has no effect.
-    let output = broker_with(&[&listener, "num.replica.alter.log.dirs.threads=3"]);
+    let output = run_broker_with(&[&listener, "num.replica.alter.log.dirs.threads=3"]);
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(2), "{text}");
     let port = cluster.bootstrap().rsplit(':').next().unwrap().to_owned();
@@ -106,11 +106,11 @@ fn a_taken_port_is_a_clear_end() {
 /// BC-055.
 #[test]
 fn an_advertised_address_that_leads_nowhere_is_refused() {
-    refused(
+    assert_rejected(
         &["advertised.listeners=PLAINTEXT://0.0.0.0:9092"],
         &["advertised.listeners", "0.0.0.0"],
     );
-    refused(
+    assert_rejected(
         &["listeners=OUTSIDE://127.0.0.1:0"],
         &["listener.security.protocol.map", "OUTSIDE"],
     );

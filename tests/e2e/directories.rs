@@ -11,13 +11,13 @@ use tests::binaries::binary;
 use tests::clients::millrace;
 use tests::cluster::{Cluster, broker};
 use tests::raw::Connection;
-use tests::raw::batch::{Batch, stored};
+use tests::raw::batch::{Batch, decode_records};
 use tests::raw::requests::{FetchLimits, NewTopic};
 use tests::{ask, kafka, wait, watch};
 
-const LIMIT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// Long before a session lapses or a shutdown is given up: the controller must know what to do.
-const AT_ONCE: Duration = Duration::from_secs(5);
+const PROMPT_TIMEOUT: Duration = Duration::from_secs(5);
 const PARTITIONS: i32 = 6;
 /// Records that are acknowledged in each partition.
 const RECORDS: usize = 3;
@@ -26,14 +26,14 @@ const RECORDS: usize = 3;
 fn orders() -> NewTopic {
     let everywhere: Vec<(i32, &[i32])> = (0..PARTITIONS).map(|index| (index, &[1, 2, 3][..])).collect();
     NewTopic::new("orders", PARTITIONS, 3)
-        .on(&everywhere)
+        .assigned(&everywhere)
         .with("min.insync.replicas", "1")
 }
 
 /// One more record in a partition, acknowledged by all replicas in sync.
 fn produce(bootstrap: &str, index: i32) {
-    let batch = Batch::of(&[b"one record"]).bytes();
-    wait::until("it is acknowledged", LIMIT, || {
+    let batch = Batch::new(&[b"one record"]).bytes();
+    wait::until("it is acknowledged", TIMEOUT, || {
         let produced = ask::leader(bootstrap, "orders", index)?.produce("orders", index, -1, &batch)?;
         anyhow::ensure!(produced.error == 0, "{produced:?}");
         Ok(())
@@ -44,17 +44,17 @@ fn produce(bootstrap: &str, index: i32) {
 /// The leader of a partition gives a consumer everything that was acknowledged.
 fn assert_readable(bootstrap: &str, index: i32, records: usize) {
     // A new leader may learn a moment later how far its records are committed.
-    wait::until_equal("everything is readable", LIMIT, records, || {
+    wait::until_equal("everything is readable", TIMEOUT, records, || {
         let mut leader = ask::leader(bootstrap, "orders", index)?;
         let fetched = leader.fetch("orders", index, 0, FetchLimits::default())?;
         anyhow::ensure!(fetched.error == 0, "orders-{index}: error {}", fetched.error);
-        Ok(stored(&fetched.records)?.len())
+        Ok(decode_records(&fetched.records)?.len())
     })
     .unwrap();
 }
 
 /// The partitions of `orders` that lie in a directory.
-fn lying_in(directory: &Path) -> BTreeSet<i32> {
+fn partitions_in(directory: &Path) -> BTreeSet<i32> {
     let names = fs::read_dir(directory)
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap());
@@ -63,8 +63,8 @@ fn lying_in(directory: &Path) -> BTreeSet<i32> {
 }
 
 /// `orders` on a cluster of three brokers, with records in every partition.
-fn filled(bootstrap: &str) {
-    ask::create(bootstrap, orders()).unwrap();
+fn create_and_fill(bootstrap: &str) {
+    ask::create_topic(bootstrap, orders()).unwrap();
     for _ in 0..RECORDS {
         (0..PARTITIONS).for_each(|index| produce(bootstrap, index));
     }
@@ -81,21 +81,21 @@ fn a_directory_that_fails_while_a_broker_runs_costs_it_what_lay_there_and_nothin
         .start()
         .unwrap();
     let bootstrap = cluster.bootstrap();
-    filled(&bootstrap);
+    create_and_fill(&bootstrap);
     let directories = cluster.directories(broker(1)).unwrap();
-    let held: Vec<BTreeSet<i32>> = directories.iter().map(|it| lying_in(it)).collect();
+    let held: Vec<BTreeSet<i32>> = directories.iter().map(|it| partitions_in(it)).collect();
     assert!(held.iter().all(|indexes| indexes.len() == 2), "{held:?}");
     cluster.expect_in_logs("the disk failed");
     cluster.expect_in_logs("a log directory is offline");
 
-    fs::rename(&directories[1], cluster.folder().join("pulled out")).unwrap();
+    fs::rename(&directories[1], cluster.dir().join("pulled out")).unwrap();
 
     let lost = &held[1];
-    wait::until("others lead what lay there", AT_ONCE, || {
+    wait::until("others lead what lay there", PROMPT_TIMEOUT, || {
         for partition in ask::partitions(&bootstrap, "orders")? {
             let is_lost = lost.contains(&partition.index);
-            let is_kept = partition.leader == 1 && partition.in_sync == [1, 2, 3];
-            let is_elsewhere = [2, 3].contains(&partition.leader) && partition.in_sync == [2, 3];
+            let is_kept = partition.leader == 1 && partition.isr == [1, 2, 3];
+            let is_elsewhere = [2, 3].contains(&partition.leader) && partition.isr == [2, 3];
             anyhow::ensure!(if is_lost { is_elsewhere } else { is_kept }, "{partition:?}");
         }
         Ok(())
@@ -110,16 +110,16 @@ fn a_directory_that_fails_while_a_broker_runs_costs_it_what_lay_there_and_nothin
         .args(["status", "--check"])
         .env("MILLRACE_BOOTSTRAP", &bootstrap);
     let status = status.output().unwrap();
-    let told = [&status.stdout[..], &status.stderr].concat();
-    let told = String::from_utf8_lossy(&told);
-    assert!(!status.status.success(), "{told}");
-    assert!(told.contains("without a leader 0"), "{told}");
+    let output = [&status.stdout[..], &status.stderr].concat();
+    let output = String::from_utf8_lossy(&output);
+    assert!(!status.status.success(), "{output}");
+    assert!(output.contains("without a leader 0"), "{output}");
     let offline = format!("{} is offline", directories[1].display());
-    assert!(told.contains(&offline), "{told}");
+    assert!(output.contains(&offline), "{output}");
 
     // What is new goes where it can be kept.
-    ask::create(&bootstrap, NewTopic::new("later", 4, 3)).unwrap();
-    let scrape = watch::scrape(&cluster.watched_at(broker(1)).unwrap())
+    ask::create_topic(&bootstrap, NewTopic::new("later", 4, 3)).unwrap();
+    let scrape = watch::scrape(&cluster.metrics_address(broker(1)).unwrap())
         .unwrap()
         .body;
     let offline = watch::value(&scrape, "kafka_server_replicamanager_offlinereplicacount").unwrap();
@@ -135,20 +135,20 @@ fn a_broker_whose_every_directory_fails_ends_and_what_it_led_moves_at_once() {
         .start()
         .unwrap();
     let bootstrap = cluster.bootstrap();
-    filled(&bootstrap);
+    create_and_fill(&bootstrap);
     cluster.expect_in_logs("the disk failed");
     cluster.expect_in_logs("log directory is offline");
 
     for (place, directory) in cluster.directories(broker(1)).unwrap().iter().enumerate() {
-        fs::rename(directory, cluster.folder().join(format!("pulled out {place}"))).unwrap();
+        fs::rename(directory, cluster.dir().join(format!("pulled out {place}"))).unwrap();
     }
 
-    let status = cluster.wait_for_end(broker(1)).unwrap();
+    let status = cluster.wait_for_exit(broker(1)).unwrap();
     assert_eq!(status.code(), Some(1));
     let others = cluster.address(broker(2)).unwrap();
-    wait::until("others lead everything", AT_ONCE, || {
+    wait::until("others lead everything", PROMPT_TIMEOUT, || {
         for partition in ask::partitions(&others, "orders")? {
-            let is_elsewhere = [2, 3].contains(&partition.leader) && partition.in_sync == [2, 3];
+            let is_elsewhere = [2, 3].contains(&partition.leader) && partition.isr == [2, 3];
             anyhow::ensure!(is_elsewhere, "{partition:?}");
         }
         Ok(())
@@ -170,15 +170,15 @@ fn a_broker_back_with_an_empty_directory_leads_nothing_that_lay_there() {
         .start()
         .unwrap();
     let bootstrap = cluster.bootstrap();
-    filled(&bootstrap);
+    create_and_fill(&bootstrap);
     for last in [2, 3, 1] {
-        let status = cluster.term(broker(last)).unwrap();
+        let status = cluster.terminate(broker(last)).unwrap();
         assert!(status.success(), "{status}");
     }
     let exchanged = cluster.directories(broker(1)).unwrap().remove(1);
-    let lost = lying_in(&exchanged);
+    let lost = partitions_in(&exchanged);
     assert_eq!(lost.len(), 2);
-    fs::rename(&exchanged, cluster.folder().join("exchanged")).unwrap();
+    fs::rename(&exchanged, cluster.dir().join("exchanged")).unwrap();
     fs::create_dir(&exchanged).unwrap();
 
     cluster.start(broker(1)).unwrap();
@@ -188,20 +188,23 @@ fn a_broker_back_with_an_empty_directory_leads_nothing_that_lay_there() {
         let partitions = ask::partitions(bootstrap, "orders")?.into_iter();
         Ok(partitions.map(|it| (it.index, it.leader)).collect())
     };
-    let wanted = (0..PARTITIONS).map(|index| (index, if lost.contains(&index) { -1 } else { 1 }));
-    let wanted: BTreeSet<(i32, i32)> = wanted.collect();
-    wait::until_equal("it leads what it has", LIMIT, wanted.clone(), || leaders(&alone)).unwrap();
+    let expected = (0..PARTITIONS).map(|index| (index, if lost.contains(&index) { -1 } else { 1 }));
+    let expected: BTreeSet<(i32, i32)> = expected.collect();
+    wait::until_equal("it leads what it has", TIMEOUT, expected.clone(), || {
+        leaders(&alone)
+    })
+    .unwrap();
     cluster.start(broker(2)).unwrap();
     cluster.start(broker(3)).unwrap();
     cluster.wait_until_serving().unwrap();
-    assert_eq!(leaders(&bootstrap).unwrap(), wanted);
+    assert_eq!(leaders(&bootstrap).unwrap(), expected);
 
     // Nobody but an operator knows that the others have everything.
-    cluster.term(broker(1)).unwrap();
+    cluster.terminate(broker(1)).unwrap();
     let left = cluster.address(broker(2)).unwrap();
     for index in &lost {
-        let elected = wait::until("a leader is elected", LIMIT, || {
-            let code = Connection::open(&left)?.elect(1, "orders", *index)?;
+        let elected = wait::until("a leader is elected", TIMEOUT, || {
+            let code = Connection::open(&left)?.elect_leader(1, "orders", *index)?;
             anyhow::ensure!(code == 0, "error {code}");
             Ok(())
         });
@@ -209,11 +212,11 @@ fn a_broker_back_with_an_empty_directory_leads_nothing_that_lay_there() {
     }
     cluster.start(broker(1)).unwrap();
     cluster.wait_until_serving().unwrap();
-    ask::everything_in_sync(&bootstrap, "orders", LIMIT).unwrap();
+    ask::wait_for_full_isr(&bootstrap, "orders", TIMEOUT).unwrap();
     for index in 0..PARTITIONS {
         assert_readable(&bootstrap, index, RECORDS);
     }
-    assert_eq!(lying_in(&exchanged), lost, "the empty one held the fewest");
+    assert_eq!(partitions_in(&exchanged), lost, "the empty one held the fewest");
 }
 
 /// Where a directory fails, others take over what the controller knows to lie there: it learns of a log that an operator
@@ -222,11 +225,11 @@ fn a_broker_back_with_an_empty_directory_leads_nothing_that_lay_there() {
 fn a_log_that_was_moved_to_another_directory_is_served_and_told() {
     let mut cluster = Cluster::builder().directories(2).start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create(&bootstrap, NewTopic::new("orders", 2, 1)).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("orders", 2, 1)).unwrap();
     produce(&bootstrap, 0);
-    cluster.term(broker(1)).unwrap();
+    cluster.terminate(broker(1)).unwrap();
     let directories = cluster.directories(broker(1)).unwrap();
-    let from = usize::from(!lying_in(&directories[0]).contains(&0));
+    let from = usize::from(!partitions_in(&directories[0]).contains(&0));
     let (from, to) = (&directories[from], &directories[1 - from]);
     fs::rename(from.join("orders-0"), to.join("orders-0")).unwrap();
 
@@ -235,21 +238,21 @@ fn a_log_that_was_moved_to_another_directory_is_served_and_told() {
 
     assert_readable(&bootstrap, 0, 1);
     let log = cluster.log(broker(1)).unwrap();
-    let told: Vec<&str> = log
+    let output: Vec<&str> = log
         .lines()
         .filter(|line| line.contains("lies in another directory"))
         .collect();
-    assert_eq!(told.len(), 1, "{told:?}");
+    assert_eq!(output.len(), 1, "{output:?}");
     assert!(
-        told[0].contains("WARN") && told[0].contains("orders-0"),
-        "{told:?}"
+        output[0].contains("WARN") && output[0].contains("orders-0"),
+        "{output:?}"
     );
     assert!(
-        told[0].contains(&format!("assigned={}", from.display())),
-        "{told:?}"
+        output[0].contains(&format!("assigned={}", from.display())),
+        "{output:?}"
     );
-    wait::until("the controller knows, and a clean stop counts", LIMIT, || {
-        cluster.term(broker(1))?;
+    wait::until("the controller knows, and a clean stop counts", TIMEOUT, || {
+        cluster.terminate(broker(1))?;
         let mark = fs::read_to_string(directories[0].join(".kafka_cleanshutdown"))?;
         cluster.start_all()?;
         anyhow::ensure!(!mark.contains("-1"), "{mark}");
@@ -268,7 +271,7 @@ fn logs_in(directory: &Path) -> anyhow::Result<Vec<String>> {
 
 /// Kafka's tool, with a plan that has `orders-0` of broker 1 in that directory.
 fn reassign(cluster: &Cluster, to: &Path, verb: &str) -> String {
-    let (bootstrap, plan) = (cluster.bootstrap(), cluster.folder().join("plan.json"));
+    let (bootstrap, plan) = (cluster.bootstrap(), cluster.dir().join("plan.json"));
     let partition = json!({ "topic": "orders", "partition": 0, "replicas": [1, 2], "log_dirs": [to, "any"] });
     fs::write(
         &plan,
@@ -276,14 +279,14 @@ fn reassign(cluster: &Cluster, to: &Path, verb: &str) -> String {
     )
     .unwrap();
     let plan = plan.to_str().unwrap();
-    let words = [
+    let args = [
         "--bootstrap-server",
         &bootstrap,
         "--reassignment-json-file",
         plan,
         verb,
     ];
-    kafka::run("kafka-reassign-partitions", &words).unwrap()
+    kafka::run("kafka-reassign-partitions", &args).unwrap()
 }
 
 /// `kafka-reassign-partitions` with `log_dirs`: throttled, shown, begun again after a kill, and known to the controller.
@@ -296,11 +299,11 @@ fn a_log_is_moved_to_another_directory_while_it_is_written() {
         .start()
         .unwrap();
     let bootstrap = cluster.bootstrap();
-    let topic = NewTopic::new("orders", 1, 2).on(&[(0, &[1, 2])]);
-    ask::create(&bootstrap, topic.with("file.delete.delay.ms", "0")).unwrap();
+    let topic = NewTopic::new("orders", 1, 2).assigned(&[(0, &[1, 2])]);
+    ask::create_topic(&bootstrap, topic.with("file.delete.delay.ms", "0")).unwrap();
     (0..RECORDS).for_each(|_| produce(&bootstrap, 0));
     let directories = cluster.directories(broker(1)).unwrap();
-    let from = usize::from(!lying_in(&directories[0]).contains(&0));
+    let from = usize::from(!partitions_in(&directories[0]).contains(&0));
     let (from, to) = (&directories[from], &directories[1 - from]);
     let rate = |rate: &str| {
         let line = format!("config set broker:1 replica.alter.log.dirs.io.max.bytes.per.second={rate}");
@@ -317,11 +320,11 @@ fn a_log_is_moved_to_another_directory_while_it_is_written() {
     .unwrap();
     assert!(listed.contains(r#""isFuture":true"#), "{listed}");
     cluster.restart(broker(1)).unwrap();
-    ask::everything_in_sync(&bootstrap, "orders", LIMIT).unwrap();
-    assert_eq!(lying_in(to), BTreeSet::new());
+    ask::wait_for_full_isr(&bootstrap, "orders", TIMEOUT).unwrap();
+    assert_eq!(partitions_in(to), BTreeSet::new());
     rate("1000000");
     let moved = (vec![], vec!["orders-0".to_owned()]);
-    wait::until_equal("it has moved", LIMIT, moved, || {
+    wait::until_equal("it has moved", TIMEOUT, moved, || {
         Ok((logs_in(from)?, logs_in(to)?))
     })
     .unwrap();
@@ -333,14 +336,14 @@ fn a_log_is_moved_to_another_directory_while_it_is_written() {
 
     Connection::open(&cluster.address(broker(2)).unwrap())
         .unwrap()
-        .elect(0, "orders", 0)
+        .elect_leader(0, "orders", 0)
         .unwrap();
     let leader = || Ok(ask::partitions(&bootstrap, "orders")?.remove(0).leader);
-    wait::until_equal("its broker leads", LIMIT, 1, leader).unwrap();
+    wait::until_equal("its broker leads", TIMEOUT, 1, leader).unwrap();
     produce(&bootstrap, 0);
     assert_readable(&bootstrap, 0, RECORDS + 2);
     cluster.expect_in_logs("the disk failed");
     cluster.expect_in_logs("a log directory is offline");
-    fs::rename(to, cluster.folder().join("pulled out")).unwrap();
-    wait::until_equal("the other one leads", LIMIT, 2, leader).unwrap();
+    fs::rename(to, cluster.dir().join("pulled out")).unwrap();
+    wait::until_equal("the other one leads", TIMEOUT, 2, leader).unwrap();
 }

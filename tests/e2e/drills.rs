@@ -9,20 +9,20 @@ fn a_lost_host_is_played_on_millrace_up_and_compared_with_a_baseline() {
 
 #[test]
 fn a_drill_refuses_what_would_hurt_and_stops_at_its_limit() {
-    drills::refusals_and_the_limit().unwrap();
+    drills::preconditions_and_limit().unwrap();
 }
 
 #[test]
 fn hooks_cut_a_host_off_kill_a_controller_and_roll_all_nodes() {
-    drills::cut_off_rolled_and_killed().unwrap();
+    drills::partition_roll_and_kill().unwrap();
 }
 
 #[test]
 fn a_drill_finds_records_that_are_lost() {
-    drills::lost_records_are_found().unwrap();
+    drills::detects_lost_records().unwrap();
 }
 
 #[test]
 fn a_cut_between_two_hosts_fences_nobody() {
-    drills::one_cut_between_hosts().unwrap();
+    drills::partial_partition().unwrap();
 }

@@ -10,7 +10,7 @@ use tests::cluster::ports;
 use tests::process::Process;
 use tests::wait;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Starts the node of a role from its example, below `dir`, with a broker at `port` and a controller behind it.
 fn start(role: &str, dir: &Path, port: u16) -> Process {
@@ -29,7 +29,7 @@ fn start(role: &str, dir: &Path, port: u16) -> Process {
 #[test]
 fn the_examples_are_a_cluster_that_keeps_a_record() {
     let dir = tempfile::tempdir().unwrap();
-    let port = ports::row(2).unwrap();
+    let port = ports::consecutive(2).unwrap();
     let mut controller = start("controller", dir.path(), port);
     let mut broker = start("broker", dir.path(), port);
     let bootstrap = format!("127.0.0.1:{port}");
@@ -39,7 +39,7 @@ fn the_examples_are_a_cluster_that_keeps_a_record() {
         shell.args(["-c", &line.replace("millrace", &program)]);
         shell.env("MILLRACE_BOOTSTRAP", &bootstrap).output().unwrap()
     };
-    wait::until("both serve", PATIENCE, || {
+    wait::until("both serve", STARTUP_TIMEOUT, || {
         let status = millrace("millrace status --check");
         ensure!(status.status.success(), "{status:?}");
         Ok(())
@@ -50,8 +50,8 @@ fn the_examples_are_a_cluster_that_keeps_a_record() {
     assert!(written.status.success(), "{written:?}");
     let read = millrace("millrace consume orders --from-beginning --exit-at-end");
     assert_eq!(String::from_utf8_lossy(&read.stdout), "one\n", "{read:?}");
-    assert!(broker.terminate(PATIENCE).unwrap().success());
-    assert!(controller.terminate(PATIENCE).unwrap().success());
+    assert!(broker.terminate(STARTUP_TIMEOUT).unwrap().success());
+    assert!(controller.terminate(STARTUP_TIMEOUT).unwrap().success());
     let data = dir.path().join("millrace-data");
     assert!(data.join("broker").is_dir() && data.join("controller").is_dir());
 }

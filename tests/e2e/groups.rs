@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use tests::cases::{expiry, groups};
 use tests::cluster::Cluster;
-use tests::load::{Load, Plan};
-use tests::members::{Kind, Member, Place};
+use tests::load::{Load, LoadConfig};
+use tests::members::{ConsumerKind, ConsumerProcess, Subscription};
 use tests::raw::requests::NewTopic;
 use tests::{ask, wait};
 
-fn smallest() -> Cluster {
+fn minimal_cluster() -> Cluster {
     let builder = Cluster::builder().set("offsets.topic.replication.factor", 1);
     builder
         .set("group.initial.rebalance.delay.ms", 100)
@@ -19,21 +19,21 @@ fn smallest() -> Cluster {
 
 #[test]
 fn a_member_reads_everything_and_its_successor_goes_on_where_it_committed() {
-    let cluster = smallest();
-    let (bootstrap, folder) = (cluster.bootstrap(), tempfile::tempdir().unwrap());
-    ask::create(&bootstrap, NewTopic::new("orders", 2, 1)).unwrap();
-    let load = Load::start(Plan::new(&bootstrap, "orders", 2)).unwrap();
+    let cluster = minimal_cluster();
+    let (bootstrap, dir) = (cluster.bootstrap(), tempfile::tempdir().unwrap());
+    ask::create_topic(&bootstrap, NewTopic::new("orders", 2, 1)).unwrap();
+    let load = Load::start(LoadConfig::new(&bootstrap, "orders", 2)).unwrap();
     load.wait_for_more(100, Duration::from_secs(20)).unwrap();
     let sent = load.finish().unwrap().sends.len();
-    let place = Place {
+    let place = Subscription {
         bootstrap: &bootstrap,
         topic: "orders",
         group: "readers",
-        folder: folder.path(),
+        output_dir: dir.path(),
     };
     let limit = Duration::from_secs(40);
 
-    let first = Member::start(Kind::Kcat, place, 1).unwrap();
+    let first = ConsumerProcess::start(ConsumerKind::Kcat, place, 1).unwrap();
     wait::until("all is read", limit, || {
         let read = first.read()?.len();
         anyhow::ensure!(read == sent, "{read} of {sent}");
@@ -50,14 +50,14 @@ fn a_member_reads_everything_and_its_successor_goes_on_where_it_committed() {
     .unwrap();
     drop(first);
 
-    let more = Load::start(Plan {
+    let more = Load::start(LoadConfig {
         producer: 1,
-        ..Plan::new(&bootstrap, "orders", 2)
+        ..LoadConfig::new(&bootstrap, "orders", 2)
     })
     .unwrap();
     more.wait_for_more(100, Duration::from_secs(20)).unwrap();
     more.finish().unwrap();
-    let second = Member::start(Kind::Kcat, place, 2).unwrap();
+    let second = ConsumerProcess::start(ConsumerKind::Kcat, place, 2).unwrap();
     wait::until("the rest is read", limit, || {
         let read = second.read()?.len();
         anyhow::ensure!(read >= 100, "{read}");
@@ -68,21 +68,21 @@ fn a_member_reads_everything_and_its_successor_goes_on_where_it_committed() {
 
 #[test]
 fn a_coordinator_that_was_killed_forgets_nothing() {
-    let mut cluster = smallest();
-    groups::nothing_is_forgotten(&mut cluster, 40, 5).unwrap();
+    let mut cluster = minimal_cluster();
+    groups::state_survives_kill(&mut cluster, 40, 5).unwrap();
 }
 
 #[test]
 fn a_commit_comes_back_as_clients_expect_it() {
-    groups::told_as_committed(&smallest()).unwrap();
+    groups::offset_fetch_matches_commit(&minimal_cluster()).unwrap();
 }
 
 #[test]
 fn offsets_do_not_expire_while_they_may_be_in_use() {
-    expiry::not_while_in_use().unwrap();
+    expiry::retained_while_in_use().unwrap();
 }
 
 #[test]
 fn offsets_and_groups_expire_by_the_times_in_the_log() {
-    expiry::by_the_times_in_the_log().unwrap();
+    expiry::expires_by_log_timestamps().unwrap();
 }

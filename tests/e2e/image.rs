@@ -7,48 +7,47 @@ use serde_json::Value;
 use tests::binaries::{binary, workspace};
 use tests::clients::run;
 
-fn output(folder: &Path, line: &str) -> String {
+fn output(dir: &Path, line: &str) -> String {
     let words: Vec<&str> = line.split_whitespace().collect();
     let mut command = Command::new(words[0]);
-    command.args(&words[1..]).current_dir(folder);
+    command.args(&words[1..]).current_dir(dir);
     String::from_utf8(run(command, &[]).unwrap()).unwrap()
 }
 
 /// The path of what a descriptor names, once its size and digest are found right.
-fn blob(folder: &Path, descriptor: &Value) -> String {
+fn blob(dir: &Path, descriptor: &Value) -> String {
     let digest = descriptor["digest"]
         .as_str()
         .unwrap()
         .trim_start_matches("sha256:");
     let path = format!("blobs/sha256/{digest}");
-    assert!(output(folder, &format!("sha256sum {path}")).starts_with(digest));
-    assert_eq!(descriptor["size"], folder.join(&path).metadata().unwrap().len());
+    assert!(output(dir, &format!("sha256sum {path}")).starts_with(digest));
+    assert_eq!(descriptor["size"], dir.join(&path).metadata().unwrap().len());
     path
 }
 
 #[test]
 fn a_program_runs_with_nothing_but_what_the_image_holds() {
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path();
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
     let mut make = Command::new(workspace().join("deploy/image/make"));
     make.args(["--to=image.tar", "--program"])
         .arg(binary("millrace").unwrap())
-        .current_dir(folder);
+        .current_dir(dir);
     run(make, &[]).unwrap();
 
-    output(folder, "tar -xf image.tar");
-    let json =
-        |path: &str| serde_json::from_slice::<Value>(&std::fs::read(folder.join(path)).unwrap()).unwrap();
-    let manifest = json(&blob(folder, &json("index.json")["manifests"][0]));
+    output(dir, "tar -xf image.tar");
+    let json = |path: &str| serde_json::from_slice::<Value>(&std::fs::read(dir.join(path)).unwrap()).unwrap();
+    let manifest = json(&blob(dir, &json("index.json")["manifests"][0]));
     assert_eq!(
-        json(&blob(folder, &manifest["config"]))["config"]["User"],
+        json(&blob(dir, &manifest["config"]))["config"]["User"],
         "65532:65532"
     );
     output(
-        folder,
+        dir,
         &format!(
             "tar --one-top-level=files -xzf {}",
-            blob(folder, &manifest["layers"][0])
+            blob(dir, &manifest["layers"][0])
         ),
     );
     let as_root = if rustix::process::geteuid().is_root() {
@@ -56,9 +55,9 @@ fn a_program_runs_with_nothing_but_what_the_image_holds() {
     } else {
         "--map-root-user"
     };
-    let said = output(
-        folder,
+    let text = output(
+        dir,
         &format!("unshare {as_root} --root=files /usr/bin/millrace --version"),
     );
-    assert_eq!(said.trim(), concat!("millrace ", env!("CARGO_PKG_VERSION")));
+    assert_eq!(text.trim(), concat!("millrace ", env!("CARGO_PKG_VERSION")));
 }

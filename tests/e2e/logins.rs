@@ -8,14 +8,14 @@ use tests::cluster::{Cluster, broker};
 use tests::raw::requests::NewTopic;
 use tests::{ask, clients, wait, watch};
 
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Of brokers, of a client, and what a login is called there.
-const USERS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"broker\" \
+const JAAS_CONFIG: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"broker\" \
                      password=\"among-us\" user_broker=\"among-us\" user_alice=\"wonder\";";
 
 /// kcat as it logs in.
 fn kcat(cluster: &Cluster, mechanism: &str, user: &str, password: &str) -> Command {
-    let mut command = clients::kcat(&cluster.access_by_tls());
+    let mut command = clients::kcat(&cluster.tls_config());
     for setting in [
         "security.protocol=sasl_ssl".to_owned(),
         format!("sasl.mechanism={mechanism}"),
@@ -28,27 +28,27 @@ fn kcat(cluster: &Cluster, mechanism: &str, user: &str, password: &str) -> Comma
 }
 
 /// Logins at both brokers.
-fn logins(cluster: &Cluster) -> Result<f64> {
-    let of = |id| {
-        let scrape = watch::scrape(&cluster.watched_at(broker(id))?)?;
+fn authentication_count(cluster: &Cluster) -> Result<f64> {
+    let count_on = |id| {
+        let scrape = watch::scrape(&cluster.metrics_address(broker(id))?)?;
         let series = "kafka_server_socket_server_metrics_successful_authentication_total{listener=\"SSL\"}";
         watch::value(&scrape.body, series)
     };
-    Ok(of(1)? + of(2)?)
+    Ok(count_on(1)? + count_on(2)?)
 }
 
 #[test]
 fn clients_and_brokers_log_in_and_replication_outlives_the_logins_of_brokers() {
     let cluster = Cluster::builder()
         .brokers(2)
-        .protected()
+        .tls()
         .set(
             "listener.security.protocol.map",
             "CONTROLLER:SSL,PLAINTEXT:PLAINTEXT,SSL:SASL_SSL",
         )
         .set("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256")
         .set("sasl.mechanism.inter.broker.protocol", "PLAIN")
-        .set("listener.name.ssl.plain.sasl.jaas.config", USERS)
+        .set("listener.name.ssl.plain.sasl.jaas.config", JAAS_CONFIG)
         .set("listener.name.ssl.plain.connections.max.reauth.ms", 1000)
         .set(
             "initial.scram.credentials",
@@ -56,12 +56,12 @@ fn clients_and_brokers_log_in_and_replication_outlives_the_logins_of_brokers() {
         )
         .start()
         .unwrap();
-    ask::create(&cluster.bootstrap(), NewTopic::new("orders", 1, 2)).unwrap();
+    ask::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 2)).unwrap();
 
     // Nobody but brokers logs in yet.
-    let before = logins(&cluster).unwrap();
-    wait::until("brokers have logged in anew", LIMIT, || {
-        let now = logins(&cluster)?;
+    let before = authentication_count(&cluster).unwrap();
+    wait::until("brokers have logged in anew", TIMEOUT, || {
+        let now = authentication_count(&cluster)?;
         ensure!(before + 3.0 <= now, "{before}, then {now}");
         Ok(())
     })
@@ -76,12 +76,12 @@ fn clients_and_brokers_log_in_and_replication_outlives_the_logins_of_brokers() {
     consumer.args(["-C", "-q", "-t", "orders", "-p", "0", "-o", "0", "-c", "2"]);
     assert_eq!(clients::run(consumer, &[]).unwrap(), b"carol\nalice\n");
     assert_eq!(
-        ask::partitions(&cluster.bootstrap(), "orders").unwrap()[0].in_sync,
+        ask::partitions(&cluster.bootstrap(), "orders").unwrap()[0].isr,
         [1, 2]
     );
 
     let mut wrong = kcat(&cluster, "PLAIN", "alice", "guess");
     wrong.args(["-L", "-m", "5"]);
-    let told = clients::run(wrong, &[]).unwrap_err().to_string();
-    assert!(told.contains("Invalid username or password"), "{told}");
+    let output = clients::run(wrong, &[]).unwrap_err().to_string();
+    assert!(output.contains("Invalid username or password"), "{output}");
 }

@@ -5,7 +5,7 @@ use tests::conformance;
 
 #[test]
 fn a_quorum_grows_and_shrinks_and_loses_every_disk_unnoticed() {
-    voters::scaled().unwrap();
+    voters::scale_out_and_in().unwrap();
 }
 
 /// BC-030.
@@ -28,17 +28,17 @@ fn controllers_find_each_other_under_new_names() {
 
 #[test]
 fn static_voters_move_over_without_a_stop() {
-    voters::moved_over(None).unwrap();
+    voters::static_to_dynamic_quorum(None).unwrap();
 }
 
 #[test]
 fn brokers_are_added_balanced_and_drained_unnoticed() {
-    moves::scaled(30).unwrap();
+    moves::scale_out_and_in(30).unwrap();
 }
 
 #[test]
 fn kafkas_tool_moves_replicas_under_either_throttle() {
-    moves::by_kafkas_tool().unwrap();
+    moves::with_kafka_tool().unwrap();
 }
 
 #[test]
@@ -48,12 +48,12 @@ fn a_drain_that_is_interrupted_is_given_up_or_finished() {
 
 #[test]
 fn a_broker_that_is_gone_is_drained() {
-    moves::drain_of_the_dead().unwrap();
+    moves::drain_dead_broker().unwrap();
 }
 
 #[test]
 fn a_group_keeps_its_place_when_its_coordinator_is_drained() {
-    moves::drain_of_a_coordinator().unwrap();
+    moves::drain_coordinator().unwrap();
 }
 
 /// BC-044.

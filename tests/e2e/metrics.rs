@@ -9,12 +9,12 @@ use tests::cluster::{Cluster, NodeId, broker, controller};
 use tests::raw::requests::NewTopic;
 use tests::{ask, chart, clients, wait, watch};
 
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-fn scraped(cluster: &Cluster, nodes: &[NodeId]) -> Result<String> {
+fn scrape_all(cluster: &Cluster, nodes: &[NodeId]) -> Result<String> {
     nodes
         .iter()
-        .map(|id| Ok(watch::scrape(&cluster.watched_at(*id)?)?.body))
+        .map(|id| Ok(watch::scrape(&cluster.metrics_address(*id)?)?.body))
         .collect()
 }
 
@@ -40,13 +40,13 @@ fn partitions_that_lack_a_replica_are_counted_while_they_do_and_no_longer() {
         .set("min.insync.replicas", 2)
         .start()
         .unwrap();
-    ask::create(&cluster.bootstrap(), NewTopic::new("orders", 230, 2)).unwrap();
-    wait::until_equal("its logs are shown", LIMIT, 201, || {
-        Ok(values(&scraped(&cluster, &[broker(1)])?, "kafka_log_log_size").len())
+    ask::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 230, 2)).unwrap();
+    wait::until_equal("its logs are shown", TIMEOUT, 201, || {
+        Ok(values(&scrape_all(&cluster, &[broker(1)])?, "kafka_log_log_size").len())
     })
     .unwrap();
     let counted = |cluster: &Cluster| {
-        let scrape = scraped(cluster, &[broker(1)])?;
+        let scrape = scrape_all(cluster, &[broker(1)])?;
         assert_eq!(values(&scrape, "kafka_log_log_size").len(), 201);
         let names = [
             "kafka_server_replicamanager_underreplicatedpartitions",
@@ -57,10 +57,13 @@ fn partitions_that_lack_a_replica_are_counted_while_they_do_and_no_longer() {
         ];
         Ok(names.map(|name| sum(&scrape, name) as u32))
     };
-    cluster.term(broker(2)).unwrap();
-    wait::until_equal("one is away", LIMIT, [230, 230, 230, 0, 0], || counted(&cluster)).unwrap();
+    cluster.terminate(broker(2)).unwrap();
+    wait::until_equal("one is away", TIMEOUT, [230, 230, 230, 0, 0], || {
+        counted(&cluster)
+    })
+    .unwrap();
     cluster.start(broker(2)).unwrap();
-    wait::until_equal("it is back", LIMIT, [0, 0, 0, 230, 230], || counted(&cluster)).unwrap();
+    wait::until_equal("it is back", TIMEOUT, [0, 0, 0, 230, 230], || counted(&cluster)).unwrap();
 }
 
 /// What Strimzi's dashboards chart and a cluster at work has some of, behind `kafka_server_`.
@@ -81,11 +84,11 @@ const ABOVE_ZERO: &[&str] = &[
 
 #[test]
 fn what_dashboards_and_alerts_ask_for_has_figures() {
-    let cluster = Cluster::builder().controllers(3).protected().start().unwrap();
-    ask::create(&cluster.bootstrap(), NewTopic::new("orders", 100, 1)).unwrap();
+    let cluster = Cluster::builder().controllers(3).tls().start().unwrap();
+    ask::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 100, 1)).unwrap();
     clients::kcat_produce(&cluster.bootstrap(), "orders", "none", b"one\n").unwrap();
-    let scrape = wait::until("all have figures", LIMIT, || {
-        let scrape = scraped(&cluster, &[cluster.controllers(), cluster.brokers()].concat())?;
+    let scrape = wait::until("all have figures", TIMEOUT, || {
+        let scrape = scrape_all(&cluster, &[cluster.controllers(), cluster.brokers()].concat())?;
         for name in ABOVE_ZERO {
             ensure!(0.0 < sum(&scrape, &format!("kafka_server_{name}")), "{name}");
         }
@@ -137,26 +140,26 @@ fn every_alert_names_a_command_that_exists() {
 fn an_unclean_election_is_counted_once_and_the_log_names_its_partition() {
     let mut cluster = Cluster::builder().start().unwrap();
     let (bootstrap, only) = (cluster.bootstrap(), controller(1));
-    ask::create(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
-    cluster.term(broker(1)).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
+    cluster.terminate(broker(1)).unwrap();
     cluster.wipe(broker(1)).unwrap();
     cluster.start_all().unwrap();
     let counted = |cluster: &Cluster| {
-        watch::ready(&cluster.watched_at(only)?)?;
+        watch::ready(&cluster.metrics_address(only)?)?;
         Ok(sum(
-            &scraped(cluster, &[only])?,
+            &scrape_all(cluster, &[only])?,
             "kafka_controller_controllerstats_uncleanleaderelections_total",
         ))
     };
-    wait::until_equal("it is counted", LIMIT, 1.0, || counted(&cluster)).unwrap();
+    wait::until_equal("it is counted", TIMEOUT, 1.0, || counted(&cluster)).unwrap();
 
-    cluster.term(only).unwrap();
+    cluster.terminate(only).unwrap();
     let log = cluster.log(only).unwrap();
-    let told = log.lines().find(|line| line.contains("unclean leader election"));
-    assert!(told.unwrap().ends_with("partition=orders-0 leader=1"), "{log}");
+    let output = log.lines().find(|line| line.contains("unclean leader election"));
+    assert!(output.unwrap().ends_with("partition=orders-0 leader=1"), "{log}");
     cluster.start(only).unwrap();
     assert_eq!(
-        wait::until("it has replayed its log", LIMIT, || counted(&cluster)).unwrap(),
+        wait::until("it has replayed its log", TIMEOUT, || counted(&cluster)).unwrap(),
         0.0
     );
 }

@@ -9,13 +9,13 @@ use tests::raw::batch::Batch;
 use tests::raw::requests::{NewTopic, code};
 use tests::{ask, wait};
 
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// BC-002. The old session would outlast the test.
 #[test]
 fn a_broker_comes_back_before_its_old_session_has_lapsed() {
     let long = Cluster::builder().set("broker.session.timeout.ms", 600_000);
-    rolls::quick_restart(&mut long.brokers(2).start().unwrap(), broker(1), LIMIT).unwrap();
+    rolls::quick_restart(&mut long.brokers(2).start().unwrap(), broker(1), TIMEOUT).unwrap();
 }
 
 /// BC-048.
@@ -24,17 +24,21 @@ fn nodes_are_found_at_their_new_addresses() {
     let mut cluster = Cluster::builder()
         .controllers(3)
         .brokers(3)
-        .named()
+        .use_hostnames()
         .start()
         .unwrap();
-    names::new_addresses(&mut cluster, LIMIT).unwrap();
+    names::new_addresses(&mut cluster, TIMEOUT).unwrap();
 }
 
 /// BC-049.
 #[test]
 fn nodes_wait_for_names_that_come_late() {
-    let mut cluster = Cluster::builder().controllers(3).named().prepare().unwrap();
-    names::names_come_late(&mut cluster, Duration::from_secs(3), LIMIT).unwrap();
+    let mut cluster = Cluster::builder()
+        .controllers(3)
+        .use_hostnames()
+        .prepare()
+        .unwrap();
+    names::delayed_dns(&mut cluster, Duration::from_secs(3), TIMEOUT).unwrap();
 }
 
 /// BC-055.
@@ -42,18 +46,18 @@ fn nodes_wait_for_names_that_come_late() {
 fn a_client_that_is_sent_to_the_wrong_broker_hears_that_it_does_not_lead() {
     let mut cluster = Cluster::builder().brokers(2).start().unwrap();
     let first = cluster.address(broker(1)).unwrap();
-    ask::create(&first, NewTopic::new("orders", 1, 1).on(&[(0, &[2])])).unwrap();
-    cluster.term(broker(2)).unwrap();
+    ask::create_topic(&first, NewTopic::new("orders", 1, 1).assigned(&[(0, &[2])])).unwrap();
+    cluster.terminate(broker(2)).unwrap();
     let same = format!("MILLRACE_CONF_ADVERTISED_LISTENERS=PLAINTEXT://{first}");
-    cluster.start_by(broker(2), &["env", &same]).unwrap();
+    cluster.set_launcher(broker(2), &["env", &same]).unwrap();
     cluster.start(broker(2)).unwrap();
-    wait::until_equal("the leader's address", LIMIT, first.clone(), || {
+    wait::until_equal("the leader's address", TIMEOUT, first.clone(), || {
         ask::leader_address(&first, "orders", 0)
     })
     .unwrap();
 
     let produced = Connection::open(&first)
         .unwrap()
-        .produce("orders", 0, -1, &Batch::of(&[b"one"]).bytes());
+        .produce("orders", 0, -1, &Batch::new(&[b"one"]).bytes());
     assert_eq!(produced.unwrap().error, code::NOT_LEADER_OR_FOLLOWER);
 }

@@ -10,14 +10,14 @@ fn times_epochs_and_ends_lead_to_the_right_offset() {
         .set("group.initial.rebalance.delay.ms", 100)
         .start()
         .unwrap();
-    positions::by_time(&cluster).unwrap();
-    positions::ends_of_epochs(&mut cluster).unwrap();
+    positions::list_offsets_by_time(&cluster).unwrap();
+    positions::epoch_end_offsets(&mut cluster).unwrap();
     positions::end_of_partition(&mut cluster).unwrap();
 }
 
 #[test]
 fn an_offset_is_right_or_an_error_and_never_out_of_range_for_a_while() {
     let mut cluster = Cluster::builder().controllers(3).brokers(3).start().unwrap();
-    positions::between_watermark_and_end(&mut cluster).unwrap();
+    positions::fetch_above_high_watermark(&mut cluster).unwrap();
     positions::no_false_zero(&mut cluster, 4).unwrap();
 }

@@ -1,10 +1,10 @@
 //! Consumers that name their rack.
 
-use tests::cases::racks::{self, Client};
+use tests::cases::racks::{self, RackClient};
 
 #[test]
 fn the_leader_names_a_replica_in_the_rack_which_serves_at_once() {
-    racks::on_the_wire().unwrap();
+    racks::preferred_read_replica().unwrap();
 }
 
 #[test]
@@ -14,5 +14,5 @@ fn a_selector_that_is_not_known_leaves_consumers_at_the_leader() {
 
 #[test]
 fn consumers_read_at_followers_and_go_on_without_them() {
-    racks::consumers_go_on([Client::Kcat, Client::Librdkafka]).unwrap();
+    racks::consumers_fall_back_to_leader([RackClient::Kcat, RackClient::Librdkafka]).unwrap();
 }

@@ -6,42 +6,45 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use tests::binaries::binary;
 use tests::cluster::{Cluster, NodeId, broker, controller};
-use tests::load::{Load, Plan, read_all};
+use tests::load::{Load, LoadConfig, read_all};
 use tests::oracle::{History, Reader, check};
 use tests::raw::requests::NewTopic;
 use tests::{ask, clients, quorum, wait, watch};
 
-const LIMIT: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
-fn until_ready(cluster: &Cluster, id: NodeId) {
-    let watched = cluster.watched_at(id).unwrap();
-    wait::until(&format!("{id} is ready"), LIMIT, || watch::ready(&watched)).unwrap();
+fn wait_until_ready(cluster: &Cluster, id: NodeId) {
+    let metrics_address = cluster.metrics_address(id).unwrap();
+    wait::until(&format!("{id} is ready"), TIMEOUT, || {
+        watch::ready(&metrics_address)
+    })
+    .unwrap();
 }
 
 fn replace_disk(cluster: &mut Cluster, id: NodeId) {
-    cluster.term(id).unwrap();
+    cluster.terminate(id).unwrap();
     cluster.wipe(id).unwrap();
     cluster.start(id).unwrap();
 }
 
 #[test]
 fn a_broker_on_an_empty_disk_serves_but_is_not_ready_before_it_is_in_sync() {
-    let mut cluster = Cluster::builder().brokers(3).cuttable().start().unwrap();
+    let mut cluster = Cluster::builder().brokers(3).partitionable().start().unwrap();
     let others = [broker(1), broker(2)];
-    ask::create(&cluster.bootstrap(), NewTopic::new("orders", 2, 3)).unwrap();
+    ask::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 2, 3)).unwrap();
     clients::kcat_produce(&cluster.bootstrap(), "orders", "none", b"one\n").unwrap();
     cluster.isolate(broker(3), &others);
     replace_disk(&mut cluster, broker(3));
     cluster.wait_until_serving().unwrap();
 
-    let watched = cluster.watched_at(broker(3)).unwrap();
-    let why = "not in the ISR of orders-0, orders-1\n".to_owned();
-    let probed = |path| watch::get(&watched, path).map(|answer| (answer.status, answer.body));
-    wait::until_equal("its answer", LIMIT, (503, why.clone()), || probed("/readyz")).unwrap();
+    let metrics_address = cluster.metrics_address(broker(3)).unwrap();
+    let reason = "not in the ISR of orders-0, orders-1\n".to_owned();
+    let probed = |path| watch::get(&metrics_address, path).map(|response| (response.status, response.body));
+    wait::until_equal("its answer", TIMEOUT, (503, reason.clone()), || probed("/readyz")).unwrap();
     assert_eq!(probed("/servingz").unwrap().0, 200);
     let asked = || {
         let output = Command::new(binary("millrace").unwrap())
-            .args(["ready", &watched])
+            .args(["ready", &metrics_address])
             .output()
             .unwrap();
         (
@@ -49,17 +52,17 @@ fn a_broker_on_an_empty_disk_serves_but_is_not_ready_before_it_is_in_sync() {
             String::from_utf8(output.stdout).unwrap(),
         )
     };
-    assert_eq!(asked(), (3, why));
-    let shown = || {
-        let scrape = watch::scrape(&watched).unwrap().body;
+    assert_eq!(asked(), (3, reason));
+    let rendered = || {
+        let scrape = watch::scrape(&metrics_address).unwrap().body;
         ["millrace_ready", "millrace_replicas_out_of_sync"].map(|name| watch::value(&scrape, name).unwrap())
     };
-    assert_eq!(shown(), [0.0, 2.0]);
-    others.iter().for_each(|id| until_ready(&cluster, *id));
+    assert_eq!(rendered(), [0.0, 2.0]);
+    others.iter().for_each(|id| wait_until_ready(&cluster, *id));
 
     cluster.heal(broker(3), &others);
-    until_ready(&cluster, broker(3));
-    assert_eq!(shown(), [1.0, 0.0]);
+    wait_until_ready(&cluster, broker(3));
+    assert_eq!(rendered(), [1.0, 0.0]);
     assert_eq!(asked(), (0, "ready\n".to_owned()));
 }
 
@@ -68,13 +71,13 @@ fn a_controller_is_not_ready_on_what_its_own_disk_says() {
     let mut cluster = Cluster::builder().controllers(3).start().unwrap();
     let (all, active) = (cluster.controllers(), quorum::active(&cluster).unwrap());
     let follower = *all.iter().find(|id| **id != active).unwrap();
-    until_ready(&cluster, follower);
+    wait_until_ready(&cluster, follower);
     cluster.kill_all(&all).unwrap();
     cluster.start(follower).unwrap();
-    wait::until("its log is open", LIMIT, || {
-        let answer = watch::get(&cluster.watched_at(follower)?, "/readyz")?;
-        assert_eq!(answer.status, 503);
-        ensure!(!answer.body.starts_with("starting"));
+    wait::until("its log is open", TIMEOUT, || {
+        let response = watch::get(&cluster.metrics_address(follower)?, "/readyz")?;
+        assert_eq!(response.status, 503);
+        ensure!(!response.body.starts_with("starting"));
         Ok(())
     })
     .unwrap();
@@ -85,16 +88,16 @@ fn every_disk_may_go_as_soon_as_the_node_before_is_ready() {
     let three = Cluster::builder().controllers(3).brokers(3);
     let mut cluster = three.set("min.insync.replicas", 2).start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create(&bootstrap, NewTopic::new("orders", 6, 3)).unwrap();
-    let load = Load::start(Plan::new(&bootstrap, "orders", 6)).unwrap();
-    load.wait_for_more(1_000, LIMIT).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("orders", 6, 3)).unwrap();
+    let load = Load::start(LoadConfig::new(&bootstrap, "orders", 6)).unwrap();
+    load.wait_for_more(1_000, TIMEOUT).unwrap();
     let all = [cluster.controllers(), cluster.brokers()].concat();
-    all.iter().for_each(|id| until_ready(&cluster, *id));
+    all.iter().for_each(|id| wait_until_ready(&cluster, *id));
     for id in all {
         replace_disk(&mut cluster, id);
-        until_ready(&cluster, id);
+        wait_until_ready(&cluster, id);
     }
-    load.wait_for_more(1_000, LIMIT).unwrap();
+    load.wait_for_more(1_000, TIMEOUT).unwrap();
 
     let logs = cluster
         .controllers()
@@ -111,7 +114,7 @@ fn every_disk_may_go_as_soon_as_the_node_before_is_ready() {
     assert_eq!(record.errors, [""; 0]);
     let verdict = check(&History {
         sends: record.sends,
-        reads: read_all(&bootstrap, "orders", 6, Reader(1), LIMIT).unwrap(),
+        reads: read_all(&bootstrap, "orders", 6, Reader(1), TIMEOUT).unwrap(),
         complete: [Reader(1)].into(),
         ..History::default()
     });
@@ -128,19 +131,19 @@ fn recover(cluster: &Cluster, options: &[&str]) -> Result<String> {
 }
 
 /// Waits until controller `n` has all that any had.
-fn until_furthest(cluster: &Cluster, n: u32) {
+fn wait_until_caught_up(cluster: &Cluster, n: u32) {
     let end = |n| anyhow::Ok(quorum::status(&cluster.address(controller(n))?)?.applied_end);
-    wait::until("it has everything", LIMIT, || {
+    wait::until("it has everything", TIMEOUT, || {
         ensure!(end(1)?.max(end(2)?).max(end(3)?) <= end(n)?);
         Ok(())
     })
     .unwrap();
 }
 
-fn until_refused(cluster: &Cluster, reason: &str) {
-    wait::until(reason, LIMIT, || {
-        let refused = recover(cluster, &["--execute"]).unwrap_err().to_string();
-        ensure!(refused.contains(reason), "{refused}");
+fn wait_until_rejected(cluster: &Cluster, reason: &str) {
+    wait::until(reason, TIMEOUT, || {
+        let rejected = recover(cluster, &["--execute"]).unwrap_err().to_string();
+        ensure!(rejected.contains(reason), "{rejected}");
         Ok(())
     })
     .unwrap();
@@ -152,30 +155,30 @@ fn a_quorum_that_lost_two_disks_of_three_goes_on_with_the_third_when_it_is_told_
     let quiet = Cluster::builder().set("metadata.max.idle.interval.ms", 0);
     let mut cluster = quiet.controllers(3).start().unwrap();
     let (bootstrap, lost) = (cluster.bootstrap(), [controller(1), controller(3)]);
-    ask::create(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
     clients::kcat_produce(&bootstrap, "orders", "none", b"one\n").unwrap();
-    until_refused(&cluster, "a majority still has its data");
-    until_furthest(&cluster, 2);
+    wait_until_rejected(&cluster, "a majority still has its data");
+    wait_until_caught_up(&cluster, 2);
 
     cluster.kill_all(&lost).unwrap();
     for id in lost {
-        until_refused(&cluster, &format!("controller {id} does not answer"));
+        wait_until_rejected(&cluster, &format!("controller {id} does not answer"));
         cluster.wipe(id).unwrap();
         cluster.start(id).unwrap();
     }
-    let shown = wait::until("all answer", LIMIT, || recover(&cluster, &["--json"])).unwrap();
+    let output = wait::until("all answer", TIMEOUT, || recover(&cluster, &["--json"])).unwrap();
     assert_eq!(
-        shown.parse::<serde_json::Value>().unwrap(),
+        output.parse::<serde_json::Value>().unwrap(),
         serde_json::json!({ "survivor": 102, "lost": [101, 103], "executed": false })
     );
-    wait::until("all answer", LIMIT, || recover(&cluster, &["--execute"])).unwrap();
+    wait::until("all answer", TIMEOUT, || recover(&cluster, &["--execute"])).unwrap();
 
     cluster
         .controllers()
         .iter()
-        .for_each(|id| until_ready(&cluster, *id));
+        .for_each(|id| wait_until_ready(&cluster, *id));
     cluster.kill(controller(2)).unwrap();
-    ask::create(&bootstrap, NewTopic::new("after", 1, 1)).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("after", 1, 1)).unwrap();
     assert_eq!(
         clients::kcat_consume(&bootstrap, "orders", 0, 1).unwrap(),
         b"one\n"
@@ -188,28 +191,28 @@ fn a_broker_that_has_seen_more_than_the_survivor_is_not_ready_until_it_gives_tha
     cluster.expect_in_logs("metadata.lineage");
     let (bootstrap, lost) = (cluster.bootstrap(), [controller(1), controller(3)]);
     let write = |line: &[u8]| clients::kcat_produce(&bootstrap, "orders", "none", line).unwrap();
-    ask::create(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
-    until_furthest(&cluster, 2);
-    cluster.term(controller(2)).unwrap();
-    ask::create(&bootstrap, NewTopic::new("forgotten", 1, 1)).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
+    wait_until_caught_up(&cluster, 2);
+    cluster.terminate(controller(2)).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("forgotten", 1, 1)).unwrap();
     write(b"one\n");
     cluster.kill_all(&lost).unwrap();
     lost.iter().for_each(|id| cluster.wipe(*id).unwrap());
     cluster.start_all().unwrap();
-    wait::until("all answer", LIMIT, || recover(&cluster, &["--execute"])).unwrap();
+    wait::until("all answer", TIMEOUT, || recover(&cluster, &["--execute"])).unwrap();
 
-    wait::until("it says what to do", LIMIT, || {
-        let said = watch::get(&cluster.watched_at(broker(1))?, "/readyz")?.body;
-        ensure!(said.contains("remove the file metadata.lineage"), "{said}");
+    wait::until("it says what to do", TIMEOUT, || {
+        let output = watch::get(&cluster.metrics_address(broker(1))?, "/readyz")?.body;
+        ensure!(output.contains("remove the file metadata.lineage"), "{output}");
         Ok(())
     })
     .unwrap();
-    cluster.term(broker(1)).unwrap();
-    std::fs::remove_file(cluster.data(broker(1)).unwrap().join("metadata.lineage")).unwrap();
+    cluster.terminate(broker(1)).unwrap();
+    std::fs::remove_file(cluster.data_dir(broker(1)).unwrap().join("metadata.lineage")).unwrap();
     // The second time it has a past again, and the controllers have not been started anew.
     for _ in 0..2 {
         cluster.restart(broker(1)).unwrap();
-        until_ready(&cluster, broker(1));
+        wait_until_ready(&cluster, broker(1));
     }
     write(b"two\n");
     assert_eq!(

@@ -9,9 +9,9 @@ use tests::conformance;
 #[test]
 fn only_honest_batches_are_stored() {
     let cluster = Cluster::builder().start().unwrap();
-    produce::false_counts(&cluster).unwrap();
-    produce::broker_only(&cluster).unwrap();
-    produce::damage(&cluster).unwrap();
+    produce::wrong_record_counts(&cluster).unwrap();
+    produce::broker_only_fields(&cluster).unwrap();
+    produce::corrupt_batches(&cluster).unwrap();
     produce::keyless(&cluster).unwrap();
     produce::acks_values(&cluster).unwrap();
     produce::timestamps(&cluster).unwrap();
@@ -37,7 +37,7 @@ fn hostile_bytes_are_answered_or_closed_and_cost_nothing() {
     frames::huge_counts(&cluster).unwrap();
     frames::bad_lengths(&cluster).unwrap();
     frames::idle_connections(&cluster, 300).unwrap();
-    admin::names_from_hell(&cluster).unwrap();
+    admin::invalid_topics(&cluster).unwrap();
 }
 
 #[test]

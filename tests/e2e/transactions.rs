@@ -6,27 +6,27 @@ use tests::cases::transactions::{
 
 #[test]
 fn bc_065_read_committed_ends_at_an_open_transaction_at_leader_and_follower() {
-    reading::ends_at_an_open_transaction().unwrap();
+    reading::stops_at_open_transaction().unwrap();
 }
 
 #[test]
 fn a_lost_or_damaged_list_of_aborted_transactions_is_made_anew() {
-    reading::damaged_index_is_made_anew().unwrap();
+    reading::corrupt_txn_index_is_rebuilt().unwrap();
 }
 
 #[test]
 fn bc_106_offsets_are_there_when_the_commit_returns() {
-    offsets::there_when_the_commit_returns(30, 15).unwrap();
+    offsets::visible_once_commit_returns(30, 15).unwrap();
 }
 
 #[test]
 fn bc_107_an_outage_burns_no_epochs() {
-    epochs::outage_burns_none().unwrap();
+    epochs::outage_consumes_no_epochs().unwrap();
 }
 
 #[test]
 fn the_last_epoch_leads_to_a_new_producer_id() {
-    epochs::last_one_leads_to_a_new_id(epochs::Ageing::Planted).unwrap();
+    epochs::exhaustion_rotates_producer_id(epochs::EpochSetup::Injected).unwrap();
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn bc_109_many_ids_expire_together() {
 
 #[test]
 fn bc_110_old_clients_hear_errors_that_they_know() {
-    coordinator::old_clients_hear_what_they_know().unwrap();
+    coordinator::old_clients_get_known_errors().unwrap();
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn a_commit_is_resumed_from_a_checkpoint_after_the_coordinator_was_killed() {
 
 #[test]
 fn bc_115_staged_offsets_keep_their_group() {
-    offsets::staged_ones_keep_their_group().unwrap();
+    offsets::pending_offsets_keep_group().unwrap();
 }
 
 #[test]
@@ -56,12 +56,12 @@ fn bc_116_of_two_commits_the_later_in_the_log_wins() {
 
 #[test]
 fn bc_135_old_coordinators_are_not_asked_to_verify() {
-    peers::old_coordinators_are_not_asked().unwrap();
+    peers::old_coordinators_skip_verification().unwrap();
 }
 
 #[test]
 fn brokers_add_partitions_and_write_markers_behind_tls_and_logins() {
-    peers::behind_tls_and_logins().unwrap();
+    peers::with_tls_and_sasl().unwrap();
 }
 
 #[test]
@@ -71,12 +71,12 @@ fn bc_160_hanging_transactions_are_found_and_aborted() {
 
 #[test]
 fn bc_166_offsets_are_cleaned_up_to_an_open_transaction() {
-    offsets::cleaned_up_to_an_open_transaction(300, 5).unwrap();
+    offsets::compaction_stops_at_open_txn(300, 5).unwrap();
 }
 
 #[test]
 fn each_request_needs_its_own_right() {
-    rights::each_request_needs_its_own().unwrap();
+    rights::each_request_needs_its_acl().unwrap();
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn timeouts_are_limited_and_looked_for_as_told() {
 
 #[test]
 fn metrics_tell_what_happens() {
-    metrics::tell_what_happens().unwrap();
+    metrics::outcomes_are_counted().unwrap();
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn the_state_log_is_made_as_told() {
 
 #[test]
 fn a_transaction_of_two_phases_has_no_timeout() {
-    keys::two_phases().unwrap();
+    keys::two_phase_commit().unwrap();
 }
 
 #[test]

@@ -13,11 +13,11 @@ use tests::raw::requests::{FetchLimits, NewTopic};
 fn a_reader_is_served_beside_a_writer_that_never_pauses() {
     let cluster = Cluster::builder().brokers(1).start().unwrap();
     let at = cluster.bootstrap();
-    ask::create(&at, NewTopic::new("flood", 1, 1)).unwrap();
+    ask::create_topic(&at, NewTopic::new("flood", 1, 1)).unwrap();
     let (mut writer, mut reader) = (Connection::open(&at).unwrap(), Connection::open(&at).unwrap());
-    reader.answers_within(Duration::from_secs(30)).unwrap();
+    reader.set_timeout(Duration::from_secs(30)).unwrap();
     // Many small records cost the broker more than whoever sends them: its socket is never empty.
-    let records = Batch::of(&[&b"v"[..]; 2000]).bytes();
+    let records = Batch::new(&[&b"v"[..]; 2000]).bytes();
     let limits = FetchLimits {
         wait_ms: 20_000,
         partition_max_bytes: 1,

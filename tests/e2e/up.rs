@@ -7,10 +7,10 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use tests::binaries::binary;
 use tests::cluster::ports;
-use tests::process::{Process, figures};
+use tests::process::{Process, stats};
 use tests::wait;
 
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// One controller and two brokers from `port` on, in `dir`, with a log called `name`.
 fn up(dir: &Path, port: u16, name: &str) -> Process {
@@ -29,15 +29,15 @@ fn up_with(dir: &Path, port: u16, name: &str, nodes: &str) -> Process {
 }
 
 /// The process ids of the nodes, once they serve.
-fn serving(dir: &Path, name: &str) -> Vec<u32> {
-    wait::until("it serves", LIMIT, || {
+fn wait_until_serving(dir: &Path, name: &str) -> Vec<u32> {
+    wait::until("it serves", TIMEOUT, || {
         let log = std::fs::read_to_string(dir.join(name))?;
         let line = log
             .lines()
             .find(|line| line.starts_with('{'))
             .context(log.clone())?;
-        let told: serde_json::Value = serde_json::from_str(line)?;
-        let pids = told["pids"].as_object().context("process ids")?;
+        let output: serde_json::Value = serde_json::from_str(line)?;
+        let pids = output["pids"].as_object().context("process ids")?;
         let pids: Option<Vec<u32>> = pids.values().map(|pid| pid.as_u64()?.try_into().ok()).collect();
         pids.context("numbers")
     })
@@ -58,9 +58,9 @@ fn shell(port: u16, line: &str) -> Output {
 #[test]
 fn brokers_end_in_order_soon_after_a_command_that_was_killed() {
     let dir = tempfile::tempdir().unwrap();
-    let port = ports::row(6).unwrap();
+    let port = ports::consecutive(6).unwrap();
     let mut first = up(dir.path(), port, "first");
-    let nodes = serving(dir.path(), "first");
+    let nodes = wait_until_serving(dir.path(), "first");
     let written = shell(
         port,
         "millrace topic create orders --replication-factor 2 && seq 100 | millrace produce orders",
@@ -68,12 +68,8 @@ fn brokers_end_in_order_soon_after_a_command_that_was_killed() {
     assert!(written.status.success(), "{written:?}");
 
     first.kill().unwrap();
-    wait::until("no node runs", LIMIT, || {
-        let left: Vec<u32> = nodes
-            .iter()
-            .copied()
-            .filter(|pid| figures(*pid).is_ok())
-            .collect();
+    wait::until("no node runs", TIMEOUT, || {
+        let left: Vec<u32> = nodes.iter().copied().filter(|pid| stats(*pid).is_ok()).collect();
         ensure!(left.is_empty(), "{left:?}");
         Ok(())
     })
@@ -84,25 +80,25 @@ fn brokers_end_in_order_soon_after_a_command_that_was_killed() {
         let log = std::fs::read_to_string(node.join("node.log")).unwrap();
         // The controller is told at the same moment, and may still let one go.
         let causes = ["NoControllerAnswers", "Released"];
-        let said = causes
+        let output = causes
             .iter()
             .any(|cause| log.contains(&format!("cause={cause} ")));
-        assert!(said, "{log}");
+        assert!(output, "{log}");
         assert!(node.join("data/.kafka_cleanshutdown").exists(), "{log}");
     }
     let mut second = up(dir.path(), port, "second");
-    serving(dir.path(), "second");
+    wait_until_serving(dir.path(), "second");
     let read = shell(
         port,
         "millrace consume orders --from-beginning --exit-at-end | wc -l",
     );
     assert_eq!(String::from_utf8_lossy(&read.stdout), "100\n", "{read:?}");
-    assert!(second.terminate(LIMIT).unwrap().success());
+    assert!(second.terminate(TIMEOUT).unwrap().success());
 }
 
 #[test]
 fn the_same_data_is_started_with_more_and_with_fewer_nodes() {
-    let (dir, port) = (tempfile::tempdir().unwrap(), ports::row(16).unwrap());
+    let (dir, port) = (tempfile::tempdir().unwrap(), ports::consecutive(16).unwrap());
     let operator = dir.path().join("cluster/certificates/operator/client.properties");
     let steps = [
         (
@@ -122,7 +118,7 @@ fn the_same_data_is_started_with_more_and_with_fewer_nodes() {
             format!("--secure --controllers {controllers} --brokers {brokers}"),
         );
         let mut cluster = up_with(dir.path(), port, &name, &nodes);
-        assert_eq!(serving(dir.path(), &name).len(), controllers + brokers);
+        assert_eq!(wait_until_serving(dir.path(), &name).len(), controllers + brokers);
         let run = |line: &str| {
             let done = shell(
                 port,
@@ -131,7 +127,7 @@ fn the_same_data_is_started_with_more_and_with_fewer_nodes() {
             ensure!(done.status.success(), "{done:?}");
             Ok(String::from_utf8(done.stdout)?)
         };
-        let status = wait::until("all is well", LIMIT, || run("millrace status --check --json")).unwrap();
+        let status = wait::until("all is well", TIMEOUT, || run("millrace status --check --json")).unwrap();
         let status: serde_json::Value = status.parse().unwrap();
         assert_eq!(
             status["quorum"]["controllers"].as_array().unwrap().len(),
@@ -142,6 +138,6 @@ fn the_same_data_is_started_with_more_and_with_fewer_nodes() {
             run("millrace consume orders --from-beginning --exit-at-end | wc -l").unwrap(),
             "100\n"
         );
-        assert!(cluster.terminate(LIMIT).unwrap().success());
+        assert!(cluster.terminate(TIMEOUT).unwrap().success());
     }
 }

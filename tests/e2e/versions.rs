@@ -4,7 +4,7 @@ use tests::cases::versions::{dry_runs, explained, leaders, levels, past, store};
 
 #[test]
 fn a_level_is_tried_finalised_used_and_lowered() {
-    levels::finalised_and_lowered().unwrap();
+    levels::upgrade_and_downgrade().unwrap();
 }
 
 #[test]
@@ -19,17 +19,17 @@ fn bc_018_an_unclean_election_takes_the_best_log_and_counts_what_it_gives_up() {
 
 #[test]
 fn bc_022_two_brokers_die_at_once() {
-    leaders::two_at_once(1).unwrap();
+    leaders::two_brokers_killed(1).unwrap();
 }
 
 #[test]
 fn the_history_tells_who_changed_what() {
-    past::who_changed_what().unwrap();
+    past::changes_are_attributed().unwrap();
 }
 
 #[test]
 fn a_history_need_not_be_kept() {
-    past::none_is_kept().unwrap();
+    past::history_disabled().unwrap();
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn a_cordoned_directory_gets_no_new_replicas() {
 
 #[test]
 fn bc_053_file_and_cluster_change_a_key_by_turns() {
-    dry_runs::file_and_cluster_by_turns().unwrap();
+    dry_runs::static_and_dynamic_config().unwrap();
 }
 
 #[test]

@@ -14,7 +14,7 @@ use tests::raw::batch::Batch;
 use tests::raw::requests::NewTopic;
 use tests::{ask, clients, wait};
 
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Where a batch holds its length, and where its format.
 const LENGTH_AT: usize = 8;
 const MAGIC_AT: usize = 16;
@@ -24,10 +24,10 @@ const MAGIC_AT: usize = 16;
 fn a_volume_may_hold_what_is_no_log() {
     let mut cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
+    ask::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
     clients::kcat_produce(&bootstrap, "orders", "none", b"one\n").unwrap();
-    cluster.term(broker(1)).unwrap();
-    let data = cluster.data(broker(1)).unwrap();
+    cluster.terminate(broker(1)).unwrap();
+    let data = cluster.data_dir(broker(1)).unwrap();
     // The last one was once taken for `orders-0`, which then lay in one directory twice.
     for name in ["lost+found", "foo", ".snapshot", "orders-000"] {
         fs::create_dir(data.join(name)).unwrap();
@@ -51,19 +51,22 @@ fn a_volume_may_hold_what_is_no_log() {
 #[test]
 fn a_volume_of_somebody_else_is_left_as_it_is() {
     let mut cluster = Cluster::builder().brokers(2).start().unwrap();
-    ask::create(&cluster.bootstrap(), NewTopic::new("orders", 2, 2)).unwrap();
+    ask::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 2, 2)).unwrap();
     for id in cluster.brokers() {
-        cluster.term(id).unwrap();
+        cluster.terminate(id).unwrap();
     }
-    let (first, second) = (cluster.data(broker(1)).unwrap(), cluster.data(broker(2)).unwrap());
-    let aside = cluster.folder().join("aside");
+    let (first, second) = (
+        cluster.data_dir(broker(1)).unwrap(),
+        cluster.data_dir(broker(2)).unwrap(),
+    );
+    let aside = cluster.dir().join("aside");
     fs::rename(&first, &aside).unwrap();
     fs::rename(&second, &first).unwrap();
     fs::rename(&aside, &second).unwrap();
     for id in cluster.brokers() {
-        let before = files(&cluster.data(id).unwrap());
-        refuses(&begin(&cluster, id), "belongs to node");
-        assert_eq!(files(&cluster.data(id).unwrap()), before, "broker {id}");
+        let before = files(&cluster.data_dir(id).unwrap());
+        assert_start_fails(&run_broker(&cluster, id), "belongs to node");
+        assert_eq!(files(&cluster.data_dir(id).unwrap()), before, "broker {id}");
     }
 
     let identity = second.join("meta.properties");
@@ -76,15 +79,18 @@ fn a_volume_of_somebody_else_is_left_as_it_is() {
     let strange: Vec<String> = strange.collect();
     fs::write(&identity, strange.join("\n")).unwrap();
     let before = files(&second);
-    refuses(&begin(&cluster, broker(2)), "cluster");
-    assert_eq!(without_marks(files(&second)), without_marks(before));
+    assert_start_fails(&run_broker(&cluster, broker(2)), "cluster");
+    assert_eq!(
+        without_shutdown_marker(files(&second)),
+        without_shutdown_marker(before)
+    );
 }
 
 /// Tries to start a broker, whose end it waits for.
-fn begin(cluster: &Cluster, id: NodeId) -> Output {
+fn run_broker(cluster: &Cluster, id: NodeId) -> Output {
     let mut command = Command::new("timeout");
     command.arg("20").arg(binary("millrace-broker").unwrap());
-    let file = cluster.folder().join(format!("node-{id}.properties"));
+    let file = cluster.dir().join(format!("node-{id}.properties"));
     command
         .arg("--config")
         .arg(file)
@@ -93,17 +99,17 @@ fn begin(cluster: &Cluster, id: NodeId) -> Output {
         .unwrap()
 }
 
-fn refuses(ended: &Output, why: &str) {
-    let text = String::from_utf8_lossy(&ended.stderr);
-    let code = ended.status.code();
+fn assert_start_fails(output: &Output, reason: &str) {
+    let text = String::from_utf8_lossy(&output.stderr);
+    let code = output.status.code();
     // 124 is a broker that went on.
     assert!(![Some(0), Some(124), None].contains(&code), "{code:?}: {text}");
-    assert!(text.contains(why), "{text}");
+    assert!(text.contains(reason), "{text}");
 }
 
-fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut found = BTreeMap::new();
-    for entry in fs::read_dir(folder).unwrap() {
+    for entry in fs::read_dir(dir).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
             found.extend(files(&path));
@@ -115,9 +121,9 @@ fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 /// Without the mark of a clean end, which is taken before the cluster is asked.
-fn without_marks(files: BTreeMap<PathBuf, Vec<u8>>) -> BTreeMap<PathBuf, Vec<u8>> {
-    let is_mark = |path: &Path| path.ends_with(".kafka_cleanshutdown");
-    files.into_iter().filter(|(path, _)| !is_mark(path)).collect()
+fn without_shutdown_marker(files: BTreeMap<PathBuf, Vec<u8>>) -> BTreeMap<PathBuf, Vec<u8>> {
+    let is_marker = |path: &Path| path.ends_with(".kafka_cleanshutdown");
+    files.into_iter().filter(|(path, _)| !is_marker(path)).collect()
 }
 
 /// What is torn: where in a batch, and what stands there then.
@@ -129,16 +135,16 @@ fn a_torn_tail_goes_and_comes_back_where_others_have_it() {
     let mut cluster = Cluster::builder().brokers(3).start().unwrap();
     let bootstrap = cluster.bootstrap();
     for (topic, replicas) in [("copied", &[1, 2, 3][..]), ("alone", &[3]), ("whole", &[3])] {
-        ask::create(&bootstrap, NewTopic::new(topic, 1, 1).on(&[(0, replicas)])).unwrap();
+        ask::create_topic(&bootstrap, NewTopic::new(topic, 1, 1).assigned(&[(0, replicas)])).unwrap();
     }
-    let batch = Batch::of(&[b"one record"]).bytes();
+    let batch = Batch::new(&[b"one record"]).bytes();
     for topic in ["copied", "alone", "whole"] {
         let mut leader = ask::leader(&bootstrap, topic, 0).unwrap();
         for _ in 0..12 {
             assert_eq!(leader.produce(topic, 0, -1, &batch).unwrap().error, 0);
         }
     }
-    let data = cluster.data(broker(3)).unwrap();
+    let data = cluster.data_dir(broker(3)).unwrap();
     let segment = |topic: &str| data.join(format!("{topic}-0/00000000000000000000.log"));
     let whole = fs::read(segment("copied")).unwrap();
     assert_eq!(whole.len(), 12 * batch.len());
@@ -160,8 +166,8 @@ fn a_torn_tail_goes_and_comes_back_where_others_have_it() {
         left -= 3;
         cluster.start(broker(3)).unwrap();
         cluster.wait_until_serving().unwrap();
-        ask::everything_in_sync(&bootstrap, "copied", LIMIT).unwrap();
-        wait::until_equal("the tail is back", LIMIT, true, || {
+        ask::wait_for_full_isr(&bootstrap, "copied", TIMEOUT).unwrap();
+        wait::until_equal("the tail is back", TIMEOUT, true, || {
             Ok(fs::read(segment("copied"))? == whole)
         })
         .unwrap();

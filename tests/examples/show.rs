@@ -23,19 +23,19 @@ use std::process::ExitCode;
 
 use tests::enclosure;
 use tests::show::{
-    Board, access, compaction, drills, exactly_once, hosts, kubernetes, membership, mutants, network, path,
+    Report, access, compaction, drills, exactly_once, hosts, kubernetes, membership, mutants, network, path,
     sim, versions, whole,
 };
 
 fn main() -> ExitCode {
-    let mut words = std::env::args().skip(1);
-    let Some(name) = words.next() else { return usage() };
+    let mut args = std::env::args().skip(1);
+    let Some(name) = args.next() else { return usage() };
     if name == kubernetes::in_pod::NAME {
-        return kubernetes::in_pod::run(&words.collect::<Vec<_>>());
+        return kubernetes::in_pod::run(&args.collect::<Vec<_>>());
     }
     let (mut only, mut mutant, mut minutes) = (Vec::new(), None, None);
-    while let Some(word) = words.next() {
-        match (word.as_str(), words.next()) {
+    while let Some(arg) = args.next() {
+        match (arg.as_str(), args.next()) {
             ("--only", Some(prefix)) => only.push(prefix),
             ("--mutant", Some(chosen)) => mutant = Some(chosen),
             ("--minutes", Some(count)) => match count.parse() {
@@ -45,30 +45,30 @@ fn main() -> ExitCode {
             _ => return usage(),
         }
     }
-    let mut board = Board::new(only);
-    let mounts =
-        matches!(name.as_str(), "hosts" | "network") || name == "drills" && board.wants(drills::ON_PROCESSES);
+    let mut report = Report::new(only);
+    let mounts = matches!(name.as_str(), "hosts" | "network")
+        || name == "drills" && report.is_selected(drills::ON_PROCESSES);
     if mounts && !enclosure::is_inside() {
-        return enclosed(&name);
+        return run_in_namespace(&name);
     }
     match (name.as_str(), mutant) {
-        ("path", None) => path::show(&mut board),
-        ("whole", None) => whole::show(&mut board),
-        ("access", None) => access::show(&mut board),
-        ("compaction", None) => compaction::show(&mut board),
-        ("drills", None) => drills::show(&mut board, minutes),
-        ("exactly-once", None) => exactly_once::show(&mut board),
-        ("hosts", None) => hosts::show(&mut board),
-        ("kubernetes", None) => kubernetes::show(&mut board),
-        ("membership", None) => membership::show(&mut board),
-        ("network", None) => network::show(&mut board),
-        ("versions", None) => versions::show(&mut board),
-        ("mutants", None) => mutants::rows(&mut board, mutants::ALL),
-        ("path", Some(mutant)) => path::mutants::one(&mut board, &mutant),
-        ("sim", None) => sim::show(&mut board, minutes),
+        ("path", None) => path::run_suite(&mut report),
+        ("whole", None) => whole::run_suite(&mut report),
+        ("access", None) => access::run_suite(&mut report),
+        ("compaction", None) => compaction::run_suite(&mut report),
+        ("drills", None) => drills::run_suite(&mut report, minutes),
+        ("exactly-once", None) => exactly_once::run_suite(&mut report),
+        ("hosts", None) => hosts::run_suite(&mut report),
+        ("kubernetes", None) => kubernetes::run_suite(&mut report),
+        ("membership", None) => membership::run_suite(&mut report),
+        ("network", None) => network::run_suite(&mut report),
+        ("versions", None) => versions::run_suite(&mut report),
+        ("mutants", None) => mutants::checks(&mut report, mutants::ALL),
+        ("path", Some(mutant)) => path::mutants::check_one(&mut report, &mutant),
+        ("sim", None) => sim::run_suite(&mut report, minutes),
         _ => return usage(),
     }
-    if board.close() {
+    if report.finish() {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE
@@ -76,7 +76,7 @@ fn main() -> ExitCode {
 }
 
 /// Runs the same command where what it mounts ends with it.
-fn enclosed(name: &str) -> ExitCode {
+fn run_in_namespace(name: &str) -> ExitCode {
     match enclosure::run() {
         Ok(Some(status)) if status.success() => ExitCode::SUCCESS,
         Ok(_) => ExitCode::FAILURE,

@@ -7,7 +7,7 @@ use metadata::record::Record;
 use metadata::replay::ReplayOutcome;
 
 /// Plants the fault that the environment names, if any.
-fn plant() {
+fn select_mutant() {
     #[cfg(feature = "mutants")]
     if let Ok(name) = std::env::var("MILLRACE_MUTANT") {
         assert!(metadata::mutants::select(&name), "there is no mutant {name}");
@@ -27,7 +27,7 @@ fn batch(term: u64, base_offset: i64) -> MetadataBatch {
 /// its successor's log. Applied all the same, it would stand on a state that never was.
 #[test]
 fn a_batch_never_applies_without_the_one_that_it_was_decided_on() {
-    plant();
+    select_mutant();
     let mut image = Image::default();
     assert!(matches!(
         image.apply(&batch(1, 0), Term(1)).unwrap(),

@@ -8,16 +8,16 @@ use rdkafka::config::ClientConfig;
 
 /// The way in.
 #[derive(Clone, Debug)]
-pub struct Access {
+pub struct ConnectionConfig {
     /// Brokers, for `bootstrap.servers`.
     pub bootstrap: String,
-    tls: Option<Files>,
-    login: Option<Login>,
+    tls: Option<TlsFiles>,
+    credentials: Option<SaslCredentials>,
 }
 
 /// How a client logs in.
 #[derive(Clone, Debug)]
-pub enum Login {
+pub enum SaslCredentials {
     /// With a password.
     Password {
         /// `PLAIN`, `SCRAM-SHA-256` or `SCRAM-SHA-512`.
@@ -38,23 +38,23 @@ pub enum Login {
     },
 }
 
-impl Login {
+impl SaslCredentials {
     /// The mechanism.
     pub fn mechanism(&self) -> &'static str {
         match self {
-            Login::Password { mechanism, .. } => mechanism,
-            Login::Token { .. } => "OAUTHBEARER",
+            SaslCredentials::Password { mechanism, .. } => mechanism,
+            SaslCredentials::Token { .. } => "OAUTHBEARER",
         }
     }
 
-    fn librdkafka(&self) -> Vec<(&'static str, String)> {
+    fn librdkafka_settings(&self) -> Vec<(&'static str, String)> {
         let mut settings = vec![("sasl.mechanism", self.mechanism().to_owned())];
         settings.extend(match self {
-            Login::Password { user, password, .. } => vec![
+            SaslCredentials::Password { user, password, .. } => vec![
                 ("sasl.username", user.clone()),
                 ("sasl.password", password.clone()),
             ],
-            Login::Token { endpoint, client, .. } => vec![
+            SaslCredentials::Token { endpoint, client, .. } => vec![
                 ("sasl.oauthbearer.method", "oidc".to_owned()),
                 ("sasl.oauthbearer.token.endpoint.url", endpoint.clone()),
                 ("sasl.oauthbearer.client.id", client.clone()),
@@ -66,18 +66,18 @@ impl Login {
 
     fn properties(&self) -> String {
         let module = match self {
-            Login::Password {
+            SaslCredentials::Password {
                 mechanism: "PLAIN", ..
             } => "plain.Plain",
-            Login::Password { .. } => "scram.Scram",
-            Login::Token { .. } => "oauthbearer.OAuthBearer",
+            SaslCredentials::Password { .. } => "scram.Scram",
+            SaslCredentials::Token { .. } => "oauthbearer.OAuthBearer",
         };
         let (options, more) = match self {
-            Login::Password { user, password, .. } => (
+            SaslCredentials::Password { user, password, .. } => (
                 format!("username=\"{user}\" password=\"{password}\""),
                 String::new(),
             ),
-            Login::Token { endpoint, client, .. } => (
+            SaslCredentials::Token { endpoint, client, .. } => (
                 format!("clientId=\"{client}\" clientSecret=\"{client}\""),
                 format!(
                     "sasl.oauthbearer.token.endpoint.url={endpoint}\nsasl.login.callback.handler.class=\
@@ -95,10 +95,10 @@ impl Login {
     fn flags(&self) -> Vec<OsString> {
         let mut flags: Vec<OsString> = vec!["--mechanism".into(), self.mechanism().into()];
         flags.extend(match self {
-            Login::Password { user, password, .. } => {
+            SaslCredentials::Password { user, password, .. } => {
                 vec!["--user".into(), user.into(), "--password".into(), password.into()]
             }
-            Login::Token { token, .. } => vec!["--token".into(), token.into()],
+            SaslCredentials::Token { token, .. } => vec!["--token".into(), token.into()],
         });
         flags
     }
@@ -106,50 +106,50 @@ impl Login {
 
 /// Files that a client is given, all PEM.
 #[derive(Clone, Debug)]
-struct Files {
+struct TlsFiles {
     /// Whom it trusts.
     truststore: PathBuf,
     /// Its own key and certificate.
     keystore: Option<PathBuf>,
 }
 
-impl From<&str> for Access {
-    fn from(bootstrap: &str) -> Access {
-        Access {
+impl From<&str> for ConnectionConfig {
+    fn from(bootstrap: &str) -> ConnectionConfig {
+        ConnectionConfig {
             bootstrap: bootstrap.to_owned(),
             tls: None,
-            login: None,
+            credentials: None,
         }
     }
 }
 
-impl From<&String> for Access {
-    fn from(bootstrap: &String) -> Access {
-        Access::from(bootstrap.as_str())
+impl From<&String> for ConnectionConfig {
+    fn from(bootstrap: &String) -> ConnectionConfig {
+        ConnectionConfig::from(bootstrap.as_str())
     }
 }
 
-impl Access {
+impl ConnectionConfig {
     /// By TLS, without a certificate.
-    pub fn by_tls(bootstrap: &str, truststore: &Path) -> Access {
-        Access {
+    pub fn tls(bootstrap: &str, truststore: &Path) -> ConnectionConfig {
+        ConnectionConfig {
             bootstrap: bootstrap.to_owned(),
-            tls: Some(Files {
+            tls: Some(TlsFiles {
                 truststore: truststore.to_owned(),
                 keystore: None,
             }),
-            login: None,
+            credentials: None,
         }
     }
 
     /// The same, logging in.
-    pub fn logging_in(mut self, login: &Login) -> Access {
-        self.login = Some(login.clone());
+    pub fn with_sasl(mut self, credentials: &SaslCredentials) -> ConnectionConfig {
+        self.credentials = Some(credentials.clone());
         self
     }
 
     /// The same with a certificate, where TLS is spoken.
-    pub fn holding(mut self, keystore: &Path) -> Access {
+    pub fn with_keystore(mut self, keystore: &Path) -> ConnectionConfig {
         if let Some(files) = &mut self.tls {
             files.keystore = Some(keystore.to_owned());
         }
@@ -157,25 +157,25 @@ impl Access {
     }
 
     /// The same client, trusting somebody else.
-    pub fn trusting(&self, truststore: &Path) -> Access {
-        let mut access = self.clone();
-        if let Some(files) = &mut access.tls {
+    pub fn with_truststore(&self, truststore: &Path) -> ConnectionConfig {
+        let mut config = self.clone();
+        if let Some(files) = &mut config.tls {
             files.truststore = truststore.to_owned();
         }
-        access
+        config
     }
 
     /// The same client at other brokers, or at another of their listeners.
-    pub fn at(&self, bootstrap: &str) -> Access {
-        Access {
+    pub fn with_bootstrap(&self, bootstrap: &str) -> ConnectionConfig {
+        ConnectionConfig {
             bootstrap: bootstrap.to_owned(),
             tls: self.tls.clone(),
-            login: self.login.clone(),
+            credentials: self.credentials.clone(),
         }
     }
 
     fn protocol(&self) -> &'static str {
-        match (&self.tls, &self.login) {
+        match (&self.tls, &self.credentials) {
             (None, None) => "PLAINTEXT",
             (Some(_), None) => "SSL",
             (None, Some(_)) => "SASL_PLAINTEXT",
@@ -184,24 +184,28 @@ impl Access {
     }
 
     /// Settings of librdkafka.
-    pub fn librdkafka(&self) -> Vec<(&'static str, String)> {
+    pub fn librdkafka_settings(&self) -> Vec<(&'static str, String)> {
         let mut settings = vec![("bootstrap.servers", self.bootstrap.clone())];
         settings.push(("security.protocol", self.protocol().to_lowercase()));
-        settings.extend(self.login.iter().flat_map(Login::librdkafka));
+        settings.extend(
+            self.credentials
+                .iter()
+                .flat_map(SaslCredentials::librdkafka_settings),
+        );
         let Some(files) = &self.tls else { return settings };
-        let shown = |path: &Path| path.display().to_string();
-        settings.push(("ssl.ca.location", shown(&files.truststore)));
+        let display = |path: &Path| path.display().to_string();
+        settings.push(("ssl.ca.location", display(&files.truststore)));
         if let Some(keystore) = &files.keystore {
-            settings.push(("ssl.certificate.location", shown(keystore)));
-            settings.push(("ssl.key.location", shown(keystore)));
+            settings.push(("ssl.certificate.location", display(keystore)));
+            settings.push(("ssl.key.location", display(keystore)));
         }
         settings
     }
 
     /// A configuration of the `rdkafka` crate.
-    pub fn config(&self) -> ClientConfig {
+    pub fn rdkafka_config(&self) -> ClientConfig {
         let mut config = ClientConfig::new();
-        for (key, value) in self.librdkafka() {
+        for (key, value) in self.librdkafka_settings() {
             config.set(key, value);
         }
         config
@@ -209,25 +213,25 @@ impl Access {
 
     /// The lines of a `client.properties`, for Java's clients and for `--command-config`.
     pub fn properties(&self) -> String {
-        let login = self.login.as_ref().map(Login::properties);
-        let begin = format!(
+        let credentials = self.credentials.as_ref().map(SaslCredentials::properties);
+        let header = format!(
             "security.protocol={}\n{}",
             self.protocol(),
-            login.unwrap_or_default()
+            credentials.unwrap_or_default()
         );
-        let Some(files) = &self.tls else { return begin };
+        let Some(files) = &self.tls else { return header };
         let store = |name, path: &Path| {
-            let place = path.display();
-            format!("ssl.{name}.type=PEM\nssl.{name}.location={place}\n")
+            let location = path.display();
+            format!("ssl.{name}.type=PEM\nssl.{name}.location={location}\n")
         };
         let keystore = files.keystore.as_ref().map(|path| store("keystore", path));
         let truststore = store("truststore", &files.truststore);
-        format!("{begin}{truststore}{}", keystore.unwrap_or_default())
+        format!("{header}{truststore}{}", keystore.unwrap_or_default())
     }
 
     /// What a Java program must be allowed to fetch from, if anything: Kafka's clients ask nobody else.
     pub fn java_options(&self) -> Option<String> {
-        let Some(Login::Token { endpoint, .. }) = &self.login else {
+        let Some(SaslCredentials::Token { endpoint, .. }) = &self.credentials else {
             return None;
         };
         Some(format!(
@@ -237,7 +241,7 @@ impl Access {
 
     /// Arguments of the client programs in `tests/clients`.
     pub fn flags(&self) -> Vec<OsString> {
-        let mut flags: Vec<OsString> = self.login.iter().flat_map(Login::flags).collect();
+        let mut flags: Vec<OsString> = self.credentials.iter().flat_map(SaslCredentials::flags).collect();
         let Some(files) = &self.tls else { return flags };
         flags.extend(["--truststore".into(), files.truststore.clone().into()]);
         if let Some(keystore) = &files.keystore {
@@ -253,34 +257,34 @@ mod tests {
 
     #[test]
     fn a_client_in_plain_text_is_told_nothing_of_certificates() {
-        let access = Access::from("127.0.0.1:1").holding(Path::new("/keystore"));
-        assert_eq!(access.librdkafka().len(), 2);
-        assert_eq!(access.properties(), "security.protocol=PLAINTEXT\n");
-        assert!(access.flags().is_empty());
+        let config = ConnectionConfig::from("127.0.0.1:1").with_keystore(Path::new("/keystore"));
+        assert_eq!(config.librdkafka_settings().len(), 2);
+        assert_eq!(config.properties(), "security.protocol=PLAINTEXT\n");
+        assert!(config.flags().is_empty());
     }
 
     #[test]
     fn whoever_logs_in_is_told_by_whom_he_is_protected_too() {
-        let login = Login::Password {
+        let credentials = SaslCredentials::Password {
             mechanism: "SCRAM-SHA-256",
             user: "alice".to_owned(),
             password: "wonder".to_owned(),
         };
-        let access = Access::from("127.0.0.1:1").logging_in(&login);
-        let told = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=org.apache.kafka.common.\
+        let config = ConnectionConfig::from("127.0.0.1:1").with_sasl(&credentials);
+        let output = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=org.apache.kafka.common.\
                     security.scram.ScramLoginModule required username=\"alice\" password=\"wonder\";\n";
-        assert_eq!(access.properties(), told);
-        assert_eq!(access.flags().len(), 6);
-        let access = Access::by_tls("127.0.0.1:1", Path::new("/truststore")).logging_in(&login);
-        assert!(access.properties().starts_with("security.protocol=SASL_SSL\n"));
+        assert_eq!(config.properties(), output);
+        assert_eq!(config.flags().len(), 6);
+        let config = ConnectionConfig::tls("127.0.0.1:1", Path::new("/truststore")).with_sasl(&credentials);
+        assert!(config.properties().starts_with("security.protocol=SASL_SSL\n"));
     }
 
     #[test]
     fn only_who_has_a_certificate_is_told_where_it_is() {
-        let access = Access::by_tls("127.0.0.1:1", Path::new("/truststore"));
-        assert!(!access.properties().contains("keystore") && access.flags().len() == 2);
-        let access = access.holding(Path::new("/keystore"));
-        assert!(access.properties().contains("ssl.keystore.location=/keystore\n"));
-        assert_eq!(access.flags().len(), 4);
+        let config = ConnectionConfig::tls("127.0.0.1:1", Path::new("/truststore"));
+        assert!(!config.properties().contains("keystore") && config.flags().len() == 2);
+        let config = config.with_keystore(Path::new("/keystore"));
+        assert!(config.properties().contains("ssl.keystore.location=/keystore\n"));
+        assert_eq!(config.flags().len(), 4);
     }
 }

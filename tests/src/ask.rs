@@ -11,7 +11,7 @@ use crate::wait;
 /// The ids of the brokers that `address` lists, sorted.
 pub fn brokers(address: &str) -> Result<Vec<i32>> {
     let connection = &mut Connection::open(address)?;
-    connection.answers_within(Duration::from_secs(2))?;
+    connection.set_timeout(Duration::from_secs(2))?;
     Ok(connection
         .metadata(Some(&[]))?
         .brokers
@@ -24,12 +24,12 @@ pub fn brokers(address: &str) -> Result<Vec<i32>> {
 pub fn metadata(bootstrap: &str, topic: &str) -> Result<Metadata> {
     let mut last = anyhow::anyhow!("no address in {bootstrap}");
     for address in bootstrap.split(',') {
-        let answer = Connection::open(address).and_then(|mut connection| {
-            connection.answers_within(Duration::from_secs(2))?;
+        let response = Connection::open(address).and_then(|mut connection| {
+            connection.set_timeout(Duration::from_secs(2))?;
             connection.metadata(Some(&[topic]))
         });
-        match answer {
-            Ok(answer) => return Ok(answer),
+        match response {
+            Ok(response) => return Ok(response),
             Err(error) => last = error,
         }
     }
@@ -50,8 +50,8 @@ pub fn partitions(bootstrap: &str, topic: &str) -> Result<Vec<Partition>> {
 
 /// The address of the leader of a partition.
 pub fn leader_address(bootstrap: &str, topic: &str, index: i32) -> Result<String> {
-    let answer = metadata(bootstrap, topic)?;
-    let partitions = answer
+    let response = metadata(bootstrap, topic)?;
+    let partitions = response
         .topics
         .first()
         .context("the topic is not in the answer")?
@@ -62,7 +62,7 @@ pub fn leader_address(bootstrap: &str, topic: &str, index: i32) -> Result<String
         .find(|partition| partition.index == index)
         .context("no partition")?
         .leader;
-    let found = answer.brokers.into_iter().find(|(id, _)| *id == leader);
+    let found = response.brokers.into_iter().find(|(id, _)| *id == leader);
     Ok(found.with_context(|| format!("leader {leader} is not listed"))?.1)
 }
 
@@ -84,28 +84,28 @@ pub fn leader(bootstrap: &str, topic: &str, index: i32) -> Result<Connection> {
 /// A producer id and its epoch, once the cluster gives them out.
 pub fn producer_id(address: &str) -> Result<(i64, i16)> {
     wait::until("a producer id", Duration::from_secs(20), || {
-        Connection::open(address)?.producer_id()
+        Connection::open(address)?.init_producer_id()
     })
 }
 
 /// Creates a topic, and waits until every partition has a leader and all its replicas in sync.
-pub fn create(bootstrap: &str, topic: NewTopic) -> Result<()> {
+pub fn create_topic(bootstrap: &str, topic: NewTopic) -> Result<()> {
     let name = topic.name.clone();
     let address = bootstrap.split(',').next().context("an address")?;
-    let answers = Connection::open(address)?.create_topics(&[topic])?;
-    let (_, error, message) = answers.first().context("no answer for the topic")?;
+    let responses = Connection::open(address)?.create_topics(&[topic])?;
+    let (_, error, message) = responses.first().context("no answer for the topic")?;
     ensure!(*error == code::NONE, "create {name}: error {error} {message}");
-    everything_in_sync(bootstrap, &name, Duration::from_secs(30))
+    wait_for_full_isr(bootstrap, &name, Duration::from_secs(30))
 }
 
 /// Waits until every broker shows every partition of a topic with a leader and all its replicas in sync.
-pub fn everything_in_sync(bootstrap: &str, topic: &str, limit: Duration) -> Result<()> {
+pub fn wait_for_full_isr(bootstrap: &str, topic: &str, timeout: Duration) -> Result<()> {
     for address in bootstrap.split(',') {
-        wait::until(&format!("all of {topic} in sync, by {address}"), limit, || {
+        wait::until(&format!("all of {topic} in sync, by {address}"), timeout, || {
             let partitions = partitions(address, topic)?;
             let behind = partitions
                 .iter()
-                .find(|p| p.leader < 0 || p.in_sync.len() < p.replicas.len());
+                .find(|p| p.leader < 0 || p.isr.len() < p.replicas.len());
             ensure!(behind.is_none(), "{behind:?}");
             Ok(())
         })?;

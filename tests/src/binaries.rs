@@ -17,16 +17,16 @@ pub fn workspace() -> &'static Path {
 
 /// The binary called `name`, built if it was not yet.
 pub fn binary(name: &str) -> Result<PathBuf> {
-    static FOLDER: OnceLock<Result<PathBuf, String>> = OnceLock::new();
-    let folder = FOLDER.get_or_init(|| build().map_err(|error| format!("{error:#}")));
-    let folder = folder.as_ref().map_err(|error| anyhow::anyhow!("{error}"))?;
-    let path = folder.join(name);
+    static DIR: OnceLock<Result<PathBuf, String>> = OnceLock::new();
+    let dir = DIR.get_or_init(|| build().map_err(|error| format!("{error:#}")));
+    let dir = dir.as_ref().map_err(|error| anyhow::anyhow!("{error}"))?;
+    let path = dir.join(name);
     ensure!(path.exists(), "{} was not built", path.display());
     Ok(path)
 }
 
 /// What is built with planted faults: the processes, the simulator, and the test programs that judge.
-const MUTATED: &[&str] = &[
+const MUTANT_TARGETS: &[&str] = &[
     "--bin=millrace-controller",
     "--bin=millrace-broker",
     "--example=sim",
@@ -40,22 +40,22 @@ const MUTATED: &[&str] = &[
 /// built where the others are, so that only our own packages are built anew, and moved aside. `MILLRACE_TEST_MUTANTS`
 /// names a folder of others, built by hand, instead.
 pub fn mutants() -> Result<PathBuf> {
-    static FOLDER: OnceLock<Result<PathBuf, String>> = OnceLock::new();
-    let folder = FOLDER.get_or_init(|| build_mutants().map_err(|error| format!("{error:#}")));
-    folder.clone().map_err(|error| anyhow::anyhow!("{error}"))
+    static DIR: OnceLock<Result<PathBuf, String>> = OnceLock::new();
+    let dir = DIR.get_or_init(|| build_mutants().map_err(|error| format!("{error:#}")));
+    dir.clone().map_err(|error| anyhow::anyhow!("{error}"))
 }
 
 fn build_mutants() -> Result<PathBuf> {
-    if let Some(folder) = std::env::var_os("MILLRACE_TEST_MUTANTS") {
-        return Ok(PathBuf::from(folder));
+    if let Some(dir) = std::env::var_os("MILLRACE_TEST_MUTANTS") {
+        return Ok(PathBuf::from(dir));
     }
-    let target = target_folder()?;
-    let aside = target.join("mutants").join(profile());
-    std::fs::create_dir_all(&aside)?;
+    let target = target_dir()?;
+    let mutants_dir = target.join("mutants").join(profile());
+    std::fs::create_dir_all(&mutants_dir)?;
     let features = "millrace/mutants,sim/mutants,tests/mutants";
     let mut build = cargo(&target);
     build
-        .args(MUTATED)
+        .args(MUTANT_TARGETS)
         .args(["--features", features, "--message-format=json"]);
     let built = build.stderr(std::process::Stdio::inherit()).output()?;
     ensure!(built.status.success(), "the build with planted faults failed");
@@ -69,20 +69,20 @@ fn build_mutants() -> Result<PathBuf> {
             Some("test") => format!("{}-{target}", package(&message)),
             _ => target.to_owned(),
         };
-        std::fs::copy(program, aside.join(name))?;
+        std::fs::copy(program, mutants_dir.join(name))?;
     }
     // What ships stands where it is looked for again.
     cargo_build(&target)?;
-    Ok(aside)
+    Ok(mutants_dir)
 }
 
 /// The package of an artifact: the last word of its identity, which is the folder's name where both are the same.
 fn package(message: &serde_json::Value) -> &str {
     let identity = message["package_id"].as_str().unwrap_or_default();
-    let (folder, version) = identity.rsplit_once('#').unwrap_or((identity, ""));
+    let (dir, version) = identity.rsplit_once('#').unwrap_or((identity, ""));
     match version.split_once('@') {
         Some((name, _)) => name,
-        None => folder.rsplit('/').next().unwrap_or_default(),
+        None => dir.rsplit('/').next().unwrap_or_default(),
     }
 }
 
@@ -94,7 +94,7 @@ fn profile() -> &'static str {
     }
 }
 
-fn target_folder() -> Result<PathBuf> {
+fn target_dir() -> Result<PathBuf> {
     let own = std::env::current_exe()?;
     let inside = own
         .ancestors()
@@ -106,10 +106,10 @@ fn target_folder() -> Result<PathBuf> {
 }
 
 fn build() -> Result<PathBuf> {
-    if let Some(folder) = std::env::var_os("MILLRACE_TEST_BINARIES") {
-        return Ok(PathBuf::from(folder));
+    if let Some(dir) = std::env::var_os("MILLRACE_TEST_BINARIES") {
+        return Ok(PathBuf::from(dir));
     }
-    let target = target_folder()?;
+    let target = target_dir()?;
     cargo_build(&target)?;
     Ok(target.join(profile()))
 }

@@ -10,51 +10,51 @@ use rcgen::{
 };
 
 /// Who signs certificates.
-pub struct Authority {
+pub struct CertificateAuthority {
     issuer: Issuer<'static, KeyPair>,
     /// Its own certificate, PEM: who has it trusts the authority.
     pub certificate: String,
 }
 
-impl Authority {
+impl CertificateAuthority {
     /// A new one.
-    pub fn new(name: &str) -> Result<Authority> {
-        let mut params = named(name, &[])?;
+    pub fn new(name: &str) -> Result<CertificateAuthority> {
+        let mut params = params_for(name, &[])?;
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let key = KeyPair::generate()?;
         let certificate = params.self_signed(&key)?.pem();
-        Ok(Authority {
+        Ok(CertificateAuthority {
             issuer: Issuer::new(params, key),
             certificate,
         })
     }
 
     /// The one whose key and certificate these are, PEM.
-    pub fn read(text: &str) -> Result<Authority> {
+    pub fn from_pem(text: &str) -> Result<CertificateAuthority> {
         let certificate = text[text.find("-----BEGIN CERTIFICATE").unwrap_or_default()..].to_owned();
         let issuer = Issuer::from_ca_cert_pem(&certificate, KeyPair::from_pem(text)?)?;
-        Ok(Authority { issuer, certificate })
+        Ok(CertificateAuthority { issuer, certificate })
     }
 
     /// A key and its certificate for `name`, which is reached at `hosts`, PEM.
-    pub fn certify(&self, name: &str, hosts: &[&str]) -> Result<String> {
-        self.sign(named(name, hosts)?)
+    pub fn issue(&self, name: &str, hosts: &[&str]) -> Result<String> {
+        self.sign(params_for(name, hosts)?)
     }
 
     /// The same, and it ended long ago.
-    pub fn certify_the_past(&self, name: &str, hosts: &[&str]) -> Result<String> {
-        let mut params = named(name, hosts)?;
+    pub fn issue_expired(&self, name: &str, hosts: &[&str]) -> Result<String> {
+        let mut params = params_for(name, hosts)?;
         params.not_before = date_time_ymd(2020, 1, 1);
         params.not_after = date_time_ymd(2021, 1, 1);
         self.sign(params)
     }
 
     /// The same, and it ends so soon.
-    pub fn certify_for(&self, name: &str, hosts: &[&str], time: Duration) -> Result<String> {
-        let mut params = named(name, hosts)?;
-        let ends = SystemTime::now().duration_since(UNIX_EPOCH)? + time;
-        params.not_after = date_time_ymd(1970, 1, 1) + ends;
+    pub fn issue_valid_for(&self, name: &str, hosts: &[&str], time: Duration) -> Result<String> {
+        let mut params = params_for(name, hosts)?;
+        let expiry = SystemTime::now().duration_since(UNIX_EPOCH)? + time;
+        params.not_after = date_time_ymd(1970, 1, 1) + expiry;
         self.sign(params)
     }
 
@@ -71,7 +71,7 @@ impl Authority {
     }
 }
 
-fn named(name: &str, hosts: &[&str]) -> Result<CertificateParams> {
+fn params_for(name: &str, hosts: &[&str]) -> Result<CertificateParams> {
     let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
     let mut params = CertificateParams::new(hosts)?;
     params.distinguished_name.remove(DnType::CommonName);

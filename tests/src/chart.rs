@@ -20,10 +20,10 @@ pub fn path(name: &str) -> PathBuf {
 
 /// `helm` or `kubectl`: the system's, or conda-forge's in the cache if the system has none.
 pub fn tool(name: &str) -> Result<Command> {
-    let _alone = INSTALLING.lock();
+    let _guard = INSTALLING.lock();
     let home = kafka::cache()?.join("kubernetes");
-    let folders = std::env::var_os("PATH").unwrap_or_default();
-    let system = std::env::split_paths(&folders).find(|folder| folder.join(name).exists());
+    let dirs = std::env::var_os("PATH").unwrap_or_default();
+    let system = std::env::split_paths(&dirs).find(|dir| dir.join(name).exists());
     let program = system.unwrap_or_else(|| home.join("bin")).join(name);
     if !program.exists() {
         let mut install = Command::new("micromamba");
@@ -37,9 +37,9 @@ pub fn tool(name: &str) -> Result<Command> {
 }
 
 /// Runs `tests/kubernetes/manifests.py` on YAML.
-pub fn examine(verb: &str, yaml: &[u8]) -> Result<Vec<u8>> {
+pub fn run_checker(verb: &str, yaml: &[u8]) -> Result<Vec<u8>> {
     let python = {
-        let _alone = INSTALLING.lock();
+        let _guard = INSTALLING.lock();
         conformance::python_with("kubernetes-validate", "kubernetes_validate")?
     };
     let mut command = Command::new(python);
@@ -51,31 +51,31 @@ pub fn examine(verb: &str, yaml: &[u8]) -> Result<Vec<u8>> {
 
 /// The documents of YAML, by kind and name.
 pub fn objects(yaml: &[u8]) -> Result<Vec<Value>> {
-    let mut objects: Vec<Value> = serde_json::from_slice(&examine("json", yaml)?)?;
+    let mut objects: Vec<Value> = serde_json::from_slice(&run_checker("json", yaml)?)?;
     ensure!(!objects.is_empty(), "there is nothing");
     objects.sort_by_key(|object| format!("{} {}", object["kind"], object["metadata"]["name"]));
     Ok(objects)
 }
 
 /// Runs Helm on the chart, with these values over its own.
-pub fn helm(words: &str, values: &Value) -> Result<Vec<u8>> {
+pub fn helm(args: &str, values: &Value) -> Result<Vec<u8>> {
     let mut command = tool("helm")?;
     command
-        .args(words.split(' '))
+        .args(args.split(' '))
         .arg(path("chart"))
         .args(["--values", "-"]);
     clients::run(command, values.to_string().as_bytes())
 }
 
 /// What the release `millrace` in the namespace `millrace` would be.
-pub fn rendered(values: &Value) -> Result<Vec<u8>> {
+pub fn render(values: &Value) -> Result<Vec<u8>> {
     helm("template --namespace millrace millrace", values)
 }
 
 /// What `kubectl apply -k` would apply.
-pub fn kustomized(folder: &Path) -> Result<Vec<u8>> {
+pub fn kustomize(dir: &Path) -> Result<Vec<u8>> {
     let mut command = tool("kubectl")?;
-    command.arg("kustomize").arg(folder);
+    command.arg("kustomize").arg(dir);
     clients::run(command, &[])
 }
 

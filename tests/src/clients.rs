@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::access::Access;
+use crate::access::ConnectionConfig;
 
 /// Runs a client with `input`, and gives what it printed; an unsuccessful end is an error that shows its complaints.
 pub fn run(mut command: Command, input: &[u8]) -> Result<Vec<u8>> {
@@ -21,10 +21,10 @@ pub fn run(mut command: Command, input: &[u8]) -> Result<Vec<u8>> {
     writer
         .join()
         .map_err(|_| anyhow::anyhow!("the writer panicked"))??;
-    let complaints = String::from_utf8_lossy(&output.stderr);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     ensure!(
         output.status.success(),
-        "{command:?}: {}\n{complaints}",
+        "{command:?}: {}\n{stderr}",
         output.status
     );
     Ok(output.stdout)
@@ -43,26 +43,36 @@ pub fn millrace(bootstrap: &str, line: &str) -> Result<String> {
 }
 
 /// kcat as it comes in by `access`, at most for a minute.
-pub fn kcat(access: &Access) -> Command {
+pub fn kcat(client_config: &ConnectionConfig) -> Command {
     let mut command = Command::new("timeout");
     command.args(["60", "kcat"]);
-    for (key, value) in access.librdkafka() {
+    for (key, value) in client_config.librdkafka_settings() {
         command.args(["-X", &format!("{key}={value}")]);
     }
     command
 }
 
 /// Produces one record for each line of `lines`, compressed with `codec`, acks=all.
-pub fn kcat_produce(access: impl Into<Access>, topic: &str, codec: &str, lines: &[u8]) -> Result<()> {
-    let mut command = kcat(&access.into());
+pub fn kcat_produce(
+    client_config: impl Into<ConnectionConfig>,
+    topic: &str,
+    codec: &str,
+    lines: &[u8],
+) -> Result<()> {
+    let mut command = kcat(&client_config.into());
     command.args(["-P", "-t", topic, "-p", "0", "-z", codec, "-X", "acks=all"]);
     command.args(["-X", "message.timeout.ms=30000"]);
     run(command, lines).map(drop)
 }
 
 /// Reads `count` records from `offset` of partition 0, a line each.
-pub fn kcat_consume(access: impl Into<Access>, topic: &str, offset: i64, count: usize) -> Result<Vec<u8>> {
-    let mut command = kcat(&access.into());
+pub fn kcat_consume(
+    client_config: impl Into<ConnectionConfig>,
+    topic: &str,
+    offset: i64,
+    count: usize,
+) -> Result<Vec<u8>> {
+    let mut command = kcat(&client_config.into());
     command.args(["-C", "-q", "-t", topic, "-p", "0", "-o", &offset.to_string()]);
     command.args(["-c", &count.to_string(), "-X", "check.crcs=true"]);
     run(command, &[])

@@ -7,7 +7,7 @@ use std::process::{Command, Output};
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::binaries::workspace;
-use crate::cluster::{Builder, Cluster};
+use crate::cluster::{Cluster, ClusterBuilder};
 
 /// How the cases ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub struct Counts {
     pub lines: Vec<String>,
 }
 
-fn folder() -> PathBuf {
+fn dir() -> PathBuf {
     workspace().join("tests/conformance")
 }
 
@@ -53,21 +53,21 @@ pub fn python_with(package: &str, module: &str) -> Result<PathBuf> {
     let home = cache.join("millrace/python");
     let own = home.join("bin/python3");
     if !own.exists() {
-        let made = Command::new(&system).args(["-m", "venv"]).arg(&home).status()?;
-        ensure!(made.success(), "python3 -m venv failed");
+        let created = Command::new(&system).args(["-m", "venv"]).arg(&home).status()?;
+        ensure!(created.success(), "python3 -m venv failed");
     }
     if !has_it(&own) {
-        let got = Command::new(&own)
+        let actual = Command::new(&own)
             .args(["-m", "pip", "install", "-q", package])
             .status()?;
-        ensure!(got.success(), "pip install {package} failed");
+        ensure!(actual.success(), "pip install {package} failed");
     }
     Ok(own)
 }
 
 /// A cluster with the settings that the recorded answers assume.
-pub fn cluster() -> Result<Builder> {
-    let settings = std::fs::read_to_string(folder().join("probe/settings.properties"))?;
+pub fn cluster() -> Result<ClusterBuilder> {
+    let settings = std::fs::read_to_string(dir().join("probe/settings.properties"))?;
     let pairs = settings
         .lines()
         .filter(|line| !line.starts_with('#'))
@@ -78,14 +78,14 @@ pub fn cluster() -> Result<Builder> {
 
 fn script(name: &str, arguments: &[&str]) -> Result<Output> {
     let mut command = Command::new(python()?);
-    command.arg(folder().join("probe").join(name)).args(arguments);
+    command.arg(dir().join("probe").join(name)).args(arguments);
     command.env("PYTHONDONTWRITEBYTECODE", "1");
     Ok(command.output()?)
 }
 
 /// Asks the cases whose names begin with one of `only`; all of them where there is none.
 pub fn check(bootstrap: &str, only: &[&str]) -> Result<Counts> {
-    let accepted = folder().join("accepted.txt");
+    let accepted = dir().join("accepted.txt");
     let accepted = accepted.to_str().context("a path in UTF-8")?;
     let mut arguments = vec![
         "check",
@@ -100,7 +100,7 @@ pub fn check(bootstrap: &str, only: &[&str]) -> Result<Counts> {
         .for_each(|prefix| arguments.extend(["--only", prefix]));
     let output = script("probe.py", &arguments)?;
     let text = String::from_utf8_lossy(&output.stdout);
-    let counts = counted(&text)?;
+    let counts = parse_counts(&text)?;
     ensure!(
         output.status.success() == (counts.differs == 0),
         "the probes ended with {}:\n{text}{}",
@@ -111,7 +111,7 @@ pub fn check(bootstrap: &str, only: &[&str]) -> Result<Counts> {
 }
 
 /// Reads the lines that the probes print.
-fn counted(text: &str) -> Result<Counts> {
+fn parse_counts(text: &str) -> Result<Counts> {
     let mut counts = Counts::default();
     let mut totals = None;
     for line in text.lines() {
@@ -161,7 +161,7 @@ mod tests {
         let text = "same        a/one\naccepted    a/two  because\ndiffers     a/three\n              x: 1 | 2\n\
                     error       a/four  KeyError\nnot served  b/five  Heartbeat v4\n\
                     same, though a difference is claimed a/six  because\n3 passed, 3 failed, 1 skipped\n";
-        let counts = counted(text).unwrap();
+        let counts = parse_counts(text).unwrap();
         assert_eq!(
             (counts.same, counts.accepted, counts.differs, counts.not_served),
             (1, 1, 3, 1)
@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn probes_that_broke_off_or_skipped_prove_nothing() {
-        assert!(counted("same        a/one\n").is_err());
-        assert!(counted("skip        a/one  needs 3 brokers\n1 passed, 0 failed, 1 skipped\n").is_err());
+        assert!(parse_counts("same        a/one\n").is_err());
+        assert!(parse_counts("skip        a/one  needs 3 brokers\n1 passed, 0 failed, 1 skipped\n").is_err());
     }
 }

@@ -16,23 +16,27 @@ const MIB: usize = 1 << 20;
 
 /// A mounted disk. Dropping it unmounts everything, whoever still uses it.
 pub struct Disk {
-    at: PathBuf,
-    below: PathBuf,
-    _folder: tempfile::TempDir,
+    mount_point: PathBuf,
+    backing_dir: PathBuf,
+    _temp_dir: tempfile::TempDir,
 }
 
 impl Disk {
     /// An empty disk of so many MiB, mounted over the folder `at`.
-    pub fn over(at: &Path, mib: usize) -> Result<Disk> {
-        let folder = tempfile::Builder::new().prefix("millrace-disk-").tempdir()?;
+    pub fn mount_at(mount_point: &Path, mib: usize) -> Result<Disk> {
+        let dir = tempfile::Builder::new().prefix("millrace-disk-").tempdir()?;
         let disk = Disk {
-            at: at.to_owned(),
-            below: folder.path().to_owned(),
-            _folder: folder,
+            mount_point: mount_point.to_owned(),
+            backing_dir: dir.path().to_owned(),
+            _temp_dir: dir,
         };
         // Room for the image and for the copy that a loss of power makes.
         let options = format!("size={}m", 2 * mib + 16);
-        run("mount", ["-t", "tmpfs", "-o", &options, "none"], &[&disk.below])?;
+        run(
+            "mount",
+            ["-t", "tmpfs", "-o", &options, "none"],
+            &[&disk.backing_dir],
+        )?;
         let size = format!("{mib}M");
         run("fallocate", ["-l", &size], &[&disk.image()])?;
         let extended = "nodiscard,lazy_itable_init=0,lazy_journal_init=0";
@@ -45,40 +49,40 @@ impl Disk {
     }
 
     fn image(&self) -> PathBuf {
-        self.below.join("image")
+        self.backing_dir.join("image")
     }
 
     fn filler(&self) -> PathBuf {
-        self.below.join("filler")
+        self.backing_dir.join("filler")
     }
 
-    fn other(&self) -> PathBuf {
-        self.at.join("other")
+    fn hog_file(&self) -> PathBuf {
+        self.mount_point.join("other")
     }
 
     fn mount(&self) -> Result<()> {
-        run("mount", ["-o", "loop"], &[&self.image(), &self.at])
+        run("mount", ["-o", "loop"], &[&self.image(), &self.mount_point])
     }
 
     /// Something else takes all the room that is left.
     pub fn fill(&self) -> Result<()> {
-        take_everything(&self.other())
+        fill_up(&self.hog_file())
     }
 
     /// What took the room is gone.
-    pub fn make_room(&self) -> Result<()> {
-        fs::remove_file(self.other()).context("make room")
+    pub fn free_space(&self) -> Result<()> {
+        fs::remove_file(self.hog_file()).context("make room")
     }
 
     /// From now on a write to a block that is not in use yet fails when it reaches the disk.
     pub fn fail(&self) -> Result<()> {
-        run("fstrim", [], &[&self.at])?;
-        take_everything(&self.filler())
+        run("fstrim", [], &[&self.mount_point])?;
+        fill_up(&self.filler())
     }
 
     /// How many writes have failed so far, as the kernel counts them: one sync may speak for several.
     pub fn failed_writes(&self) -> Result<u64> {
-        let number = fs::metadata(&self.at)?.dev();
+        let number = fs::metadata(&self.mount_point)?.dev();
         let block = format!(
             "/sys/dev/block/{}:{}",
             rustix::fs::major(number),
@@ -97,19 +101,19 @@ impl Disk {
 
     /// Whoever writes waits from now on.
     pub fn freeze(&self) -> Result<()> {
-        run("fsfreeze", ["--freeze"], &[&self.at])
+        run("fsfreeze", ["--freeze"], &[&self.mount_point])
     }
 
     /// Writes go on.
     pub fn thaw(&self) -> Result<()> {
-        run("fsfreeze", ["--unfreeze"], &[&self.at])
+        run("fsfreeze", ["--unfreeze"], &[&self.mount_point])
     }
 
     /// What had reached the disk is what is left. Nothing may hold a file open on it.
     pub fn lose_power(&self) -> Result<()> {
-        let copy = self.below.join("copy");
+        let copy = self.backing_dir.join("copy");
         run("cp", ["--sparse=always"], &[&self.image(), &copy])?;
-        run("umount", [], &[&self.at])?;
+        run("umount", [], &[&self.mount_point])?;
         fs::rename(copy, self.image())?;
         self.mount()
     }
@@ -119,18 +123,18 @@ impl Drop for Disk {
     fn drop(&mut self) {
         // It is rarely frozen, and whoever waits for it could not even be killed.
         let _ = self.thaw();
-        for place in [&self.at, &self.below] {
+        for path in [&self.mount_point, &self.backing_dir] {
             // It may not have been mounted yet.
-            let _ = run("umount", ["--lazy"], &[place]);
+            let _ = run("umount", ["--lazy"], &[path]);
         }
     }
 }
 
 /// Appends to a file until there is no room.
-fn take_everything(path: &Path) -> Result<()> {
+fn fill_up(path: &Path) -> Result<()> {
     let mut file = File::options().create(true).append(true).open(path)?;
-    for piece in [MIB, 4096] {
-        let bytes = vec![1; piece];
+    for chunk in [MIB, 4096] {
+        let bytes = vec![1; chunk];
         loop {
             match file.write(&bytes) {
                 Ok(_) => {}
@@ -145,11 +149,11 @@ fn take_everything(path: &Path) -> Result<()> {
 fn run<const N: usize>(program: &str, options: [&str; N], paths: &[&Path]) -> Result<()> {
     let output = Command::new(program).args(options).args(paths).output();
     let output = output.with_context(|| format!("{program} is needed for a disk of its own"))?;
-    let said = String::from_utf8_lossy(&output.stderr);
+    let text = String::from_utf8_lossy(&output.stderr);
     ensure!(
         output.status.success(),
         "{program} {options:?} {paths:?}: {}",
-        said.trim()
+        text.trim()
     );
     Ok(())
 }

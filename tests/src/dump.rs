@@ -9,7 +9,7 @@ use bytes::Bytes;
 use wire::batch::{Batch, Batches, Record, TimestampType};
 
 /// Most bytes that one batch may take when decompressed.
-const BUDGET_BYTES: usize = 64 << 20;
+const DECOMPRESSED_BYTES_MAX: usize = 64 << 20;
 
 /// The lines of the batches and records in `segment`, without the tool's own two lines at the top.
 pub fn dump(segment: &Path) -> Result<String> {
@@ -20,7 +20,7 @@ pub fn dump(segment: &Path) -> Result<String> {
     for batch in batches.by_ref() {
         let batch = batch.with_context(|| format!("at {position}"))?;
         batch_line(&mut text, &batch, position)?;
-        let body = batch.body(BUDGET_BYTES)?;
+        let body = batch.body(DECOMPRESSED_BYTES_MAX)?;
         for record in batch.records(&body) {
             record_line(&mut text, &batch, &record?)?;
         }
@@ -69,7 +69,7 @@ fn batch_line(text: &mut String, batch: &Batch, position: usize) -> Result<()> {
     write!(
         text,
         "position: {position} {}: {} ",
-        stamp(batch),
+        timestamp_type(batch),
         header.max_timestamp
     )?;
     write!(text, "size: {} magic: 2 ", batch.bytes.len())?;
@@ -78,7 +78,7 @@ fn batch_line(text: &mut String, batch: &Batch, position: usize) -> Result<()> {
     Ok(())
 }
 
-fn stamp(batch: &Batch) -> &'static str {
+fn timestamp_type(batch: &Batch) -> &'static str {
     match batch.header.attributes.timestamp_type() {
         TimestampType::CreateTime => "CreateTime",
         TimestampType::LogAppendTime => "LogAppendTime",
@@ -101,7 +101,12 @@ fn record_line(text: &mut String, batch: &Batch, record: &Record<'_>) -> Result<
         "| offset: {} ",
         header.base_offset + i64::from(record.offset_delta)
     )?;
-    write!(text, "{}: {time} keySize: {} ", stamp(batch), size(record.key))?;
+    write!(
+        text,
+        "{}: {time} keySize: {} ",
+        timestamp_type(batch),
+        size(record.key)
+    )?;
     write!(text, "valueSize: {} sequence: {sequence} ", size(record.value))?;
     let names: Vec<_> = record
         .headers

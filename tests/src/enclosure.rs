@@ -11,7 +11,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::wait;
 
 /// How long the kernel may take to end everything inside.
-const GONE_WITHIN: std::time::Duration = std::time::Duration::from_secs(20);
+const CLEANUP_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(20);
 
 /// Whether this process is the one inside.
 pub fn is_inside() -> bool {
@@ -25,7 +25,7 @@ pub fn run() -> Result<Option<ExitStatus>> {
         geteuid().is_root(),
         "this needs root, for disks of its own (mount, loop devices): run it with `sudo -E`"
     );
-    let mut folder = tempfile::Builder::new().prefix("millrace-show-").tempdir()?;
+    let mut dir = tempfile::Builder::new().prefix("millrace-show-").tempdir()?;
     // `setpriv` and `unshare` pass the end of this process on, SIGKILL included.
     let mut inside = Command::new("setpriv");
     inside.args(["--pdeathsig", "KILL"]);
@@ -40,11 +40,11 @@ pub fn run() -> Result<Option<ExitStatus>> {
     inside
         .arg(std::env::current_exe()?)
         .args(std::env::args_os().skip(1));
-    inside.env("TMPDIR", folder.path());
+    inside.env("TMPDIR", dir.path());
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let ended = runtime.block_on(async {
+    let exit_status = runtime.block_on(async {
         let mut interrupted = signal(SignalKind::interrupt())?;
         let mut terminated = signal(SignalKind::terminate())?;
         let mut child = inside.spawn().context("setpriv and unshare, of util-linux")?;
@@ -57,13 +57,13 @@ pub fn run() -> Result<Option<ExitStatus>> {
         Ok(status)
     })?;
     if std::env::var_os("MILLRACE_TEST_KEEP").is_some() {
-        folder.disable_cleanup(true);
-        return Ok(ended);
+        dir.disable_cleanup(true);
+        return Ok(exit_status);
     }
     // What was killed with the namespace may write for another moment.
-    wait::until("everything inside has ended", GONE_WITHIN, || {
-        Ok(std::fs::remove_dir_all(folder.path())?)
+    wait::until("everything inside has ended", CLEANUP_TIMEOUT, || {
+        Ok(std::fs::remove_dir_all(dir.path())?)
     })?;
-    folder.disable_cleanup(true);
-    Ok(ended)
+    dir.disable_cleanup(true);
+    Ok(exit_status)
 }

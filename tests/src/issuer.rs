@@ -1,6 +1,6 @@
 //! Somebody who signs tokens, as an identity provider does: `/token` gives them to whoever asks by HTTP, `/keys` has his keys.
 //!
-//! What a token is good for depends on who asks: [`Issuer::EXPIRED`] and [`Issuer::STRANGER`] get tokens that must be refused.
+//! What a token is good for depends on who asks: [`OAuthServer::EXPIRED`] and [`OAuthServer::WRONG_AUDIENCE`] get tokens that must be refused.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -16,54 +16,54 @@ use serde_json::{Value, json};
 
 const KEY_ID: &str = "first";
 /// How long somebody may take to ask, or to hear.
-const PATIENCE: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Who signs tokens.
 #[derive(Clone)]
-pub struct Issuer {
+pub struct OAuthServer {
     address: SocketAddr,
     key: Arc<KeyPair>,
 }
 
-impl Issuer {
+impl OAuthServer {
     /// How he calls himself.
-    pub const NAME: &str = "https://issuer.example";
+    pub const ISSUER: &str = "https://issuer.example";
     /// For whom his tokens are.
     pub const AUDIENCE: &str = "kafka";
     /// He gets a token that has ended an hour ago.
     pub const EXPIRED: &str = "expired";
     /// He gets a token for somebody else.
-    pub const STRANGER: &str = "stranger";
+    pub const WRONG_AUDIENCE: &str = "stranger";
 
     /// Serves until the process ends.
     ///
     /// # Errors
     /// When there is no port left.
-    pub fn start() -> Result<Issuer> {
+    pub fn start() -> Result<OAuthServer> {
         let listener = TcpListener::bind("127.0.0.1:0")?;
-        let issuer = Issuer {
+        let server = OAuthServer {
             address: listener.local_addr()?,
             key: Arc::new(KeyPair::generate_for(&PKCS_ED25519)?),
         };
-        let serving = issuer.clone();
+        let serving = server.clone();
         std::thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                let issuer = serving.clone();
+                let server = serving.clone();
                 std::thread::spawn(move || {
-                    let (status, answer) = match issuer.answer(&stream) {
-                        Ok(answer) => ("200 OK", answer),
+                    let (status, response) = match server.handle_request(&stream) {
+                        Ok(response) => ("200 OK", response),
                         Err(error) => ("400 Bad Request", json!({ "error": format!("{error:#}") })),
                     };
                     // Whoever is gone needs no answer.
-                    let _ = tell(&stream, status, &answer.to_string());
+                    let _ = write_response(&stream, status, &response.to_string());
                 });
             }
         });
-        Ok(issuer)
+        Ok(server)
     }
 
     /// Where his keys are.
-    pub fn keys_url(&self) -> String {
+    pub fn jwks_url(&self) -> String {
         format!("http://{}/keys", self.address)
     }
 
@@ -78,14 +78,14 @@ impl Issuer {
     /// When it cannot be signed.
     pub fn token(&self, client: &str) -> Result<String> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
-        let made = if client == Self::EXPIRED { now - 7_200 } else { now };
-        let audience = if client == Self::STRANGER {
+        let issued_at = if client == Self::EXPIRED { now - 7_200 } else { now };
+        let audience = if client == Self::WRONG_AUDIENCE {
             "somebody else"
         } else {
             Self::AUDIENCE
         };
         let claims = json!({
-            "iss": Self::NAME, "aud": audience, "sub": client, "scope": "kafka", "iat": made, "exp": made + 3_600,
+            "iss": Self::ISSUER, "aud": audience, "sub": client, "scope": "kafka", "iat": issued_at, "exp": issued_at + 3_600,
         });
         let mut header = Header::new(Algorithm::EdDSA);
         header.kid = Some(KEY_ID.to_owned());
@@ -93,13 +93,13 @@ impl Issuer {
         Ok(encode(&header, &claims, &key)?)
     }
 
-    fn keys(&self) -> Value {
+    fn jwks(&self) -> Value {
         let key = BASE64_URL_SAFE_NO_PAD.encode(self.key.public_key_raw());
         json!({ "keys": [{ "kty": "OKP", "crv": "Ed25519", "kid": KEY_ID, "x": key }] })
     }
 
-    fn answer(&self, stream: &TcpStream) -> Result<Value> {
-        stream.set_read_timeout(Some(PATIENCE))?;
+    fn handle_request(&self, stream: &TcpStream) -> Result<Value> {
+        stream.set_read_timeout(Some(READ_TIMEOUT))?;
         let mut reader = BufReader::new(stream);
         let (mut head, mut length) = (Vec::new(), 0);
         for line in (&mut reader).lines() {
@@ -118,28 +118,28 @@ impl Issuer {
         reader.take(length).read_to_string(&mut form)?;
         let first = head.first().context("nothing is asked")?;
         if first.split(' ').nth(1) == Some("/keys") {
-            return Ok(self.keys());
+            return Ok(self.jwks());
         }
         ensure!(
             form.contains("grant_type=client_credentials"),
             "{form} is not known"
         );
         Ok(
-            json!({ "access_token": self.token(&client(&head)?)?, "token_type": "Bearer", "expires_in": 3_600 }),
+            json!({ "access_token": self.token(&authenticate_client(&head)?)?, "token_type": "Bearer", "expires_in": 3_600 }),
         )
     }
 }
 
-fn tell(mut stream: &TcpStream, status: &str, answer: &str) -> std::io::Result<()> {
-    let length = answer.len();
+fn write_response(mut stream: &TcpStream, status: &str, response: &str) -> std::io::Result<()> {
+    let length = response.len();
     write!(
         stream,
-        "HTTP/1.1 {status}\r\ncontent-type: application/json\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{answer}"
+        "HTTP/1.1 {status}\r\ncontent-type: application/json\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{response}"
     )
 }
 
 /// Who asks: his secret is his name.
-fn client(head: &[String]) -> Result<String> {
+fn authenticate_client(head: &[String]) -> Result<String> {
     let basic = head.iter().find_map(|line| {
         let (name, value) = line.split_once(':')?;
         let value = value.trim().strip_prefix("Basic ")?;
@@ -159,8 +159,8 @@ mod tests {
 
     use super::*;
 
-    fn ask(issuer: &Issuer, request: Request<Bytes>) -> Result<Value> {
-        let address = ("127.0.0.1", issuer.address.port());
+    fn send_request(server: &OAuthServer, request: Request<Bytes>) -> Result<Value> {
+        let address = ("127.0.0.1", server.address.port());
         let response = http::block_on(http::send_request(
             address,
             None,
@@ -175,8 +175,8 @@ mod tests {
 
     #[test]
     fn whoever_says_who_he_is_gets_a_token() -> Result<()> {
-        let issuer = Issuer::start()?;
-        let keys = ask(&issuer, Request::get("/keys").body(Bytes::new())?)?;
+        let server = OAuthServer::start()?;
+        let keys = send_request(&server, Request::get("/keys").body(Bytes::new())?)?;
         assert_eq!(keys["keys"][0]["kid"], KEY_ID);
 
         let form = "grant_type=client_credentials";
@@ -185,15 +185,15 @@ mod tests {
                 .header("authorization", format!("Basic {basic}"))
                 .body(Bytes::from(form))
         };
-        let told = ask(&issuer, post(&BASE64_STANDARD.encode("me:me"))?)?;
+        let output = send_request(&server, post(&BASE64_STANDARD.encode("me:me"))?)?;
         assert_eq!(
-            told["access_token"]
+            output["access_token"]
                 .as_str()
                 .map(|token| token.split('.').count()),
             Some(3)
         );
-        let told = ask(&issuer, post(&BASE64_STANDARD.encode("me:you"))?)?;
-        assert_eq!(told, json!({ "error": "the secret of me is wrong" }));
+        let output = send_request(&server, post(&BASE64_STANDARD.encode("me:you"))?)?;
+        assert_eq!(output, json!({ "error": "the secret of me is wrong" }));
         Ok(())
     }
 }

@@ -9,14 +9,14 @@ use std::process::{Command, Output};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::access::Access;
+use crate::access::ConnectionConfig;
 use crate::binaries::workspace;
 
 /// The release that `tests/kafka/pom.xml` names.
 pub const RELEASE: &str = "4.4.0";
 
 /// What `kafka-server-start` gives a broker; the harness starts it for a quick start instead.
-pub const AS_IN_PRODUCTION: &str =
+pub const PRODUCTION_JVM_OPTIONS: &str =
     "-Xms1g -Xmx1g -XX:TieredStopAtLevel=4 -XX:-UseSerialGC -XX:+UseG1GC -XX:MaxGCPauseMillis=20";
 
 /// The tools that a distribution has scripts for, and the classes behind them.
@@ -97,39 +97,39 @@ pub fn cache() -> Result<PathBuf> {
 
 /// The folder with the jars, fetched if they are not there.
 pub fn jars() -> Result<PathBuf> {
-    let folder = match std::env::var_os("KAFKA_LIB") {
-        Some(folder) => PathBuf::from(folder),
+    let dir = match std::env::var_os("KAFKA_LIB") {
+        Some(dir) => PathBuf::from(dir),
         None => cache()?.join(format!("kafka-{RELEASE}")),
     };
-    let wanted = |name: &str| folder.join(format!("{name}-{RELEASE}.jar")).exists();
-    if !(wanted("kafka_2.13") && wanted("kafka-tools") && wanted("kafka-clients")) {
-        fetch(&folder, &[])?;
+    let has_jar = |name: &str| dir.join(format!("{name}-{RELEASE}.jar")).exists();
+    if !(has_jar("kafka_2.13") && has_jar("kafka-tools") && has_jar("kafka-clients")) {
+        fetch(&dir, &[])?;
     }
-    Ok(folder)
+    Ok(dir)
 }
 
 /// The folder with what Kafka Streams needs beyond those. It stands apart because it is large, and no test needs it.
 pub fn streams_jars() -> Result<PathBuf> {
-    let folder = cache()?.join(format!("kafka-streams-{RELEASE}"));
-    if !folder.exists() {
+    let dir = cache()?.join(format!("kafka-streams-{RELEASE}"));
+    if !dir.exists() {
         fs::create_dir_all(cache()?)?;
         let unfinished = tempfile::tempdir_in(cache()?)?;
         fetch(
             unfinished.path(),
             &["-Pstreams", "-DincludeArtifactIds=kafka-streams,rocksdbjni"],
         )?;
-        fs::rename(unfinished.path(), &folder)?;
+        fs::rename(unfinished.path(), &dir)?;
     }
-    Ok(folder)
+    Ok(dir)
 }
 
-fn fetch(folder: &Path, choice: &[&str]) -> Result<()> {
+fn fetch(dir: &Path, choice: &[&str]) -> Result<()> {
     let mut maven = Command::new("mvn");
     maven
         .args(["-q", "-B", "-f"])
         .arg(workspace().join("tests/kafka/pom.xml"));
     maven.arg("dependency:copy-dependencies").args(choice);
-    maven.arg(format!("-DoutputDirectory={}", folder.display()));
+    maven.arg(format!("-DoutputDirectory={}", dir.display()));
     ensure!(
         maven.status().context("mvn")?.success(),
         "the jars could not be fetched"
@@ -140,10 +140,10 @@ fn fetch(folder: &Path, choice: &[&str]) -> Result<()> {
 /// The command that runs an application of one file, which is named from `tests/`, with the jars of these further folders.
 pub fn application(source: &str, more: &[PathBuf]) -> Result<Command> {
     let jars = jars()?;
-    let folders: Vec<String> = more
+    let dirs: Vec<String> = more
         .iter()
         .chain([&jars])
-        .map(|folder| format!("{}/*", folder.display()))
+        .map(|dir| format!("{}/*", dir.display()))
         .collect();
     let mut command = Command::new("java");
     command.args([
@@ -152,7 +152,7 @@ pub fn application(source: &str, more: &[PathBuf]) -> Result<Command> {
         "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
     ]);
     command
-        .args(["-cp", &folders.join(":")])
+        .args(["-cp", &dirs.join(":")])
         .arg(workspace().join("tests").join(source));
     Ok(command)
 }
@@ -184,7 +184,7 @@ pub fn tool(name: &str) -> Result<Command> {
 pub fn run(name: &str, arguments: &[&str]) -> Result<String> {
     let mut command = tool(name)?;
     let output = command.args(arguments).output()?;
-    let text = shown(&output);
+    let text = combined_output(&output);
     ensure!(
         output.status.success(),
         "{name} {}: {}\n{text}",
@@ -195,55 +195,62 @@ pub fn run(name: &str, arguments: &[&str]) -> Result<String> {
 }
 
 /// A tool that comes in like `access`, without further arguments. The file with its settings must outlive it.
-pub fn tool_by(access: &Access, name: &str) -> Result<(Command, tempfile::NamedTempFile)> {
+pub fn tool_with(client_config: &ConnectionConfig, name: &str) -> Result<(Command, tempfile::NamedTempFile)> {
     let settings = tempfile::NamedTempFile::new()?;
-    fs::write(settings.path(), access.properties())?;
+    fs::write(settings.path(), client_config.properties())?;
     let mut command = tool(name)?;
-    command.args(["--bootstrap-server", &access.bootstrap]);
+    command.args(["--bootstrap-server", &client_config.bootstrap]);
     command.arg("--command-config").arg(settings.path());
-    if let Some(options) = access.java_options() {
+    if let Some(options) = client_config.java_options() {
         command.env("JDK_JAVA_OPTIONS", options);
     }
     Ok((command, settings))
 }
 
 /// Runs a tool that comes in like `access` to its end, and gives what it printed.
-pub fn run_by(access: &Access, name: &str, arguments: &[&str]) -> Result<String> {
-    let (mut command, _settings) = tool_by(access, name)?;
+pub fn run_with(client_config: &ConnectionConfig, name: &str, arguments: &[&str]) -> Result<String> {
+    let (mut command, _settings) = tool_with(client_config, name)?;
     let output = command.args(arguments).output()?;
     let words = arguments.join(" ");
-    ensure!(output.status.success(), "{name} {words}: {}", shown(&output));
+    ensure!(
+        output.status.success(),
+        "{name} {words}: {}",
+        combined_output(&output)
+    );
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 /// Runs a tool to its end: whether it succeeded, and what it printed.
-pub fn attempt(name: &str, arguments: &[&str]) -> Result<(bool, String)> {
+pub fn try_run(name: &str, arguments: &[&str]) -> Result<(bool, String)> {
     let output = tool(name)?.args(arguments).output()?;
     let printed = String::from_utf8_lossy(&output.stdout).into_owned();
     Ok((output.status.success(), printed))
 }
 
-fn shown(output: &Output) -> String {
+fn combined_output(output: &Output) -> String {
     let both = [output.stdout.as_slice(), output.stderr.as_slice()].concat();
     String::from_utf8_lossy(&both).into_owned()
 }
 
 /// What Apache Kafka wants to be told on loopback and we do not.
-pub fn settings_beside(brokers: u32) -> Vec<(String, String)> {
-    let copies = brokers.min(3);
+pub fn extra_settings(brokers: u32) -> Vec<(String, String)> {
+    let replicas = brokers.min(3);
     let pairs = [
         (
             "listener.security.protocol.map",
             "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT".to_owned(),
         ),
-        ("offsets.topic.replication.factor", copies.to_string()),
-        ("transaction.state.log.replication.factor", copies.to_string()),
-        ("transaction.state.log.min.isr", copies.min(2).to_string()),
+        ("offsets.topic.replication.factor", replicas.to_string()),
+        ("transaction.state.log.replication.factor", replicas.to_string()),
+        ("transaction.state.log.min.isr", replicas.min(2).to_string()),
         (
             "share.coordinator.state.topic.replication.factor",
-            copies.to_string(),
+            replicas.to_string(),
         ),
-        ("share.coordinator.state.topic.min.isr", copies.min(2).to_string()),
+        (
+            "share.coordinator.state.topic.min.isr",
+            replicas.min(2).to_string(),
+        ),
     ];
     pairs.map(|(key, value)| (key.to_owned(), value)).into()
 }
@@ -263,7 +270,7 @@ pub fn format(jars: &Path, properties: &Path, data: &Path) -> Result<()> {
     ensure!(
         output.status.success(),
         "kafka-storage format: {}",
-        shown(&output)
+        combined_output(&output)
     );
     Ok(())
 }

@@ -12,11 +12,11 @@ use crate::process::Process;
 use crate::{conformance, kafka};
 
 /// How long a member may be silent; the least that Kafka allows.
-const SESSION_MS: &str = "6000";
+const SESSION_TIMEOUT_MS: &str = "6000";
 
 /// A client that can be a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum ConsumerKind {
     /// `kafka-console-consumer`
     Console,
     /// `kafka-verifiable-consumer`
@@ -31,7 +31,7 @@ pub enum Kind {
 
 /// Where to read, as whom.
 #[derive(Clone, Copy, Debug)]
-pub struct Place<'a> {
+pub struct Subscription<'a> {
     /// `bootstrap.servers`.
     pub bootstrap: &'a str,
     /// The topic.
@@ -39,37 +39,37 @@ pub struct Place<'a> {
     /// The group.
     pub group: &'a str,
     /// For what members print.
-    pub folder: &'a Path,
+    pub output_dir: &'a Path,
 }
 
 /// A member at work. It is killed when this is dropped.
-pub struct Member {
+pub struct ConsumerProcess {
     process: Process,
     output: PathBuf,
 }
 
-impl Kind {
+impl ConsumerKind {
     /// The client's name.
     pub fn name(self) -> &'static str {
         match self {
-            Kind::Console => "kafka-console-consumer",
-            Kind::Verifiable => "kafka-verifiable-consumer",
-            Kind::Kcat => "kcat -G",
-            Kind::KafkaPython => "kafka-python",
-            Kind::AioKafka => "aiokafka",
+            ConsumerKind::Console => "kafka-console-consumer",
+            ConsumerKind::Verifiable => "kafka-verifiable-consumer",
+            ConsumerKind::Kcat => "kcat -G",
+            ConsumerKind::KafkaPython => "kafka-python",
+            ConsumerKind::AioKafka => "aiokafka",
         }
     }
 
-    fn command(self, place: Place<'_>) -> Result<Command> {
-        let Place {
+    fn command(self, subscription: Subscription<'_>) -> Result<Command> {
+        let Subscription {
             bootstrap,
             topic,
             group,
             ..
-        } = place;
-        let session = format!("session.timeout.ms={SESSION_MS}");
+        } = subscription;
+        let session = format!("session.timeout.ms={SESSION_TIMEOUT_MS}");
         let arguments: Vec<&str> = match self {
-            Kind::Console => vec![
+            ConsumerKind::Console => vec![
                 "--bootstrap-server",
                 bootstrap,
                 "--topic",
@@ -80,7 +80,7 @@ impl Kind {
                 "--command-property",
                 &session,
             ],
-            Kind::Verifiable => vec![
+            ConsumerKind::Verifiable => vec![
                 "--bootstrap-server",
                 bootstrap,
                 "--topic",
@@ -90,10 +90,10 @@ impl Kind {
                 "--reset-policy",
                 "earliest",
                 "--session-timeout",
-                SESSION_MS,
+                SESSION_TIMEOUT_MS,
                 "--verbose",
             ],
-            Kind::Kcat => vec![
+            ConsumerKind::Kcat => vec![
                 "-u",
                 "-q",
                 "-b",
@@ -106,26 +106,40 @@ impl Kind {
                 group,
                 topic,
             ],
-            Kind::KafkaPython => vec!["-u", "-c", KAFKA_PYTHON, bootstrap, topic, group, SESSION_MS],
-            Kind::AioKafka => vec!["-u", "-c", AIOKAFKA, bootstrap, topic, group, SESSION_MS],
+            ConsumerKind::KafkaPython => vec![
+                "-u",
+                "-c",
+                KAFKA_PYTHON,
+                bootstrap,
+                topic,
+                group,
+                SESSION_TIMEOUT_MS,
+            ],
+            ConsumerKind::AioKafka => vec!["-u", "-c", AIOKAFKA, bootstrap, topic, group, SESSION_TIMEOUT_MS],
         };
         let mut command = match self {
-            Kind::Console | Kind::Verifiable => kafka::tool(self.name())?,
-            Kind::Kcat => Command::new("kcat"),
-            Kind::KafkaPython => Command::new(conformance::python_with("kafka-python", "kafka")?),
-            Kind::AioKafka => Command::new(conformance::python_with("aiokafka", "aiokafka")?),
+            ConsumerKind::Console | ConsumerKind::Verifiable => kafka::tool(self.name())?,
+            ConsumerKind::Kcat => Command::new("kcat"),
+            ConsumerKind::KafkaPython => Command::new(conformance::python_with("kafka-python", "kafka")?),
+            ConsumerKind::AioKafka => Command::new(conformance::python_with("aiokafka", "aiokafka")?),
         };
         command.args(arguments);
         Ok(command)
     }
 }
 
-impl Member {
+impl ConsumerProcess {
     /// Joins; `number` tells members of one group apart.
-    pub fn start(kind: Kind, place: Place<'_>, number: usize) -> Result<Member> {
-        let output = place.folder.join(format!("{}-{number}.out", place.group));
-        let process = Process::start(kind.command(place)?, &output)?;
-        Ok(Member { process, output })
+    pub fn start(
+        kind: ConsumerKind,
+        subscription: Subscription<'_>,
+        number: usize,
+    ) -> Result<ConsumerProcess> {
+        let output = subscription
+            .output_dir
+            .join(format!("{}-{number}.out", subscription.group));
+        let process = Process::start(kind.command(subscription)?, &output)?;
+        Ok(ConsumerProcess { process, output })
     }
 
     /// `kill -9`.
@@ -134,8 +148,8 @@ impl Member {
     }
 
     /// Whether it still runs; an error with the end of what it printed if it does not.
-    pub fn lives(&mut self) -> Result<()> {
-        let ended = self.process.ended();
+    pub fn ensure_running(&mut self) -> Result<()> {
+        let ended = self.process.exit_status();
         let text = std::fs::read(&self.output)?;
         let tail = String::from_utf8_lossy(&text[text.len().saturating_sub(600)..]).into_owned();
         ensure!(ended.is_none(), "a member ended: {ended:?}\n{tail}");

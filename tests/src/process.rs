@@ -12,11 +12,11 @@ use crate::wait;
 
 /// What `/proc` tells about one process.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Figures {
+pub struct ProcessStats {
     /// Resident memory, bytes.
     pub resident_bytes: u64,
     /// Those of them that are no pages of a file, such as its program.
-    pub own_bytes: u64,
+    pub anonymous_bytes: u64,
     /// Open descriptors.
     pub descriptors: usize,
     /// CPU time spent so far, user and system.
@@ -29,7 +29,7 @@ pub struct Figures {
 pub struct Process {
     child: Child,
     started: Instant,
-    stopped: bool,
+    paused: bool,
 }
 
 impl Process {
@@ -41,7 +41,7 @@ impl Process {
         Ok(Process {
             child,
             started: Instant::now(),
-            stopped: false,
+            paused: false,
         })
     }
 
@@ -56,7 +56,7 @@ impl Process {
     }
 
     /// Its exit status, if it has ended.
-    pub fn ended(&mut self) -> Option<ExitStatus> {
+    pub fn exit_status(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
@@ -76,30 +76,30 @@ impl Process {
     }
 
     /// SIGTERM, and wait until it has ended by itself.
-    pub fn terminate(&mut self, limit: Duration) -> Result<ExitStatus> {
+    pub fn terminate(&mut self, timeout: Duration) -> Result<ExitStatus> {
         self.signal(Signal::TERM)?;
-        wait::until("the end after SIGTERM", limit, || {
-            self.ended().context("still running")
+        wait::until("the end after SIGTERM", timeout, || {
+            self.exit_status().context("still running")
         })
     }
 
     /// SIGINT, as from Ctrl-C, and wait until it has ended by itself.
-    pub fn interrupt(&mut self, limit: Duration) -> Result<ExitStatus> {
+    pub fn interrupt(&mut self, timeout: Duration) -> Result<ExitStatus> {
         self.signal(Signal::INT)?;
-        wait::until("the end after SIGINT", limit, || {
-            self.ended().context("still running")
+        wait::until("the end after SIGINT", timeout, || {
+            self.exit_status().context("still running")
         })
     }
 
     /// SIGTERM without waiting.
-    pub fn ask_to_end(&self) -> Result<()> {
+    pub fn send_sigterm(&self) -> Result<()> {
         self.signal(Signal::TERM)
     }
 
     /// SIGSTOP: alive, and silent. The signal stops a process only when one of its threads takes it in; until then the
     /// others go on, and answer.
     pub fn pause(&mut self) -> Result<()> {
-        self.stopped = true;
+        self.paused = true;
         self.signal(Signal::STOP)?;
         let pid = self.child.id();
         wait::until("every thread stopped", Duration::from_secs(10), || {
@@ -111,13 +111,13 @@ impl Process {
 
     /// SIGCONT.
     pub fn resume(&mut self) -> Result<()> {
-        self.stopped = false;
+        self.paused = false;
         self.signal(Signal::CONT)
     }
 
     /// What the kernel says about it now.
-    pub fn figures(&self) -> Result<Figures> {
-        figures(self.child.id())
+    pub fn stats(&self) -> Result<ProcessStats> {
+        stats(self.child.id())
     }
 }
 
@@ -143,9 +143,9 @@ fn threads(pid: u32) -> Result<Vec<char>> {
 }
 
 /// What the kernel says about process `pid` now.
-pub fn figures(pid: u32) -> Result<Figures> {
-    let folder = Path::new("/proc").join(pid.to_string());
-    let status = fs::read_to_string(folder.join("status"))?;
+pub fn stats(pid: u32) -> Result<ProcessStats> {
+    let dir = Path::new("/proc").join(pid.to_string());
+    let status = fs::read_to_string(dir.join("status"))?;
     let number = |key: &str| -> Result<u64> {
         let line = status
             .lines()
@@ -154,7 +154,7 @@ pub fn figures(pid: u32) -> Result<Figures> {
         Ok(line.split_whitespace().nth(1).context("a number")?.parse()?)
     };
     // The command name may hold spaces, so the fields count from the parenthesis that closes it.
-    let stat = fs::read_to_string(folder.join("stat"))?;
+    let stat = fs::read_to_string(dir.join("stat"))?;
     let fields: Vec<&str> = stat
         .rsplit(')')
         .next()
@@ -163,11 +163,11 @@ pub fn figures(pid: u32) -> Result<Figures> {
         .collect();
     let ticks: u64 = fields[11].parse::<u64>()? + fields[12].parse::<u64>()?;
     let per_second = rustix::param::clock_ticks_per_second();
-    Ok(Figures {
+    Ok(ProcessStats {
         resident_bytes: number("VmRSS:")? * 1024,
-        own_bytes: number("RssAnon:")? * 1024,
+        anonymous_bytes: number("RssAnon:")? * 1024,
         threads: usize::try_from(number("Threads:")?)?,
-        descriptors: fs::read_dir(folder.join("fd"))?.count(),
+        descriptors: fs::read_dir(dir.join("fd"))?.count(),
         cpu: Duration::from_millis(ticks * 1000 / per_second),
     })
 }
@@ -199,7 +199,7 @@ mod tests {
 
     #[test]
     fn the_figures_of_this_process_are_plausible() {
-        let own = figures(std::process::id()).unwrap();
+        let own = stats(std::process::id()).unwrap();
         assert!(own.resident_bytes > 1 << 20);
         assert!(own.descriptors >= 3);
         assert!(own.threads >= 1);

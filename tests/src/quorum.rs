@@ -20,10 +20,10 @@ pub fn status(address: &str) -> Result<StatusReply> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let limit = Duration::from_secs(2);
+    let timeout = Duration::from_secs(2);
     let endpoint = Endpoint::from_shared(format!("http://{address}"))?
-        .connect_timeout(limit)
-        .timeout(limit);
+        .connect_timeout(timeout)
+        .timeout(timeout);
     runtime.block_on(async {
         let mut client = MetadataClient::new(endpoint.connect().await?);
         Ok(client.status(StatusRequest {}).await?.into_inner())
@@ -71,17 +71,17 @@ pub fn image(address: &str) -> Result<Image> {
         };
         let (mut events, mut records) = (client.follow(request).await?.into_inner(), Vec::new());
         loop {
-            let Some(Event::Snapshot(piece)) = events.message().await?.context("no snapshot came")?.event
+            let Some(Event::Snapshot(chunk)) = events.message().await?.context("no snapshot came")?.event
             else {
                 continue;
             };
-            records.extend(piece.records.iter().map(|bytes| Record::decode(bytes)));
-            if piece.last {
+            records.extend(chunk.records.iter().map(|bytes| Record::decode(bytes)));
+            if chunk.last {
                 let records = records.into_iter().collect::<Result<Vec<_>, _>>()?;
                 return Ok(Image::from_snapshot(
                     SnapshotHeader {
-                        next_offset: MetadataOffset(piece.next_offset),
-                        last_term: Term(piece.last_term),
+                        next_offset: MetadataOffset(chunk.next_offset),
+                        last_term: Term(chunk.last_term),
                     },
                     records,
                 )?);

@@ -8,32 +8,32 @@ use rdkafka::client::DefaultClientContext;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::metadata::Metadata;
 
-use crate::access::Access;
+use crate::access::ConnectionConfig;
 use crate::wait;
 
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
-const CREATED_WITHIN: Duration = Duration::from_secs(30);
+const METADATA_TIMEOUT: Duration = Duration::from_secs(5);
+const CREATE_TIMEOUT: Duration = Duration::from_secs(30);
 
-fn metadata(access: &Access, topic: Option<&str>) -> Result<Metadata> {
-    let mut config = access.config();
+fn metadata(client_config: &ConnectionConfig, topic: Option<&str>) -> Result<Metadata> {
+    let mut config = client_config.rdkafka_config();
     // What goes wrong is in the answer, or there is none.
     config.set("log_level", "0");
     let client: BaseConsumer = config.create()?;
-    Ok(client.fetch_metadata(topic, ANSWER_WITHIN)?)
+    Ok(client.fetch_metadata(topic, METADATA_TIMEOUT)?)
 }
 
 /// The ids of the brokers, sorted.
-pub fn brokers(access: &Access) -> Result<Vec<i32>> {
-    let metadata = metadata(access, None)?;
+pub fn brokers(client_config: &ConnectionConfig) -> Result<Vec<i32>> {
+    let metadata = metadata(client_config, None)?;
     let mut brokers: Vec<i32> = metadata.brokers().iter().map(|broker| broker.id()).collect();
     brokers.sort_unstable();
     Ok(brokers)
 }
 
 /// The leader of each partition of a topic, once all replicas are in sync.
-pub fn leaders(access: &Access, topic: &str, limit: Duration) -> Result<Vec<i32>> {
-    wait::until(&format!("all of {topic} in sync"), limit, || {
-        let metadata = metadata(access, Some(topic))?;
+pub fn leaders(client_config: &ConnectionConfig, topic: &str, timeout: Duration) -> Result<Vec<i32>> {
+    wait::until(&format!("all of {topic} in sync"), timeout, || {
+        let metadata = metadata(client_config, Some(topic))?;
         let found = metadata
             .topics()
             .first()
@@ -53,16 +53,16 @@ pub fn leaders(access: &Access, topic: &str, limit: Duration) -> Result<Vec<i32>
 }
 
 /// Creates a topic with three replicas of each partition, and waits until all are in sync.
-pub fn create(access: &Access, topic: &str, partitions: i32) -> Result<Vec<i32>> {
-    let admin: AdminClient<DefaultClientContext> = access.config().create()?;
-    let wanted = NewTopic::new(topic, partitions, TopicReplication::Fixed(3));
+pub fn create_topic(client_config: &ConnectionConfig, topic: &str, partitions: i32) -> Result<Vec<i32>> {
+    let admin: AdminClient<DefaultClientContext> = client_config.rdkafka_config().create()?;
+    let new_topic = NewTopic::new(topic, partitions, TopicReplication::Fixed(3));
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;
-    let options = AdminOptions::new().request_timeout(Some(CREATED_WITHIN));
-    let answers = runtime.block_on(admin.create_topics([&wanted], &options))?;
-    if let Some(Err((name, error))) = answers.into_iter().next() {
+    let options = AdminOptions::new().request_timeout(Some(CREATE_TIMEOUT));
+    let responses = runtime.block_on(admin.create_topics([&new_topic], &options))?;
+    if let Some(Err((name, error))) = responses.into_iter().next() {
         anyhow::bail!("create {name}: {error}");
     }
-    leaders(access, topic, CREATED_WITHIN)
+    leaders(client_config, topic, CREATE_TIMEOUT)
 }

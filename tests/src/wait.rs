@@ -5,22 +5,22 @@ use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
 /// How long between two questions.
-const ASK_EVERY: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Asks until `question` gives an answer, at most for `limit`; then fails with the last complaint.
 pub fn until<T>(
     what: &str,
-    limit: Duration,
-    mut question: impl FnMut() -> anyhow::Result<T>,
+    timeout: Duration,
+    mut poll: impl FnMut() -> anyhow::Result<T>,
 ) -> anyhow::Result<T> {
-    let began = Instant::now();
+    let started = Instant::now();
     loop {
-        match question() {
-            Ok(answer) => return Ok(answer),
-            Err(complaint) if began.elapsed() >= limit => {
-                anyhow::bail!("{what}: not within {:.1} s: {complaint:#}", limit.as_secs_f64());
+        match poll() {
+            Ok(value) => return Ok(value),
+            Err(error) if started.elapsed() >= timeout => {
+                anyhow::bail!("{what}: not within {:.1} s: {error:#}", timeout.as_secs_f64());
             }
-            Err(_) => std::thread::sleep(ASK_EVERY),
+            Err(_) => std::thread::sleep(POLL_INTERVAL),
         }
     }
 }
@@ -28,18 +28,18 @@ pub fn until<T>(
 /// Asks until `question` is answered with `wanted`.
 pub fn until_equal<T: PartialEq + Debug>(
     what: &str,
-    limit: Duration,
-    wanted: T,
-    mut question: impl FnMut() -> anyhow::Result<T>,
+    timeout: Duration,
+    expected: T,
+    mut poll: impl FnMut() -> anyhow::Result<T>,
 ) -> anyhow::Result<()> {
-    until(what, limit, || {
-        let got = question()?;
-        anyhow::ensure!(got == wanted, "{got:?} instead of {wanted:?}");
+    until(what, timeout, || {
+        let actual = poll()?;
+        anyhow::ensure!(actual == expected, "{actual:?} instead of {expected:?}");
         Ok(())
     })
 }
 
 /// Lets time pass because time is what is asked for: the pace of a load, the length of a quiet phase.
-pub fn pass(time: Duration) {
+pub fn sleep(time: Duration) {
     std::thread::sleep(time);
 }

@@ -7,29 +7,29 @@ use metadata::config::split_host_port;
 use net::http;
 
 /// How long an answer may take.
-const ANSWER_WITHIN: Duration = Duration::from_secs(20);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// An answer of the endpoint.
 #[derive(Clone, Debug)]
-pub struct Answer {
+pub struct HttpResponse {
     /// The status code.
     pub status: u16,
     /// The body.
     pub body: String,
     /// From the question to the last byte.
-    pub took: Duration,
+    pub elapsed: Duration,
 }
 
 /// Asks for `path` at `address`.
-pub fn get(address: &str, path: &str) -> Result<Answer> {
-    let began = Instant::now();
+pub fn get(address: &str, path: &str) -> Result<HttpResponse> {
+    let started = Instant::now();
     let address = split_host_port(address).with_context(|| format!("{address} is not HOST:PORT"))?;
-    let response = http::block_on(http::get(address, path, ANSWER_WITHIN));
+    let response = http::block_on(http::get(address, path, RESPONSE_TIMEOUT));
     let (status, body) = response.map_err(anyhow::Error::msg)?;
-    Ok(Answer {
+    Ok(HttpResponse {
         status: status.as_u16(),
         body,
-        took: began.elapsed(),
+        elapsed: started.elapsed(),
     })
 }
 
@@ -42,26 +42,26 @@ pub fn value(scrape: &str, series: &str) -> Result<f64> {
 }
 
 /// How many series a scrape has.
-pub fn series(scrape: &str) -> usize {
+pub fn series_count(scrape: &str) -> usize {
     let lines = scrape.lines().filter(|line| !line.is_empty());
     lines.filter(|line| !line.starts_with('#')).count()
 }
 
 /// Everything that is counted, from a node that is scraped as Prometheus does it.
-pub fn scrape(address: &str) -> Result<Answer> {
-    let answer = get(address, "/metrics")?;
-    ensure!(answer.status == 200, "{}: {}", answer.status, answer.body);
-    Ok(answer)
+pub fn scrape(address: &str) -> Result<HttpResponse> {
+    let response = get(address, "/metrics")?;
+    ensure!(response.status == 200, "{}: {}", response.status, response.body);
+    Ok(response)
 }
 
 /// Whether a node says that it serves; what it says if not.
 pub fn ready(address: &str) -> Result<()> {
-    let answer = get(address, "/readyz")?;
+    let response = get(address, "/readyz")?;
     ensure!(
-        answer.status == 200,
+        response.status == 200,
         "{}: {}",
-        answer.status,
-        answer.body.trim_end()
+        response.status,
+        response.body.trim_end()
     );
     Ok(())
 }

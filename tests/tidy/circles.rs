@@ -6,50 +6,57 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::modules::{Brought, Module, Path, joined, words};
+use crate::modules::{Import, Module, Path, joined, tokens};
 use crate::source::{File, Tree};
 
 /// Arrows from file to file, each with the names that the first takes from the second.
-type Arrows = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
+type ImportGraph = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
 
 /// Crates whose rooms still import each other in a circle. Nothing is added.
-const TANGLED: &[&str] = &["broker/src/lib.rs", "tests/sim/src/lib.rs"];
+const KNOWN_CYCLIC: &[&str] = &["broker/src/lib.rs", "tests/sim/src/lib.rs"];
 
 /// Complaints about circles, one for each: its files, and what ties each to the next. Where files make none, the rooms at the
 /// root of a crate, its folders and files, are to make none either.
-pub fn among_files(tree: &Tree) -> Vec<String> {
-    let mut complaints = Vec::new();
+pub fn import_cycles(tree: &Tree) -> Vec<String> {
+    let mut violations = Vec::new();
     for root in tree.files.iter().filter(|file| is_root(&file.path)) {
-        let arrows = Crate::below(tree, root).arrows();
-        let files = circles(&arrows);
-        complaints.extend(files.iter().map(|circle| told(&arrows, circle)));
-        if files.is_empty() && !TANGLED.contains(&root.path.as_str()) {
-            let rooms = among_rooms(&arrows, root);
-            complaints.extend(circles(&rooms).iter().map(|circle| told(&rooms, circle)));
+        let graph = Crate::from_root(tree, root).import_graph();
+        let files = cycles(&graph);
+        violations.extend(files.iter().map(|cycle| describe_cycle(&graph, cycle)));
+        if files.is_empty() && !KNOWN_CYCLIC.contains(&root.path.as_str()) {
+            let modules = top_level_graph(&graph, root);
+            violations.extend(
+                cycles(&modules)
+                    .iter()
+                    .map(|cycle| describe_cycle(&modules, cycle)),
+            );
         }
     }
-    complaints
+    violations
 }
 
 /// The arrows between what lies side by side at the root of a crate, files and folders.
-fn among_rooms(arrows: &Arrows, root: &File) -> Arrows {
-    let folder = root.path.rsplit_once('/').map_or("", |(folder, _)| folder);
-    let room = |file: &str| {
-        let below = file.strip_prefix(folder).unwrap_or(file).trim_start_matches('/');
+fn top_level_graph(graph: &ImportGraph, root: &File) -> ImportGraph {
+    let dir = root.path.rsplit_once('/').map_or("", |(dir, _)| dir);
+    let top_level = |file: &str| {
+        let below = file.strip_prefix(dir).unwrap_or(file).trim_start_matches('/');
         let name = below.split('/').next().unwrap_or(below).trim_end_matches(".rs");
-        format!("{folder}/{name}")
+        format!("{dir}/{name}")
     };
-    let mut rooms = Arrows::new();
-    for (file, taken) in arrows {
-        for (other, names) in taken.iter().filter(|(other, _)| room(file) != room(other)) {
-            let taken = rooms.entry(room(file)).or_default();
-            taken
-                .entry(room(other))
+    let mut modules = ImportGraph::new();
+    for (file, imports) in graph {
+        for (other, names) in imports
+            .iter()
+            .filter(|(other, _)| top_level(file) != top_level(other))
+        {
+            let imports = modules.entry(top_level(file)).or_default();
+            imports
+                .entry(top_level(other))
                 .or_default()
                 .extend(names.iter().cloned());
         }
     }
-    rooms
+    modules
 }
 
 /// Where a package's library or one of its programs begins.
@@ -64,56 +71,56 @@ struct Crate<'a> {
 }
 
 impl<'a> Crate<'a> {
-    fn below(tree: &'a Tree, root: &'a File) -> Crate<'a> {
+    fn from_root(tree: &'a Tree, root: &'a File) -> Crate<'a> {
         let mut found = Crate {
             modules: BTreeMap::new(),
         };
-        let folder = root.path.rsplit_once('/').map_or("", |(folder, _)| folder);
-        found.take(tree, root, Vec::new(), folder);
+        let dir = root.path.rsplit_once('/').map_or("", |(dir, _)| dir);
+        found.add_module(tree, root, Vec::new(), dir);
         found
     }
 
     /// Takes in a file and the modules that it declares, whose files lie in `folder`.
-    fn take(&mut self, tree: &'a Tree, file: &'a File, path: Path, folder: &str) {
+    fn add_module(&mut self, tree: &'a Tree, file: &'a File, path: Path, dir: &str) {
         // A harness is all test code, and a house like any other.
         let only_tests = file.shipped.trim().is_empty();
-        let words = words(if only_tests { &file.code } else { &file.shipped });
-        let (module, declared) = Module::read(file, &words);
+        let words = tokens(if only_tests { &file.code } else { &file.shipped });
+        let (module, declared) = Module::parse(file, &words);
         for name in declared {
-            let below = format!("{folder}/{name}");
-            let places = [format!("{below}.rs"), format!("{below}/mod.rs")];
-            let child = tree.files.iter().find(|file| places.contains(&file.path));
+            let below = format!("{dir}/{name}");
+            let candidates = [format!("{below}.rs"), format!("{below}/mod.rs")];
+            let child = tree.files.iter().find(|file| candidates.contains(&file.path));
             if let Some(child) = child {
-                self.take(tree, child, joined(&path, &name), &below);
+                self.add_module(tree, child, joined(&path, &name), &below);
             }
         }
         self.modules.insert(path, module);
     }
 
-    fn arrows(&self) -> Arrows {
-        let mut arrows = Arrows::new();
-        for (place, module) in &self.modules {
-            let brought = module.brought.iter().filter(|brought| !brought.handed_on);
-            let everything = |brought: &Brought| brought.name.is_none().then(|| joined(&brought.path, "*"));
-            let brought = brought.map(|brought| everything(brought).unwrap_or_else(|| brought.path.clone()));
-            for path in brought.chain(module.named.iter().cloned()) {
-                let Some(file) = self.definer(place, &path, 0) else {
+    fn import_graph(&self) -> ImportGraph {
+        let mut graph = ImportGraph::new();
+        for (scope, module) in &self.modules {
+            let import = module.imports.iter().filter(|import| !import.reexported);
+            let everything = |import: &Import| import.name.is_none().then(|| joined(&import.path, "*"));
+            let import = import.map(|import| everything(import).unwrap_or_else(|| import.path.clone()));
+            for path in import.chain(module.referenced.iter().cloned()) {
+                let Some(file) = self.defining_file(scope, &path, 0) else {
                     continue;
                 };
                 if file.path != module.file.path {
-                    let taken = arrows.entry(module.file.path.clone()).or_default();
-                    let names = taken.entry(file.path.clone()).or_default();
+                    let imports = graph.entry(module.file.path.clone()).or_default();
+                    let names = imports.entry(file.path.clone()).or_default();
                     names.extend(path.last().cloned());
                 }
             }
         }
-        arrows
+        graph
     }
 
     /// The file that defines what `path` names in the module at `place`; nothing where that is another crate's, or a module
     /// itself, of which only what is taken from it counts.
-    fn definer(&self, place: &[String], path: &[String], depth: usize) -> Option<&'a File> {
-        let (mut at, rest) = self.beginning(place, path, depth)?;
+    fn defining_file(&self, scope: &[String], path: &[String], depth: usize) -> Option<&'a File> {
+        let (mut at, rest) = self.resolve_prefix(scope, path, depth)?;
         let mut rest = rest.iter();
         while let Some(name) = rest.next() {
             let below = joined(&at, name);
@@ -125,46 +132,45 @@ impl<'a> Crate<'a> {
             if module.defined.contains(name) || name == "*" || depth > 9 {
                 return Some(module.file);
             }
-            let whole = |brought: &Brought| {
-                let own = brought.name.is_none().then_some(name);
+            let whole = |import: &Import| {
+                let own = import.name.is_none().then_some(name);
                 let tail = own.into_iter().chain(rest.as_slice());
-                brought.path.iter().chain(tail).cloned().collect::<Path>()
+                import.path.iter().chain(tail).cloned().collect::<Path>()
             };
-            let candidates = module.brought.iter();
-            let fitting =
-                candidates.filter(|brought| brought.name.as_ref().is_none_or(|given| given == name));
+            let candidates = module.imports.iter();
+            let fitting = candidates.filter(|import| import.name.as_ref().is_none_or(|given| given == name));
             return fitting
-                .filter_map(|brought| self.definer(&at, &whole(brought), depth + 1))
+                .filter_map(|import| self.defining_file(&at, &whole(import), depth + 1))
                 .next();
         }
         None
     }
 
     /// The module where `path`, as named at `place`, begins, and what of the path is left there.
-    fn beginning<'p>(
+    fn resolve_prefix<'p>(
         &self,
-        place: &[String],
+        scope: &[String],
         path: &'p [String],
         depth: usize,
     ) -> Option<(Path, &'p [String])> {
         let supers = path.iter().take_while(|name| *name == "super").count();
         match path.first()?.as_str() {
             "crate" => Some((Vec::new(), &path[1..])),
-            "self" => Some((place.to_vec(), &path[1..])),
+            "self" => Some((scope.to_vec(), &path[1..])),
             "super" => Some((
-                place[..place.len().checked_sub(supers)?].to_vec(),
+                scope[..scope.len().checked_sub(supers)?].to_vec(),
                 &path[supers..],
             )),
-            first if self.modules.contains_key(&joined(place, first)) => Some((place.to_vec(), path)),
+            first if self.modules.contains_key(&joined(scope, first)) => Some((scope.to_vec(), path)),
             first => {
-                let known = &self.modules.get(place)?.brought;
-                let brought = known
+                let known = &self.modules.get(scope)?.imports;
+                let import = known
                     .iter()
-                    .find(|brought| brought.name.as_deref() == Some(first))?;
+                    .find(|import| import.name.as_deref() == Some(first))?;
                 if depth > 9 || path.len() < 2 {
                     return None;
                 }
-                let (at, rest) = self.beginning(place, &brought.path, depth + 1)?;
+                let (at, rest) = self.resolve_prefix(scope, &import.path, depth + 1)?;
                 let module = rest.iter().fold(at, |at, name| joined(&at, name));
                 self.modules.contains_key(&module).then_some((module, &path[1..]))
             }
@@ -173,20 +179,20 @@ impl<'a> Crate<'a> {
 }
 
 /// Groups of files that all reach each other.
-fn circles(arrows: &Arrows) -> Vec<BTreeSet<String>> {
+fn cycles(graph: &ImportGraph) -> Vec<BTreeSet<String>> {
     let reached = |from: &String| {
         let mut reached = BTreeSet::new();
-        let mut ahead = vec![from];
-        while let Some(file) = ahead.pop() {
-            for next in arrows.get(file).into_iter().flat_map(BTreeMap::keys) {
+        let mut stack = vec![from];
+        while let Some(file) = stack.pop() {
+            for next in graph.get(file).into_iter().flat_map(BTreeMap::keys) {
                 if reached.insert(next.clone()) {
-                    ahead.push(next);
+                    stack.push(next);
                 }
             }
         }
         reached
     };
-    let all: BTreeMap<_, _> = arrows.keys().map(|file| (file, reached(file))).collect();
+    let all: BTreeMap<_, _> = graph.keys().map(|file| (file, reached(file))).collect();
     let together = |file: &String| {
         let others = all[file].iter();
         others
@@ -195,16 +201,16 @@ fn circles(arrows: &Arrows) -> Vec<BTreeSet<String>> {
             .collect()
     };
     let found: BTreeSet<BTreeSet<String>> = all.keys().map(|file| together(file)).collect();
-    found.into_iter().filter(|circle| !circle.is_empty()).collect()
+    found.into_iter().filter(|cycle| !cycle.is_empty()).collect()
 }
 
-fn told(arrows: &Arrows, circle: &BTreeSet<String>) -> String {
-    let mut told = format!("{} import each other in a circle:", circle.len());
-    for file in circle {
-        for (other, names) in arrows[file].iter().filter(|(other, _)| circle.contains(*other)) {
+fn describe_cycle(graph: &ImportGraph, cycle: &BTreeSet<String>) -> String {
+    let mut message = format!("{} import each other in a circle:", cycle.len());
+    for file in cycle {
+        for (other, names) in graph[file].iter().filter(|(other, _)| cycle.contains(*other)) {
             let names: Vec<_> = names.iter().map(String::as_str).collect();
-            told += &format!("\n  {file} takes {} from {other}", names.join(", "));
+            message += &format!("\n  {file} takes {} from {other}", names.join(", "));
         }
     }
-    told
+    message
 }

@@ -3,7 +3,7 @@
 use crate::source::{Tree, lines_with};
 
 /// Folder, package, and the packages of ours that it may import in what it ships.
-const TABLE: &[(&str, &str, &[&str])] = &[
+const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     ("proto/ids", "ids", &[]),
     ("proto/metadata", "metadata", &[]),
     ("proto/host", "host", &[]),
@@ -81,7 +81,7 @@ const TABLE: &[(&str, &str, &[&str])] = &[
 ];
 
 /// What a pure crate may take from others: data structures, bytes and error derivation.
-const FOREIGN_TO_PURE: &[&str] = &[
+const PURE_DEPENDENCIES: &[&str] = &[
     "base64",
     "bytes",
     "equivalent",
@@ -93,64 +93,67 @@ const FOREIGN_TO_PURE: &[&str] = &[
 const PURE: &[&str] = &["proto/ids", "proto/metadata", "controller/core", "broker/core"];
 
 /// Complaints about imports that the table does not have.
-pub fn outside_the_table(tree: &Tree) -> Vec<String> {
-    let mut complaints = Vec::new();
+pub fn forbidden_dependencies(tree: &Tree) -> Vec<String> {
+    let mut violations = Vec::new();
     for file in tree
         .files
         .iter()
         .filter(|file| file.path.ends_with("/Cargo.toml"))
     {
-        let folder = file.path.trim_end_matches("/Cargo.toml");
-        let Some((_, name, allowed)) = TABLE.iter().find(|(place, ..)| *place == folder) else {
-            if folder != "tests" {
-                complaints.push(format!("{}: no row in the design's table", file.path));
+        let dir = file.path.trim_end_matches("/Cargo.toml");
+        let Some((_, name, allowed)) = ALLOWED_IMPORTS.iter().find(|(path, ..)| *path == dir) else {
+            if dir != "tests" {
+                violations.push(format!("{}: no row in the design's table", file.path));
             }
             continue;
         };
         for dependency in shipped_dependencies(&file.text) {
-            let ours = TABLE.iter().any(|(_, package, _)| *package == dependency) || dependency == "tests";
+            let ours = ALLOWED_IMPORTS
+                .iter()
+                .any(|(_, package, _)| *package == dependency)
+                || dependency == "tests";
             // Every package may use the ID types.
             if ours && dependency != "ids" && !allowed.contains(&dependency.as_str()) {
-                complaints.push(format!("{}: {name} must not import {dependency}", file.path));
+                violations.push(format!("{}: {name} must not import {dependency}", file.path));
             }
-            if !ours && PURE.contains(&folder) && !FOREIGN_TO_PURE.contains(&dependency.as_str()) {
-                complaints.push(format!(
+            if !ours && PURE.contains(&dir) && !PURE_DEPENDENCIES.contains(&dependency.as_str()) {
+                violations.push(format!(
                     "{}: {name} is pure and must not import {dependency}",
                     file.path
                 ));
             }
         }
     }
-    complaints
+    violations
 }
 
 /// Complaints about the operator's command knowing a node from inside: it speaks to them, as any client does.
-pub fn nodes_outside_their_programs(tree: &Tree) -> Vec<String> {
-    let mut complaints = Vec::new();
+pub fn node_imports_in_cli(tree: &Tree) -> Vec<String> {
+    let mut violations = Vec::new();
     let command = tree.rust_below(&["deploy/src/"]);
     for file in command.filter(|file| !file.path.starts_with("deploy/src/bin/")) {
         for node in ["use broker", "use controller"] {
             let lines = lines_with(&file.shipped, node).into_iter();
-            complaints.extend(
+            violations.extend(
                 lines.map(|line| format!("{}:{line}: only the program of a node may {node}", file.path)),
             );
         }
     }
-    complaints
+    violations
 }
 
 /// Complaints about protobuf named outside the crates that own encodings of ours.
 pub fn protobuf_outside_its_crates(tree: &Tree) -> Vec<String> {
-    let mut complaints = Vec::new();
+    let mut violations = Vec::new();
     for file in tree.rust_below(&["broker/", "deploy/", "controller/core/", "tests/"]) {
         for line in lines_with(&file.code, "prost") {
-            complaints.push(format!(
+            violations.push(format!(
                 "{}:{line}: protobuf stops at the contract folder",
                 file.path
             ));
         }
     }
-    complaints
+    violations
 }
 
 /// Names under `[dependencies]`, also those of one target.

@@ -13,7 +13,7 @@ pub const FUNCTION_LINES_MAX: usize = 70;
 pub const KNOWN: &[(&str, usize)] = &[];
 
 /// Complaints about everything past its limit, and about entries of `known` that no longer fit.
-pub fn past_the_ratchet(tree: &Tree, known: &[(&str, usize)]) -> Vec<String> {
+pub fn too_long(tree: &Tree, known: &[(&str, usize)]) -> Vec<String> {
     let mut long: Vec<(String, usize)> = Vec::new();
     for file in tree
         .files
@@ -32,12 +32,12 @@ pub fn past_the_ratchet(tree: &Tree, known: &[(&str, usize)]) -> Vec<String> {
                 .map(|(name, lines)| (format!("{} {name}", file.path), lines)),
         );
     }
-    let mut complaints = Vec::new();
+    let mut violations = Vec::new();
     for (what, lines) in &long {
         match known.iter().find(|(entry, _)| entry == what) {
-            None => complaints.push(format!("{what}: {lines} lines")),
+            None => violations.push(format!("{what}: {lines} lines")),
             Some((_, allowed)) if allowed != lines => {
-                complaints.push(format!("{what}: {lines} lines, the list says {allowed}"));
+                violations.push(format!("{what}: {lines} lines, the list says {allowed}"));
             }
             Some(_) => {}
         }
@@ -46,9 +46,9 @@ pub fn past_the_ratchet(tree: &Tree, known: &[(&str, usize)]) -> Vec<String> {
         .iter()
         .filter(|(entry, _)| !long.iter().any(|(what, _)| what == entry))
     {
-        complaints.push(format!("{entry}: short now, so its exception goes"));
+        violations.push(format!("{entry}: short now, so its exception goes"));
     }
-    complaints
+    violations
 }
 
 /// Name and lines of every function with a body.

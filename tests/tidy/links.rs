@@ -15,23 +15,23 @@ pub fn broken(tree: &Tree) -> Vec<String> {
         .clone()
         .map(|page| (page.path.as_str(), anchors(&page.text)))
         .collect();
-    let mut complaints = Vec::new();
+    let mut violations = Vec::new();
     for page in pages {
         for (line, link) in links(&page.text) {
             let (path, anchor) = link.split_once('#').unwrap_or((&link, ""));
-            let wrong = match place(&page.path, path) {
+            let wrong = match resolve_link(&page.path, path) {
                 None => Some("leaves the checkout"),
-                Some(place) if !tree.holds(&place) => Some("is not there"),
+                Some(resolved) if !tree.contains(&resolved) => Some("is not there"),
                 Some(_) if anchor.is_empty() => None,
-                Some(place) => match headings.get(place.as_str()) {
+                Some(resolved) => match headings.get(resolved.as_str()) {
                     Some(headings) if headings.contains(anchor) => None,
                     _ => Some("is no heading there"),
                 },
             };
-            complaints.extend(wrong.map(|wrong| format!("{}:{line}: {link} {wrong}", page.path)));
+            violations.extend(wrong.map(|wrong| format!("{}:{line}: {link} {wrong}", page.path)));
         }
     }
-    complaints
+    violations
 }
 
 /// Complaints about pages of the manual that no table of the README names.
@@ -54,23 +54,23 @@ fn is_page(file: &File) -> bool {
 }
 
 /// The path from the workspace root that `link` means on `page`; none above that root.
-fn place(page: &str, link: &str) -> Option<String> {
+fn resolve_link(page: &str, link: &str) -> Option<String> {
     if link.is_empty() {
         return Some(page.to_owned());
     }
     if link.starts_with('/') {
         return None;
     }
-    let mut place: Vec<&str> = page.split('/').collect();
-    place.pop();
+    let mut resolved: Vec<&str> = page.split('/').collect();
+    resolved.pop();
     for part in link.split('/') {
         match part {
             "" | "." => {}
-            ".." => drop(place.pop()?),
-            _ => place.push(part),
+            ".." => drop(resolved.pop()?),
+            _ => resolved.push(part),
         }
     }
-    Some(place.join("/"))
+    Some(resolved.join("/"))
 }
 
 /// The links of a page that name no address elsewhere, each with its line: `[text](link)`, and `[name]: link` at the

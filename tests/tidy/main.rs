@@ -17,37 +17,37 @@ mod words;
 use source::Tree;
 
 /// Fails with every complaint of a rule, one a line.
-fn holds(complaints: Vec<String>) {
-    assert!(complaints.is_empty(), "\n{}\n", complaints.join("\n"));
+fn assert_no_violations(violations: Vec<String>) {
+    assert!(violations.is_empty(), "\n{}\n", violations.join("\n"));
 }
 
 #[test]
 fn each_package_imports_only_what_the_design_allows() {
-    holds(imports::outside_the_table(&Tree::of_this_workspace()));
+    assert_no_violations(imports::forbidden_dependencies(&Tree::load_workspace()));
 }
 
 #[test]
 fn an_import_outside_the_table_is_caught() {
-    let tree = Tree::planted(
+    let tree = Tree::from_file(
         "broker/core/Cargo.toml",
         "[dependencies]\nwire.workspace = true\n",
     );
-    assert_eq!(imports::outside_the_table(&tree).len(), 1);
-    let dev_only = Tree::planted(
+    assert_eq!(imports::forbidden_dependencies(&tree).len(), 1);
+    let dev_only = Tree::from_file(
         "broker/core/Cargo.toml",
         "[dev-dependencies]\nwire.workspace = true\n",
     );
-    assert_eq!(imports::outside_the_table(&dev_only).len(), 0);
-    let unknown = Tree::planted(
+    assert_eq!(imports::forbidden_dependencies(&dev_only).len(), 0);
+    let unknown = Tree::from_file(
         "libs/new/Cargo.toml",
         "[package]\nname = \"new\"\n[dependencies]\n",
     );
-    assert_eq!(imports::outside_the_table(&unknown).len(), 1);
+    assert_eq!(imports::forbidden_dependencies(&unknown).len(), 1);
 }
 
 #[test]
 fn files_of_a_crate_import_each_other_in_no_circle() {
-    holds(circles::among_files(&Tree::of_this_workspace()));
+    assert_no_violations(circles::import_cycles(&Tree::load_workspace()));
 }
 
 #[test]
@@ -62,8 +62,8 @@ fn a_circle_is_caught_however_the_import_is_written() {
         "use super::b;\npub struct A(Vec<b::B>);\n",
         "use super::b::*;\npub struct A(Vec<B>);\n",
     ] {
-        let tree = Tree::planted_together(&[root, ("broker/log/src/a.rs", a), b]);
-        assert_eq!(circles::among_files(&tree).len(), 1, "{a}");
+        let tree = Tree::from_files(&[root, ("broker/log/src/a.rs", a), b]);
+        assert_eq!(circles::import_cycles(&tree).len(), 1, "{a}");
     }
     let above_its_parts = [
         ("deploy/src/main.rs", "mod up;\nfn main() { up::run() }\n"),
@@ -77,14 +77,14 @@ fn a_circle_is_caught_however_the_import_is_written() {
         ),
     ];
     assert_eq!(
-        circles::among_files(&Tree::planted_together(&above_its_parts)).len(),
+        circles::import_cycles(&Tree::from_files(&above_its_parts)).len(),
         1
     );
 }
 
 #[test]
 fn a_circle_of_rooms_is_caught() {
-    let tree = Tree::planted_together(&[
+    let tree = Tree::from_files(&[
         ("controller/core/src/lib.rs", "mod topics;\nmod leaders;\n"),
         ("controller/core/src/topics/mod.rs", "pub mod a;\npub mod b;\n"),
         ("controller/core/src/topics/a.rs", "use crate::leaders::c::C;\n"),
@@ -95,12 +95,12 @@ fn a_circle_of_rooms_is_caught() {
             "use crate::topics::b::B;\npub struct C(B);\n",
         ),
     ]);
-    assert_eq!(circles::among_files(&tree).len(), 1);
+    assert_eq!(circles::import_cycles(&tree).len(), 1);
 }
 
 #[test]
 fn files_that_only_hand_names_on_or_test_make_no_circle() {
-    let tree = Tree::planted_together(&[
+    let tree = Tree::from_files(&[
         (
             "broker/log/src/lib.rs",
             "mod a;\nmod b;\npub use a::A;\npub use b::B;\n",
@@ -111,32 +111,32 @@ fn files_that_only_hand_names_on_or_test_make_no_circle() {
         ),
         ("broker/log/src/b.rs", "use crate::A;\npub struct B(A);\n"),
     ]);
-    assert_eq!(circles::among_files(&tree), Vec::<String>::new());
+    assert_eq!(circles::import_cycles(&tree), Vec::<String>::new());
 }
 
 #[test]
 fn the_command_knows_nodes_only_from_outside() {
-    holds(imports::nodes_outside_their_programs(&Tree::of_this_workspace()));
+    assert_no_violations(imports::node_imports_in_cli(&Tree::load_workspace()));
     let inside = "//! x\nuse broker::run;\n";
-    let planted = |path| imports::nodes_outside_their_programs(&Tree::planted(path, inside)).len();
+    let planted = |path| imports::node_imports_in_cli(&Tree::from_file(path, inside)).len();
     assert_eq!(planted("deploy/src/up/nodes.rs"), 1);
     assert_eq!(planted("deploy/src/bin/millrace-broker.rs"), 0);
 }
 
 #[test]
 fn protobuf_stays_where_the_contract_is() {
-    holds(imports::protobuf_outside_its_crates(&Tree::of_this_workspace()));
+    assert_no_violations(imports::protobuf_outside_its_crates(&Tree::load_workspace()));
 }
 
 #[test]
 fn protobuf_in_a_handler_is_caught() {
-    let tree = Tree::planted("broker/src/handlers.rs", "//! x\nuse prost::Message;\n");
+    let tree = Tree::from_file("broker/src/handlers.rs", "//! x\nuse prost::Message;\n");
     assert_eq!(imports::protobuf_outside_its_crates(&tree).len(), 1);
 }
 
 #[test]
 fn pure_crates_have_no_clock_entropy_io_thread_or_unordered_map() {
-    holds(purity::impure_names(&Tree::of_this_workspace()));
+    assert_no_violations(purity::impure_names(&Tree::load_workspace()));
 }
 
 #[test]
@@ -148,30 +148,30 @@ fn an_impure_name_is_caught() {
         "async fn wait() {}",
         "use tokio::sync::mpsc;",
     ] {
-        let tree = Tree::planted("controller/core/src/lib.rs", &format!("//! x\n{planted}\n"));
+        let tree = Tree::from_file("controller/core/src/lib.rs", &format!("//! x\n{planted}\n"));
         assert_eq!(purity::impure_names(&tree).len(), 1, "{planted}");
     }
     let harmless = "//! x\n// a HashMap would be wrong here\nconst WHY: &str = \"HashMap\";\n";
     assert_eq!(
-        purity::impure_names(&Tree::planted("controller/core/src/lib.rs", harmless)).len(),
+        purity::impure_names(&Tree::from_file("controller/core/src/lib.rs", harmless)).len(),
         0
     );
 }
 
 #[test]
 fn async_stays_in_the_shells() {
-    holds(purity::async_outside_shells(&Tree::of_this_workspace()));
+    assert_no_violations(purity::async_outside_shells(&Tree::load_workspace()));
 }
 
 #[test]
 fn async_in_the_log_is_caught() {
-    let tree = Tree::planted("broker/log/src/segment.rs", "//! x\nasync fn append() {}\n");
+    let tree = Tree::from_file("broker/log/src/segment.rs", "//! x\nasync fn append() {}\n");
     assert_eq!(purity::async_outside_shells(&tree).len(), 1);
 }
 
 #[test]
 fn only_host_names_the_file_system_and_the_clocks() {
-    holds(purity::machine_outside_host(&Tree::of_this_workspace()));
+    assert_no_violations(purity::host_apis_outside_host(&Tree::load_workspace()));
 }
 
 #[test]
@@ -182,29 +182,26 @@ fn a_clock_or_a_file_outside_host_is_caught() {
         "let t = SystemTime::now();",
         "tokio::fs::read(p)",
     ] {
-        let tree = Tree::planted("broker/src/lanes.rs", &format!("//! x\nfn f() {{ {planted} }}\n"));
-        assert_eq!(purity::machine_outside_host(&tree).len(), 1, "{planted}");
+        let tree = Tree::from_file("broker/src/lanes.rs", &format!("//! x\nfn f() {{ {planted} }}\n"));
+        assert_eq!(purity::host_apis_outside_host(&tree).len(), 1, "{planted}");
     }
     let in_a_test = "//! x\n#[cfg(test)]\nmod tests {\n    use std::fs::File;\n}\n";
     assert_eq!(
-        purity::machine_outside_host(&Tree::planted("broker/src/lanes.rs", in_a_test)).len(),
+        purity::host_apis_outside_host(&Tree::from_file("broker/src/lanes.rs", in_a_test)).len(),
         0
     );
 }
 
 #[test]
 fn files_and_functions_stay_short() {
-    holds(lengths::past_the_ratchet(
-        &Tree::of_this_workspace(),
-        lengths::KNOWN,
-    ));
+    assert_no_violations(lengths::too_long(&Tree::load_workspace(), lengths::KNOWN));
 }
 
 #[test]
 fn a_long_file_or_function_is_caught() {
     let long_file = format!("//! x\n{}", "const X: u8 = 1;\n".repeat(lengths::FILE_LINES_MAX));
     assert_eq!(
-        lengths::past_the_ratchet(&Tree::planted("broker/src/a.rs", &long_file), &[]).len(),
+        lengths::too_long(&Tree::from_file("broker/src/a.rs", &long_file), &[]).len(),
         1
     );
     let long_function = format!(
@@ -212,7 +209,7 @@ fn a_long_file_or_function_is_caught() {
         "    g();\n".repeat(lengths::FUNCTION_LINES_MAX)
     );
     assert_eq!(
-        lengths::past_the_ratchet(&Tree::planted("broker/src/a.rs", &long_function), &[]).len(),
+        lengths::too_long(&Tree::from_file("broker/src/a.rs", &long_function), &[]).len(),
         1
     );
 }
@@ -221,24 +218,21 @@ fn a_long_file_or_function_is_caught() {
 fn the_exception_list_only_shrinks() {
     let lines = lengths::FUNCTION_LINES_MAX + 10;
     let text = format!("//! x\nfn f() {{\n{}}}\n", "    g();\n".repeat(lines - 2));
-    let tree = Tree::planted("broker/src/a.rs", &text);
+    let tree = Tree::from_file("broker/src/a.rs", &text);
+    assert_eq!(lengths::too_long(&tree, &[("broker/src/a.rs f", lines)]).len(), 0);
     assert_eq!(
-        lengths::past_the_ratchet(&tree, &[("broker/src/a.rs f", lines)]).len(),
-        0
-    );
-    assert_eq!(
-        lengths::past_the_ratchet(&tree, &[("broker/src/a.rs f", lines - 1)]).len(),
+        lengths::too_long(&tree, &[("broker/src/a.rs f", lines - 1)]).len(),
         1,
         "it grew"
     );
     assert_eq!(
-        lengths::past_the_ratchet(&tree, &[("broker/src/a.rs f", lines + 1)]).len(),
+        lengths::too_long(&tree, &[("broker/src/a.rs f", lines + 1)]).len(),
         1,
         "it shrank"
     );
     let gone = [("broker/src/a.rs f", lines), ("broker/src/a.rs g", 90)];
     assert_eq!(
-        lengths::past_the_ratchet(&tree, &gone).len(),
+        lengths::too_long(&tree, &gone).len(),
         1,
         "an entry without a function"
     );
@@ -246,13 +240,13 @@ fn the_exception_list_only_shrinks() {
 
 #[test]
 fn every_module_says_what_it_is_for() {
-    holds(words::modules_without_a_header(&Tree::of_this_workspace()));
+    assert_no_violations(words::modules_without_a_header(&Tree::load_workspace()));
 }
 
 #[test]
 fn a_module_without_a_header_is_caught() {
     assert_eq!(
-        words::modules_without_a_header(&Tree::planted("host/src/a.rs", "use std::fs;\n")).len(),
+        words::modules_without_a_header(&Tree::from_file("host/src/a.rs", "use std::fs;\n")).len(),
         1
     );
 }
@@ -266,38 +260,38 @@ fn property_tests_run_with_a_fixed_seed() {
 
 #[test]
 fn every_library_denies_unwrap() {
-    holds(words::libraries_that_may_unwrap(&Tree::of_this_workspace()));
-    let tree = Tree::planted("broker/src/lib.rs", "//! x\n");
+    assert_no_violations(words::libraries_that_may_unwrap(&Tree::load_workspace()));
+    let tree = Tree::from_file("broker/src/lib.rs", "//! x\n");
     assert_eq!(words::libraries_that_may_unwrap(&tree).len(), 1);
 }
 
 #[test]
 fn no_test_sleeps_or_is_ignored() {
-    holds(words::sleeps_and_ignored_tests(&Tree::of_this_workspace()));
+    assert_no_violations(words::sleeps_and_ignored_tests(&Tree::load_workspace()));
 }
 
 #[test]
 fn a_sleeping_or_ignored_test_is_caught() {
     let sleeping = "//! x\nfn wait() { std::thread::sleep(d); }\n";
     assert_eq!(
-        words::sleeps_and_ignored_tests(&Tree::planted("tests/e2e/a.rs", sleeping)).len(),
+        words::sleeps_and_ignored_tests(&Tree::from_file("tests/e2e/a.rs", sleeping)).len(),
         1
     );
     let ignored = "//! x\n#[cfg(test)]\nmod tests {\n    #[test]\n    #[ignore]\n    fn f() {}\n}\n";
     assert_eq!(
-        words::sleeps_and_ignored_tests(&Tree::planted("broker/src/a.rs", ignored)).len(),
+        words::sleeps_and_ignored_tests(&Tree::from_file("broker/src/a.rs", ignored)).len(),
         1
     );
     let asleep = "//! x\n#[cfg(test)]\nmod tests {\n    fn f() { tokio::time::sleep(d); }\n}\n";
     assert_eq!(
-        words::sleeps_and_ignored_tests(&Tree::planted("broker/src/a.rs", asleep)).len(),
+        words::sleeps_and_ignored_tests(&Tree::from_file("broker/src/a.rs", asleep)).len(),
         1
     );
 }
 
 #[test]
 fn names_say_what_things_are() {
-    holds(words::empty_names(&Tree::of_this_workspace()));
+    assert_no_violations(words::vague_names(&Tree::load_workspace()));
 }
 
 #[test]
@@ -308,87 +302,87 @@ fn an_empty_name_is_caught() {
         "struct ReplicaManager;",
         "mod utils;",
     ] {
-        let tree = Tree::planted("broker/src/a.rs", &format!("//! x\n{planted}\n"));
-        assert_eq!(words::empty_names(&tree).len(), 1, "{planted}");
+        let tree = Tree::from_file("broker/src/a.rs", &format!("//! x\n{planted}\n"));
+        assert_eq!(words::vague_names(&tree).len(), 1, "{planted}");
     }
     assert_eq!(
-        words::empty_names(&Tree::planted("broker/src/utils.rs", "//! x\n")).len(),
+        words::vague_names(&Tree::from_file("broker/src/utils.rs", "//! x\n")).len(),
         1
     );
 }
 
 #[test]
 fn the_project_speaks_of_itself_alone() {
-    holds(words::words_of_the_workplace(&Tree::of_this_workspace()));
+    assert_no_violations(words::banned_words(&Tree::load_workspace()));
 }
 
 #[test]
 fn a_word_of_the_workplace_is_caught() {
-    let tree = Tree::planted("README.md", &format!("see {}/main\n", ["", "work"].join("/")));
-    assert_eq!(words::words_of_the_workplace(&tree).len(), 1);
+    let tree = Tree::from_file("README.md", &format!("see {}/main\n", ["", "work"].join("/")));
+    assert_eq!(words::banned_words(&tree).len(), 1);
     let left_over = format!("//! x\n// {}: later\n", ["TO", "DO"].concat());
     assert_eq!(
-        words::words_of_the_workplace(&Tree::planted("broker/src/a.rs", &left_over)).len(),
+        words::banned_words(&Tree::from_file("broker/src/a.rs", &left_over)).len(),
         1
     );
 }
 
 #[test]
 fn every_top_folder_has_its_page() {
-    holds(words::folders_without_a_page(
-        &Tree::of_this_workspace(),
-        words::PAGES_OWED,
+    assert_no_violations(words::missing_readmes(
+        &Tree::load_workspace(),
+        words::MISSING_READMES_ALLOWED,
     ));
 }
 
 #[test]
 fn a_missing_page_is_caught() {
-    let tree = Tree::planted("broker/Cargo.toml", "");
+    let tree = Tree::from_file("broker/Cargo.toml", "");
     assert_eq!(
-        words::folders_without_a_page(&tree, &["README.md"]),
+        words::missing_readmes(&tree, &["README.md"]),
         ["broker/README.md: missing"]
     );
 }
 
 #[test]
 fn every_rule_that_is_cited_is_written_down() {
-    holds(rules::cited_and_not_written(&Tree::of_this_workspace()));
+    assert_no_violations(rules::undefined_rules(&Tree::load_workspace()));
 }
 
 #[test]
 fn a_rule_that_is_written_nowhere_is_caught() {
     let cited = "//! As Kafka does (F\u{2d}27, D\u{2d}6, R9\u{2e}1), after BC\u{2d}005.\n";
-    let tree = Tree::planted("broker/src/a.rs", cited);
-    assert_eq!(rules::cited_and_not_written(&tree).len(), 4);
+    let tree = Tree::from_file("broker/src/a.rs", cited);
+    assert_eq!(rules::undefined_rules(&tree).len(), 4);
     let by_a_rule = "- **F\u{2d}27** A leader (F\u{2d}27, F\u{2d}28).\n";
-    let tree = Tree::planted("broker/RULES.md", by_a_rule);
-    assert_eq!(rules::cited_and_not_written(&tree).len(), 1);
-    let other = Tree::planted("broker/src/a.rs", "//! UTF-8, topic-1, R2D2, v1.10, A-b.\n");
-    assert_eq!(rules::cited_and_not_written(&other).len(), 0);
+    let tree = Tree::from_file("broker/RULES.md", by_a_rule);
+    assert_eq!(rules::undefined_rules(&tree).len(), 1);
+    let other = Tree::from_file("broker/src/a.rs", "//! UTF-8, topic-1, R2D2, v1.10, A-b.\n");
+    assert_eq!(rules::undefined_rules(&other).len(), 0);
 }
 
 #[test]
 fn no_rule_is_written_down_that_nothing_cites() {
-    holds(rules::written_and_not_cited(&Tree::of_this_workspace()));
-    let idle = Tree::planted("broker/RULES.md", "- **F-27** A leader, by F\u{2d}27.\n");
-    assert_eq!(rules::written_and_not_cited(&idle).len(), 1);
-    let unplayed = Tree::planted("tests/README.md", "| BC\u{2d}005 | a case | `a.rs` |\n");
-    assert_eq!(rules::written_and_not_cited(&unplayed).len(), 1);
+    assert_no_violations(rules::uncited_rules(&Tree::load_workspace()));
+    let idle = Tree::from_file("broker/RULES.md", "- **F-27** A leader, by F\u{2d}27.\n");
+    assert_eq!(rules::uncited_rules(&idle).len(), 1);
+    let unplayed = Tree::from_file("tests/README.md", "| BC\u{2d}005 | a case | `a.rs` |\n");
+    assert_eq!(rules::uncited_rules(&unplayed).len(), 1);
 }
 
 #[test]
 fn what_is_cited_can_be_looked_up() {
-    holds(rules::sections_of_nowhere(&Tree::of_this_workspace()));
-    holds(rules::marks_without_a_meaning(&Tree::of_this_workspace()));
-    let section = Tree::planted("broker/src/a.rs", "//! As the design says (\u{a7}3.6).\n");
-    assert_eq!(rules::sections_of_nowhere(&section).len(), 1);
-    let mark = Tree::planted("broker/RULES.md", "- **F\u{2d}27** A leader `` [L, 4.4].\n");
-    assert_eq!(rules::marks_without_a_meaning(&mark).len(), 2);
+    assert_no_violations(rules::dangling_section_references(&Tree::load_workspace()));
+    assert_no_violations(rules::unexplained_marks(&Tree::load_workspace()));
+    let section = Tree::from_file("broker/src/a.rs", "//! As the design says (\u{a7}3.6).\n");
+    assert_eq!(rules::dangling_section_references(&section).len(), 1);
+    let mark = Tree::from_file("broker/RULES.md", "- **F\u{2d}27** A leader `` [L, 4.4].\n");
+    assert_eq!(rules::unexplained_marks(&mark).len(), 2);
 }
 
 #[test]
 fn every_link_of_a_page_leads_somewhere() {
-    holds(links::broken(&Tree::of_this_workspace()));
+    assert_no_violations(links::broken(&Tree::load_workspace()));
 }
 
 #[test]
@@ -408,7 +402,7 @@ fn a_link_to_nowhere_is_caught() {
         "[a text\nof two lines](gone.md)",
         "[x]: gone.md",
     ] {
-        let tree = Tree::planted_together(&[("deploy/README.md", &format!("# Deploy\n\n{bad}\n")), other]);
+        let tree = Tree::from_files(&[("deploy/README.md", &format!("# Deploy\n\n{bad}\n")), other]);
         assert_eq!(links::broken(&tree).len(), 1, "{bad}");
     }
     for good in [
@@ -423,14 +417,14 @@ fn a_link_to_nowhere_is_caught() {
         "`[x](gone.md)`",
         "```sh\n[x](gone.md)\n```",
     ] {
-        let tree = Tree::planted_together(&[("deploy/README.md", &format!("# Deploy\n\n{good}\n")), other]);
+        let tree = Tree::from_files(&[("deploy/README.md", &format!("# Deploy\n\n{good}\n")), other]);
         assert_eq!(links::broken(&tree), Vec::<String>::new(), "{good}");
     }
 }
 
 #[test]
 fn the_readme_leads_to_every_page_of_the_manual() {
-    holds(links::pages_without_a_link(&Tree::of_this_workspace()));
+    assert_no_violations(links::pages_without_a_link(&Tree::load_workspace()));
 }
 
 #[test]
@@ -439,11 +433,11 @@ fn a_page_that_no_table_names_is_caught() {
     let in_a_table = ("README.md", "| [disks](deploy/docs/disks.md) | full, failed |\n");
     let in_passing = ("README.md", "See [disks](deploy/docs/disks.md).\n");
     assert_eq!(
-        links::pages_without_a_link(&Tree::planted_together(&[page, in_a_table])).len(),
+        links::pages_without_a_link(&Tree::from_files(&[page, in_a_table])).len(),
         0
     );
     assert_eq!(
-        links::pages_without_a_link(&Tree::planted_together(&[page, in_passing])).len(),
+        links::pages_without_a_link(&Tree::from_files(&[page, in_passing])).len(),
         1
     );
 }

@@ -15,94 +15,96 @@ pub struct Module<'a> {
     /// Names that it defines for its whole file.
     pub defined: BTreeSet<String>,
     /// Names that `use` brings in.
-    pub brought: Vec<Brought>,
+    pub imports: Vec<Import>,
     /// Paths named outside of `use`.
-    pub named: Vec<Path>,
+    pub referenced: Vec<Path>,
 }
 
 /// A name that `use` brings in.
-pub struct Brought {
+pub struct Import {
     /// What it is called here; nothing for all that the path has (`*`).
     pub name: Option<String>,
     /// What it stands for.
     pub path: Path,
     /// Whether others may take it from here, and this file does nothing else with it.
-    pub handed_on: bool,
+    pub reexported: bool,
 }
 
 impl<'a> Module<'a> {
     /// What a file says, and the modules that it declares in files of their own.
-    pub fn read(file: &'a File, words: &[&str]) -> (Module<'a>, Vec<String>) {
+    pub fn parse(file: &'a File, tokens: &[&str]) -> (Module<'a>, Vec<String>) {
         let mut module = Module {
             file,
             defined: BTreeSet::new(),
-            brought: Vec::new(),
-            named: Vec::new(),
+            imports: Vec::new(),
+            referenced: Vec::new(),
         };
         let mut declared = Vec::new();
         let mut depth = 0_usize;
         // Where modules in this very file began: what they call `super` is the file itself.
         let mut inline = Vec::new();
         let mut at = 0;
-        while let Some(word) = words.get(at).copied() {
-            let next = words.get(at + 1).copied().unwrap_or_default();
-            match word {
+        while let Some(token) = tokens.get(at).copied() {
+            let next = tokens.get(at + 1).copied().unwrap_or_default();
+            match token {
                 "{" => depth += 1,
                 "}" => {
                     depth = depth.saturating_sub(1);
                     inline.pop_if(|begun| *begun == depth);
                 }
-                "mod" if words.get(at + 2) == Some(&"{") => inline.push(depth),
-                "mod" if words.get(at + 2) == Some(&";") => declared.push(next.to_owned()),
+                "mod" if tokens.get(at + 2) == Some(&"{") => inline.push(depth),
+                "mod" if tokens.get(at + 2) == Some(&";") => declared.push(next.to_owned()),
                 "use" => {
-                    let handed_on = depth == 0 && at > 0 && [")", "pub"].contains(&words[at - 1]);
-                    let mut tree = words[at + 1..].iter().copied().take_while(|word| *word != ";");
-                    let before = module.brought.len();
-                    module.bring(&mut tree, &Vec::new(), handed_on);
-                    let brought = &mut module.brought[before..];
-                    brought
+                    let reexported = depth == 0 && at > 0 && [")", "pub"].contains(&tokens[at - 1]);
+                    let mut tree = tokens[at + 1..].iter().copied().take_while(|token| *token != ";");
+                    let before = module.imports.len();
+                    module.parse_use_tree(&mut tree, &Vec::new(), reexported);
+                    let import = &mut module.imports[before..];
+                    import
                         .iter_mut()
-                        .for_each(|new| new.path = outside(inline.len(), &new.path));
+                        .for_each(|new| new.path = relative_to_file(inline.len(), &new.path));
                 }
                 "fn" | "struct" | "enum" | "trait" | "type" | "const" | "static" if depth == 0 => {
                     module.defined.insert(next.to_owned());
                 }
                 "macro_rules" => module
                     .defined
-                    .extend(words.get(at + 2).map(|name| (*name).to_owned())),
-                _ if is_name(word) && next == "::" && (at == 0 || words[at - 1] != "::") => {
-                    module.named.push(outside(inline.len(), &path_at(&words[at..])));
+                    .extend(tokens.get(at + 2).map(|name| (*name).to_owned())),
+                _ if is_name(token) && next == "::" && (at == 0 || tokens[at - 1] != "::") => {
+                    module
+                        .referenced
+                        .push(relative_to_file(inline.len(), &path_at(&tokens[at..])));
                 }
                 _ => {}
             }
-            at += if word == "use" {
-                words[at..].iter().take_while(|word| **word != ";").count()
+            at += if token == "use" {
+                tokens[at..].iter().take_while(|token| **token != ";").count()
             } else {
                 1
             };
         }
-        for brought in &mut module.brought {
-            let is_used = |name: &String| 1 < words.iter().filter(|word| *word == name).count();
-            brought.handed_on &= !brought.name.as_ref().is_some_and(is_used);
+        for import in &mut module.imports {
+            let is_used = |name: &String| 1 < tokens.iter().filter(|token| *token == name).count();
+            import.reexported &= !import.name.as_ref().is_some_and(is_used);
         }
         (module, declared)
     }
 
     /// Takes in one branch of the tree of a `use`, below `above`; answers what ended it.
-    fn bring<'w>(
+    fn parse_use_tree<'w>(
         &mut self,
         tree: &mut impl Iterator<Item = &'w str>,
         above: &Path,
-        handed_on: bool,
+        reexported: bool,
     ) -> Option<&'w str> {
         let mut path = above.clone();
         let mut alias = None;
         loop {
-            let word = tree.next();
-            match word {
+            let token = tree.next();
+            match token {
                 Some("::") => {}
                 Some("{") => {
-                    while self.bring(tree, &path, handed_on) == Some(",") {}
+                    while self.parse_use_tree(tree, &path, reexported) == Some(",") {}
                     path.clear();
                 }
                 Some("as") => alias = tree.next(),
@@ -115,10 +117,10 @@ impl<'a> Module<'a> {
                     if path.len() > above.len() || alias.is_some() || (!path.is_empty() && path == *above) {
                         let last = alias.map(str::to_owned).or_else(|| path.last().cloned());
                         let name = last.filter(|name| name != "*");
-                        self.brought.push(Brought {
+                        self.imports.push(Import {
                             name,
                             path,
-                            handed_on,
+                            reexported,
                         });
                     }
                     return end;
@@ -129,7 +131,7 @@ impl<'a> Module<'a> {
 }
 
 /// A path as named `inline` modules deep in a file, as the file itself would name it.
-fn outside(inline: usize, path: &Path) -> Path {
+fn relative_to_file(inline: usize, path: &Path) -> Path {
     let supers = path.iter().take_while(|name| *name == "super").count();
     match supers.min(inline) {
         0 => path.clone(),
@@ -141,17 +143,17 @@ fn outside(inline: usize, path: &Path) -> Path {
 }
 
 /// The path that begins the words.
-fn path_at(words: &[&str]) -> Path {
-    let more = words.chunks(2).skip(1).zip(words.chunks(2));
+fn path_at(tokens: &[&str]) -> Path {
+    let more = tokens.chunks(2).skip(1).zip(tokens.chunks(2));
     let rest = more.take_while(|(pair, before)| before.get(1) == Some(&"::") && is_name(pair[0]));
-    std::iter::once(words[0])
+    std::iter::once(tokens[0])
         .chain(rest.map(|(pair, _)| pair[0]))
         .map(str::to_owned)
         .collect()
 }
 
-fn is_name(word: &str) -> bool {
-    word.starts_with(|c: char| c.is_alphabetic() || c == '_')
+fn is_name(token: &str) -> bool {
+    token.starts_with(|c: char| c.is_alphabetic() || c == '_')
 }
 
 /// A path and one more name.
@@ -160,8 +162,8 @@ pub fn joined(path: &[String], name: &str) -> Path {
 }
 
 /// Names, `::`, and every other character but white space by itself.
-pub fn words(code: &str) -> Vec<&str> {
-    let mut words = Vec::new();
+pub fn tokens(code: &str) -> Vec<&str> {
+    let mut tokens = Vec::new();
     let mut rest = code.trim_start();
     while let Some(first) = rest.chars().next() {
         let is_part = |c: char| c.is_alphanumeric() || c == '_';
@@ -170,8 +172,8 @@ pub fn words(code: &str) -> Vec<&str> {
             _ if is_part(first) => rest.find(|c| !is_part(c)).unwrap_or(rest.len()),
             _ => first.len_utf8(),
         };
-        words.push(&rest[..length]);
+        tokens.push(&rest[..length]);
         rest = rest[length..].trim_start();
     }
-    words
+    tokens
 }

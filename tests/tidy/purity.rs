@@ -59,14 +59,14 @@ const IMPURE: &[&str] = &[
 
 /// Kafka's quotas are numbers with a fraction: these files carry them and hold them against bounds. Nothing is computed there that
 /// nodes could compute differently.
-const CARRY_FRACTIONS: &[&str] = &[
+const FLOATS_ALLOWED: &[&str] = &[
     "proto/metadata/src/access/quota.rs",
     "proto/metadata/src/codec/messages.rs",
     "controller/core/src/access/alter_client_quotas.rs",
 ];
 
 /// Files and clocks under each name that reaches them.
-const MACHINE: &[&str] = &[
+const HOST_APIS: &[&str] = &[
     "std::fs",
     "tokio::fs",
     "Instant::now",
@@ -74,35 +74,35 @@ const MACHINE: &[&str] = &[
     "UNIX_EPOCH",
 ];
 
-fn named(tree: &Tree, folders: &[&str], names: &[&str], why: &str) -> Vec<String> {
-    let mut complaints = Vec::new();
-    for file in tree.rust_below(folders) {
+fn find_names(tree: &Tree, dirs: &[&str], names: &[&str], reason: &str) -> Vec<String> {
+    let mut violations = Vec::new();
+    for file in tree.rust_below(dirs) {
         for name in names {
             for line in lines_with(&file.shipped, name) {
-                complaints.push(format!("{}:{line}: {name} {why}", file.path));
+                violations.push(format!("{}:{line}: {name} {reason}", file.path));
             }
         }
     }
-    complaints
+    violations
 }
 
 /// Complaints about impure names in pure crates, one a line of code.
 pub fn impure_names(tree: &Tree) -> Vec<String> {
-    let mut complaints = named(tree, PURE, IMPURE, "has no place in a pure crate");
-    let carries = |complaint: &String| CARRY_FRACTIONS.iter().any(|file| complaint.starts_with(file));
-    complaints.retain(|complaint| !(carries(complaint) && complaint.contains(": f64 ")));
-    let place = |complaint: &str| complaint.split(": ").next().unwrap_or_default().to_owned();
-    complaints.sort();
-    complaints.dedup_by_key(|complaint| place(complaint));
-    complaints
+    let mut violations = find_names(tree, PURE, IMPURE, "has no place in a pure crate");
+    let carries = |violation: &String| FLOATS_ALLOWED.iter().any(|file| violation.starts_with(file));
+    violations.retain(|violation| !(carries(violation) && violation.contains(": f64 ")));
+    let location = |violation: &str| violation.split(": ").next().unwrap_or_default().to_owned();
+    violations.sort();
+    violations.dedup_by_key(|violation| location(violation));
+    violations
 }
 
 /// Complaints about `async` outside the shells.
 pub fn async_outside_shells(tree: &Tree) -> Vec<String> {
-    named(tree, WITHOUT_ASYNC, &["async", ".await"], "belongs to the shells")
+    find_names(tree, WITHOUT_ASYNC, &["async", ".await"], "belongs to the shells")
 }
 
 /// Complaints about files and clocks named outside `host`.
-pub fn machine_outside_host(tree: &Tree) -> Vec<String> {
-    named(tree, OUTSIDE_HOST, MACHINE, "belongs to host")
+pub fn host_apis_outside_host(tree: &Tree) -> Vec<String> {
+    find_names(tree, OUTSIDE_HOST, HOST_APIS, "belongs to host")
 }

@@ -17,8 +17,8 @@ const MARKS: &[&str] = &[
 ];
 
 /// Complaints about numbers that no page explains.
-pub fn cited_and_not_written(tree: &Tree) -> Vec<String> {
-    let written = written(tree);
+pub fn undefined_rules(tree: &Tree) -> Vec<String> {
+    let written = defined(tree);
     let cited = cited(tree).into_iter();
     let unknown = cited.filter(|(rule, _)| !written.contains(rule));
     unknown
@@ -27,9 +27,9 @@ pub fn cited_and_not_written(tree: &Tree) -> Vec<String> {
 }
 
 /// Complaints about rules that nothing cites any more.
-pub fn written_and_not_cited(tree: &Tree) -> Vec<String> {
+pub fn uncited_rules(tree: &Tree) -> Vec<String> {
     let cited = cited(tree);
-    let written = written(tree).into_iter();
+    let written = defined(tree).into_iter();
     written
         .filter(|rule| !cited.contains_key(rule))
         .map(|rule| format!("{rule}: nothing cites it"))
@@ -38,33 +38,33 @@ pub fn written_and_not_cited(tree: &Tree) -> Vec<String> {
 
 /// Complaints about sections of texts that are not here: a heading of ours has no number, so that a section sign in front
 /// of one leads nowhere.
-pub fn sections_of_nowhere(tree: &Tree) -> Vec<String> {
+pub fn dangling_section_references(tree: &Tree) -> Vec<String> {
     let is_cited = |line: &str| {
         line.split('\u{a7}')
             .skip(1)
             .any(|after| after.trim_start().starts_with(|c: char| c.is_ascii_digit()))
     };
-    let mut complaints = Vec::new();
+    let mut violations = Vec::new();
     for file in &tree.files {
         let lines = (1..).zip(file.text.lines());
         let found = lines.filter(|(_, line)| is_cited(line));
-        complaints.extend(found.map(|(at, _)| format!("{}:{at}: a section of what?", file.path)));
+        violations.extend(found.map(|(at, _)| format!("{}:{at}: a section of what?", file.path)));
     }
-    complaints
+    violations
 }
 
 /// Complaints about marks on the pages that nothing explains.
-pub fn marks_without_a_meaning(tree: &Tree) -> Vec<String> {
-    let mut complaints = Vec::new();
+pub fn unexplained_marks(tree: &Tree) -> Vec<String> {
+    let mut violations = Vec::new();
     for page in tree.files.iter().filter(|file| is_page(file)) {
         for (at, line) in (1..).zip(page.text.lines()) {
             let marks = MARKS
                 .iter()
                 .filter(|mark| line.contains(**mark) && !line.starts_with("```"));
-            complaints.extend(marks.map(|mark| format!("{}:{at}: what is {mark}?", page.path)));
+            violations.extend(marks.map(|mark| format!("{}:{at}: what is {mark}?", page.path)));
         }
     }
-    complaints
+    violations
 }
 
 fn is_page(file: &File) -> bool {
@@ -72,17 +72,17 @@ fn is_page(file: &File) -> bool {
 }
 
 /// What the pages explain.
-fn written(tree: &Tree) -> BTreeSet<String> {
+fn defined(tree: &Tree) -> BTreeSet<String> {
     let pages = tree.files.iter().filter(|file| is_page(file));
     let lines = pages.flat_map(|page| page.text.lines());
     lines
-        .filter_map(explained)
+        .filter_map(parse_definition)
         .map(|(rule, _)| rule.to_owned())
         .collect()
 }
 
 /// The rule that a line of a page explains, and its words: an entry of a list, or a row of a table.
-fn explained(line: &str) -> Option<(&str, &str)> {
+fn parse_definition(line: &str) -> Option<(&str, &str)> {
     let entry = || line.strip_prefix("- **")?.split_once("** ");
     let row = || line.strip_prefix("| ")?.split_once(" | ");
     entry().or_else(row).filter(|(rule, _)| is_rule(rule))
@@ -93,7 +93,7 @@ fn cited(tree: &Tree) -> BTreeMap<String, String> {
     let mut cited = BTreeMap::new();
     for file in &tree.files {
         for line in file.text.lines() {
-            let own = explained(line).filter(|_| is_page(file));
+            let own = parse_definition(line).filter(|_| is_page(file));
             let words = own.map_or(line, |(_, words)| words);
             let rules = rules_in(words).filter(|rule| own.is_none_or(|(own, _)| own != *rule));
             cited.extend(rules.map(|rule| (rule.to_owned(), file.path.clone())));

@@ -63,7 +63,7 @@ pub struct Tree {
 
 impl Tree {
     /// The workspace this test was built from.
-    pub fn of_this_workspace() -> Tree {
+    pub fn load_workspace() -> Tree {
         let root = Path::new(env!("CARGO_MANIFEST_DIR"))
             .parent()
             .unwrap()
@@ -88,12 +88,12 @@ impl Tree {
     }
 
     /// A tree of one file, to show that a rule catches what it must.
-    pub fn planted(path: &str, text: &str) -> Tree {
-        Tree::planted_together(&[(path, text)])
+    pub fn from_file(path: &str, text: &str) -> Tree {
+        Tree::from_files(&[(path, text)])
     }
 
     /// A tree of these files.
-    pub fn planted_together(files: &[(&str, &str)]) -> Tree {
+    pub fn from_files(files: &[(&str, &str)]) -> Tree {
         let files = files.iter();
         Tree {
             paths: files.clone().map(|(path, _)| (*path).to_owned()).collect(),
@@ -104,7 +104,7 @@ impl Tree {
     }
 
     /// Whether a file or a folder of this path is here.
-    pub fn holds(&self, path: &str) -> bool {
+    pub fn contains(&self, path: &str) -> bool {
         let inside = format!("{path}/");
         path.is_empty()
             || self
@@ -114,15 +114,15 @@ impl Tree {
     }
 
     /// Rust files below one of `folders`.
-    pub fn rust_below<'a>(&'a self, folders: &'a [&str]) -> impl Iterator<Item = &'a File> {
+    pub fn rust_below<'a>(&'a self, dirs: &'a [&str]) -> impl Iterator<Item = &'a File> {
         self.files
             .iter()
-            .filter(|file| file.is_rust() && folders.iter().any(|f| file.path.starts_with(f)))
+            .filter(|file| file.is_rust() && dirs.iter().any(|f| file.path.starts_with(f)))
     }
 }
 
-fn collect(folder: &Path, paths: &mut Vec<PathBuf>) {
-    for entry in std::fs::read_dir(folder).unwrap() {
+fn collect(dir: &Path, paths: &mut Vec<PathBuf>) {
+    for entry in std::fs::read_dir(dir).unwrap() {
         let entry = entry.unwrap();
         let name = entry.file_name().to_string_lossy().into_owned();
         if entry.file_type().unwrap().is_dir() {

@@ -3,17 +3,17 @@
 use crate::source::{File, Tree, lines_with};
 
 /// The only place where a test may let time pass: between two questions.
-const WAITING: &str = "tests/src/wait.rs";
+const WAIT_MODULE: &str = "tests/src/wait.rs";
 
 /// Pages that the workspace still owes. Entries only go.
-pub const PAGES_OWED: &[&str] = &[];
+pub const MISSING_READMES_ALLOWED: &[&str] = &[];
 
 /// Complaints about Rust files that do not open by saying what they are for.
 pub fn modules_without_a_header(tree: &Tree) -> Vec<String> {
-    let silent = |file: &&File| file.is_rust() && !file.text.trim_start().starts_with("//!");
+    let lacks_header = |file: &&File| file.is_rust() && !file.text.trim_start().starts_with("//!");
     tree.files
         .iter()
-        .filter(silent)
+        .filter(lacks_header)
         .map(|file| format!("{}: opens without `//!`", file.path))
         .collect()
 }
@@ -32,14 +32,14 @@ pub fn libraries_that_may_unwrap(tree: &Tree) -> Vec<String> {
 
 /// Complaints about tests that sleep or never run.
 pub fn sleeps_and_ignored_tests(tree: &Tree) -> Vec<String> {
-    let mut complaints = Vec::new();
+    let mut violations = Vec::new();
     for file in tree
         .files
         .iter()
-        .filter(|file| file.is_rust() && file.path != WAITING)
+        .filter(|file| file.is_rust() && file.path != WAIT_MODULE)
     {
         for line in lines_with(&file.code, "#[ignore") {
-            complaints.push(format!("{}:{line}: a test that never runs", file.path));
+            violations.push(format!("{}:{line}: a test that never runs", file.path));
         }
         // Under a paused or simulated clock a sleep is an event, not a wait.
         let simulated = file.code.contains("start_paused") || file.code.contains("turmoil");
@@ -49,16 +49,16 @@ pub fn sleeps_and_ignored_tests(tree: &Tree) -> Vec<String> {
             .filter(|_| !simulated)
         {
             for line in lines_with(&tests, name) {
-                complaints.push(format!("{}:{line}: ask again instead of sleeping", file.path));
+                violations.push(format!("{}:{line}: ask again instead of sleeping", file.path));
             }
         }
     }
-    complaints
+    violations
 }
 
 /// Complaints about names that say nothing.
-pub fn empty_names(tree: &Tree) -> Vec<String> {
-    let mut complaints = Vec::new();
+pub fn vague_names(tree: &Tree) -> Vec<String> {
+    let mut violations = Vec::new();
     for file in tree.files.iter().filter(|file| file.is_rust()) {
         let stem = file
             .path
@@ -67,7 +67,7 @@ pub fn empty_names(tree: &Tree) -> Vec<String> {
             .unwrap_or_default()
             .trim_end_matches(".rs");
         if ["utils", "util", "data", "common", "helpers", "misc", "manager"].contains(&stem) {
-            complaints.push(format!("{}: the name says nothing", file.path));
+            violations.push(format!("{}: the name says nothing", file.path));
         }
         for (index, line) in file.code.lines().enumerate() {
             let words = line
@@ -83,7 +83,7 @@ pub fn empty_names(tree: &Tree) -> Vec<String> {
                 _ => false,
             });
             if empty {
-                complaints.push(format!(
+                violations.push(format!(
                     "{}:{}: the name says nothing: {}",
                     file.path,
                     index + 1,
@@ -92,11 +92,11 @@ pub fn empty_names(tree: &Tree) -> Vec<String> {
             }
         }
     }
-    complaints
+    violations
 }
 
 /// Complaints about text that speaks of how or where the project is made, or of work left undone.
-pub fn words_of_the_workplace(tree: &Tree) -> Vec<String> {
+pub fn banned_words(tree: &Tree) -> Vec<String> {
     // Put together here, so that this file does not complain about itself.
     let banned = [
         ["/wo", "rk/"],
@@ -112,34 +112,30 @@ pub fn words_of_the_workplace(tree: &Tree) -> Vec<String> {
         ["/ro", "ot/"],
     ]
     .map(|halves| halves.concat());
-    let mut complaints = Vec::new();
+    let mut violations = Vec::new();
     for file in &tree.files {
         for word in &banned {
             for line in lines_with(&file.text, word) {
-                complaints.push(format!("{}:{line}: {word}", file.path));
+                violations.push(format!("{}:{line}: {word}", file.path));
             }
         }
     }
-    complaints
+    violations
 }
 
 /// Complaints about top folders without a page.
-pub fn folders_without_a_page(tree: &Tree, owed: &[&str]) -> Vec<String> {
+pub fn missing_readmes(tree: &Tree, allowed: &[&str]) -> Vec<String> {
     let has = |path: &str| tree.files.iter().any(|file| file.path == path);
-    let folders = ["proto", "controller", "broker", "deploy", "tests"];
-    let present = |folder: &&&str| {
+    let dirs = ["proto", "controller", "broker", "deploy", "tests"];
+    let present = |dir: &&&str| {
         tree.files
             .iter()
-            .any(|file| file.path.starts_with(&format!("{folder}/")))
+            .any(|file| file.path.starts_with(&format!("{dir}/")))
     };
-    let pages = std::iter::once("README.md".to_owned()).chain(
-        folders
-            .iter()
-            .filter(present)
-            .map(|folder| format!("{folder}/README.md")),
-    );
+    let pages = std::iter::once("README.md".to_owned())
+        .chain(dirs.iter().filter(present).map(|dir| format!("{dir}/README.md")));
     pages
-        .filter(|page| !has(page) && !owed.contains(&page.as_str()))
+        .filter(|page| !has(page) && !allowed.contains(&page.as_str()))
         .map(|page| format!("{page}: missing"))
         .collect()
 }

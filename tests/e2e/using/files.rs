@@ -6,10 +6,10 @@ use tests::binaries::binary;
 use tests::clients::{self, millrace_command};
 use tests::cluster::{Cluster, Role, broker};
 
-use super::session::{Running, fed, holding, run};
+use super::session::{RunningCommand, cluster_with_records, run, run_with_input};
 
 /// As Notepad and PowerShell save it.
-fn in_unicode(text: &str) -> [Vec<u8>; 2] {
+fn encode_with_bom(text: &str) -> [Vec<u8>; 2] {
     let text = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     [
         text.encode_utf16().flat_map(u16::to_le_bytes).collect(),
@@ -17,30 +17,30 @@ fn in_unicode(text: &str) -> [Vec<u8>; 2] {
     ]
 }
 
-fn in_latin_1(text: &str) -> Vec<u8> {
+fn encode_latin_1(text: &str) -> Vec<u8> {
     text.chars().map(|letter| letter.try_into().unwrap()).collect()
 }
 
 #[test]
 fn a_broker_and_the_command_read_their_files_in_every_encoding() {
     let mut cluster = Cluster::builder().start().unwrap();
-    let file = cluster.configuration(broker(1)).unwrap();
+    let file = cluster.config_path(broker(1)).unwrap();
     let text = format!(
         "broker.rack=Zürich\n# Größe\n{}",
         std::fs::read_to_string(&file).unwrap()
     );
-    let client = cluster.folder().join("client.properties");
-    let told = format!("bootstrap.servers={}\n# Größe\n", cluster.bootstrap());
-    let all = |text: &str| in_unicode(text).into_iter().chain([in_latin_1(text)]);
-    for (saved, told) in all(&text).zip(all(&told)) {
-        cluster.term(broker(1)).unwrap();
+    let client = cluster.dir().join("client.properties");
+    let message = format!("bootstrap.servers={}\n# Größe\n", cluster.bootstrap());
+    let all = |text: &str| encode_with_bom(text).into_iter().chain([encode_latin_1(text)]);
+    for (saved, message) in all(&text).zip(all(&message)) {
+        cluster.terminate(broker(1)).unwrap();
         std::fs::write(&file, saved).unwrap();
-        std::fs::write(&client, told).unwrap();
+        std::fs::write(&client, message).unwrap();
         cluster.start_all().unwrap();
-        let shown = Running::begin("", &format!("status --command-config {}", client.display()))
-            .end()
-            .done();
-        assert!(shown.contains("  Zürich\n"), "{shown}");
+        let output = RunningCommand::spawn("", &format!("status --command-config {}", client.display()))
+            .finish()
+            .success();
+        assert!(output.contains("  Zürich\n"), "{output}");
     }
 }
 
@@ -64,20 +64,20 @@ fn empty_variables_are_no_values_and_lists_may_be_untidy() {
         .map(|name| (name, "")),
     );
     clients::run(status, b"").unwrap();
-    run(&cluster, "status --bootstrap ,").says(2, "the list is empty");
+    run(&cluster, "status --bootstrap ,").expect_exit(2, "the list is empty");
 }
 
 #[test]
 fn one_directory_named_twice_is_called_that_without_any_controller() {
     let cluster = Cluster::builder().prepare().unwrap();
-    let (data, link) = (cluster.data(broker(1)).unwrap(), cluster.folder().join("link"));
+    let (data, link) = (cluster.data_dir(broker(1)).unwrap(), cluster.dir().join("link"));
     std::os::unix::fs::symlink(&data, &link).unwrap();
     for second in [data.join("."), link] {
         let mut node = Command::new("timeout");
         node.arg("60")
             .arg(binary("millrace-broker").unwrap())
             .arg("--config")
-            .arg(cluster.configuration(broker(1)).unwrap());
+            .arg(cluster.config_path(broker(1)).unwrap());
         let ended = node
             .arg(format!("--set=log.dirs={},{}", data.display(), second.display()))
             .output()
@@ -93,29 +93,29 @@ fn one_directory_named_twice_is_called_that_without_any_controller() {
 #[test]
 fn the_records_of_a_text_are_its_lines_as_an_editor_shows_them() {
     const TEXT: &str = "Äpfel;4\npears;5\n";
-    let cluster = holding(&[0]);
+    let cluster = cluster_with_records(&[0]);
     let last = |count: u32| {
         run(
             &cluster,
             &format!("consume t --offset -{count} --exit-at-end --timeout -1"),
         )
-        .done()
+        .success()
     };
-    for saved in in_unicode(TEXT) {
-        fed(&cluster, "produce t", saved).done();
+    for saved in encode_with_bom(TEXT) {
+        run_with_input(&cluster, "produce t", saved).success();
     }
-    fed(
+    run_with_input(
         &cluster,
         "produce t --encoding latin-1 --acks -1",
-        in_latin_1(TEXT),
+        encode_latin_1(TEXT),
     )
-    .done();
-    fed(&cluster, "produce t --skip-empty", format!("\n{TEXT} \n")).done();
+    .success();
+    run_with_input(&cluster, "produce t --skip-empty", format!("\n{TEXT} \n")).success();
     assert_eq!(last(99), TEXT.repeat(4));
-    fed(&cluster, "produce t --key-separator ;", format!("\n{TEXT}\r\n")).done();
-    fed(&cluster, "produce t --raw", "a\r\n").done();
-    fed(&cluster, "produce t", "b\n\n").says(0, "line 2 is blank");
+    run_with_input(&cluster, "produce t --key-separator ;", format!("\n{TEXT}\r\n")).success();
+    run_with_input(&cluster, "produce t --raw", "a\r\n").success();
+    run_with_input(&cluster, "produce t", "b\n\n").expect_exit(0, "line 2 is blank");
     assert_eq!(last(5), "4\n5\na\r\nb\n\n");
-    fed(&cluster, "produce t", in_latin_1(TEXT)).says(0, "line 1 is not UTF-8");
-    fed(&cluster, "produce t", b"\xff\xfe\0\0a\0\0\0").says(1, "UTF-32");
+    run_with_input(&cluster, "produce t", encode_latin_1(TEXT)).expect_exit(0, "line 1 is not UTF-8");
+    run_with_input(&cluster, "produce t", b"\xff\xfe\0\0a\0\0\0").expect_exit(1, "UTF-32");
 }

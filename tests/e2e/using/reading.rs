@@ -6,13 +6,13 @@ use tests::cluster::broker;
 use tests::raw::requests::NewTopic;
 use tests::{ask, wait};
 
-use super::session::{Running, brokers, fed, holding, numbers, run};
+use super::session::{RunningCommand, brokers, cluster_with_records, numbers, run, run_with_input};
 
 #[test]
 fn a_member_outlives_the_restart_of_every_broker_and_reads_each_record_once() {
     for count in [1, 3] {
         let mut cluster = brokers(count).start().unwrap();
-        ask::create(
+        ask::create_topic(
             &cluster.bootstrap(),
             NewTopic::new("t", 1, count.try_into().unwrap()),
         )
@@ -21,18 +21,18 @@ fn a_member_outlives_the_restart_of_every_broker_and_reads_each_record_once() {
             "consume t --group g --from-beginning --timeout 90 --max-messages {}",
             10 * (count + 1)
         );
-        let mut member = Running::begin(&cluster.address(broker(1)).unwrap(), &line);
+        let mut member = RunningCommand::spawn(&cluster.address(broker(1)).unwrap(), &line);
         for round in 0..=count {
             if 0 < round {
-                cluster.term(broker(round)).unwrap();
+                cluster.terminate(broker(round)).unwrap();
                 cluster.start_all().unwrap();
             }
             let records = numbers(10 * round..10 * round + 10);
-            fed(&cluster, "produce t", &records).done();
+            run_with_input(&cluster, "produce t", &records).success();
             assert_eq!(member.lines(10), records);
         }
-        member.end().done();
-        let group = run(&cluster, "group describe g").done();
+        member.finish().success();
+        let group = run(&cluster, "group describe g").success();
         assert!(
             group.contains("0 members") && group.contains("lag 0") && group.contains("committed"),
             "{group}"
@@ -47,134 +47,139 @@ fn a_leader_that_hangs_holds_up_no_other_and_no_timeout() {
         .set("broker.session.timeout.ms", 600_000)
         .start()
         .unwrap();
-    ask::create(
+    ask::create_topic(
         &cluster.bootstrap(),
-        NewTopic::new("t", -1, -1).on(&[(0, &[1]), (1, &[2])]),
+        NewTopic::new("t", -1, -1).assigned(&[(0, &[1]), (1, &[2])]),
     )
     .unwrap();
     let [hanging, other] = [1, 2].map(|id| cluster.address(broker(id)).unwrap());
-    let mut member = Running::begin(&hanging, "consume t --group g --from-beginning --timeout 10");
-    let mut writer = Running::begin(&other, "produce t --partition 1");
-    writer.feed("first\n");
+    let mut member = RunningCommand::spawn(&hanging, "consume t --group g --from-beginning --timeout 10");
+    let mut writer = RunningCommand::spawn(&other, "produce t --partition 1");
+    writer.write_stdin("first\n");
     assert_eq!(member.lines(1), "first\n");
-    cluster.stop(broker(1)).unwrap();
+    cluster.pause(broker(1)).unwrap();
 
-    let mut late = Running::begin(
+    let mut late = RunningCommand::spawn(
         &other,
         "consume t --from-beginning --max-messages 21 --timeout 10",
     );
     assert_eq!(late.lines(1), "first\n");
     for number in 0..20 {
-        writer.feed(numbers(number..number + 1));
+        writer.write_stdin(numbers(number..number + 1));
         assert_eq!(late.lines(1), member.lines(1));
     }
-    late.end().done();
-    member.end().says(1, "no record for 10 s; 21 records read");
+    late.finish().success();
+    member
+        .finish()
+        .expect_exit(1, "no record for 10 s; 21 records read");
 }
 
 /// `consume | less`: the time in which one answer was printed counted as the silence of the other leader.
 #[test]
 fn a_slow_output_is_not_blamed_on_a_leader() {
     let cluster = brokers(2).start().unwrap();
-    ask::create(
+    ask::create_topic(
         &cluster.bootstrap(),
-        NewTopic::new("t", -1, -1).on(&[(0, &[1]), (1, &[2])]),
+        NewTopic::new("t", -1, -1).assigned(&[(0, &[1]), (1, &[2])]),
     )
     .unwrap();
     // Each fills an answer.
     let large = ("x".repeat(600_000) + "\n").repeat(4);
     for partition in [0, 1] {
-        fed(&cluster, &format!("produce t --partition {partition}"), &large).done();
+        run_with_input(&cluster, &format!("produce t --partition {partition}"), &large).success();
     }
-    let mut reader = Running::begin(&cluster.bootstrap(), "consume t --from-beginning --exit-at-end");
+    let mut reader = RunningCommand::spawn(&cluster.bootstrap(), "consume t --from-beginning --exit-at-end");
     for _ in 0..5 {
         reader.lines(1);
-        wait::pass(Duration::from_secs(2));
+        wait::sleep(Duration::from_secs(2));
     }
-    let told = reader.end().err;
+    let output = reader.finish().err;
     assert!(
-        !told.contains("is silent") && told.contains("8 records read"),
-        "{told}"
+        !output.contains("is silent") && output.contains("8 records read"),
+        "{output}"
     );
 }
 
 #[test]
 fn a_topic_that_is_made_anew_is_read_from_its_beginning() {
-    let cluster = holding(&[30_000]);
+    let cluster = cluster_with_records(&[30_000]);
     // More than a pipe holds: the reader asks nothing while there is no topic.
-    let mut reader = Running::begin(
+    let mut reader = RunningCommand::spawn(
         &cluster.bootstrap(),
         "consume t --from-beginning --max-messages 30001 --timeout 60",
     );
     reader.lines(1);
-    run(&cluster, "topic delete t").done();
-    ask::create(&cluster.bootstrap(), NewTopic::new("t", 1, 1)).unwrap();
-    fed(&cluster, "produce t", "new\n").done();
+    run(&cluster, "topic delete t").success();
+    ask::create_topic(&cluster.bootstrap(), NewTopic::new("t", 1, 1)).unwrap();
+    run_with_input(&cluster, "produce t", "new\n").success();
     assert!(
         reader
-            .end()
-            .says(0, "t was deleted and made anew")
+            .finish()
+            .expect_exit(0, "t was deleted and made anew")
             .ends_with("29999\nnew\n")
     );
 }
 
 #[test]
 fn a_damaged_batch_costs_only_what_is_behind_it() {
-    let mut cluster = holding(&[10, 10]);
-    fed(&cluster, "produce t --partition 0", "damaged\n").done();
-    cluster.term(broker(1)).unwrap();
+    let mut cluster = cluster_with_records(&[10, 10]);
+    run_with_input(&cluster, "produce t --partition 0", "damaged\n").success();
+    cluster.terminate(broker(1)).unwrap();
     let log = cluster
-        .data(broker(1))
+        .data_dir(broker(1))
         .unwrap()
         .join("t-0/00000000000000000000.log");
     let mut bytes = std::fs::read(&log).unwrap();
     *bytes.iter_mut().nth_back(3).unwrap() ^= 1;
     std::fs::write(&log, bytes).unwrap();
     cluster.start_all().unwrap();
-    fed(&cluster, "produce t --partition 0", "behind\n").done();
+    run_with_input(&cluster, "produce t --partition 0", "behind\n").success();
 
     let line = "consume t --group g --from-beginning --exit-at-end";
     assert_eq!(
         run(&cluster, line)
-            .says(1, "t-0 is damaged at offset 10")
+            .expect_exit(1, "t-0 is damaged at offset 10")
             .lines()
             .count(),
         20
     );
-    assert_eq!(run(&cluster, line).says(1, "t-0 is damaged at offset 10"), "");
     assert_eq!(
-        run(&cluster, "consume t --partition 0 --offset 11 --exit-at-end").done(),
+        run(&cluster, line).expect_exit(1, "t-0 is damaged at offset 10"),
+        ""
+    );
+    assert_eq!(
+        run(&cluster, "consume t --partition 0 --offset 11 --exit-at-end").success(),
         "behind\n"
     );
 }
 
 #[test]
 fn an_offset_past_the_end_is_told_and_never_committed() {
-    let cluster = holding(&[37, 5]);
+    let cluster = cluster_with_records(&[37, 5]);
     for how in ["--timeout 60", "--exit-at-end", "--group g --timeout 60"] {
         assert_eq!(
             run(&cluster, &format!("consume t --offset 5000 {how}"))
-                .says(1, "no offset 5000, the end is at 37"),
+                .expect_exit(1, "no offset 5000, the end is at 37"),
             ""
         );
     }
     assert_eq!(
         run(&cluster, "consume t --group g --from-beginning --exit-at-end")
-            .done()
+            .success()
             .lines()
             .count(),
         42
     );
     assert_eq!(
-        run(&cluster, "consume t --offset 35 --exit-at-end").says(0, "t-1: there is no offset 35"),
+        run(&cluster, "consume t --offset 35 --exit-at-end").expect_exit(0, "t-1: there is no offset 35"),
         numbers(35..37)
     );
 }
 
 #[test]
 fn a_group_whose_place_is_deleted_goes_on_at_the_oldest_record_and_says_so() {
-    let cluster = holding(&[100]);
-    run(&cluster, "consume t --group g --from-beginning --max-messages 17").done();
+    let cluster = cluster_with_records(&[100]);
+    run(&cluster, "consume t --group g --from-beginning --max-messages 17").success();
     assert_eq!(
         ask::leader(&cluster.bootstrap(), "t", 0)
             .unwrap()
@@ -188,7 +193,7 @@ fn a_group_whose_place_is_deleted_goes_on_at_the_oldest_record_and_says_so() {
             &format!("consume t {how} --max-messages 40 --timeout 60"),
         );
         assert_eq!(
-            read.says(0, "t-0: 43 records skipped: offsets 17 to 59 are deleted"),
+            read.expect_exit(0, "t-0: 43 records skipped: offsets 17 to 59 are deleted"),
             numbers(60..100)
         );
     }

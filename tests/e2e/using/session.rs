@@ -6,11 +6,11 @@ use std::process::{Child, ChildStdout, Stdio};
 
 use tests::ask;
 use tests::clients::millrace_command;
-use tests::cluster::{Builder, Cluster};
+use tests::cluster::{Cluster, ClusterBuilder};
 use tests::raw::requests::NewTopic;
 
 /// So many brokers, whose groups begin at once.
-pub fn brokers(count: u32) -> Builder {
+pub fn brokers(count: u32) -> ClusterBuilder {
     (Cluster::builder().brokers(count))
         .set("offsets.topic.replication.factor", count)
         .set("offsets.topic.num.partitions", 1)
@@ -18,20 +18,20 @@ pub fn brokers(count: u32) -> Builder {
 }
 
 /// One broker with a topic `t`, whose partitions hold the numbers below these.
-pub fn holding(counts: &[u32]) -> Cluster {
+pub fn cluster_with_records(counts: &[u32]) -> Cluster {
     let cluster = brokers(1).start().unwrap();
-    ask::create(
+    ask::create_topic(
         &cluster.bootstrap(),
         NewTopic::new("t", counts.len().try_into().unwrap(), 1),
     )
     .unwrap();
     for (partition, count) in counts.iter().enumerate() {
-        fed(
+        run_with_input(
             &cluster,
             &format!("produce t --partition {partition}"),
             numbers(0..*count),
         )
-        .done();
+        .success();
     }
     cluster
 }
@@ -42,24 +42,24 @@ pub fn numbers(range: Range<u32>) -> String {
 
 /// How a command ended.
 #[derive(Debug)]
-pub struct Ended {
+pub struct CommandOutput {
     code: Option<i32>,
     out: String,
     pub err: String,
 }
 
-impl Ended {
+impl CommandOutput {
     /// Its answer; it must have succeeded.
     #[track_caller]
-    pub fn done(self) -> String {
-        self.says(0, "")
+    pub fn success(self) -> String {
+        self.expect_exit(0, "")
     }
 
     /// Its answer; it must have ended with this code and told these words.
     #[track_caller]
-    pub fn says(self, code: i32, words: &str) -> String {
+    pub fn expect_exit(self, code: i32, message: &str) -> String {
         assert!(
-            self.code == Some(code) && self.err.contains(words),
+            self.code == Some(code) && self.err.contains(message),
             "{:?}: {}",
             self.code,
             self.err
@@ -68,24 +68,24 @@ impl Ended {
     }
 }
 
-pub fn run(cluster: &Cluster, line: &str) -> Ended {
-    fed(cluster, line, "")
+pub fn run(cluster: &Cluster, line: &str) -> CommandOutput {
+    run_with_input(cluster, line, "")
 }
 
-pub fn fed(cluster: &Cluster, line: &str, input: impl AsRef<[u8]>) -> Ended {
-    let mut running = Running::begin(&cluster.bootstrap(), line);
-    running.feed(input);
-    running.end()
+pub fn run_with_input(cluster: &Cluster, line: &str, input: impl AsRef<[u8]>) -> CommandOutput {
+    let mut running = RunningCommand::spawn(&cluster.bootstrap(), line);
+    running.write_stdin(input);
+    running.finish()
 }
 
 /// A command that goes on.
-pub struct Running {
+pub struct RunningCommand {
     child: Child,
     out: BufReader<ChildStdout>,
 }
 
-impl Running {
-    pub fn begin(bootstrap: &str, line: &str) -> Self {
+impl RunningCommand {
+    pub fn spawn(bootstrap: &str, line: &str) -> Self {
         let mut command = millrace_command(bootstrap, line).unwrap();
         let mut child = command
             .stdin(Stdio::piped())
@@ -97,7 +97,7 @@ impl Running {
         Self { child, out }
     }
 
-    pub fn feed(&mut self, input: impl AsRef<[u8]>) {
+    pub fn write_stdin(&mut self, input: impl AsRef<[u8]>) {
         // One that has ended says why.
         let _ = self.child.stdin.as_mut().unwrap().write_all(input.as_ref());
     }
@@ -107,13 +107,13 @@ impl Running {
     pub fn lines(&mut self, count: usize) -> String {
         let mut text = String::new();
         for _ in 0..count {
-            assert!(0 < self.out.read_line(&mut text).unwrap(), "{:?}", self.end());
+            assert!(0 < self.out.read_line(&mut text).unwrap(), "{:?}", self.finish());
         }
         text
     }
 
     /// Ends its input and waits for it.
-    pub fn end(&mut self) -> Ended {
+    pub fn finish(&mut self) -> CommandOutput {
         drop(self.child.stdin.take());
         let (mut out, mut err) = (Vec::new(), String::new());
         self.out.read_to_end(&mut out).unwrap();
@@ -123,7 +123,7 @@ impl Running {
             .unwrap()
             .read_to_string(&mut err)
             .unwrap();
-        Ended {
+        CommandOutput {
             code: self.child.wait().unwrap().code(),
             out: String::from_utf8_lossy(&out).into(),
             err,
@@ -131,7 +131,7 @@ impl Running {
     }
 }
 
-impl Drop for Running {
+impl Drop for RunningCommand {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();

@@ -6,29 +6,29 @@ use tests::raw::Connection;
 use tests::raw::batch::Batch;
 use tests::raw::requests::NewTopic;
 
-use super::session::{Running, brokers, fed, numbers, run};
+use super::session::{RunningCommand, brokers, numbers, run, run_with_input};
 
 #[test]
 fn only_a_record_that_is_too_large_by_itself_is_refused_with_size_limit_and_key() {
     let cluster = brokers(1).start().unwrap();
-    ask::create(
+    ask::create_topic(
         &cluster.bootstrap(),
         NewTopic::new("t", 1, 1).with("max.message.bytes", "1000"),
     )
     .unwrap();
     let small = numbers(0..5000);
-    fed(&cluster, "produce t --compression lz4", &small).done();
-    let refused = fed(
+    run_with_input(&cluster, "produce t --compression lz4", &small).success();
+    let rejected = run_with_input(
         &cluster,
         "produce t",
         format!("{small}{}\nbehind\n", "x".repeat(2000)),
     );
-    refused.says(
+    rejected.expect_exit(
         1,
         "MESSAGE_TOO_LARGE: line 5001 has 2000 bytes, 2070 as it is sent, and max.message.bytes is 1000;",
     );
     assert_eq!(
-        run(&cluster, "consume t --from-beginning --exit-at-end").done(),
+        run(&cluster, "consume t --from-beginning --exit-at-end").success(),
         small.repeat(2)
     );
 }
@@ -37,23 +37,23 @@ fn only_a_record_that_is_too_large_by_itself_is_refused_with_size_limit_and_key(
 #[test]
 fn a_writer_and_a_reader_leave_a_leader_that_hangs_for_its_successor() {
     let mut cluster = brokers(2).start().unwrap();
-    ask::create(
+    ask::create_topic(
         &cluster.bootstrap(),
-        NewTopic::new("t", -1, -1).on(&[(0, &[1, 2])]),
+        NewTopic::new("t", -1, -1).assigned(&[(0, &[1, 2])]),
     )
     .unwrap();
     let hanging = cluster.address(broker(1)).unwrap();
-    let mut writer = Running::begin(&hanging, "produce t --timeout 38");
-    let mut reader = Running::begin(
+    let mut writer = RunningCommand::spawn(&hanging, "produce t --timeout 38");
+    let mut reader = RunningCommand::spawn(
         &hanging,
         "consume t --from-beginning --max-messages 2 --timeout 38",
     );
-    writer.feed("first\n");
+    writer.write_stdin("first\n");
     assert_eq!(reader.lines(1), "first\n");
-    cluster.stop(broker(1)).unwrap();
-    writer.feed("second\n");
-    writer.end().done();
-    assert_eq!(reader.end().done(), "second\n");
+    cluster.pause(broker(1)).unwrap();
+    writer.write_stdin("second\n");
+    writer.finish().success();
+    assert_eq!(reader.finish().success(), "second\n");
 }
 
 /// They were told of a gap; librdkafka took a new epoch, and wrote records twice.
@@ -63,22 +63,22 @@ fn batches_behind_one_that_came_too_early_to_a_new_leader_are_refused_as_it_was(
     const OUT_OF_ORDER: i16 = 45;
     let mut cluster = brokers(2).start().unwrap();
     let next = cluster.address(broker(2)).unwrap();
-    ask::create(
+    ask::create_topic(
         &cluster.bootstrap(),
-        NewTopic::new("t", -1, -1).on(&[(0, &[1, 2])]),
+        NewTopic::new("t", -1, -1).assigned(&[(0, &[1, 2])]),
     )
     .unwrap();
     let (id, epoch) = ask::producer_id(&next).unwrap();
     let send = |to: &mut Connection, sequence| {
-        let batch = Batch::of(&[b"a", b"b"])
-            .from_producer(id, epoch, sequence)
+        let batch = Batch::new(&[b"a", b"b"])
+            .with_producer(id, epoch, sequence)
             .bytes();
         to.produce("t", 0, -1, &batch).unwrap().error
     };
     assert_eq!(send(&mut ask::leader(&next, "t", 0).unwrap(), 0), 0);
     let mut early = Connection::open(&next).unwrap();
     assert_eq!(send(&mut early, 2), NOT_LEADER);
-    cluster.term(broker(1)).unwrap();
+    cluster.terminate(broker(1)).unwrap();
     ask::leader(&next, "t", 0).unwrap();
 
     let codes = [4, 6, 6, 2, 4, 6].map(|sequence| send(&mut early, sequence));

@@ -9,7 +9,7 @@ use wire::messages::describe_client_quotas::DescribeClientQuotasRequest;
 use wire::{ApiVersion, CorrelationId, ErrorCode, Request, frame};
 
 use crate::cluster::Cluster;
-use crate::raw::{Answer, Connection};
+use crate::raw::{Connection, RawResponse};
 
 /// Kafka's number for a topic.
 const TOPIC: i8 = 2;
@@ -22,14 +22,14 @@ const ALLOW: i8 = 3;
 /// For any of them.
 const ANY: i8 = 1;
 
-fn ask<R: Request>(cluster: &Cluster, request: &R) -> Result<R::Response> {
+fn call<R: Request>(cluster: &Cluster, request: &R) -> Result<R::Response> {
     let bootstrap = cluster.bootstrap();
     let mut connection = Connection::open(bootstrap.split(',').next().context("an address")?)?;
     let version = ApiVersion(1);
     let bytes = frame::request(version, CorrelationId(1), Some("tests"), request)?.into_bytes();
     connection.send_bytes(&bytes)?;
-    match connection.answer()? {
-        Answer::Frame(answer) => Ok(frame::parse_response::<R>(version, answer.into())?.1),
+    match connection.receive()? {
+        RawResponse::Frame(response) => Ok(frame::parse_response::<R>(version, response.into())?.1),
         other => bail!("no answer to {}: {other:?}", R::NAME),
     }
 }
@@ -47,7 +47,7 @@ fn filter(principal: Option<&str>) -> DeleteAclsFilter {
 }
 
 /// How many rules there are.
-fn rules(cluster: &Cluster) -> Result<usize> {
+fn count_acls(cluster: &Cluster) -> Result<usize> {
     let everything = DescribeAclsRequest {
         resource_type_filter: ANY,
         resource_name_filter: None,
@@ -57,26 +57,30 @@ fn rules(cluster: &Cluster) -> Result<usize> {
         operation: ANY,
         permission_type: ANY,
     };
-    let answer = ask(cluster, &everything)?;
-    ensure!(answer.error_code == ErrorCode::NONE, "describe: {answer:?}");
-    Ok(answer.resources.iter().map(|resource| resource.acls.len()).sum())
+    let response = call(cluster, &everything)?;
+    ensure!(response.error_code == ErrorCode::NONE, "describe: {response:?}");
+    Ok(response
+        .resources
+        .iter()
+        .map(|resource| resource.acls.len())
+        .sum())
 }
 
 /// Removes rules; how many each filter found, or why it was refused.
-fn remove(cluster: &Cluster, filters: Vec<DeleteAclsFilter>) -> Result<Vec<(ErrorCode, String, usize)>> {
-    let answer = ask(cluster, &DeleteAclsRequest { filters })?;
-    let results = answer.filter_results.into_iter().map(|result| {
-        let why = result.error_message.unwrap_or_default();
-        (result.error_code, why, result.matching_acls.len())
+fn delete_acls(cluster: &Cluster, filters: Vec<DeleteAclsFilter>) -> Result<Vec<(ErrorCode, String, usize)>> {
+    let response = call(cluster, &DeleteAclsRequest { filters })?;
+    let results = response.filter_results.into_iter().map(|result| {
+        let reason = result.error_message.unwrap_or_default();
+        (result.error_code, reason, result.matching_acls.len())
     });
     Ok(results.collect())
 }
 
 /// BC-147: more rules than one request may remove are all described, and removed by none; fewer are.
-pub fn too_many_rules(cluster: &Cluster) -> Result<String> {
+pub fn too_many_acls(cluster: &Cluster) -> Result<String> {
     const USERS: [&str; 3] = ["User:one", "User:two", "User:three"];
     for user in USERS {
-        let rules = (0..3_500).map(|n| AclCreation {
+        let acls = (0..3_500).map(|n| AclCreation {
             resource_type: TOPIC,
             resource_name: format!("topic-{n}"),
             resource_pattern_type: LITERAL,
@@ -85,47 +89,58 @@ pub fn too_many_rules(cluster: &Cluster) -> Result<String> {
             operation: READ,
             permission_type: ALLOW,
         });
-        let creations = rules.collect();
-        let answer = ask(cluster, &CreateAclsRequest { creations })?;
-        let refused = answer
+        let creations = acls.collect();
+        let response = call(cluster, &CreateAclsRequest { creations })?;
+        let rejected = response
             .results
             .iter()
             .find(|result| result.error_code != ErrorCode::NONE);
-        ensure!(refused.is_none(), "create: {refused:?}");
+        ensure!(rejected.is_none(), "create: {rejected:?}");
     }
     ensure!(
-        rules(cluster)? == 10_500,
+        count_acls(cluster)? == 10_500,
         "{} rules are described",
-        rules(cluster)?
+        count_acls(cluster)?
     );
     let by_user: Vec<DeleteAclsFilter> = USERS.into_iter().map(|user| filter(Some(user))).collect();
     for filters in [vec![filter(None)], by_user.clone()] {
-        for (code, why, removed) in remove(cluster, filters)? {
-            let is_told = code == ErrorCode::INVALID_REQUEST && why.contains("10000") && removed == 0;
-            ensure!(is_told, "an oversized removal: {code} {why:?}, {removed} removed");
+        for (code, reason, removed) in delete_acls(cluster, filters)? {
+            let is_rejected = code == ErrorCode::INVALID_REQUEST && reason.contains("10000") && removed == 0;
+            ensure!(
+                is_rejected,
+                "an oversized removal: {code} {reason:?}, {removed} removed"
+            );
         }
-        ensure!(rules(cluster)? == 10_500, "{} rules are left", rules(cluster)?);
+        ensure!(
+            count_acls(cluster)? == 10_500,
+            "{} rules are left",
+            count_acls(cluster)?
+        );
     }
     for filter in by_user {
-        let results = remove(cluster, vec![filter])?;
+        let results = delete_acls(cluster, vec![filter])?;
         ensure!(
             results == [(ErrorCode::NONE, String::new(), 3_500)],
             "{results:?}"
         );
     }
-    ensure!(rules(cluster)? == 0, "{} rules are left", rules(cluster)?);
+    ensure!(
+        count_acls(cluster)? == 0,
+        "{} rules are left",
+        count_acls(cluster)?
+    );
     Ok("10500 rules described, removed in three parts and never in one".to_owned())
 }
 
 type Entity = Vec<(&'static str, Option<&'static str>)>;
 
 /// An entity as it is described, and its limit.
-type Described = (Vec<(String, Option<String>)>, f64);
+type DescribedQuota = (Vec<(String, Option<String>)>, f64);
 
 /// Every entity with a quota, sorted.
-fn quotas(cluster: &Cluster) -> Result<Vec<Described>> {
-    let answer = ask(cluster, &DescribeClientQuotasRequest::default())?;
-    let entries = answer.entries.context("entries")?.into_iter().map(|entry| {
+fn quotas(cluster: &Cluster) -> Result<Vec<DescribedQuota>> {
+    let response = call(cluster, &DescribeClientQuotasRequest::default())?;
+    let entries = response.entries.context("entries")?.into_iter().map(|entry| {
         let mut entity: Vec<_> = entry
             .entity
             .into_iter()
@@ -140,7 +155,7 @@ fn quotas(cluster: &Cluster) -> Result<Vec<Described>> {
 }
 
 /// BC-157: the default of users, of client ids and of both is a thing of its own, also after a restart of everybody.
-pub fn default_entities(cluster: &mut Cluster) -> Result<String> {
+pub fn default_quota_entities(cluster: &mut Cluster) -> Result<String> {
     let entities: [Entity; 7] = [
         vec![("client-id", None)],
         vec![("client-id", None), ("user", None)],
@@ -171,12 +186,12 @@ pub fn default_entities(cluster: &mut Cluster) -> Result<String> {
         entries: entities.iter().zip(100_000..).map(entry).collect(),
         validate_only: false,
     };
-    let answer = ask(cluster, &set)?;
-    let refused = answer
+    let response = call(cluster, &set)?;
+    let rejected = response
         .entries
         .iter()
         .find(|entry| entry.error_code != ErrorCode::NONE);
-    ensure!(refused.is_none(), "alter: {refused:?}");
+    ensure!(rejected.is_none(), "alter: {rejected:?}");
     let expected = entities.iter().zip(100_000..).map(|(entity, value)| {
         let parts = entity
             .iter()

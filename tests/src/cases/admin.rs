@@ -11,9 +11,9 @@ use crate::raw::Connection;
 use crate::raw::requests::{NewTopic, code};
 
 /// BC-154: topics that must not be made, and nothing outside the data directories.
-pub fn names_from_hell(cluster: &Cluster) -> Result<String> {
+pub fn invalid_topics(cluster: &Cluster) -> Result<String> {
     let bootstrap = cluster.bootstrap();
-    let outside = entries(cluster.folder())?;
+    let outside = entries(cluster.dir())?;
     let mut connection = Connection::open(bootstrap.split(',').next().context("an address")?)?;
     let mut create = |topic: NewTopic| -> Result<i16> {
         Ok(connection
@@ -31,7 +31,7 @@ pub fn names_from_hell(cluster: &Cluster) -> Result<String> {
             &[code::INVALID_TOPIC_EXCEPTION],
         )?;
     }
-    ask::create(&bootstrap, NewTopic::new("bc.154", 1, 1))?;
+    ask::create_topic(&bootstrap, NewTopic::new("bc.154", 1, 1))?;
     let clash = create(NewTopic::new("bc_154", 1, 1))?;
     expect(
         "a name that differs by a dot",
@@ -43,13 +43,13 @@ pub fn names_from_hell(cluster: &Cluster) -> Result<String> {
         create(NewTopic::new("bc.154", 1, 1))?,
         &[code::TOPIC_ALREADY_EXISTS],
     )?;
-    let holes = NewTopic::new("bc-154-holes", 2, 1).on(&[(0, &[1]), (2, &[1])]);
+    let holes = NewTopic::new("bc-154-holes", 2, 1).assigned(&[(0, &[1]), (2, &[1])]);
     expect(
         "partitions 0 and 2",
         create(holes)?,
         &[code::INVALID_REPLICA_ASSIGNMENT],
     )?;
-    let twice = NewTopic::new("bc-154-twice", 1, 1).on(&[(0, &[1, 1])]);
+    let twice = NewTopic::new("bc-154-twice", 1, 1).assigned(&[(0, &[1, 1])]);
     expect(
         "a replica twice",
         create(twice)?,
@@ -67,15 +67,15 @@ pub fn names_from_hell(cluster: &Cluster) -> Result<String> {
         &[code::INVALID_CONFIG],
     )?;
     ensure!(
-        entries(cluster.folder())? == outside,
+        entries(cluster.dir())? == outside,
         "something was written outside the data directories"
     );
     Ok("14 requests refused, nothing outside the data directories".to_owned())
 }
 
 /// The names right below `folder`.
-fn entries(folder: &Path) -> Result<Vec<String>> {
-    let names = std::fs::read_dir(folder)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
+fn entries(dir: &Path) -> Result<Vec<String>> {
+    let names = std::fs::read_dir(dir)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
     let mut names = names.collect::<Result<Vec<String>>>()?;
     names.sort();
     Ok(names)

@@ -7,50 +7,55 @@ use anyhow::{Result, ensure};
 use super::expect;
 use crate::cluster::{Cluster, broker};
 use crate::raw::Connection;
-use crate::raw::admin::{Operation, resource};
+use crate::raw::admin::{ConfigOp, resource};
 use crate::raw::batch::Batch;
 use crate::raw::requests::{FetchLimits, NewTopic, code};
 use crate::{ask, clients, wait};
 
 /// How soon a change acts at every broker after it was answered by one.
-const ACTS_WITHIN: Duration = Duration::from_secs(10);
+const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Topic configurations of a topic that exists act on the next batch.
-pub fn act_live(cluster: &Cluster) -> Result<String> {
+pub fn dynamic_topic_configs(cluster: &Cluster) -> Result<String> {
     let (bootstrap, topic) = (cluster.bootstrap(), "live");
-    ask::create(&bootstrap, NewTopic::new(topic, 1, 1))?;
+    ask::create_topic(&bootstrap, NewTopic::new(topic, 1, 1))?;
     let mut leader = ask::leader(&bootstrap, topic, 0)?;
-    let set = |key: &str, operation: Operation<'_>| -> Result<()> {
+    let set = |key: &str, operation: ConfigOp<'_>| -> Result<()> {
         let mut connection = Connection::open(&cluster.address(broker(1))?)?;
         let changed = connection.alter_config(resource::TOPIC, topic, &[(key, operation)])?;
         expect(key, changed, &[code::NONE])
     };
-    let batch = Batch::of(&[&[b'x'; 500][..]]).bytes();
+    let batch = Batch::new(&[&[b'x'; 500][..]]).bytes();
     let mut produce = || leader.produce(topic, 0, -1, &batch);
     expect("a batch at first", produce()?.error, &[code::NONE])?;
 
-    set("max.message.bytes", Operation::Set("200"))?;
-    wait::until_equal("a smaller limit", ACTS_WITHIN, code::MESSAGE_TOO_LARGE, || {
+    set("max.message.bytes", ConfigOp::Set("200"))?;
+    wait::until_equal("a smaller limit", APPLY_TIMEOUT, code::MESSAGE_TOO_LARGE, || {
         Ok(produce()?.error)
     })?;
-    set("max.message.bytes", Operation::Delete)?;
-    wait::until_equal("no such limit", ACTS_WITHIN, code::NONE, || Ok(produce()?.error))?;
+    set("max.message.bytes", ConfigOp::Delete)?;
+    wait::until_equal(
+        "no such limit",
+        APPLY_TIMEOUT,
+        code::NONE,
+        || Ok(produce()?.error),
+    )?;
 
-    set("message.timestamp.type", Operation::Set("LogAppendTime"))?;
-    wait::until("the broker's own time", ACTS_WITHIN, || {
+    set("message.timestamp.type", ConfigOp::Set("LogAppendTime"))?;
+    wait::until("the broker's own time", APPLY_TIMEOUT, || {
         let produced = produce()?;
         ensure!(produced.log_append_time > 0, "{produced:?}");
         Ok(())
     })?;
-    set("cleanup.policy", Operation::Set("compact"))?;
-    wait::until_equal("keys are needed", ACTS_WITHIN, code::INVALID_RECORD, || {
+    set("cleanup.policy", ConfigOp::Set("compact"))?;
+    wait::until_equal("keys are needed", APPLY_TIMEOUT, code::INVALID_RECORD, || {
         Ok(produce()?.error)
     })?;
-    set("cleanup.policy", Operation::Delete)?;
+    set("cleanup.policy", ConfigOp::Delete)?;
 
-    set("compression.type", Operation::Set("gzip"))?;
+    set("compression.type", ConfigOp::Set("gzip"))?;
     let mut at = 0;
-    wait::until("a batch stored with gzip", ACTS_WITHIN, || {
+    wait::until("a batch stored with gzip", APPLY_TIMEOUT, || {
         let produced = leader.produce(topic, 0, -1, &batch)?;
         expect("a batch", produced.error, &[code::NONE])?;
         let fetched = leader.fetch(topic, 0, produced.base_offset, FetchLimits::default())?;
@@ -69,30 +74,30 @@ pub fn act_live(cluster: &Cluster) -> Result<String> {
 
 /// A value for all brokers acts on topics that have none of their own, that of one broker wins there, and both can be
 /// taken back.
-pub fn of_brokers_act_live(cluster: &Cluster) -> Result<String> {
+pub fn dynamic_broker_configs(cluster: &Cluster) -> Result<String> {
     let (bootstrap, topic) = (cluster.bootstrap(), "fallen-back");
-    ask::create(&bootstrap, NewTopic::new(topic, 1, 1).on(&[(0, &[1])]))?;
+    ask::create_topic(&bootstrap, NewTopic::new(topic, 1, 1).assigned(&[(0, &[1])]))?;
     let mut connection = Connection::open(&cluster.address(broker(1))?)?;
     let mut leader = ask::leader(&bootstrap, topic, 0)?;
-    let batch = Batch::of(&[&[b'x'; 500][..]]).bytes();
+    let batch = Batch::new(&[&[b'x'; 500][..]]).bytes();
     let key = "message.max.bytes";
     let steps = [
-        ("", Operation::Set("200"), code::MESSAGE_TOO_LARGE),
-        ("1", Operation::Set("2000"), code::NONE),
-        ("", Operation::Delete, code::NONE),
-        ("1", Operation::Set("200"), code::MESSAGE_TOO_LARGE),
-        ("1", Operation::Delete, code::NONE),
+        ("", ConfigOp::Set("200"), code::MESSAGE_TOO_LARGE),
+        ("1", ConfigOp::Set("2000"), code::NONE),
+        ("", ConfigOp::Delete, code::NONE),
+        ("1", ConfigOp::Set("200"), code::MESSAGE_TOO_LARGE),
+        ("1", ConfigOp::Delete, code::NONE),
     ];
-    for (name, operation, wanted) in steps {
+    for (name, operation, expected) in steps {
         let changed = connection.alter_config(resource::BROKER, name, &[(key, operation)])?;
         expect("the change", changed, &[code::NONE])?;
         let what = format!("{key} {operation:?} for {name:?}");
-        wait::until_equal(&what, ACTS_WITHIN, wanted, || {
+        wait::until_equal(&what, APPLY_TIMEOUT, expected, || {
             Ok(leader.produce(topic, 0, -1, &batch)?.error)
         })?;
     }
     let read_only =
-        connection.alter_config(resource::BROKER, "1", &[("num.partitions", Operation::Set("2"))])?;
+        connection.alter_config(resource::BROKER, "1", &[("num.partitions", ConfigOp::Set("2"))])?;
     expect(
         "a key that is read at the start",
         read_only,
@@ -112,7 +117,7 @@ pub fn busy_configs(cluster: &mut Cluster, seconds: u64, connections: u32) -> Re
                 let address = cluster.address(broker(1 + worker % 3));
                 let (bootstrap, topic) = (&bootstrap, format!("bc-034-{worker}"));
                 scope.spawn(move || -> Result<u64> {
-                    ask::create(bootstrap, NewTopic::new(&topic, 1, 1))?;
+                    ask::create_topic(bootstrap, NewTopic::new(&topic, 1, 1))?;
                     let mut connection = Connection::open(&address?)?;
                     let mut changed = 0;
                     while Instant::now() < until {
@@ -120,7 +125,7 @@ pub fn busy_configs(cluster: &mut Cluster, seconds: u64, connections: u32) -> Re
                         let replicas = format!("{}:1,{}", 100_000 + changed, "1:1,".repeat(250));
                         let replicas = replicas.trim_end_matches(',');
                         let key = "leader.replication.throttled.replicas";
-                        let set = [(key, Operation::Set(replicas))];
+                        let set = [(key, ConfigOp::Set(replicas))];
                         let code = connection.alter_config(resource::TOPIC, &topic, &set)?;
                         expect("a change", code, &[code::NONE])?;
                         changed += 1;
@@ -137,9 +142,9 @@ pub fn busy_configs(cluster: &mut Cluster, seconds: u64, connections: u32) -> Re
         })
     })?;
     for id in cluster.controllers() {
-        ensure!(cluster.runs(id), "controller {id} has died");
+        ensure!(cluster.is_running(id), "controller {id} has died");
     }
-    ask::create(&bootstrap, NewTopic::new("bc-034-after", 3, 3))?;
+    ask::create_topic(&bootstrap, NewTopic::new("bc-034-after", 3, 3))?;
     Ok(format!(
         "{changed} changes in {seconds} s, every controller lives"
     ))

@@ -12,12 +12,15 @@ use crate::raw::requests::{FetchLimits, NewTopic, code};
 use crate::{ask, wait};
 
 /// Deleted records are gone at every replica when the answer comes, and stay so when another replica leads.
-pub fn everywhere(cluster: &mut Cluster) -> Result<String> {
+pub fn delete_records_on_all_replicas(cluster: &mut Cluster) -> Result<String> {
     let (topic, bootstrap) = ("deleted", cluster.bootstrap());
-    ask::create(&bootstrap, NewTopic::new(topic, 1, 3).on(&[(0, &[1, 2, 3])]))?;
+    ask::create_topic(
+        &bootstrap,
+        NewTopic::new(topic, 1, 3).assigned(&[(0, &[1, 2, 3])]),
+    )?;
     let mut leader = ask::leader(&bootstrap, topic, 0)?;
     for record in [b"0", b"1", b"2", b"3", b"4"] {
-        let produced = leader.produce(topic, 0, -1, &Batch::of(&[record]).bytes())?;
+        let produced = leader.produce(topic, 0, -1, &Batch::new(&[record]).bytes())?;
         expect("a record", produced.error, &[code::NONE])?;
     }
     ensure!(
@@ -35,10 +38,10 @@ pub fn everywhere(cluster: &mut Cluster) -> Result<String> {
     let old = leader.fetch(topic, 0, 2, FetchLimits::default())?;
     expect("a deleted record", old.error, &[code::OFFSET_OUT_OF_RANGE])?;
     let mut follower = Connection::open(&cluster.address(broker(2))?)?;
-    let elsewhere = follower.delete_records(topic, 0, 4)?;
+    let at_follower = follower.delete_records(topic, 0, 4)?;
     expect(
         "asked of a follower",
-        elsewhere.0,
+        at_follower.0,
         &[code::NOT_LEADER_OR_FOLLOWER],
     )?;
 
@@ -52,23 +55,23 @@ pub fn everywhere(cluster: &mut Cluster) -> Result<String> {
     let (_, _, earliest) = ask::leader(&address, topic, 0)?.list_offset(topic, 0, -2)?;
     ensure!(earliest == 3, "the log starts at {earliest} after a failover");
     cluster.start(broker(1))?;
-    ask::everything_in_sync(&bootstrap, topic, Duration::from_secs(60))?;
+    ask::wait_for_full_isr(&bootstrap, topic, Duration::from_secs(60))?;
     Ok("records below 3 are gone at the leader and at its successor".to_owned())
 }
 
 /// A topic that a client names comes to be, with the defaults; one that may not be named so does not.
-pub fn named_topics(cluster: &Cluster) -> Result<String> {
+pub fn auto_created_topics(cluster: &Cluster) -> Result<String> {
     let address = cluster.address(broker(1))?;
     let mut connection = Connection::open(&address)?;
-    let first = connection.name_topic("named")?;
+    let first = connection.auto_create_topic("named")?;
     expect("the first answer", first, &[code::UNKNOWN_TOPIC_OR_PARTITION, 5])?;
     wait::until_equal("the topic", Duration::from_secs(30), code::NONE, || {
-        connection.name_topic("named")
+        connection.auto_create_topic("named")
     })?;
-    ask::everything_in_sync(&cluster.bootstrap(), "named", Duration::from_secs(30))?;
+    ask::wait_for_full_isr(&cluster.bootstrap(), "named", Duration::from_secs(30))?;
     expect(
         "no name",
-        connection.name_topic("a b")?,
+        connection.auto_create_topic("a b")?,
         &[code::INVALID_TOPIC_EXCEPTION],
     )?;
     let partitions = ask::partitions(&address, "named")?;

@@ -7,22 +7,25 @@ use anyhow::{Result, ensure};
 use super::expect;
 use crate::cluster::{Cluster, broker};
 use crate::raw::Connection;
-use crate::raw::admin::{Operation, resource};
+use crate::raw::admin::{ConfigOp, resource};
 use crate::raw::requests::{NewTopic, code};
 use crate::{ask, wait};
 
 const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
-const WITHIN: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// The key that the case is about.
-const ALLOWED: &str = "unclean.leader.election.enable";
+const UNCLEAN_ENABLE: &str = "unclean.leader.election.enable";
 
 /// Leadership comes back to the preferred replica when somebody asks for it; the answers say what was in the way.
 pub fn preferred(cluster: &mut Cluster) -> Result<String> {
     let (topic, bootstrap) = ("preferred", cluster.bootstrap());
-    ask::create(&bootstrap, NewTopic::new(topic, 1, 3).on(&[(0, &[3, 1, 2])]))?;
+    ask::create_topic(
+        &bootstrap,
+        NewTopic::new(topic, 1, 3).assigned(&[(0, &[3, 1, 2])]),
+    )?;
     let address = cluster.address(broker(1))?;
-    let elect = |kind| Connection::open(&address)?.elect(kind, topic, 0);
+    let elect = |kind| Connection::open(&address)?.elect_leader(kind, topic, 0);
     expect(
         "it leads already",
         elect(PREFERRED)?,
@@ -31,7 +34,7 @@ pub fn preferred(cluster: &mut Cluster) -> Result<String> {
     expect("somebody leads", elect(UNCLEAN)?, &[code::ELECTION_NOT_NEEDED])?;
 
     cluster.kill(broker(3))?;
-    wait::until("another leader", WITHIN, || {
+    wait::until("another leader", TIMEOUT, || {
         let leader = ask::partitions(&address, topic)?[0].leader;
         ensure!([1, 2].contains(&leader), "led by {leader}");
         Ok(())
@@ -42,9 +45,9 @@ pub fn preferred(cluster: &mut Cluster) -> Result<String> {
         &[code::PREFERRED_LEADER_NOT_AVAILABLE],
     )?;
     cluster.start(broker(3))?;
-    ask::everything_in_sync(&bootstrap, topic, Duration::from_secs(60))?;
+    ask::wait_for_full_isr(&bootstrap, topic, Duration::from_secs(60))?;
     expect("the preferred replica is back", elect(PREFERRED)?, &[code::NONE])?;
-    wait::until_equal("it leads", WITHIN, 3, || {
+    wait::until_equal("it leads", TIMEOUT, 3, || {
         Ok(ask::partitions(&address, topic)?[0].leader)
     })?;
     Ok("refused while it was down, elected when it was back".to_owned())
@@ -62,14 +65,14 @@ pub fn unclean_at_run_time(cluster: &mut Cluster) -> Result<String> {
         } else {
             &[3, 1, 2]
         };
-        ask::create(&bootstrap, NewTopic::new(topic, 1, 3).on(&[(0, replicas)]))?;
+        ask::create_topic(&bootstrap, NewTopic::new(topic, 1, 3).assigned(&[(0, replicas)]))?;
     }
     // Only broker 3 is in sync: the others were away while it went on.
     cluster.kill_all(&[broker(1), broker(2)])?;
     let third = cluster.address(broker(3))?;
     for topic in topics {
         wait::until_equal("broker 3 alone in sync", Duration::from_secs(60), vec![3], || {
-            Ok(ask::partitions(&third, topic)?[0].in_sync.clone())
+            Ok(ask::partitions(&third, topic)?[0].isr.clone())
         })?;
     }
     cluster.kill(broker(3))?;
@@ -81,7 +84,7 @@ pub fn unclean_at_run_time(cluster: &mut Cluster) -> Result<String> {
     }
     let mut connection = Connection::open(&address)?;
     let mut allow = |kind, name: &str| -> Result<()> {
-        let set = [(ALLOWED, Operation::Set("true"))];
+        let set = [(UNCLEAN_ENABLE, ConfigOp::Set("true"))];
         expect(
             "the change",
             connection.alter_config(kind, name, &set)?,
@@ -89,7 +92,7 @@ pub fn unclean_at_run_time(cluster: &mut Cluster) -> Result<String> {
         )
     };
     let leads = |topic: &str| {
-        wait::until(&format!("a leader of {topic}"), WITHIN, || {
+        wait::until(&format!("a leader of {topic}"), TIMEOUT, || {
             let leader = led_by(topic)?;
             ensure!([1, 2].contains(&leader), "led by {leader}");
             Ok(())
@@ -99,7 +102,7 @@ pub fn unclean_at_run_time(cluster: &mut Cluster) -> Result<String> {
     leads(topics[0])?;
     ensure!(led_by(topics[1])? == -1, "an election that nobody allowed");
 
-    let elect = |topic: &str| Connection::open(&address)?.elect(UNCLEAN, topic, 0);
+    let elect = |topic: &str| Connection::open(&address)?.elect_leader(UNCLEAN, topic, 0);
     expect("asked for", elect(topics[2])?, &[code::NONE])?;
     leads(topics[2])?;
     expect(

@@ -8,7 +8,7 @@ use super::expect;
 use crate::ask;
 use crate::cluster::Cluster;
 use crate::raw::Connection;
-use crate::raw::batch::{Batch, stored};
+use crate::raw::batch::{Batch, decode_records};
 use crate::raw::requests::{FetchLimits, NewTopic, code};
 
 /// Bytes of a record that is larger than the limits.
@@ -17,26 +17,29 @@ const LARGE: usize = 500 << 10;
 /// BC-078: request limits that wrap, or that are smaller than one batch.
 pub fn limits(cluster: &Cluster) -> Result<String> {
     let name = "bc-078";
-    let places: [(i32, &[i32]); 3] = [(0, &[1]), (1, &[1]), (2, &[1])];
-    ask::create(&cluster.bootstrap(), NewTopic::new(name, 3, 1).on(&places))?;
+    let assignment: [(i32, &[i32]); 3] = [(0, &[1]), (1, &[1]), (2, &[1])];
+    ask::create_topic(
+        &cluster.bootstrap(),
+        NewTopic::new(name, 3, 1).assigned(&assignment),
+    )?;
     let mut leader = ask::leader(&cluster.bootstrap(), name, 0)?;
     let large = vec![b'x'; LARGE];
     for index in 0..3 {
-        let got = leader.produce(name, index, -1, &Batch::of(&[&large]).bytes())?;
-        expect("a large record", got.error, &[code::NONE])?;
+        let actual = leader.produce(name, index, -1, &Batch::new(&[&large]).bytes())?;
+        expect("a large record", actual.error, &[code::NONE])?;
     }
-    let usual = FetchLimits::default();
+    let defaults = FetchLimits::default();
     for (max_bytes, partition_max_bytes) in
         [(0, 0), (1, 1), (i32::MAX, 1), (1, i32::MAX), (i32::MAX, i32::MAX)]
     {
         let limits = FetchLimits {
             max_bytes,
             partition_max_bytes,
-            ..usual
+            ..defaults
         };
-        let got = leader.fetch(name, 0, 0, limits)?;
-        expect("a small limit", got.error, &[code::NONE])?;
-        let read = stored(&got.records)?;
+        let actual = leader.fetch(name, 0, 0, limits)?;
+        expect("a small limit", actual.error, &[code::NONE])?;
+        let read = decode_records(&actual.records)?;
         ensure!(
             read.len() == 1 && read[0].value.len() == LARGE,
             "{limits:?}: {} records",
@@ -44,14 +47,14 @@ pub fn limits(cluster: &Cluster) -> Result<String> {
         );
     }
     let three = [(name, 0, 0), (name, 1, 0), (name, 2, 0)];
-    let got = leader.fetch_many(
+    let actual = leader.fetch_many(
         &three,
         FetchLimits {
             max_bytes: 1000,
-            ..usual
+            ..defaults
         },
     )?;
-    let filled = got.iter().filter(|part| !part.records.is_empty()).count();
+    let filled = actual.iter().filter(|part| !part.records.is_empty()).count();
     ensure!(
         filled == 1,
         "{filled} partitions were served from a budget of one batch"
@@ -65,7 +68,7 @@ pub fn limits(cluster: &Cluster) -> Result<String> {
         FetchLimits {
             max_bytes: -1,
             partition_max_bytes: -1,
-            ..usual
+            ..defaults
         },
     );
     let waited = longest_wait(&mut leader, name)?;
@@ -77,16 +80,16 @@ pub fn limits(cluster: &Cluster) -> Result<String> {
 
 /// More bytes are asked for than may come: the wait ends when it has to, and not before.
 fn longest_wait(leader: &mut Connection, name: &str) -> Result<Duration> {
-    let usual = FetchLimits::default();
-    let began = Instant::now();
+    let defaults = FetchLimits::default();
+    let started = Instant::now();
     let waiting = FetchLimits {
         min_bytes: i32::MAX,
         max_bytes: 1 << 20,
         wait_ms: 500,
-        ..usual
+        ..defaults
     };
     leader.fetch(name, 0, 1, waiting)?;
-    let waited = began.elapsed();
+    let waited = started.elapsed();
     ensure!(
         waited >= Duration::from_millis(400),
         "min_bytes over max_bytes was answered after {waited:?}"

@@ -10,7 +10,7 @@ use crate::ask;
 use crate::cluster::{Cluster, NodeId};
 use crate::raw::bytes::{Reader, Writer};
 use crate::raw::requests::{api_versions, code};
-use crate::raw::{Answer, Connection};
+use crate::raw::{Connection, RawResponse};
 
 /// How much the memory of a broker may grow under hostile frames.
 const GROWTH_BYTES_MAX: u64 = 16 << 20;
@@ -20,14 +20,14 @@ fn frame(api: i16, version: i16, body: &[u8]) -> Vec<u8> {
     let mut request = Writer::new();
     request.i16(api).i16(version).i32(1).i16(-1).raw(body);
     let mut framed = Writer::new();
-    framed.sized(request.bytes());
+    framed.sized_bytes(request.bytes());
     framed.bytes().to_vec()
 }
 
-fn answer_to(address: &str, bytes: &[u8]) -> Result<Answer> {
+fn response_to(address: &str, bytes: &[u8]) -> Result<RawResponse> {
     let mut connection = Connection::open(address)?;
     connection.send_bytes(bytes)?;
-    connection.answer()
+    connection.receive()
 }
 
 /// BC-075: ApiVersions with a version from the future, a bad client name, and unknown keys and versions.
@@ -35,7 +35,7 @@ pub fn future_versions(cluster: &Cluster) -> Result<String> {
     let address = cluster.address(cluster.brokers()[0])?;
     let mut connection = Connection::open(&address)?;
     connection.send_bytes(&frame(18, 99, b"\0unknown"))?;
-    let Answer::Frame(future) = connection.answer()? else {
+    let RawResponse::Frame(future) = connection.receive()? else {
         bail!("ApiVersions v99 was not answered")
     };
     let (error, keys) = api_versions(&future[4..])?;
@@ -46,7 +46,7 @@ pub fn future_versions(cluster: &Cluster) -> Result<String> {
     );
     // The header of version 3 has tagged fields, and its body begins with two compact strings: here empty ones.
     connection.send_bytes(&frame(18, 3, b"\0\x01\x01\0"))?;
-    let Answer::Frame(unnamed) = connection.answer()? else {
+    let RawResponse::Frame(unnamed) = connection.receive()? else {
         bail!("an empty client name was not answered")
     };
     expect(
@@ -60,10 +60,10 @@ pub fn future_versions(cluster: &Cluster) -> Result<String> {
         ("Metadata v99", frame(3, 99, b"")),
         ("API key 9999", frame(9999, 0, b"")),
     ] {
-        let got = answer_to(&address, &bytes)?;
+        let actual = response_to(&address, &bytes)?;
         ensure!(
-            got == Answer::Closed,
-            "{what}: {got:?} instead of a closed connection"
+            actual == RawResponse::Closed,
+            "{what}: {actual:?} instead of a closed connection"
         );
     }
     ask::brokers(&address)?;
@@ -77,21 +77,21 @@ pub fn future_versions(cluster: &Cluster) -> Result<String> {
 pub fn huge_counts(cluster: &Cluster) -> Result<String> {
     let id = cluster.brokers()[0];
     let address = cluster.address(id)?;
-    let ask_for_many = |connection: &mut Connection| -> Result<Answer> {
+    let request_many = |connection: &mut Connection| -> Result<RawResponse> {
         connection.send_bytes(b"\0\0\0\x0e\0\x03\0\0\0\0\0\x01\xff\xff\x03\x3c\x0c\0")?;
-        connection.answer()
+        connection.receive()
     };
-    ask_for_many(&mut Connection::open(&address)?)?;
-    let before = cluster.figures(id)?.resident_bytes;
+    request_many(&mut Connection::open(&address)?)?;
+    let before = cluster.process_stats(id)?.resident_bytes;
     let mut closed = 0;
     for _ in 0..1000 {
-        match ask_for_many(&mut Connection::open(&address)?)? {
-            Answer::Closed => closed += 1,
-            Answer::Frame(_) => {}
+        match request_many(&mut Connection::open(&address)?)? {
+            RawResponse::Closed => closed += 1,
+            RawResponse::Frame(_) => {}
             other => bail!("{other:?}"),
         }
     }
-    let grown = cluster.figures(id)?.resident_bytes.saturating_sub(before);
+    let grown = cluster.process_stats(id)?.resident_bytes.saturating_sub(before);
     ensure!(grown < GROWTH_BYTES_MAX, "memory grew by {} MiB", grown >> 20);
     ask::brokers(&address)?;
     Ok(format!("{closed} of 1000 closed, memory +{} KiB", grown >> 10))
@@ -103,21 +103,21 @@ pub fn absurd_lengths(cluster: &Cluster) -> Result<String> {
     let id = cluster.brokers()[0];
     let address = cluster.address(id)?;
     let (_, keys) = Connection::open(&address)?.api_versions()?;
-    let before = cluster.figures(id)?.resident_bytes;
+    let before = cluster.process_stats(id)?.resident_bytes;
     let mut frames = 0;
     for (api, low, high) in keys {
         for version in low..=high {
             for body in absurd_bodies() {
                 let mut connection = Connection::open(&address)?;
-                connection.answers_within(Duration::from_millis(300))?;
+                connection.set_timeout(Duration::from_millis(300))?;
                 connection.send_bytes(&frame(api, version, &body))?;
                 // Some bodies are valid requests that wait; what counts is that the broker lives and stays small.
-                connection.answer()?;
+                connection.receive()?;
                 frames += 1;
             }
         }
     }
-    let grown = cluster.figures(id)?.resident_bytes.saturating_sub(before);
+    let grown = cluster.process_stats(id)?.resident_bytes.saturating_sub(before);
     ensure!(
         grown < GROWTH_BYTES_MAX,
         "memory grew by {} MiB over {frames} frames",
@@ -141,13 +141,13 @@ fn absurd_bodies() -> Vec<Vec<u8>> {
 }
 
 /// What a client that speaks TLS understands: `protocol_version`.
-const NO_TLS_HERE: Answer = Answer::Alert(70);
+const TLS_PROTOCOL_ALERT: RawResponse = RawResponse::Alert(70);
 
 /// BC-150: lengths that a frame may not have, and protocols that are not Kafka's; one at a time, and many at once.
 pub fn bad_lengths(cluster: &Cluster) -> Result<String> {
     let address = cluster.address(cluster.brokers()[0])?;
-    let closed = || Answer::Closed;
-    let hostile: [(&str, &[u8], Answer); 8] = [
+    let closed = || RawResponse::Closed;
+    let hostile: [(&str, &[u8], RawResponse); 8] = [
         ("2 GiB", &[0x7f, 0xff, 0xff, 0xff], closed()),
         ("a negative length", &[0xff, 0xff, 0xff, 0xff], closed()),
         ("one byte over the limit", &[0x06, 0x40, 0, 1], closed()),
@@ -157,73 +157,76 @@ pub fn bad_lengths(cluster: &Cluster) -> Result<String> {
         (
             "TLS",
             &[0x16, 0x03, 0x01, 0x02, 0x00, 0x01, 0x00, 0x01, 0xfc, 0x03, 0x03],
-            NO_TLS_HERE,
+            TLS_PROTOCOL_ALERT,
         ),
         ("SSH", b"SSH-2.0-OpenSSH_9.2\r\n", closed()),
     ];
-    for (what, bytes, right) in &hostile {
-        let got = answer_to(&address, bytes)?;
-        ensure!(got == *right, "{what}: {got:?} instead of {right:?}");
+    for (what, bytes, expected) in &hostile {
+        let actual = response_to(&address, bytes)?;
+        ensure!(actual == *expected, "{what}: {actual:?} instead of {expected:?}");
     }
     let mut all = Vec::new();
-    for (_, bytes, right) in hostile.iter().cycle().take(AT_ONCE) {
+    for (_, bytes, expected) in hostile.iter().cycle().take(CONCURRENT_CONNECTIONS) {
         let mut connection = Connection::open(&address)?;
         connection.send_bytes(bytes)?;
-        all.push((connection, right));
+        all.push((connection, expected));
     }
-    for (mut connection, right) in all {
-        let got = connection.answer()?;
-        ensure!(got == *right, "{got:?} instead of {right:?}");
+    for (mut connection, expected) in all {
+        let actual = connection.receive()?;
+        ensure!(actual == *expected, "{actual:?} instead of {expected:?}");
     }
     ask::brokers(&address)?;
     Ok(format!(
-        "{} kinds closed at once, and {AT_ONCE} together",
+        "{} kinds closed at once, and {CONCURRENT_CONNECTIONS} together",
         hostile.len()
     ))
 }
 
 /// Hostile connections at one moment.
-const AT_ONCE: usize = 500;
+const CONCURRENT_CONNECTIONS: usize = 500;
 
 /// BC-153: connections that announce much and send nothing, more of them than one address may have, and one that asks for
 /// more than it can be answered. The cluster must have `max.connections.per.ip` and `connections.max.idle.ms` set so.
-pub fn greedy_connections(cluster: &Cluster, by_address: usize, idle: Duration) -> Result<String> {
+pub fn greedy_connections(cluster: &Cluster, max_per_ip: usize, idle: Duration) -> Result<String> {
     let id: NodeId = cluster.brokers()[0];
     let address = cluster.address(id)?;
     let mut first = Connection::open(&address)?;
     first.api_versions()?;
-    let before = cluster.figures(id)?.resident_bytes;
+    let before = cluster.process_stats(id)?.resident_bytes;
     let mut greedy = Vec::new();
-    for _ in 1..by_address {
+    for _ in 1..max_per_ip {
         let mut connection = Connection::open(&address)?;
         connection.send_bytes(&[0x06, 0x40, 0, 0, 1])?;
         greedy.push(connection);
     }
     // Connections are taken in the order in which they come: these are one too many, each.
-    for _ in 0..by_address {
+    for _ in 0..max_per_ip {
         let mut surplus = Connection::open(&address)?;
-        surplus.answers_within(idle / 2)?;
+        surplus.set_timeout(idle / 2)?;
         // It may be closed before it has said anything.
         let _ = surplus.send_bytes(&[0]);
-        let got = surplus.answer()?;
-        ensure!(got == Answer::Closed, "{got:?} for one too many");
+        let actual = surplus.receive()?;
+        ensure!(actual == RawResponse::Closed, "{actual:?} for one too many");
     }
     let fetch = waiting_fetch();
     for _ in 0..PIPELINED {
         first.send(1, 4, &fetch)?;
     }
-    let grown = cluster.figures(id)?.resident_bytes.saturating_sub(before);
+    let grown = cluster.process_stats(id)?.resident_bytes.saturating_sub(before);
     ensure!(grown < GROWTH_BYTES_MAX, "memory grew by {} MiB", grown >> 20);
     for mut connection in greedy {
-        connection.answers_within(idle * 4)?;
-        let got = connection.answer()?;
-        ensure!(got == Answer::Closed, "{got:?} after {idle:?} of silence");
+        connection.set_timeout(idle * 4)?;
+        let actual = connection.receive()?;
+        ensure!(
+            actual == RawResponse::Closed,
+            "{actual:?} after {idle:?} of silence"
+        );
     }
     drop(first);
     crate::wait::until("others are served", idle * 4, || ask::brokers(&address))?;
     Ok(format!(
-        "{by_address} of {} let in, closed when idle; memory +{} KiB",
-        2 * by_address,
+        "{max_per_ip} of {} let in, closed when idle; memory +{} KiB",
+        2 * max_per_ip,
         grown >> 10
     ))
 }
@@ -242,7 +245,7 @@ fn waiting_fetch() -> Vec<u8> {
 pub fn idle_connections(cluster: &Cluster, count: usize) -> Result<String> {
     let id: NodeId = cluster.brokers()[0];
     let address = cluster.address(id)?;
-    let before = cluster.figures(id)?;
+    let before = cluster.process_stats(id)?;
     let mut silent = Vec::new();
     for index in 0..count {
         let mut stream = TcpStream::connect(&address)?;
@@ -255,7 +258,7 @@ pub fn idle_connections(cluster: &Cluster, count: usize) -> Result<String> {
         silent.push(stream);
     }
     ask::brokers(&address)?;
-    let during = cluster.figures(id)?;
+    let during = cluster.process_stats(id)?;
     let each = during.resident_bytes.saturating_sub(before.resident_bytes) / u64::try_from(count.max(1))?;
     ensure!(
         during.threads <= before.threads + 8,
@@ -266,7 +269,7 @@ pub fn idle_connections(cluster: &Cluster, count: usize) -> Result<String> {
     ensure!(each < 32 << 10, "{each} bytes of memory for each idle connection");
     drop(silent);
     crate::wait::until("the descriptors are given back", Duration::from_secs(20), || {
-        let now = cluster.figures(id)?.descriptors;
+        let now = cluster.process_stats(id)?.descriptors;
         ensure!(
             now <= before.descriptors + 16,
             "{now} descriptors, {} before",

@@ -29,20 +29,20 @@ pub mod voters;
 use anyhow::{Result, ensure};
 
 /// Fails unless `got` is one of `allowed`.
-fn expect(what: &str, got: i16, allowed: &[i16]) -> Result<()> {
+fn expect(what: &str, actual: i16, allowed: &[i16]) -> Result<()> {
     ensure!(
-        allowed.contains(&got),
-        "{what}: error {got} instead of {allowed:?}"
+        allowed.contains(&actual),
+        "{what}: error {actual} instead of {allowed:?}"
     );
     Ok(())
 }
 
 /// Fails unless something has failed with these words.
-fn expect_refused(outcome: Result<String>, words: &str) -> Result<()> {
-    let said = format!("{outcome:?}");
+fn expect_failure(outcome: Result<String>, message: &str) -> Result<()> {
+    let output = format!("{outcome:?}");
     ensure!(
-        outcome.is_err() && said.contains(words),
-        "not refused with {words:?}: {said}"
+        outcome.is_err() && output.contains(message),
+        "not refused with {message:?}: {output}"
     );
     Ok(())
 }

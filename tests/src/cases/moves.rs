@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
 
-use super::{expect, expect_refused};
+use super::{expect, expect_failure};
 use crate::clients::{millrace, millrace_command};
 use crate::cluster::{Cluster, broker, controller};
 use crate::load::trial;
@@ -14,32 +14,32 @@ use crate::raw::batch::Batch;
 use crate::raw::requests::{NewTopic, code};
 use crate::{ask, kafka, wait};
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How many replicas and leaders of a topic a broker has.
-fn share(bootstrap: &str, topic: &str, id: i32) -> Result<(i32, i32)> {
+fn replica_and_leader_counts(bootstrap: &str, topic: &str, id: i32) -> Result<(i32, i32)> {
     let all = ask::partitions(bootstrap, topic)?;
     let replicas = all.iter().map(|one| i32::from(one.replicas.contains(&id))).sum();
     Ok((replicas, all.iter().map(|one| i32::from(one.leader == id)).sum()))
 }
 
-fn until_replicas(bootstrap: &str, wanted: &[i32]) -> Result<()> {
-    wait::until_equal("the replicas", LIMIT, wanted.to_vec(), || {
+fn wait_for_replicas(bootstrap: &str, expected: &[i32]) -> Result<()> {
+    wait::until_equal("the replicas", TIMEOUT, expected.to_vec(), || {
         Ok(ask::partitions(bootstrap, "big")?.remove(0).replicas)
     })
 }
 
 fn expect_no_throttle(bootstrap: &str, topic: &str) -> Result<()> {
-    wait::until("the throttles are lifted", LIMIT, || {
-        let said = millrace(bootstrap, "config get brokers")?
+    wait::until("the throttles are lifted", TIMEOUT, || {
+        let output = millrace(bootstrap, "config get brokers")?
             + &millrace(bootstrap, &format!("config get topic:{topic}"))?;
-        ensure!(!said.contains("throttled"), "{said}");
+        ensure!(!output.contains("throttled"), "{output}");
         Ok(())
     })
 }
 
 /// 3 → 5 → 3 under load.
-pub fn scaled(partitions: i32) -> Result<String> {
+pub fn scale_out_and_in(partitions: i32) -> Result<String> {
     let mut cluster = Cluster::builder()
         .brokers(5)
         .set("min.insync.replicas", 2)
@@ -49,41 +49,41 @@ pub fn scaled(partitions: i32) -> Result<String> {
     }
     cluster.wait_until_serving()?;
     let (bootstrap, mut seen) = (cluster.address(broker(1))?, String::new());
-    let verdict = trial::during(&bootstrap.as_str().into(), "orders", partitions, || {
-        expect_refused(millrace(&bootstrap, "broker drain 3"), "has 3 replicas")?;
+    let verdict = trial::run(&bootstrap.as_str().into(), "orders", partitions, || {
+        expect_failure(millrace(&bootstrap, "broker drain 3"), "has 3 replicas")?;
         cluster.start_all()?;
         millrace(&bootstrap, "partition balance")?;
         ensure!(
-            share(&bootstrap, "orders", 5)? == (0, 0),
+            replica_and_leader_counts(&bootstrap, "orders", 5)? == (0, 0),
             "a proposal has moved something"
         );
-        let began = Instant::now();
+        let started = Instant::now();
         millrace(&bootstrap, "partition balance --execute")?;
-        let balanced = began.elapsed().as_secs_f64();
+        let balanced = started.elapsed().as_secs_f64();
         let shares: Vec<_> = (1..=5)
-            .map(|id| share(&bootstrap, "orders", id))
+            .map(|id| replica_and_leader_counts(&bootstrap, "orders", id))
             .collect::<Result<_>>()?;
         let is_fair =
             |(replicas, leaders): &(i32, i32)| 2 * partitions <= 5 * replicas && partitions <= 10 * leaders;
         ensure!(shares.iter().all(is_fair), "replicas and leaders: {shares:?}");
-        ask::create(&bootstrap, NewTopic::new("new", 5, 1))?;
+        ask::create_topic(&bootstrap, NewTopic::new("new", 5, 1))?;
         ensure!(
-            share(&bootstrap, "new", 5)? == (1, 1),
+            replica_and_leader_counts(&bootstrap, "new", 5)? == (1, 1),
             "a new broker gets no new partition"
         );
 
-        let began = Instant::now();
+        let started = Instant::now();
         millrace(&bootstrap, "broker drain 4 5")?;
-        let drained = began.elapsed().as_secs_f64();
+        let drained = started.elapsed().as_secs_f64();
         for id in [4, 5].map(broker) {
-            wait::until("its logs are deleted", LIMIT, || {
-                let data = cluster.data(id)?;
+            wait::until("its logs are deleted", TIMEOUT, || {
+                let data = cluster.data_dir(id)?;
                 ensure!(!(0..partitions).any(|index| data.join(format!("orders-{index}")).exists()));
                 Ok(())
             })?;
-            ensure!(cluster.term(id)?.success(), "{id} does not stop in order");
+            ensure!(cluster.terminate(id)?.success(), "{id} does not stop in order");
         }
-        wait::until("all is well", LIMIT, || millrace(&bootstrap, "status --check"))?;
+        wait::until("all is well", TIMEOUT, || millrace(&bootstrap, "status --check"))?;
         seen = format!(
             "balanced in {balanced:.1} s to replicas and leaders {shares:?}, drained in {drained:.1} s"
         );
@@ -97,7 +97,7 @@ pub fn scaled(partitions: i32) -> Result<String> {
 }
 
 fn write(bootstrap: &str, bytes: usize) -> Result<()> {
-    let batch = Batch::of(&[&vec![b'x'; bytes]]).bytes();
+    let batch = Batch::new(&[&vec![b'x'; bytes]]).bytes();
     expect(
         "a write",
         ask::leader(bootstrap, "big", 0)?
@@ -108,21 +108,21 @@ fn write(bootstrap: &str, bytes: usize) -> Result<()> {
 }
 
 /// Two brokers, and 6 MB on the first in a topic whose minimum is more than its one replica.
-fn with_a_big_partition() -> Result<(Cluster, String)> {
+fn cluster_with_big_partition() -> Result<(Cluster, String)> {
     let cluster = Cluster::builder()
         .brokers(2)
         .set("min.insync.replicas", 2)
         .start()?;
     let bootstrap = cluster.bootstrap();
-    ask::create(&bootstrap, NewTopic::new("big", 1, 1).on(&[(0, &[1])]))?;
+    ask::create_topic(&bootstrap, NewTopic::new("big", 1, 1).assigned(&[(0, &[1])]))?;
     (0..12).try_for_each(|_| write(&bootstrap, 500_000))?;
     Ok((cluster, bootstrap))
 }
 
 /// `kafka-reassign-partitions`, and each of its two throttles alone.
-pub fn by_kafkas_tool() -> Result<String> {
-    let (cluster, bootstrap) = with_a_big_partition()?;
-    let file = cluster.folder().join("plan.json");
+pub fn with_kafka_tool() -> Result<String> {
+    let (cluster, bootstrap) = cluster_with_big_partition()?;
+    let file = cluster.dir().join("plan.json");
     let tool = |to: i32, line: &str| {
         let plan =
             json!({ "version": 1, "partitions": [{ "topic": "big", "partition": 0, "replicas": [to] }] });
@@ -138,8 +138,8 @@ pub fn by_kafkas_tool() -> Result<String> {
         "{listed}"
     );
     tool(2, "PLAN --cancel")?;
-    until_replicas(&bootstrap, &[1])?;
-    let mut took = Vec::new();
+    wait_for_replicas(&bootstrap, &[1])?;
+    let mut elapsed = Vec::new();
     for (to, end) in [(2, "leader"), (1, "follower")] {
         millrace(
             &bootstrap,
@@ -150,18 +150,18 @@ pub fn by_kafkas_tool() -> Result<String> {
             &format!("config set brokers {end}.replication.throttled.rate=0"),
         )?;
         tool(to, "PLAN --execute")?;
-        let began = Instant::now();
+        let started = Instant::now();
         millrace(
             &bootstrap,
             &format!("config set brokers {end}.replication.throttled.rate=1000000"),
         )?;
-        until_replicas(&bootstrap, &[to])?;
+        wait_for_replicas(&bootstrap, &[to])?;
         // Load can only make it longer. A second's worth is saved up, and the last fetch is paid later.
         ensure!(
-            Duration::from_secs(4) <= began.elapsed(),
+            Duration::from_secs(4) <= started.elapsed(),
             "the {end} is not throttled"
         );
-        took.push(format!("{end} {:.1} s", began.elapsed().as_secs_f64()));
+        elapsed.push(format!("{end} {:.1} s", started.elapsed().as_secs_f64()));
         millrace(
             &bootstrap,
             &format!("config set brokers --delete {end}.replication.throttled.rate"),
@@ -172,45 +172,48 @@ pub fn by_kafkas_tool() -> Result<String> {
     expect_no_throttle(&bootstrap, "big")?;
     Ok(format!(
         "listed, cancelled, verified; 6 MB at 1 MB/s: {}",
-        took.join(", ")
+        elapsed.join(", ")
     ))
 }
 
 /// A drain is killed halfway, given up, killed again, and finished after a restart of everything.
 pub fn drain_interrupted() -> Result<String> {
-    let (mut cluster, bootstrap) = with_a_big_partition()?;
-    let log = cluster.folder().join("drain.log");
+    let (mut cluster, bootstrap) = cluster_with_big_partition()?;
+    let log = cluster.dir().join("drain.log");
     let interrupted = || {
         let mut drain = Process::start(millrace_command(&bootstrap, "broker drain 1 --throttle 1")?, &log)?;
-        until_replicas(&bootstrap, &[2, 1])?;
+        wait_for_replicas(&bootstrap, &[2, 1])?;
         drain.kill()
     };
-    expect_refused(millrace(&bootstrap, "broker drain 7"), "not registered")?;
+    expect_failure(millrace(&bootstrap, "broker drain 7"), "not registered")?;
     ensure!(millrace(&bootstrap, "broker drain 1 --dry-run")?.contains("big-0: 1 -> 2"));
     interrupted()?;
     let progress = std::fs::read_to_string(&log)?;
     ensure!(progress.contains("1 partition and 5.7 MiB left"), "{progress}");
     write(&bootstrap, 10).context("while its only replica moves")?;
-    ask::create(&bootstrap, NewTopic::new("meanwhile", 4, 1))?;
+    ask::create_topic(&bootstrap, NewTopic::new("meanwhile", 4, 1))?;
     ensure!(
-        share(&bootstrap, "meanwhile", 1)? == (0, 0),
+        replica_and_leader_counts(&bootstrap, "meanwhile", 1)? == (0, 0),
         "it gets new partitions"
     );
-    until_replicas(&bootstrap, &[2, 1])?;
+    wait_for_replicas(&bootstrap, &[2, 1])?;
 
     millrace(&bootstrap, "broker drain 1 --cancel")?;
-    until_replicas(&bootstrap, &[1])?;
+    wait_for_replicas(&bootstrap, &[1])?;
     expect_no_throttle(&bootstrap, "big")?;
-    ask::create(&bootstrap, NewTopic::new("later", 4, 1))?;
-    ensure!(share(&bootstrap, "later", 1)? == (2, 2), "it stays cordoned");
+    ask::create_topic(&bootstrap, NewTopic::new("later", 4, 1))?;
+    ensure!(
+        replica_and_leader_counts(&bootstrap, "later", 1)? == (2, 2),
+        "it stays cordoned"
+    );
 
     interrupted()?;
     for id in [broker(1), broker(2), controller(1)] {
-        cluster.term(id)?;
+        cluster.terminate(id)?;
     }
     cluster.start_all()?;
-    let said = millrace(&bootstrap, "broker drain 1 --at-once 1")?;
-    cluster.term(broker(1))?;
+    let output = millrace(&bootstrap, "broker drain 1 --at-once 1")?;
+    cluster.terminate(broker(1))?;
     expect_no_throttle(&bootstrap, "big")?;
     ensure!(
         millrace(&bootstrap, "consume big --from-beginning --exit-at-end")?
@@ -218,11 +221,11 @@ pub fn drain_interrupted() -> Result<String> {
             .count()
             == 13
     );
-    Ok(said)
+    Ok(output)
 }
 
 /// The only replica of what groups have committed moves, and their coordinator with it.
-pub fn drain_of_a_coordinator() -> Result<String> {
+pub fn drain_coordinator() -> Result<String> {
     let mut cluster = Cluster::builder()
         .brokers(2)
         .set("offsets.topic.replication.factor", 1)
@@ -230,7 +233,7 @@ pub fn drain_of_a_coordinator() -> Result<String> {
         .set("group.initial.rebalance.delay.ms", 0)
         .start()?;
     let bootstrap = cluster.bootstrap();
-    ask::create(&bootstrap, NewTopic::new("big", 1, 1))?;
+    ask::create_topic(&bootstrap, NewTopic::new("big", 1, 1))?;
     (1..=3).try_for_each(|bytes| write(&bootstrap, bytes))?;
     let next = || {
         millrace(
@@ -240,38 +243,40 @@ pub fn drain_of_a_coordinator() -> Result<String> {
     };
     ensure!(next()?.trim() == "x");
     let coordinator = ask::partitions(&bootstrap, "__consumer_offsets")?[0].leader;
-    let said = millrace(&bootstrap, &format!("broker drain {coordinator}"))?;
-    cluster.term(broker(coordinator.try_into()?))?;
+    let output = millrace(&bootstrap, &format!("broker drain {coordinator}"))?;
+    cluster.terminate(broker(coordinator.try_into()?))?;
     ensure!(next()?.trim() == "xx", "the group has lost its place");
-    Ok(said)
+    Ok(output)
 }
 
 /// A broker that is gone for good is drained from the other replicas.
-pub fn drain_of_the_dead() -> Result<String> {
+pub fn drain_dead_broker() -> Result<String> {
     let mut cluster = Cluster::builder().brokers(3).start()?;
     let bootstrap = cluster.address(broker(1))?;
-    ask::create(&bootstrap, NewTopic::new("big", 1, 2).on(&[(0, &[3, 1])]))?;
+    ask::create_topic(&bootstrap, NewTopic::new("big", 1, 2).assigned(&[(0, &[3, 1])]))?;
     write(&bootstrap, 10)?;
     cluster.kill(broker(3))?;
-    let said = millrace(&bootstrap, "broker drain 3")?;
-    until_replicas(&bootstrap, &[2, 1])?;
-    wait::until("all is well", LIMIT, || millrace(&bootstrap, "status --check"))?;
-    Ok(said)
+    let output = millrace(&bootstrap, "broker drain 3")?;
+    wait_for_replicas(&bootstrap, &[2, 1])?;
+    wait::until("all is well", TIMEOUT, || millrace(&bootstrap, "status --check"))?;
+    Ok(output)
 }
 
 /// BC-044: a second process under a broker's id is refused until it gives up, and costs the first nothing.
 pub fn duplicate_id() -> Result<String> {
     let mut cluster = Cluster::builder().brokers(2).start()?;
     let bootstrap = cluster.bootstrap();
-    ask::create(&bootstrap, NewTopic::new("big", 1, 2).on(&[(0, &[1, 2])]))?;
+    ask::create_topic(&bootstrap, NewTopic::new("big", 1, 2).assigned(&[(0, &[1, 2])]))?;
     let before = ask::partitions(&bootstrap, "big")?;
     cluster.configure(broker(1), &[("initial.broker.registration.timeout.ms", "5000")])?;
-    let mut twin = cluster.twin(broker(1))?;
-    let ended = wait::until("the twin gives up", LIMIT, || twin.ended().context("it runs"))?;
-    let said = std::fs::read_to_string(cluster.folder().join("twin-1.log"))?;
+    let mut duplicate = cluster.start_duplicate(broker(1))?;
+    let ended = wait::until("the twin gives up", TIMEOUT, || {
+        duplicate.exit_status().context("it runs")
+    })?;
+    let output = std::fs::read_to_string(cluster.dir().join("twin-1.log"))?;
     ensure!(
-        !ended.success() && said.contains("in use by another live process"),
-        "{said}"
+        !ended.success() && output.contains("in use by another live process"),
+        "{output}"
     );
     ensure!(
         ask::partitions(&bootstrap, "big")? == before,
@@ -279,7 +284,7 @@ pub fn duplicate_id() -> Result<String> {
     );
     write(&bootstrap, 10)?;
     // Only the epoch that it began with is let go.
-    ensure!(cluster.term(broker(1))?.success() && cluster.log(broker(1))?.contains("cause=Released"));
+    ensure!(cluster.terminate(broker(1))?.success() && cluster.log(broker(1))?.contains("cause=Released"));
     Ok(format!(
         "the twin ended with {ended}; the first kept its lead, and was let go in order"
     ))

@@ -16,9 +16,9 @@ const FAILING_MAX: Duration = Duration::from_secs(8);
 /// One attempt to create a topic through a broker.
 fn create(address: &str, name: &str) -> Result<()> {
     let mut connection = Connection::open(address)?;
-    connection.answers_within(Duration::from_secs(2))?;
-    let answer = connection.create_topics(&[NewTopic::new(name, 1, 1)])?;
-    let error = answer.first().context("an answer")?.1;
+    connection.set_timeout(Duration::from_secs(2))?;
+    let response = connection.create_topics(&[NewTopic::new(name, 1, 1)])?;
+    let error = response.first().context("an answer")?.1;
     ensure!(
         error == code::NONE || error == code::TOPIC_ALREADY_EXISTS,
         "error {error}"
@@ -27,8 +27,8 @@ fn create(address: &str, name: &str) -> Result<()> {
 }
 
 /// Waits until every controller has applied the same end, with one of them active.
-pub fn settled(cluster: &Cluster, limit: Duration) -> Result<()> {
-    wait::until("the controllers agree", limit, || {
+pub fn wait_for_convergence(cluster: &Cluster, timeout: Duration) -> Result<()> {
+    wait::until("the controllers agree", timeout, || {
         let leader = status(&cluster.address(active(cluster)?)?)?;
         for id in cluster.controllers() {
             let own = status(&cluster.address(id)?)?;
@@ -43,25 +43,25 @@ pub fn settled(cluster: &Cluster, limit: Duration) -> Result<()> {
 
 /// BC-027: the active controller is cut off from the other two, but not from the brokers. The cluster must have
 /// been started `cuttable`.
-pub fn isolated_leader(cluster: &mut Cluster, cut_for: Duration) -> Result<String> {
+pub fn isolated_leader(cluster: &mut Cluster, isolate_for: Duration) -> Result<String> {
     let old = active(cluster)?;
     let address = cluster.address(cluster.brokers()[0])?;
     cluster.isolate(old, &cluster.controllers());
-    let began = Instant::now();
-    let (mut failing, mut made, mut told) = (Duration::ZERO, 0, Vec::new());
-    while began.elapsed() < cut_for {
-        let asked = Instant::now();
-        match create(&address, &format!("bc-027-{made}")) {
+    let started = Instant::now();
+    let (mut failing, mut created, mut errors) = (Duration::ZERO, 0, Vec::new());
+    while started.elapsed() < isolate_for {
+        let sent_at = Instant::now();
+        match create(&address, &format!("bc-027-{created}")) {
             Ok(()) => {
-                made += 1;
-                wait::pass(Duration::from_millis(100));
+                created += 1;
+                wait::sleep(Duration::from_millis(100));
             }
             Err(error) => {
-                wait::pass(Duration::from_millis(20));
-                failing += asked.elapsed();
-                told.push(format!(
+                wait::sleep(Duration::from_millis(20));
+                failing += sent_at.elapsed();
+                errors.push(format!(
                     "{} ms: {error:#}",
-                    asked.duration_since(began).as_millis()
+                    sent_at.duration_since(started).as_millis()
                 ));
             }
         }
@@ -71,26 +71,26 @@ pub fn isolated_leader(cluster: &mut Cluster, cut_for: Duration) -> Result<Strin
         failing < FAILING_MAX,
         "admin calls failed for {:.1} s\n{}",
         failing.as_secs_f64(),
-        told.join("\n")
+        errors.join("\n")
     );
-    ensure!(made > 20, "only {made} topics were created");
-    settled(cluster, Duration::from_secs(20))?;
+    ensure!(created > 20, "only {created} topics were created");
+    wait_for_convergence(cluster, Duration::from_secs(20))?;
     for id in cluster.brokers() {
         let known = Connection::open(&cluster.address(id)?)?.metadata(None)?.topics;
         let kept = known
             .iter()
             .filter(|topic| topic.name.starts_with("bc-027-"))
             .count();
-        ensure!(kept >= made, "broker {id} shows {kept} of {made} topics");
+        ensure!(kept >= created, "broker {id} shows {kept} of {created} topics");
     }
     ensure!(
         active(cluster)? != old || cluster.controllers().len() == 1,
         "the isolated one leads again at once"
     );
     Ok(format!(
-        "failing for {} ms of {} s, {made} topics kept",
+        "failing for {} ms of {} s, {created} topics kept",
         failing.as_millis(),
-        cut_for.as_secs()
+        isolate_for.as_secs()
     ))
 }
 
@@ -99,9 +99,9 @@ pub fn isolated_leader(cluster: &mut Cluster, cut_for: Duration) -> Result<Strin
 pub fn purge_races(cluster: &mut Cluster, busy_for: Duration) -> Result<String> {
     let address = cluster.address(cluster.brokers()[0])?;
     let mut connection = Connection::open(&address)?;
-    let began = Instant::now();
+    let started = Instant::now();
     let mut changes = 0;
-    while began.elapsed() < busy_for {
+    while started.elapsed() < busy_for {
         let names: Vec<String> = (0..20).map(|n| format!("bc-034-{n}")).collect();
         let topics: Vec<NewTopic> = names.iter().map(|name| NewTopic::new(name, 1, 1)).collect();
         for (name, error, message) in connection.create_topics(&topics)? {
@@ -113,17 +113,17 @@ pub fn purge_races(cluster: &mut Cluster, busy_for: Duration) -> Result<String> 
         }
         changes += 40;
     }
-    settled(cluster, Duration::from_secs(20))?;
+    wait_for_convergence(cluster, Duration::from_secs(20))?;
     let end = status(&cluster.address(active(cluster)?)?)?.committed_end;
     for id in cluster.controllers() {
-        ensure!(cluster.runs(id), "controller {id} ended");
+        ensure!(cluster.is_running(id), "controller {id} ended");
     }
     let all = cluster.controllers();
     cluster.kill_all(&all)?;
     for id in all {
         cluster.start(id)?;
     }
-    settled(cluster, Duration::from_secs(30))?;
+    wait_for_convergence(cluster, Duration::from_secs(30))?;
     let after = status(&cluster.address(active(cluster)?)?)?.committed_end;
     ensure!(after >= end, "the log ended at {end} and now at {after}");
     ask::brokers(&address)?;

@@ -8,22 +8,22 @@ use rdkafka::consumer::{BaseConsumer, Consumer as _};
 use rdkafka::{ClientConfig, Message as _, Offset, TopicPartitionList};
 
 use super::expect;
-use crate::cluster::{Builder, Cluster, broker};
+use crate::cluster::{Cluster, ClusterBuilder, broker};
 use crate::process::Process;
 use crate::raw::Connection;
-use crate::raw::batch::{Batch, stored};
-use crate::raw::requests::{FetchLimits, Fetched, Fetcher, NewTopic, code};
+use crate::raw::batch::{Batch, decode_records};
+use crate::raw::requests::{FetchContext, FetchLimits, FetchResult, NewTopic, code};
 use crate::{ask, kafka, wait, watch};
 
 const TOPIC: &str = "orders";
 const RACK_AWARE: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Longer than anybody waits here: what is answered at all was not answered because a wait ended.
 const NEVER_MS: i32 = 600_000;
 
 /// A stock consumer.
 #[derive(Clone, Copy, Debug)]
-pub enum Client {
+pub enum RackClient {
     /// kcat. Its librdkafka is old, and stays with a follower that is dead for minutes.
     Kcat,
     /// The librdkafka that is linked here.
@@ -33,7 +33,7 @@ pub enum Client {
 }
 
 /// So many brokers with this selector, and one partition on all of them.
-fn cluster(builder: Builder, brokers: i32, selector: &str) -> Result<Cluster> {
+fn cluster(builder: ClusterBuilder, brokers: i32, selector: &str) -> Result<Cluster> {
     let builder = builder.brokers(brokers.cast_unsigned());
     let mut cluster = builder.set("replica.selector.class", selector).prepare()?;
     for id in cluster.brokers() {
@@ -41,21 +41,21 @@ fn cluster(builder: Builder, brokers: i32, selector: &str) -> Result<Cluster> {
     }
     cluster.start_all()?;
     let replicas: Vec<i32> = (1..=brokers).collect();
-    ask::create(
+    ask::create_topic(
         &cluster.bootstrap(),
-        NewTopic::new(TOPIC, 1, 1).on(&[(0, &replicas)]),
+        NewTopic::new(TOPIC, 1, 1).assigned(&[(0, &replicas)]),
     )?;
     Ok(cluster)
 }
 
 fn produce(cluster: &Cluster, value: &str) -> Result<()> {
     let mut leader = ask::leader(&cluster.address(broker(1))?, TOPIC, 0)?;
-    let produced = leader.produce(TOPIC, 0, -1, &Batch::of(&[value.as_bytes()]).bytes())?;
+    let produced = leader.produce(TOPIC, 0, -1, &Batch::new(&[value.as_bytes()]).bytes())?;
     expect("a record", produced.error, &[code::NONE])
 }
 
 /// One fetch that would wait for ever; nothing where the answer leaves the partition out.
-fn fetch(at: &mut Connection, fetcher: &mut Fetcher, offset: i64) -> Result<Option<Fetched>> {
+fn fetch(at: &mut Connection, fetcher: &mut FetchContext, offset: i64) -> Result<Option<FetchResult>> {
     let limits = FetchLimits {
         wait_ms: NEVER_MS,
         ..FetchLimits::default()
@@ -64,15 +64,20 @@ fn fetch(at: &mut Connection, fetcher: &mut Fetcher, offset: i64) -> Result<Opti
 }
 
 /// The code, the replica that is named, the watermark, and how many records there are.
-fn outline(fetched: Option<Fetched>) -> Result<(i16, i32, i64, usize)> {
+fn summarize(fetched: Option<FetchResult>) -> Result<(i16, i32, i64, usize)> {
     let fetched = fetched.ok_or_else(|| anyhow::anyhow!("the partition is left out"))?;
-    let records = stored(&fetched.records)?.len();
-    Ok((fetched.error, fetched.preferred, fetched.high_watermark, records))
+    let records = decode_records(&fetched.records)?.len();
+    Ok((
+        fetched.error,
+        fetched.preferred_read_replica,
+        fetched.high_watermark,
+        records,
+    ))
 }
 
 /// Who is sent where (F-44, F-45), in a session too (F-19), and that a follower serves what is committed without waiting for
 /// more (F-14).
-pub fn on_the_wire() -> Result<String> {
+pub fn preferred_read_replica() -> Result<String> {
     let builder = Cluster::builder()
         .set("replica.fetch.wait.max.ms", NEVER_MS)
         .set("replica.socket.timeout.ms", 2 * NEVER_MS)
@@ -80,7 +85,7 @@ pub fn on_the_wire() -> Result<String> {
     let cluster = cluster(builder, 3, RACK_AWARE)?;
     produce(&cluster, "first")?;
     let mut leader = Connection::open(&cluster.address(broker(1))?)?;
-    for (rack, offset, wanted) in [
+    for (rack, offset, expected) in [
         ("rack-2", 0, (code::NONE, 2, 1, 0)),
         ("rack-3", 1, (code::NONE, 3, 1, 0)),
         ("rack-1", 0, (code::NONE, -1, 1, 1)),
@@ -88,30 +93,30 @@ pub fn on_the_wire() -> Result<String> {
         ("", 0, (code::NONE, -1, 1, 1)),
         ("rack-2", 2, (code::OFFSET_OUT_OF_RANGE, -1, -1, 0)),
     ] {
-        let got = outline(fetch(&mut leader, &mut Fetcher::of(rack), offset)?)?;
+        let actual = summarize(fetch(&mut leader, &mut FetchContext::for_rack(rack), offset)?)?;
         ensure!(
-            got == wanted,
-            "{rack:?} at {offset}: {got:?} instead of {wanted:?}"
+            actual == expected,
+            "{rack:?} at {offset}: {actual:?} instead of {expected:?}"
         );
     }
-    let mut session = Fetcher::of("rack-2").in_session();
+    let mut session = FetchContext::for_rack("rack-2").with_session();
     for request in 0..3 {
-        let got = outline(fetch(&mut leader, &mut session, 1)?)?;
+        let actual = summarize(fetch(&mut leader, &mut session, 1)?)?;
         ensure!(
-            got == (code::NONE, 2, 1, 0),
-            "request {request} of a session: {got:?}"
+            actual == (code::NONE, 2, 1, 0),
+            "request {request} of a session: {actual:?}"
         );
     }
-    ensure!(session.session != 0, "there was no session");
+    ensure!(session.session_id != 0, "there was no session");
 
     let mut follower = Connection::open(&cluster.address(broker(2))?)?;
-    let mut session = Fetcher::of("rack-2").in_session();
+    let mut session = FetchContext::for_rack("rack-2").with_session();
     for offset in 1..20 {
         produce(&cluster, "next")?;
-        let got = outline(fetch(&mut follower, &mut session, offset)?)?;
+        let actual = summarize(fetch(&mut follower, &mut session, offset)?)?;
         ensure!(
-            got == (code::NONE, -1, offset + 1, 1),
-            "at the follower, {offset}: {got:?}"
+            actual == (code::NONE, -1, offset + 1, 1),
+            "at the follower, {offset}: {actual:?}"
         );
     }
     Ok(
@@ -125,8 +130,8 @@ pub fn unknown_selector() -> Result<String> {
     let cluster = cluster(Cluster::builder(), 2, "com.example.Nearest")?;
     produce(&cluster, "first")?;
     let mut leader = Connection::open(&cluster.address(broker(1))?)?;
-    let got = outline(fetch(&mut leader, &mut Fetcher::of("rack-2"), 0)?)?;
-    ensure!(got == (code::NONE, -1, 1, 1), "{got:?}");
+    let actual = summarize(fetch(&mut leader, &mut FetchContext::for_rack("rack-2"), 0)?)?;
+    ensure!(actual == (code::NONE, -1, 1, 1), "{actual:?}");
     let warns = |line: &str| line.contains("WARN") && line.contains("com.example.Nearest");
     ensure!(
         cluster.log(broker(1))?.lines().any(warns),
@@ -137,8 +142,10 @@ pub fn unknown_selector() -> Result<String> {
 
 /// One consumer in the rack of broker 2 and one in that of broker 3 get their bytes there, and go on at the leader when the
 /// one is cut off from it and the other is killed.
-pub fn consumers_go_on(clients: [Client; 2]) -> Result<String> {
-    let builder = Cluster::builder().cuttable().set("replica.lag.time.max.ms", 5000);
+pub fn consumers_fall_back_to_leader(clients: [RackClient; 2]) -> Result<String> {
+    let builder = Cluster::builder()
+        .partitionable()
+        .set("replica.lag.time.max.ms", 5000);
     let mut cluster = cluster(builder, 3, RACK_AWARE)?;
     produce(&cluster, "record-1")?;
     let mut consumers = [
@@ -146,7 +153,7 @@ pub fn consumers_go_on(clients: [Client; 2]) -> Result<String> {
         clients[1].start(&cluster, "rack-3")?,
     ];
     let mut both_read = |value: &str| {
-        wait::until(&format!("both have read {value}"), LIMIT, || {
+        wait::until(&format!("both have read {value}"), TIMEOUT, || {
             let texts = [consumers[0]()?, consumers[1]()?];
             ensure!(texts.iter().all(|text| text.contains(value)), "{texts:?}");
             Ok(())
@@ -156,21 +163,25 @@ pub fn consumers_go_on(clients: [Client; 2]) -> Result<String> {
     both_read("record-1")?;
     produce(&cluster, "record-2")?;
     both_read("record-2")?;
-    let given = [given(&cluster, 1)?, given(&cluster, 2)?, given(&cluster, 3)?];
+    let given = [
+        bytes_out(&cluster, 1)?,
+        bytes_out(&cluster, 2)?,
+        bytes_out(&cluster, 3)?,
+    ];
     ensure!(
         given[0] == 0.0 && 0.0 < given[1] && 0.0 < given[2],
         "brokers gave {given:?} bytes"
     );
 
-    cluster.cut(broker(1), broker(2));
+    cluster.partition(broker(1), broker(2));
     cluster.kill(broker(3))?;
-    wait::until_equal("the leader is alone in sync", LIMIT, vec![1], || {
+    wait::until_equal("the leader is alone in sync", TIMEOUT, vec![1], || {
         // A follower that has everything is in sync, however silent it is.
         let mut leader = Connection::open(&cluster.address(broker(1))?)?;
-        leader.produce(TOPIC, 0, 1, &Batch::of(&[b"more"]).bytes())?;
+        leader.produce(TOPIC, 0, 1, &Batch::new(&[b"more"]).bytes())?;
         Ok(ask::partitions(&cluster.address(broker(1))?, TOPIC)?
             .remove(0)
-            .in_sync)
+            .isr)
     })?;
     produce(&cluster, "record-3")?;
     both_read("record-3")?;
@@ -180,25 +191,25 @@ pub fn consumers_go_on(clients: [Client; 2]) -> Result<String> {
 }
 
 /// Bytes that a broker has given to consumers.
-fn given(cluster: &Cluster, number: u32) -> Result<f64> {
-    let scrape = watch::scrape(&cluster.watched_at(broker(number))?)?;
+fn bytes_out(cluster: &Cluster, number: u32) -> Result<f64> {
+    let scrape = watch::scrape(&cluster.metrics_address(broker(number))?)?;
     watch::value(&scrape.body, "kafka_server_brokertopicmetrics_bytesout_total")
 }
 
 /// A consumer at work, which ends when this is dropped. Gives everything that it has read so far.
 type Consumer = Box<dyn FnMut() -> Result<String>>;
 
-impl Client {
+impl RackClient {
     /// Reads the partition from its start.
     fn start(self, cluster: &Cluster, rack: &str) -> Result<Consumer> {
         let bootstrap = cluster.bootstrap();
         let (mut command, line) = match self {
-            Client::Librdkafka => return linked(&bootstrap, rack),
-            Client::Kcat => (
+            RackClient::Librdkafka => return librdkafka_consumer(&bootstrap, rack),
+            RackClient::Kcat => (
                 Command::new("kcat"),
                 format!("-C -u -E -b {bootstrap} -t {TOPIC} -p 0 -o beginning -X client.rack={rack}"),
             ),
-            Client::Console => (
+            RackClient::Console => (
                 kafka::tool("kafka-console-consumer")?,
                 format!(
                     "--bootstrap-server {bootstrap} --topic {TOPIC} --partition 0 --offset earliest \
@@ -207,17 +218,17 @@ impl Client {
             ),
         };
         command.args(line.split(' '));
-        let output = cluster.folder().join(format!("{rack}.out"));
+        let output = cluster.dir().join(format!("{rack}.out"));
         let mut process = Process::start(command, &output)?;
         Ok(Box::new(move || {
             let text = std::fs::read_to_string(&output)?;
-            ensure!(process.ended().is_none(), "{self:?} has ended: {text}");
+            ensure!(process.exit_status().is_none(), "{self:?} has ended: {text}");
             Ok(text)
         }))
     }
 }
 
-fn linked(bootstrap: &str, rack: &str) -> Result<Consumer> {
+fn librdkafka_consumer(bootstrap: &str, rack: &str) -> Result<Consumer> {
     let consumer: BaseConsumer = ClientConfig::new()
         .set("bootstrap.servers", bootstrap)
         .set("group.id", "none")

@@ -7,18 +7,18 @@ use anyhow::{Context, Result, ensure};
 use super::expect;
 use crate::cluster::{Cluster, NodeId, broker};
 use crate::raw::Connection;
-use crate::raw::batch::{Batch, stored};
+use crate::raw::batch::{Batch, decode_records};
 use crate::raw::requests::{FetchLimits, NewTopic, code};
 use crate::{ask, wait};
 
 /// BC-024: the watermark never moves while fewer than min.insync.replicas are in sync.
-pub fn watermark_below_min_in_sync(cluster: &mut Cluster) -> Result<String> {
+pub fn high_watermark_below_min_isr(cluster: &mut Cluster) -> Result<String> {
     let name = "bc-024";
-    let wanted = NewTopic::new(name, 1, 3)
-        .on(&[(0, &[1, 2, 3])])
+    let expected = NewTopic::new(name, 1, 3)
+        .assigned(&[(0, &[1, 2, 3])])
         .with("min.insync.replicas", "2");
-    ask::create(&cluster.bootstrap(), wanted)?;
-    let first = Batch::of(&[b"committed"]).bytes();
+    ask::create_topic(&cluster.bootstrap(), expected)?;
+    let first = Batch::new(&[b"committed"]).bytes();
     let mut leader = ask::leader(&cluster.bootstrap(), name, 0)?;
     expect(
         "acks=all",
@@ -31,13 +31,13 @@ pub fn watermark_below_min_in_sync(cluster: &mut Cluster) -> Result<String> {
     let address = cluster.address(broker(1))?;
     wait::until("broker 1 alone in sync", Duration::from_secs(60), || {
         let partition = &ask::partitions(&address, name)?[0];
-        ensure!(partition.leader == 1 && partition.in_sync == [1], "{partition:?}");
+        ensure!(partition.leader == 1 && partition.isr == [1], "{partition:?}");
         Ok(())
     })?;
     let mut leader = Connection::open(&address)?;
     let five: [&[u8]; 5] = [b"1", b"2", b"3", b"4", b"5"];
-    let got = leader.produce(name, 0, 1, &Batch::of(&five).bytes())?;
-    expect("acks=1 with one in sync", got.error, &[code::NONE])?;
+    let actual = leader.produce(name, 0, 1, &Batch::new(&five).bytes())?;
+    expect("acks=1 with one in sync", actual.error, &[code::NONE])?;
     for _ in 0..20 {
         let fetched = leader.fetch(name, 0, 1, FetchLimits::default())?;
         ensure!(
@@ -52,17 +52,17 @@ pub fn watermark_below_min_in_sync(cluster: &mut Cluster) -> Result<String> {
     cluster.start(broker(2))?;
     wait::until("the five appear", Duration::from_secs(60), || {
         let mut leader = ask::leader(&address, name, 0)?;
-        let read = stored(&leader.fetch(name, 0, 1, FetchLimits::default())?.records)?;
+        let read = decode_records(&leader.fetch(name, 0, 1, FetchLimits::default())?.records)?;
         ensure!(read.len() == 5, "{} of 5", read.len());
         Ok(())
     })?;
     cluster.start(broker(3))?;
-    ask::everything_in_sync(&cluster.bootstrap(), name, Duration::from_secs(60))?;
+    ask::wait_for_full_isr(&cluster.bootstrap(), name, Duration::from_secs(60))?;
     Ok("5 records hidden with one in sync, visible with two".to_owned())
 }
 
 /// Waits for a leader other than `old`, and gives it with its epoch.
-fn successor(address: &str, topic: &str, old: i32) -> Result<(i32, i32)> {
+fn wait_for_new_leader(address: &str, topic: &str, old: i32) -> Result<(i32, i32)> {
     wait::until("another leader", Duration::from_secs(60), || {
         let partition = &ask::partitions(address, topic)?[0];
         ensure!(partition.leader >= 0 && partition.leader != old, "{partition:?}");
@@ -71,11 +71,11 @@ fn successor(address: &str, topic: &str, old: i32) -> Result<(i32, i32)> {
 }
 
 /// Every new leader leads in a new epoch: an old one could not be told from it otherwise.
-pub fn a_new_leader_has_a_new_epoch(cluster: &mut Cluster) -> Result<String> {
+pub fn new_leader_bumps_epoch(cluster: &mut Cluster) -> Result<String> {
     let name = "new-epoch";
-    ask::create(
+    ask::create_topic(
         &cluster.bootstrap(),
-        NewTopic::new(name, 1, 3).on(&[(0, &[1, 2, 3])]),
+        NewTopic::new(name, 1, 3).assigned(&[(0, &[1, 2, 3])]),
     )?;
     let before = ask::partitions(&cluster.bootstrap(), name)?.remove(0);
     cluster.kill(NodeId(before.leader.cast_unsigned()))?;
@@ -84,13 +84,13 @@ pub fn a_new_leader_has_a_new_epoch(cluster: &mut Cluster) -> Result<String> {
         .iter()
         .find(|id| **id != before.leader)
         .context("another replica")?;
-    let (leader, epoch) = successor(
+    let (leader, epoch) = wait_for_new_leader(
         &cluster.address(NodeId(other.cast_unsigned()))?,
         name,
         before.leader,
     )?;
     cluster.start(NodeId(before.leader.cast_unsigned()))?;
-    ask::everything_in_sync(&cluster.bootstrap(), name, Duration::from_secs(60))?;
+    ask::wait_for_full_isr(&cluster.bootstrap(), name, Duration::from_secs(60))?;
     let old = before.leader_epoch;
     ensure!(
         epoch > old,
@@ -100,64 +100,64 @@ pub fn a_new_leader_has_a_new_epoch(cluster: &mut Cluster) -> Result<String> {
 }
 
 /// A leader that wrote what nobody else has is killed; when it is back, it holds what the others hold, byte for byte.
-pub fn a_diverged_leader_is_cut_back(cluster: &mut Cluster) -> Result<String> {
+pub fn diverged_leader_truncates(cluster: &mut Cluster) -> Result<String> {
     let name = "diverged";
-    let wanted = NewTopic::new(name, 1, 3)
-        .on(&[(0, &[1, 2, 3])])
+    let expected = NewTopic::new(name, 1, 3)
+        .assigned(&[(0, &[1, 2, 3])])
         .with("min.insync.replicas", "2");
-    ask::create(&cluster.bootstrap(), wanted)?;
+    ask::create_topic(&cluster.bootstrap(), expected)?;
     let address = cluster.address(broker(1))?;
     let mut leader = ask::leader(&cluster.bootstrap(), name, 0)?;
-    let kept = leader.produce(name, 0, -1, &Batch::of(&[b"a", b"b", b"c"]).bytes())?;
+    let kept = leader.produce(name, 0, -1, &Batch::new(&[b"a", b"b", b"c"]).bytes())?;
     expect("acks=all", kept.error, &[code::NONE])?;
 
-    cluster.stop(broker(2))?;
-    cluster.stop(broker(3))?;
+    cluster.pause(broker(2))?;
+    cluster.pause(broker(3))?;
     // One batch a record: truncation is by batches, and one too many has to be one that is there.
     let mut alone = Connection::open(&address)?;
     for value in [b"lost 1", b"lost 2", b"lost 3"] {
         expect(
             "acks=1",
-            alone.produce(name, 0, 1, &Batch::of(&[value]).bytes())?.error,
+            alone.produce(name, 0, 1, &Batch::new(&[value]).bytes())?.error,
             &[code::NONE],
         )?;
     }
     cluster.kill(broker(1))?;
-    cluster.cont(broker(2))?;
-    cluster.cont(broker(3))?;
-    let elsewhere = cluster.address(broker(2))?;
-    let (next, _) = successor(&elsewhere, name, 1)?;
-    let mut leader = ask::leader(&elsewhere, name, 0)?;
+    cluster.resume(broker(2))?;
+    cluster.resume(broker(3))?;
+    let other_address = cluster.address(broker(2))?;
+    let (next, _) = wait_for_new_leader(&other_address, name, 1)?;
+    let mut leader = ask::leader(&other_address, name, 0)?;
     for value in [b"kept 1", b"kept 2"] {
         expect(
             "acks=all",
-            leader.produce(name, 0, -1, &Batch::of(&[value]).bytes())?.error,
+            leader.produce(name, 0, -1, &Batch::new(&[value]).bytes())?.error,
             &[code::NONE],
         )?;
     }
     cluster.start(broker(1))?;
-    ask::everything_in_sync(&cluster.bootstrap(), name, Duration::from_secs(60))?;
+    ask::wait_for_full_isr(&cluster.bootstrap(), name, Duration::from_secs(60))?;
 
     let segment = |id: NodeId| -> Result<Vec<u8>> {
-        let folder = cluster.data(id)?.join(format!("{name}-0"));
-        Ok(std::fs::read(folder.join("00000000000000000000.log"))?)
+        let dir = cluster.data_dir(id)?.join(format!("{name}-0"));
+        Ok(std::fs::read(dir.join("00000000000000000000.log"))?)
     };
-    let wanted = segment(NodeId(next.cast_unsigned()))?;
+    let expected = segment(NodeId(next.cast_unsigned()))?;
     for id in cluster.brokers() {
         wait::until(
             &format!("broker {id} holds what the leader holds"),
             Duration::from_secs(20),
             || {
-                let held = segment(id)?;
+                let content = segment(id)?;
                 ensure!(
-                    held == wanted,
+                    content == expected,
                     "{} bytes, the leader {}",
-                    held.len(),
-                    wanted.len()
+                    content.len(),
+                    expected.len()
                 );
                 Ok(())
             },
         )?;
     }
-    Ok(format!("{} bytes, the same on all three", wanted.len()))
+    Ok(format!("{} bytes, the same on all three", expected.len()))
 }

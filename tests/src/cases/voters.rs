@@ -6,18 +6,18 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use millrace_proto::v1::StatusReply;
 
-use super::expect_refused;
+use super::expect_failure;
 use crate::clients::millrace;
 use crate::cluster::{Cluster, NodeId, broker, controller, ports};
 use crate::load::trial;
 use crate::raw::requests::NewTopic;
 use crate::{ask, kafka, quorum, wait, watch};
 
-const LIMIT: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
 
 /// From its next start on a node has no static voters, and the first so many controllers for bootstrap servers.
-fn bootstrap_at(cluster: &Cluster, id: NodeId, first: u32) -> Result<()> {
+fn use_bootstrap_servers(cluster: &Cluster, id: NodeId, first: u32) -> Result<()> {
     let servers: Vec<String> = (1..=first)
         .map(|n| cluster.address(controller(n)))
         .collect::<Result<_>>()?;
@@ -32,30 +32,30 @@ fn status(cluster: &Cluster) -> Result<StatusReply> {
     quorum::status(&cluster.address(quorum::active_now(cluster)?)?)
 }
 
-fn directory(cluster: &Cluster, id: NodeId) -> Result<String> {
-    let text = std::fs::read_to_string(cluster.data(id)?.join("meta.properties"))?;
+fn directory_id(cluster: &Cluster, id: NodeId) -> Result<String> {
+    let text = std::fs::read_to_string(cluster.data_dir(id)?.join("meta.properties"))?;
     let found = text.lines().find_map(|line| line.strip_prefix("directory.id="));
     Ok(found.context("no directory.id")?.to_owned())
 }
 
 /// Waits until just these have a vote, on the disks that they have now, and are ready.
-fn until_voters(cluster: &Cluster, wanted: impl IntoIterator<Item = u32>) -> Result<()> {
-    let wanted: Vec<NodeId> = wanted.into_iter().map(controller).collect();
-    wait::until(&format!("{wanted:?} vote"), LIMIT, || {
+fn wait_for_voters(cluster: &Cluster, expected: impl IntoIterator<Item = u32>) -> Result<()> {
+    let expected: Vec<NodeId> = expected.into_iter().map(controller).collect();
+    wait::until(&format!("{expected:?} vote"), TIMEOUT, || {
         let voters = status(cluster)?.voters;
-        ensure!(voters.len() == wanted.len(), "{voters:?}");
-        for (id, voter) in wanted.iter().zip(voters) {
-            ensure!(voter.directory == directory(cluster, *id)?, "{voter:?}");
-            watch::ready(&cluster.watched_at(*id)?)?;
+        ensure!(voters.len() == expected.len(), "{voters:?}");
+        for (id, voter) in expected.iter().zip(voters) {
+            ensure!(voter.directory == directory_id(cluster, *id)?, "{voter:?}");
+            watch::ready(&cluster.metrics_address(*id)?)?;
         }
         Ok(())
     })
 }
 
 /// Waits until a controller has followed for two seconds, which is long enough to be given a vote, and has none.
-fn stays_an_observer(cluster: &Cluster, id: NodeId) -> Result<()> {
-    let from = wait::until("a leader", LIMIT, || status(cluster))?.committed_end;
-    wait::until(&format!("{id} observes"), LIMIT, || {
+fn expect_observer(cluster: &Cluster, id: NodeId) -> Result<()> {
+    let from = wait::until("a leader", TIMEOUT, || status(cluster))?.committed_end;
+    wait::until(&format!("{id} observes"), TIMEOUT, || {
         let observers = status(cluster)?.observers;
         ensure!(
             observers
@@ -63,8 +63,8 @@ fn stays_an_observer(cluster: &Cluster, id: NodeId) -> Result<()> {
                 .any(|one| one.id == id.0.cast_signed() && from + 5 <= one.log_end),
             "{observers:?}"
         );
-        let said = watch::get(&cluster.watched_at(id)?, "/readyz")?.body;
-        ensure!(said.starts_with("observer"), "{said}");
+        let output = watch::get(&cluster.metrics_address(id)?, "/readyz")?.body;
+        ensure!(output.starts_with("observer"), "{output}");
         Ok(())
     })
 }
@@ -73,60 +73,60 @@ fn lose_disk(cluster: &mut Cluster, n: u32, among: u32) -> Result<()> {
     let id = controller(n);
     cluster.kill(id)?;
     cluster.wipe(id)?;
-    bootstrap_at(cluster, id, among)?;
+    use_bootstrap_servers(cluster, id, among)?;
     cluster.start(id)
 }
 
 /// 1 → 3 → 5 → 3 under load, and each loses its disk once. The brokers are told of the first alone, which goes in the end.
-pub fn scaled() -> Result<String> {
+pub fn scale_out_and_in() -> Result<String> {
     let all = Cluster::builder().controllers(5).brokers(3);
     let mut cluster = all.set("min.insync.replicas", 2).prepare()?;
     for id in [cluster.controllers(), cluster.brokers()].concat() {
-        bootstrap_at(&cluster, id, 1)?;
+        use_bootstrap_servers(&cluster, id, 1)?;
     }
     for id in [controller(1), broker(1), broker(2), broker(3)] {
         cluster.start(id)?;
     }
     cluster.wait_until_serving()?;
     let bootstrap = cluster.bootstrap();
-    trial::during(&bootstrap.as_str().into(), "orders", 6, || {
+    trial::run(&bootstrap.as_str().into(), "orders", 6, || {
         for id in [2, 3].map(controller) {
             cluster.configure(id, &[(AUTO_JOIN, "true")])?;
             cluster.start(id)?;
         }
-        until_voters(&cluster, 1..=3)?;
+        wait_for_voters(&cluster, 1..=3)?;
         for n in [1, 2] {
             lose_disk(&mut cluster, n, 3)?;
-            until_voters(&cluster, 1..=3)?;
+            wait_for_voters(&cluster, 1..=3)?;
         }
         for id in [4, 5].map(controller) {
             cluster.start(id)?;
             millrace(&bootstrap, &format!("controller add {id} --timeout 90"))?;
         }
-        until_voters(&cluster, 1..=5)?;
+        wait_for_voters(&cluster, 1..=5)?;
         lose_disk(&mut cluster, 4, 5)?;
         lose_disk(&mut cluster, 5, 5)?;
-        until_voters(&cluster, 1..=5)?;
+        wait_for_voters(&cluster, 1..=5)?;
         let third = cluster.address(controller(3))?;
         for id in [1, 2].map(controller) {
             millrace(
                 "nowhere:1",
                 &format!("controller remove {id} --timeout 90 --controllers {third}"),
             )?;
-            cluster.term(id)?;
+            cluster.terminate(id)?;
         }
-        until_voters(&cluster, 3..=5)?;
+        wait_for_voters(&cluster, 3..=5)?;
         lose_disk(&mut cluster, 3, 5)?;
-        until_voters(&cluster, 3..=5)?;
+        wait_for_voters(&cluster, 3..=5)?;
         cluster.kill(quorum::active(&cluster)?)?;
-        ask::create(&bootstrap, NewTopic::new("after", 1, 3))
+        ask::create_topic(&bootstrap, NewTopic::new("after", 1, 3))
     })
 }
 
 /// BC-030, by Kafka's tool: the active one is removed, and stays out though it is a static voter and asks to join.
 pub fn removed_stays_out() -> Result<String> {
     let mut cluster = Cluster::builder().controllers(3).start()?;
-    until_voters(&cluster, 1..=3)?;
+    wait_for_voters(&cluster, 1..=3)?;
     let (bootstrap, gone) = (cluster.bootstrap(), quorum::active(&cluster)?);
     let tool = |line: &str| {
         let line = format!("--bootstrap-server {bootstrap} {line}");
@@ -134,11 +134,11 @@ pub fn removed_stays_out() -> Result<String> {
     };
     let remove = format!(
         "remove-controller --controller-id {gone} --controller-directory-id={}",
-        directory(&cluster, gone)?
+        directory_id(&cluster, gone)?
     );
     tool(&remove)?;
-    stays_an_observer(&cluster, gone)?;
-    expect_refused(
+    expect_observer(&cluster, gone)?;
+    expect_failure(
         millrace(&bootstrap, &format!("controller remove {gone}")),
         "VOTER_NOT_FOUND",
     )?;
@@ -146,23 +146,23 @@ pub fn removed_stays_out() -> Result<String> {
     for id in cluster.controllers() {
         cluster.restart(id)?;
     }
-    stays_an_observer(&cluster, gone)?;
+    expect_observer(&cluster, gone)?;
 
     tool(&format!(
         "--command-config {} add-controller",
-        cluster.configuration(gone)?.display()
+        cluster.config_path(gone)?.display()
     ))?;
-    until_voters(&cluster, 1..=3)?;
-    expect_refused(
+    wait_for_voters(&cluster, 1..=3)?;
+    expect_failure(
         millrace(&bootstrap, &format!("controller add {gone}")),
         "DUPLICATE_VOTER",
     )?;
-    cluster.term(gone)?;
+    cluster.terminate(gone)?;
     tool(&remove)?;
     cluster.start(gone)?;
-    stays_an_observer(&cluster, gone)?;
+    expect_observer(&cluster, gone)?;
     lose_disk(&mut cluster, gone.0 - 100, 3)?;
-    until_voters(&cluster, 1..=3)?;
+    wait_for_voters(&cluster, 1..=3)?;
     Ok(format!(
         "{gone} led, was removed running and stopped, and observed; added by the tool, and by itself on a new directory"
     ))
@@ -171,7 +171,7 @@ pub fn removed_stays_out() -> Result<String> {
 /// BC-031: a follower starts beside a leader that has more listeners than the voters name.
 pub fn more_listeners() -> Result<String> {
     let mut cluster = Cluster::builder().controllers(3).start()?;
-    until_voters(&cluster, 1..=3)?;
+    wait_for_voters(&cluster, 1..=3)?;
     for id in [1, 2].map(controller) {
         let listeners = format!(
             "CONTROLLER://{},SECOND://127.0.0.1:{}",
@@ -185,14 +185,14 @@ pub fn more_listeners() -> Result<String> {
                 ("controller.listener.names", "CONTROLLER,SECOND"),
             ],
         )?;
-        cluster.term(id)?;
+        cluster.terminate(id)?;
         cluster.start(id)?;
-        until_voters(&cluster, 1..=3)?;
+        wait_for_voters(&cluster, 1..=3)?;
     }
-    cluster.term(controller(3))?;
+    cluster.terminate(controller(3))?;
     let leader = quorum::active(&cluster)?;
     cluster.start(controller(3))?;
-    until_voters(&cluster, 1..=3)?;
+    wait_for_voters(&cluster, 1..=3)?;
     Ok(format!(
         "103 has one listener, and follows {leader}, which has two"
     ))
@@ -200,27 +200,27 @@ pub fn more_listeners() -> Result<String> {
 
 /// BC-051: every name in the log is gone at once; then one after the other moves again, and nobody else is told.
 pub fn renamed() -> Result<String> {
-    let mut cluster = Cluster::builder().controllers(3).named().start()?;
+    let mut cluster = Cluster::builder().controllers(3).use_hostnames().start()?;
     let bootstrap = cluster.bootstrap();
-    ask::create(&bootstrap, NewTopic::new("before", 1, 1))?;
-    until_voters(&cluster, 1..=3)?;
+    ask::create_topic(&bootstrap, NewTopic::new("before", 1, 1))?;
+    wait_for_voters(&cluster, 1..=3)?;
     for id in [cluster.brokers(), cluster.controllers()].concat() {
-        cluster.term(id)?;
+        cluster.terminate(id)?;
         cluster.unresolve(id)?;
-        bootstrap_at(&cluster, id, 3)?;
+        use_bootstrap_servers(&cluster, id, 3)?;
     }
     cluster.start_all()?;
     for id in cluster.controllers() {
-        until_voters(&cluster, 1..=3)?;
+        wait_for_voters(&cluster, 1..=3)?;
         // The broker must have heard of each move before its last known address goes.
-        ask::create(&bootstrap, NewTopic::new(&format!("while-{id}"), 1, 1))?;
-        cluster.term(id)?;
+        ask::create_topic(&bootstrap, NewTopic::new(&format!("while-{id}"), 1, 1))?;
+        cluster.terminate(id)?;
         cluster.move_to(id, "127.0.0.2")?;
         cluster.unresolve(id)?;
         cluster.start(id)?;
     }
-    until_voters(&cluster, 1..=3)?;
-    wait::until("the log has the last address", LIMIT, || {
+    wait_for_voters(&cluster, 1..=3)?;
+    wait::until("the log has the last address", TIMEOUT, || {
         let logs: String = cluster
             .controllers()
             .into_iter()
@@ -231,48 +231,48 @@ pub fn renamed() -> Result<String> {
             .position(|line| line.contains("entry is updated") && line.contains(&last))
             .context("not yet")
     })?;
-    ask::create(&bootstrap, NewTopic::new("meanwhile", 1, 1))?;
+    ask::create_topic(&bootstrap, NewTopic::new("meanwhile", 1, 1))?;
     // No configuration names where they are now.
     cluster.kill_all(&cluster.controllers())?;
     cluster.start_all()?;
-    until_voters(&cluster, 1..=3)?;
-    ask::create(&bootstrap, NewTopic::new("after", 1, 1))?;
-    ask::everything_in_sync(&bootstrap, "before", LIMIT)?;
+    wait_for_voters(&cluster, 1..=3)?;
+    ask::create_topic(&bootstrap, NewTopic::new("after", 1, 1))?;
+    ask::wait_for_full_isr(&bootstrap, "before", TIMEOUT)?;
     Ok("all at once and one by one, without a command".to_owned())
 }
 
 /// Three static voters, of the programs in `founded_by` if given, are rolled to bootstrap servers under load; then one is exchanged.
-pub fn moved_over(founded_by: Option<PathBuf>) -> Result<String> {
+pub fn static_to_dynamic_quorum(initial_binaries: Option<PathBuf>) -> Result<String> {
     let all = Cluster::builder().controllers(4).brokers(3);
-    let mut cluster = founded_by
+    let mut cluster = initial_binaries
         .into_iter()
-        .fold(all, |all, folder| all.binaries(folder))
+        .fold(all, |all, dir| all.binaries(dir))
         .prepare()?;
     let (three, _) = cluster.voters().rsplit_once(',').context("four voters")?;
-    let (three, founders) = (
+    let (three, initial_nodes) = (
         three.to_owned(),
         [[1, 2, 3].map(controller), [1, 2, 3].map(broker)].concat(),
     );
-    for id in &founders {
+    for id in &initial_nodes {
         cluster.configure(*id, &[("controller.quorum.voters", &three)])?;
         cluster.start(*id)?;
     }
     cluster.wait_until_serving()?;
     let bootstrap = cluster.bootstrap();
-    trial::during(&bootstrap.as_str().into(), "orders", 6, || {
-        for id in founders.into_iter().chain([controller(4)]) {
-            until_voters(&cluster, 1..=3)?;
-            ask::everything_in_sync(&bootstrap, "orders", LIMIT)?;
-            if cluster.runs(id) {
-                cluster.term(id)?;
+    trial::run(&bootstrap.as_str().into(), "orders", 6, || {
+        for id in initial_nodes.into_iter().chain([controller(4)]) {
+            wait_for_voters(&cluster, 1..=3)?;
+            ask::wait_for_full_isr(&bootstrap, "orders", TIMEOUT)?;
+            if cluster.is_running(id) {
+                cluster.terminate(id)?;
             }
             cluster.upgrade(id)?;
-            bootstrap_at(&cluster, id, 3)?;
+            use_bootstrap_servers(&cluster, id, 3)?;
             cluster.start(id)?;
         }
-        stays_an_observer(&cluster, controller(4))?;
+        expect_observer(&cluster, controller(4))?;
         millrace(&bootstrap, "controller add 104 --timeout 90")?;
         millrace(&bootstrap, "controller remove 101 --timeout 90")?;
-        until_voters(&cluster, 2..=4)
+        wait_for_voters(&cluster, 2..=4)
     })
 }

@@ -20,100 +20,100 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::access::{Access, Login};
-use crate::certificates::Authority;
-use crate::process::{Figures, Process};
+use crate::access::{ConnectionConfig, SaslCredentials};
+use crate::certificates::CertificateAuthority;
+use crate::process::{Process, ProcessStats};
 use crate::{ask, kafka, wait};
 pub use id::{NodeId, Role, broker, controller};
-use node::{Node, Program, Terms};
+use node::{Node, NodeDefaults, Program};
 use proxy::Links;
 
 /// How long a cluster may take until every broker serves.
-const SERVING_WITHIN: Duration = Duration::from_secs(60);
+const SERVING_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What to start.
-pub struct Builder {
+pub struct ClusterBuilder {
     controllers: u32,
-    terms: Terms,
-    cuttable: bool,
+    defaults: NodeDefaults,
+    partitionable: bool,
     apache_kafka: bool,
-    folder: Option<PathBuf>,
+    dir: Option<PathBuf>,
     binaries: Option<PathBuf>,
-    named: bool,
+    use_hostnames: bool,
 }
 
-impl Builder {
+impl ClusterBuilder {
     /// So many controllers, one unless said.
-    pub fn controllers(mut self, count: u32) -> Builder {
+    pub fn controllers(mut self, count: u32) -> ClusterBuilder {
         self.controllers = count;
         self
     }
 
     /// So many brokers, one unless said.
-    pub fn brokers(mut self, count: u32) -> Builder {
-        self.terms.brokers = count;
+    pub fn brokers(mut self, count: u32) -> ClusterBuilder {
+        self.defaults.brokers = count;
         self
     }
 
     /// So many log directories in every broker, one unless said.
-    pub fn directories(mut self, count: u32) -> Builder {
-        self.terms.directories = count;
+    pub fn directories(mut self, count: u32) -> ClusterBuilder {
+        self.defaults.directories = count;
         self
     }
 
     /// One configuration key of every node.
-    pub fn set(mut self, key: &str, value: impl fmt::Display) -> Builder {
-        self.terms.settings.push((key.to_owned(), value.to_string()));
+    pub fn set(mut self, key: &str, value: impl fmt::Display) -> ClusterBuilder {
+        self.defaults.settings.push((key.to_owned(), value.to_string()));
         self
     }
 
     /// One environment variable of every node with this role.
-    pub fn environment(mut self, role: Role, name: &str, value: &str) -> Builder {
+    pub fn environment(mut self, role: Role, name: &str, value: &str) -> ClusterBuilder {
         let variable = (role, name.to_owned(), value.to_owned());
-        self.terms.environment.push(variable);
+        self.defaults.environment.push(variable);
         self
     }
 
     /// Puts a forwarder in front of every listener, so that links can be cut.
-    pub fn cuttable(mut self) -> Builder {
-        self.cuttable = true;
+    pub fn partitionable(mut self) -> ClusterBuilder {
+        self.partitionable = true;
         self
     }
 
     /// Starts Apache Kafka instead, as a peer to compare with.
-    pub fn apache_kafka(mut self) -> Builder {
+    pub fn apache_kafka(mut self) -> ClusterBuilder {
         self.apache_kafka = true;
         self
     }
 
     /// Takes the binaries from `folder`.
-    pub fn binaries(mut self, folder: PathBuf) -> Builder {
-        self.binaries = Some(folder);
+    pub fn binaries(mut self, dir: PathBuf) -> ClusterBuilder {
+        self.binaries = Some(dir);
         self
     }
 
     /// Keeps everything under `folder`, which stays when the cluster is gone.
-    pub fn folder(mut self, folder: PathBuf) -> Builder {
-        self.folder = Some(folder);
+    pub fn dir(mut self, dir: PathBuf) -> ClusterBuilder {
+        self.dir = Some(dir);
         self
     }
 
     /// Nodes know each other by host names, which only they can resolve: see `Cluster::resolve`.
-    pub fn named(mut self) -> Builder {
-        self.named = true;
+    pub fn use_hostnames(mut self) -> ClusterBuilder {
+        self.use_hostnames = true;
         self
     }
 
     /// Nodes speak TLS among themselves, and brokers have a listener for clients of TLS beside that of plain text.
-    pub fn protected(mut self) -> Builder {
-        self.terms.protected = true;
-        self.terms.listeners.push("SSL");
+    pub fn tls(mut self) -> ClusterBuilder {
+        self.defaults.tls = true;
+        self.defaults.listeners.push("SSL");
         self
     }
 
     /// Brokers have listeners at which clients log in, one by TLS and one in plain text; needs `protected`.
-    pub fn logins(mut self) -> Builder {
-        self.terms.listeners.extend(["SASL_PLAINTEXT", "SASL_SSL"]);
+    pub fn sasl(mut self) -> ClusterBuilder {
+        self.defaults.listeners.extend(["SASL_PLAINTEXT", "SASL_SSL"]);
         self
     }
 
@@ -126,60 +126,63 @@ impl Builder {
 
     /// Writes every node's folder and configuration, and starts nothing.
     pub fn prepare(mut self) -> Result<Cluster> {
-        let owned = tempfile::Builder::new().prefix("millrace-test-").tempdir()?;
-        let folder = self.folder.clone().unwrap_or_else(|| owned.path().to_path_buf());
+        let temp_dir = tempfile::Builder::new().prefix("millrace-test-").tempdir()?;
+        let dir = self.dir.clone().unwrap_or_else(|| temp_dir.path().to_path_buf());
         let ids = (1..=self.controllers)
             .map(controller)
-            .chain((1..=self.terms.brokers).map(broker));
-        let mut doors = BTreeMap::new();
+            .chain((1..=self.defaults.brokers).map(broker));
+        let mut ports = BTreeMap::new();
         for id in ids {
             let inner = ports::free()?;
-            doors.insert(id, (inner, if self.cuttable { ports::free()? } else { inner }));
+            ports.insert(
+                id,
+                (inner, if self.partitionable { ports::free()? } else { inner }),
+            );
         }
         let voters = (1..=self.controllers).map(|n| {
             let id = controller(n);
-            format!("{id}@{}:{}", self.host(id), doors[&id].1)
+            format!("{id}@{}:{}", self.host(id), ports[&id].1)
         });
         let voters = voters.collect::<Vec<_>>().join(",");
         let links = Arc::new(Links::default());
-        std::fs::create_dir_all(&folder)?;
-        let names = names::Names::in_folder(&folder)?;
-        if self.terms.protected {
-            self.protect(&folder)?;
+        std::fs::create_dir_all(&dir)?;
+        let hosts = names::HostsFile::create_in(&dir)?;
+        if self.defaults.tls {
+            self.set_up_tls(&dir)?;
         }
         let mut nodes = BTreeMap::new();
-        for (id, (inner, outer)) in doors {
-            if self.cuttable {
+        for (id, (inner, outer)) in ports {
+            if self.partitionable {
                 proxy::forward(&links, outer, id, inner)?;
             }
             let program = self.program(id)?;
-            let mut node = Node::prepare(&folder, id, program, (inner, outer), &voters, &self.terms)?;
-            if self.named {
-                names.resolve(&self.host(id), &node.host)?;
-                node.names = Some(names.file().to_path_buf());
+            let mut node = Node::prepare(&dir, id, program, (inner, outer), &voters, &self.defaults)?;
+            if self.use_hostnames {
+                hosts.resolve(&self.host(id), &node.host)?;
+                node.hosts_file = Some(hosts.file().to_path_buf());
             }
             nodes.insert(id, node);
         }
         Ok(Cluster {
             nodes,
             links,
-            names,
+            hosts,
             voters,
-            folder,
-            expected: Vec::new(),
-            owned,
+            dir,
+            expected_errors: Vec::new(),
+            temp_dir,
         })
     }
 
     /// Makes an authority and a certificate that all nodes share, and tells them.
-    fn protect(&mut self, folder: &Path) -> Result<()> {
-        let authority = Authority::new("Authority of the tests")?;
-        let own = authority.certify("node", &["127.0.0.1"])?;
-        let stores = [("keystore", &own), ("truststore", &authority.certificate)];
+    fn set_up_tls(&mut self, dir: &Path) -> Result<()> {
+        let ca = CertificateAuthority::new("Authority of the tests")?;
+        let own = ca.issue("node", &["127.0.0.1"])?;
+        let stores = [("keystore", &own), ("truststore", &ca.certificate)];
         for (store, text) in stores {
-            let file = folder.join(format!("{store}.pem"));
+            let file = dir.join(format!("{store}.pem"));
             std::fs::write(&file, text)?;
-            let settings = &mut self.terms.settings;
+            let settings = &mut self.defaults.settings;
             settings.push((format!("ssl.{store}.type"), "PEM".to_owned()));
             settings.push((format!("ssl.{store}.location"), file.display().to_string()));
         }
@@ -188,8 +191,8 @@ impl Builder {
 
     /// What other nodes call `id`.
     fn host(&self, id: NodeId) -> String {
-        if self.named {
-            names::name_of(id)
+        if self.use_hostnames {
+            names::hostname(id)
         } else {
             "127.0.0.1".to_owned()
         }
@@ -205,7 +208,7 @@ impl Builder {
             "millrace-broker"
         };
         Ok(Program::Millrace(match &self.binaries {
-            Some(folder) => folder.join(name),
+            Some(dir) => dir.join(name),
             None => crate::binaries::binary(name)?,
         }))
     }
@@ -215,32 +218,32 @@ impl Builder {
 pub struct Cluster {
     nodes: BTreeMap<NodeId, Node>,
     links: Arc<Links>,
-    names: names::Names,
+    hosts: names::HostsFile,
     voters: String,
-    folder: PathBuf,
-    expected: Vec<String>,
-    owned: tempfile::TempDir,
+    dir: PathBuf,
+    expected_errors: Vec<String>,
+    temp_dir: tempfile::TempDir,
 }
 
 impl Cluster {
     /// One controller and one broker, unless said otherwise. With `MILLRACE_TEST_PEER=apache-kafka` in the
     /// environment they are Apache Kafka's, which shows what a test demands of its own reference.
-    pub fn builder() -> Builder {
-        Builder {
+    pub fn builder() -> ClusterBuilder {
+        ClusterBuilder {
             controllers: 1,
-            terms: Terms {
+            defaults: NodeDefaults {
                 brokers: 1,
                 settings: Vec::new(),
                 environment: Vec::new(),
                 directories: 1,
-                protected: false,
+                tls: false,
                 listeners: Vec::new(),
             },
-            cuttable: false,
+            partitionable: false,
             apache_kafka: std::env::var("MILLRACE_TEST_PEER").is_ok_and(|peer| peer == "apache-kafka"),
-            folder: None,
+            dir: None,
             binaries: None,
-            named: false,
+            use_hostnames: false,
         }
     }
 
@@ -269,40 +272,42 @@ impl Cluster {
     /// Where clients connect to `id`: the forwarder, if there is one.
     pub fn address(&self, id: NodeId) -> Result<String> {
         let node = self.node(id)?;
-        Ok(format!("{}:{}", node.host, node.door))
+        Ok(format!("{}:{}", node.host, node.port))
     }
 
     /// Where metrics and probes of `id` are served.
-    pub fn watched_at(&self, id: NodeId) -> Result<String> {
-        Ok(format!("127.0.0.1:{}", self.node(id)?.watch))
+    pub fn metrics_address(&self, id: NodeId) -> Result<String> {
+        Ok(format!("127.0.0.1:{}", self.node(id)?.metrics_port))
     }
 
     /// Every broker, for `bootstrap.servers`.
     pub fn bootstrap(&self) -> String {
         let addresses = self.nodes.iter().filter(|(id, _)| id.0 < 100);
         addresses
-            .map(|(_, node)| format!("127.0.0.1:{}", node.door))
+            .map(|(_, node)| format!("127.0.0.1:{}", node.port))
             .collect::<Vec<_>>()
             .join(",")
     }
 
     /// The way in by TLS, of a client without a certificate; needs `protected`.
-    pub fn access_by_tls(&self) -> Access {
-        Access::by_tls(&self.doors("SSL"), &self.folder.join("truststore.pem"))
+    pub fn tls_config(&self) -> ConnectionConfig {
+        ConnectionConfig::tls(&self.listener_addresses("SSL"), &self.dir.join("truststore.pem"))
     }
 
     /// The way in of a client that logs in in plain text, and by TLS; needs `logins`.
-    pub fn access_by_login(&self, login: &Login) -> [Access; 2] {
-        let plain = Access::from(self.doors("SASL_PLAINTEXT").as_str());
-        let by_tls = self.access_by_tls().at(&self.doors("SASL_SSL"));
-        [plain, by_tls].map(|access| access.logging_in(login))
+    pub fn sasl_configs(&self, credentials: &SaslCredentials) -> [ConnectionConfig; 2] {
+        let plain = ConnectionConfig::from(self.listener_addresses("SASL_PLAINTEXT").as_str());
+        let over_tls = self
+            .tls_config()
+            .with_bootstrap(&self.listener_addresses("SASL_SSL"));
+        [plain, over_tls].map(|client_config| client_config.with_sasl(credentials))
     }
 
-    fn doors(&self, listener: &str) -> String {
-        let doors = self.nodes.values().flat_map(|node| &node.doors);
-        let doors = doors.filter(|(name, _)| *name == listener);
-        let doors: Vec<String> = doors.map(|(_, door)| format!("127.0.0.1:{door}")).collect();
-        doors.join(",")
+    fn listener_addresses(&self, listener: &str) -> String {
+        let ports = self.nodes.values().flat_map(|node| &node.listener_ports);
+        let ports = ports.filter(|(name, _)| *name == listener);
+        let ports: Vec<String> = ports.map(|(_, port)| format!("127.0.0.1:{port}")).collect();
+        ports.join(",")
     }
 
     /// The value of `controller.quorum.voters`.
@@ -311,8 +316,8 @@ impl Cluster {
     }
 
     /// The folder above all nodes' folders.
-    pub fn folder(&self) -> &Path {
-        &self.folder
+    pub fn dir(&self) -> &Path {
+        &self.dir
     }
 
     /// The log directories of `id`, in the order of `log.dirs`.
@@ -321,8 +326,8 @@ impl Cluster {
     }
 
     /// The data directory of `id`, the first if there are several.
-    pub fn data(&self, id: NodeId) -> Result<PathBuf> {
-        Ok(self.node(id)?.data.clone())
+    pub fn data_dir(&self, id: NodeId) -> Result<PathBuf> {
+        Ok(self.node(id)?.data_dir.clone())
     }
 
     /// What `id` has logged so far.
@@ -331,8 +336,8 @@ impl Cluster {
     }
 
     /// What the kernel says about `id`.
-    pub fn figures(&self, id: NodeId) -> Result<Figures> {
-        self.running(id)?.figures()
+    pub fn process_stats(&self, id: NodeId) -> Result<ProcessStats> {
+        self.running(id)?.stats()
     }
 
     fn running(&self, id: NodeId) -> Result<&Process> {
@@ -350,9 +355,9 @@ impl Cluster {
     }
 
     /// Whether `id` runs.
-    pub fn runs(&mut self, id: NodeId) -> bool {
+    pub fn is_running(&mut self, id: NodeId) -> bool {
         self.running_mut(id)
-            .is_ok_and(|process| process.ended().is_none())
+            .is_ok_and(|process| process.exit_status().is_none())
     }
 
     /// Starts `id`, which is down, with the configuration it had.
@@ -364,19 +369,19 @@ impl Cluster {
             .as_ref()
             .map(Process::id)
             .context("it has just been started")?;
-        self.links.runs_as(id, pid);
+        self.links.set_pid(id, pid);
         Ok(())
     }
 
     /// From its next start on, `id` is started by this command: `prlimit --nofile=256`. It must keep the process id.
-    pub fn start_by(&mut self, id: NodeId, command: &[&str]) -> Result<()> {
-        self.node_mut(id)?.before = command.iter().map(|word| (*word).to_owned()).collect();
+    pub fn set_launcher(&mut self, id: NodeId, command: &[&str]) -> Result<()> {
+        self.node_mut(id)?.launcher = command.iter().map(|word| (*word).to_owned()).collect();
         Ok(())
     }
 
     /// From its next start on, `id` has these keys; one with an empty value is left out.
     pub fn configure(&self, id: NodeId, keys: &[(&str, &str)]) -> Result<()> {
-        let path = self.configuration(id)?;
+        let path = self.config_path(id)?;
         let text = std::fs::read_to_string(&path)?;
         let kept = text.lines().filter_map(|line| line.split_once('='));
         let kept = kept.filter(|(key, _)| !keys.iter().any(|(changed, _)| changed == key));
@@ -386,7 +391,7 @@ impl Cluster {
     }
 
     /// The file that `id` is started with.
-    pub fn configuration(&self, id: NodeId) -> Result<PathBuf> {
+    pub fn config_path(&self, id: NodeId) -> Result<PathBuf> {
         Ok(self.node(id)?.properties.clone())
     }
 
@@ -397,19 +402,19 @@ impl Cluster {
     }
 
     /// From its next start on, `id` is the program in `folder`.
-    pub fn roll_back(&mut self, id: NodeId, folder: &Path) -> Result<()> {
-        self.node_mut(id)?.program = Cluster::builder().binaries(folder.to_owned()).program(id)?;
+    pub fn roll_back(&mut self, id: NodeId, dir: &Path) -> Result<()> {
+        self.node_mut(id)?.program = Cluster::builder().binaries(dir.to_owned()).program(id)?;
         Ok(())
     }
 
     /// Starts `id` again if it has ended by itself, as a service manager does. How it had ended.
-    pub fn revive(&mut self, id: NodeId) -> Result<Option<ExitStatus>> {
-        let ended = self.running_mut(id)?.ended();
-        if ended.is_some() {
+    pub fn restart_if_exited(&mut self, id: NodeId) -> Result<Option<ExitStatus>> {
+        let exit_status = self.running_mut(id)?.exit_status();
+        if exit_status.is_some() {
             self.node_mut(id)?.process = None;
             self.start(id)?;
         }
-        Ok(ended)
+        Ok(exit_status)
     }
 
     /// Starts every node that is down, controllers first, and waits until the cluster serves.
@@ -429,17 +434,21 @@ impl Cluster {
 
     /// Waits until every running broker lists every running broker.
     pub fn wait_until_serving(&mut self) -> Result<()> {
-        let brokers: Vec<NodeId> = self.brokers().into_iter().filter(|id| self.runs(*id)).collect();
-        let mut wanted: Vec<i32> = brokers.iter().map(|id| id.0.cast_signed()).collect();
-        wanted.sort_unstable();
+        let brokers: Vec<NodeId> = self
+            .brokers()
+            .into_iter()
+            .filter(|id| self.is_running(*id))
+            .collect();
+        let mut expected: Vec<i32> = brokers.iter().map(|id| id.0.cast_signed()).collect();
+        expected.sort_unstable();
         for id in brokers {
             let address = self.address(id)?;
-            wait::until(&format!("broker {id} serves"), SERVING_WITHIN, || {
-                if let Some(status) = self.running_mut(id)?.ended() {
+            wait::until(&format!("broker {id} serves"), SERVING_TIMEOUT, || {
+                if let Some(status) = self.running_mut(id)?.exit_status() {
                     bail!("broker {id} ended: {status}");
                 }
                 let known = ask::brokers(&address)?;
-                ensure!(known == wanted, "it knows {known:?} instead of {wanted:?}");
+                ensure!(known == expected, "it knows {known:?} instead of {expected:?}");
                 Ok(())
             })?;
         }
@@ -454,34 +463,34 @@ impl Cluster {
     }
 
     /// SIGTERM, and wait for the end.
-    pub fn term(&mut self, id: NodeId) -> Result<ExitStatus> {
+    pub fn terminate(&mut self, id: NodeId) -> Result<ExitStatus> {
         let status = self.running_mut(id)?.terminate(Duration::from_secs(40))?;
         self.node_mut(id)?.process = None;
         Ok(status)
     }
 
     /// SIGTERM without waiting for the end.
-    pub fn ask_to_end(&self, id: NodeId) -> Result<()> {
-        self.running(id)?.ask_to_end()
+    pub fn send_sigterm(&self, id: NodeId) -> Result<()> {
+        self.running(id)?.send_sigterm()
     }
 
     /// Waits for the end of `id`, which was asked for.
-    pub fn wait_for_end(&mut self, id: NodeId) -> Result<ExitStatus> {
+    pub fn wait_for_exit(&mut self, id: NodeId) -> Result<ExitStatus> {
         let process = self.running_mut(id)?;
         let status = wait::until(&format!("the end of {id}"), Duration::from_secs(40), || {
-            process.ended().context("still running")
+            process.exit_status().context("still running")
         })?;
         self.node_mut(id)?.process = None;
         Ok(status)
     }
 
     /// SIGSTOP: the process is alive and silent.
-    pub fn stop(&mut self, id: NodeId) -> Result<()> {
+    pub fn pause(&mut self, id: NodeId) -> Result<()> {
         self.running_mut(id)?.pause()
     }
 
     /// SIGCONT.
-    pub fn cont(&mut self, id: NodeId) -> Result<()> {
+    pub fn resume(&mut self, id: NodeId) -> Result<()> {
         self.running_mut(id)?.resume()
     }
 
@@ -498,7 +507,7 @@ impl Cluster {
 
     /// SIGKILL, if it runs, and a new start.
     pub fn restart(&mut self, id: NodeId) -> Result<()> {
-        if self.runs(id) {
+        if self.is_running(id) {
             self.kill(id)?;
         }
         self.start(id)
@@ -512,17 +521,17 @@ impl Cluster {
 
     /// Lets the nodes of a named cluster resolve the name of `id`.
     pub fn resolve(&self, id: NodeId) -> Result<()> {
-        self.names.resolve(&names::name_of(id), &self.node(id)?.host)
+        self.hosts.resolve(&names::hostname(id), &self.node(id)?.host)
     }
 
     /// Takes the name of `id` away from the nodes of a named cluster.
     pub fn unresolve(&self, id: NodeId) -> Result<()> {
-        self.names.forget(&names::name_of(id))
+        self.hosts.remove(&names::hostname(id))
     }
 
     /// Starts a second process with the id of `id`, on an empty disk and a port of its own.
-    pub fn twin(&self, id: NodeId) -> Result<Process> {
-        self.node(id)?.twin()
+    pub fn start_duplicate(&self, id: NodeId) -> Result<Process> {
+        self.node(id)?.start_duplicate()
     }
 
     /// SIGKILL for several nodes at once.
@@ -531,13 +540,13 @@ impl Cluster {
     }
 
     /// Holds everything between two nodes; needs `cuttable`.
-    pub fn cut(&self, one: NodeId, other: NodeId) {
-        self.links.cut(one, other);
+    pub fn partition(&self, one: NodeId, other: NodeId) {
+        self.links.partition(one, other);
     }
 
     /// Lets everything between two nodes pass again.
-    pub fn join(&self, one: NodeId, other: NodeId) {
-        self.links.join(one, other);
+    pub fn heal_link(&self, one: NodeId, other: NodeId) {
+        self.links.heal(one, other);
     }
 
     /// Cuts `id` from each of `others`.
@@ -545,26 +554,26 @@ impl Cluster {
         others
             .iter()
             .filter(|other| **other != id)
-            .for_each(|other| self.links.cut(id, *other));
+            .for_each(|other| self.links.partition(id, *other));
     }
 
     /// Joins `id` with each of `others`.
     pub fn heal(&self, id: NodeId, others: &[NodeId]) {
-        others.iter().for_each(|other| self.links.join(id, *other));
+        others.iter().for_each(|other| self.links.heal(id, *other));
     }
 
     /// Log lines with `part` in them are no surprise.
     pub fn expect_in_logs(&mut self, part: &str) {
-        self.expected.push(part.to_owned());
+        self.expected_errors.push(part.to_owned());
     }
 
     /// Every line of level ERROR, and every panic, that nobody expected.
-    pub fn surprises(&self) -> Vec<String> {
+    pub fn unexpected_log_lines(&self) -> Vec<String> {
         let mut found = Vec::new();
         for (id, node) in &self.nodes {
             let text = node.log_text().unwrap_or_default();
-            let bad = text.lines().filter(|line| node::is_alarm(line));
-            let unexpected = bad.filter(|line| !self.expected.iter().any(|part| line.contains(part)));
+            let bad = text.lines().filter(|line| node::is_error_line(line));
+            let unexpected = bad.filter(|line| !self.expected_errors.iter().any(|part| line.contains(part)));
             found.extend(unexpected.map(|line| format!("{id}: {line}")));
         }
         found
@@ -574,17 +583,17 @@ impl Cluster {
 impl Cluster {
     /// What a cluster that surprised somebody has on its disks stays there where `MILLRACE_TEST_KEEP` is set.
     #[allow(clippy::print_stderr, reason = "it reports to a terminal")]
-    pub fn keep_if_asked(&mut self) {
+    pub fn keep_if_requested(&mut self) {
         if std::env::var_os("MILLRACE_TEST_KEEP").is_some() {
-            self.owned.disable_cleanup(true);
-            eprintln!("kept: {}", self.owned.path().display());
+            self.temp_dir.disable_cleanup(true);
+            eprintln!("kept: {}", self.temp_dir.path().display());
         }
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        self.links.end();
+        self.links.shut_down();
         for node in self.nodes.values_mut() {
             node.process = None;
         }
@@ -592,16 +601,20 @@ impl Drop for Cluster {
             .nodes
             .values()
             .any(|node| matches!(node.program, Program::ApacheKafka(_)));
-        let surprises = if apache { Vec::new() } else { self.surprises() };
-        if std::thread::panicking() || !surprises.is_empty() {
+        let unexpected = if apache {
+            Vec::new()
+        } else {
+            self.unexpected_log_lines()
+        };
+        if std::thread::panicking() || !unexpected.is_empty() {
             self.nodes.values().for_each(Node::print_tail);
-            self.keep_if_asked();
+            self.keep_if_requested();
         }
         if !std::thread::panicking() {
             assert!(
-                surprises.is_empty(),
+                unexpected.is_empty(),
                 "alarms in the logs:\n{}",
-                surprises.join("\n")
+                unexpected.join("\n")
             );
         }
     }

@@ -13,25 +13,25 @@ use anyhow::Result;
 use super::NodeId;
 
 /// What other nodes call `id` in a named cluster.
-pub fn name_of(id: NodeId) -> String {
+pub fn hostname(id: NodeId) -> String {
     format!("node-{id}.millrace.test")
 }
 
 /// The names of one cluster.
-pub struct Names {
+pub struct HostsFile {
     file: PathBuf,
-    known: Mutex<BTreeMap<String, String>>,
+    entries: Mutex<BTreeMap<String, String>>,
 }
 
-impl Names {
+impl HostsFile {
     /// A hosts file in `folder` that knows localhost alone.
-    pub fn in_folder(folder: &Path) -> Result<Names> {
-        let names = Names {
-            file: folder.join("hosts"),
-            known: Mutex::default(),
+    pub fn create_in(dir: &Path) -> Result<HostsFile> {
+        let hosts = HostsFile {
+            file: dir.join("hosts"),
+            entries: Mutex::default(),
         };
-        names.change(|_| ())?;
-        Ok(names)
+        hosts.change(|_| ())?;
+        Ok(hosts)
     }
 
     /// The hosts file.
@@ -41,19 +41,19 @@ impl Names {
 
     /// From now on `name` is `address`.
     pub fn resolve(&self, name: &str, address: &str) -> Result<()> {
-        self.change(|known| drop(known.insert(name.to_owned(), address.to_owned())))
+        self.change(|entries| drop(entries.insert(name.to_owned(), address.to_owned())))
     }
 
     /// From now on nobody knows `name`.
-    pub fn forget(&self, name: &str) -> Result<()> {
-        self.change(|known| drop(known.remove(name)))
+    pub fn remove(&self, name: &str) -> Result<()> {
+        self.change(|entries| drop(entries.remove(name)))
     }
 
     fn change(&self, change: impl FnOnce(&mut BTreeMap<String, String>)) -> Result<()> {
-        let mut known = self.known.lock().expect("no holder of this lock panics");
-        change(&mut known);
+        let mut entries = self.entries.lock().expect("no holder of this lock panics");
+        change(&mut entries);
         let mut text = "127.0.0.1 localhost\n".to_owned();
-        for (name, address) in known.iter() {
+        for (name, address) in entries.iter() {
             writeln!(text, "{address} {name}")?;
         }
         // Written in place: the mount shows this file, not whatever its path names later.
@@ -62,7 +62,7 @@ impl Names {
 }
 
 /// `command`, in a namespace where `names` is the hosts file. The process keeps its id.
-pub fn with_names(names: &Path, command: &Command) -> Command {
+pub fn with_hosts_file(hosts: &Path, command: &Command) -> Command {
     let mut wrapped = Command::new("unshare");
     if !rustix::process::geteuid().is_root() {
         wrapped.arg("--map-root-user");
@@ -74,7 +74,7 @@ pub fn with_names(names: &Path, command: &Command) -> Command {
         "mount --bind \"$0\" /etc/hosts && exec \"$@\"",
     ]);
     wrapped
-        .arg(names)
+        .arg(hosts)
         .arg(command.get_program())
         .args(command.get_args());
     wrapped
@@ -86,12 +86,12 @@ mod tests {
 
     #[test]
     fn a_name_exists_inside_and_not_outside() {
-        let folder = tempfile::tempdir().unwrap();
-        let names = Names::in_folder(folder.path()).unwrap();
-        names.resolve(&name_of(NodeId(7)), "127.0.0.7").unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let hosts = HostsFile::create_in(dir.path()).unwrap();
+        hosts.resolve(&hostname(NodeId(7)), "127.0.0.7").unwrap();
         let mut ask = Command::new("getent");
-        ask.args(["hosts", &name_of(NodeId(7))]);
-        let inside = with_names(names.file(), &ask).output().unwrap();
+        ask.args(["hosts", &hostname(NodeId(7))]);
+        let inside = with_hosts_file(hosts.file(), &ask).output().unwrap();
         assert!(
             String::from_utf8_lossy(&inside.stdout).starts_with("127.0.0.7"),
             "{inside:?}"

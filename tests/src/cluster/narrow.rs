@@ -16,65 +16,65 @@ use crate::raw::bytes::Reader;
 
 struct Shared {
     api: i16,
-    last_version: AtomicI16,
+    max_version: AtomicI16,
     seen: Mutex<Vec<i16>>,
-    is_over: AtomicBool,
+    stopped: AtomicBool,
 }
 
 /// Stands in front of one listener until it is dropped.
-pub struct Narrow {
+pub struct VersionProxy {
     /// Where it listens.
     pub address: String,
     shared: Arc<Shared>,
 }
 
-impl Narrow {
+impl VersionProxy {
     /// Forwards to `target`, watches `api`, and hides nothing yet.
-    pub fn before(target: String, api: i16) -> Result<Narrow> {
+    pub fn start(target: String, api: i16) -> Result<VersionProxy> {
         let address = format!("127.0.0.1:{}", ports::free()?);
         let listener = TcpListener::bind(&address)?;
         let shared = Arc::new(Shared {
             api,
-            last_version: AtomicI16::new(i16::MAX),
+            max_version: AtomicI16::new(i16::MAX),
             seen: Mutex::default(),
-            is_over: AtomicBool::new(false),
+            stopped: AtomicBool::new(false),
         });
         let own = Arc::clone(&shared);
         thread::spawn(move || {
             let clients = listener.incoming().flatten();
-            for client in clients.take_while(|_| !own.is_over.load(Ordering::SeqCst)) {
+            for client in clients.take_while(|_| !own.stopped.load(Ordering::SeqCst)) {
                 // A broker that is down closes the connection that asked for it.
-                let _ = TcpStream::connect(&target).and_then(|broker| join(&own, client, broker));
+                let _ = TcpStream::connect(&target).and_then(|broker| connect_streams(&own, client, broker));
             }
         });
-        Ok(Narrow { address, shared })
+        Ok(VersionProxy { address, shared })
     }
 
     /// From now on ApiVersions tells of no later version, and a later one ends its connection.
-    pub fn serve_up_to(&self, version: i16) {
-        self.shared.last_version.store(version, Ordering::SeqCst);
+    pub fn set_max_version(&self, version: i16) {
+        self.shared.max_version.store(version, Ordering::SeqCst);
     }
 
     /// The versions of the requests that came since this was last asked.
-    pub fn take_seen(&self) -> Vec<i16> {
+    pub fn take_seen_versions(&self) -> Vec<i16> {
         std::mem::take(&mut self.shared.seen.lock())
     }
 }
 
-impl Drop for Narrow {
+impl Drop for VersionProxy {
     fn drop(&mut self) {
-        self.shared.is_over.store(true, Ordering::SeqCst);
+        self.shared.stopped.store(true, Ordering::SeqCst);
         // Wakes the thread that accepts.
         let _ = TcpStream::connect(&self.address);
     }
 }
 
-fn join(shared: &Arc<Shared>, client: TcpStream, broker: TcpStream) -> std::io::Result<()> {
+fn connect_streams(shared: &Arc<Shared>, client: TcpStream, broker: TcpStream) -> std::io::Result<()> {
     client.set_nodelay(true)?;
     broker.set_nodelay(true)?;
     // The correlation id and the version of the last ApiVersions.
-    let asked = Arc::new(Mutex::new(None));
-    let (own, noted) = (Arc::clone(shared), Arc::clone(&asked));
+    let pending = Arc::new(Mutex::new(None));
+    let (own, noted) = (Arc::clone(shared), Arc::clone(&pending));
     pump(client.try_clone()?, broker.try_clone()?, move |request| {
         let mut header = Reader::new(&request[4..]);
         let (api, version, correlation) = (header.i16()?, header.i16()?, header.i32()?);
@@ -82,36 +82,36 @@ fn join(shared: &Arc<Shared>, client: TcpStream, broker: TcpStream) -> std::io::
             *noted.lock() = Some((correlation, ApiVersion(version)));
         } else if api == own.api {
             own.seen.lock().push(version);
-            ensure!(version <= own.last_version.load(Ordering::SeqCst), "not served");
+            ensure!(version <= own.max_version.load(Ordering::SeqCst), "not served");
         }
         Ok(request)
     });
     let own = Arc::clone(shared);
-    pump(broker, client, move |answer| {
-        let correlation = Reader::new(&answer[4..]).i32()?;
-        match asked.lock().take_if(|(asked, _)| *asked == correlation) {
-            Some((_, version)) => narrowed(&own, version, answer),
-            None => Ok(answer),
+    pump(broker, client, move |response| {
+        let correlation = Reader::new(&response[4..]).i32()?;
+        match pending.lock().take_if(|(pending, _)| *pending == correlation) {
+            Some((_, version)) => cap_api_versions(&own, version, response),
+            None => Ok(response),
         }
     });
     Ok(())
 }
 
-fn narrowed(shared: &Shared, version: ApiVersion, answer: Vec<u8>) -> Result<Vec<u8>> {
-    if Reader::new(&answer[8..]).i16()? != ErrorCode::NONE.0 {
-        return Ok(answer);
+fn cap_api_versions(shared: &Shared, version: ApiVersion, response: Vec<u8>) -> Result<Vec<u8>> {
+    if Reader::new(&response[8..]).i16()? != ErrorCode::NONE.0 {
+        return Ok(response);
     }
-    let (correlation, mut told) =
-        frame::parse_response::<ApiVersionsRequest>(version, answer[4..].to_vec().into())?;
-    for range in told
+    let (correlation, mut versions) =
+        frame::parse_response::<ApiVersionsRequest>(version, response[4..].to_vec().into())?;
+    for range in versions
         .api_keys
         .iter_mut()
         .filter(|range| range.api_key == shared.api)
     {
-        range.max_version = range.max_version.min(shared.last_version.load(Ordering::SeqCst));
+        range.max_version = range.max_version.min(shared.max_version.load(Ordering::SeqCst));
     }
     Ok(
-        frame::response(ApiVersionsRequest::KEY, version, correlation, &told)?
+        frame::response(ApiVersionsRequest::KEY, version, correlation, &versions)?
             .into_bytes()
             .to_vec(),
     )
@@ -127,10 +127,10 @@ fn pump(
         let mut pass = || -> Result<()> {
             let mut length = [0; 4];
             source.read_exact(&mut length)?;
-            let mut whole = length.to_vec();
-            whole.resize(4 + frame::length(length, 64 << 20)?, 0);
-            source.read_exact(&mut whole[4..])?;
-            Ok(sink.write_all(&change(whole)?)?)
+            let mut framed = length.to_vec();
+            framed.resize(4 + frame::length(length, 64 << 20)?, 0);
+            source.read_exact(&mut framed[4..])?;
+            Ok(sink.write_all(&change(framed)?)?)
         };
         while pass().is_ok() {}
         let _ = source.shutdown(Shutdown::Both);

@@ -27,7 +27,7 @@ pub enum Program {
 }
 
 /// What all nodes of a cluster are told.
-pub struct Terms {
+pub struct NodeDefaults {
     /// How many brokers there are.
     pub brokers: u32,
     /// Configuration keys and their values.
@@ -37,7 +37,7 @@ pub struct Terms {
     /// How many log directories every broker has.
     pub directories: u32,
     /// Whether nodes speak TLS, and brokers to clients as well.
-    pub protected: bool,
+    pub tls: bool,
     /// More listeners of brokers, by the name of their protocol.
     pub listeners: Vec<&'static str>,
 }
@@ -51,21 +51,21 @@ pub struct Node {
     /// Where its log is written, over all its lives.
     pub log: PathBuf,
     /// Its data directory, the first if there are several.
-    pub data: PathBuf,
+    pub data_dir: PathBuf,
     /// All of its data directories.
     pub directories: Vec<PathBuf>,
     /// The address that it listens on.
     pub host: String,
     /// The port that others are told.
-    pub door: u16,
+    pub port: u16,
     /// The ports of a broker's further listeners, by their names.
-    pub doors: Vec<(&'static str, u16)>,
+    pub listener_ports: Vec<(&'static str, u16)>,
     /// Where metrics and probes are served, if it is one of ours.
-    pub watch: u16,
+    pub metrics_port: u16,
     /// The host names that only nodes can resolve, if there are any.
-    pub names: Option<PathBuf>,
+    pub hosts_file: Option<PathBuf>,
     /// What is put in front of the program: `prlimit --nofile=256`.
-    pub before: Vec<String>,
+    pub launcher: Vec<String>,
     /// The process, while it runs.
     pub process: Option<Process>,
     /// Its configuration.
@@ -76,22 +76,22 @@ pub struct Node {
 impl Node {
     /// Writes the folder and the configuration.
     pub fn prepare(
-        folder: &Path,
+        dir: &Path,
         id: NodeId,
         program: Program,
         (inner, outer): (u16, u16),
         voters: &str,
-        terms: &Terms,
+        defaults: &NodeDefaults,
     ) -> Result<Node> {
-        let controls = id.0 > 100;
-        let directories = directories(folder, id, if controls { 1 } else { terms.directories })?;
+        let is_controller = id.0 > 100;
+        let directories = directories(dir, id, if is_controller { 1 } else { defaults.directories })?;
         let log_dirs: Vec<String> = directories.iter().map(|it| it.display().to_string()).collect();
-        let (role, name) = if controls {
+        let (role, name) = if is_controller {
             ("controller", "CONTROLLER")
         } else {
             ("broker", "PLAINTEXT")
         };
-        let watch = ports::free()?;
+        let metrics_port = ports::free()?;
         let mut pairs = vec![
             ("process.roles".to_owned(), role.to_owned()),
             ("node.id".to_owned(), id.to_string()),
@@ -99,40 +99,43 @@ impl Node {
             ("listeners".to_owned(), format!("{name}://127.0.0.1:{inner}")),
             ("log.dirs".to_owned(), log_dirs.join(",")),
         ];
-        if !controls {
+        if !is_controller {
             pairs.push((
                 "advertised.listeners".to_owned(),
                 format!("{name}://127.0.0.1:{outer}"),
             ));
         }
-        pairs.extend(of_program(&program, terms, controls, watch));
-        if terms.protected {
-            protect(&mut pairs, controls);
+        pairs.extend(program_settings(&program, defaults, is_controller, metrics_port));
+        if defaults.tls {
+            enable_tls(&mut pairs, is_controller);
         }
-        let doors = match controls {
+        let ports = match is_controller {
             true => Vec::new(),
-            false => open(&mut pairs, &terms.listeners)?,
+            false => add_listeners(&mut pairs, &defaults.listeners)?,
         };
-        pairs.extend(terms.settings.iter().cloned());
-        let properties = folder.join(format!("node-{id}.properties"));
+        pairs.extend(defaults.settings.iter().cloned());
+        let properties = dir.join(format!("node-{id}.properties"));
         let lines = pairs.iter().map(|(key, value)| format!("{key}={value}\n"));
         fs::write(&properties, lines.collect::<String>())?;
         Ok(Node {
             id,
             program,
-            log: folder.join(format!("node-{id}.log")),
-            data: directories[0].clone(),
+            log: dir.join(format!("node-{id}.log")),
+            data_dir: directories[0].clone(),
             directories,
             host: "127.0.0.1".to_owned(),
-            door: outer,
-            doors,
-            watch,
-            names: None,
-            before: Vec::new(),
+            port: outer,
+            listener_ports: ports,
+            metrics_port,
+            hosts_file: None,
+            launcher: Vec::new(),
             process: None,
             properties,
             environment: {
-                let own = terms.environment.iter().filter(|(role, ..)| *role == id.role());
+                let own = defaults
+                    .environment
+                    .iter()
+                    .filter(|(role, ..)| *role == id.role());
                 own.map(|(_, name, value)| (name.clone(), value.clone()))
                     .collect()
             },
@@ -142,7 +145,7 @@ impl Node {
     /// Starts the process.
     pub fn start(&mut self) -> Result<()> {
         ensure!(self.process.is_none(), "node {} runs already", self.id);
-        let command = self.command(&self.properties, &self.data)?;
+        let command = self.command(&self.properties, &self.data_dir)?;
         self.process = Some(Process::start(command, &self.log)?);
         Ok(())
     }
@@ -159,9 +162,9 @@ impl Node {
                 kafka::node_command(jars, properties)
             }
         };
-        let inner = behind(&self.before, inner);
-        let mut command = match &self.names {
-            Some(names) => names::with_names(names, &inner),
+        let inner = with_launcher(&self.launcher, inner);
+        let mut command = match &self.hosts_file {
+            Some(hosts_file) => names::with_hosts_file(hosts_file, &inner),
             None => inner,
         };
         command.env("NO_COLOR", "1").env("RUST_BACKTRACE", "1");
@@ -171,7 +174,7 @@ impl Node {
     }
 
     /// The properties with `changes` applied.
-    fn changed(&self, changes: &[(&str, String)]) -> Result<String> {
+    fn properties_with(&self, changes: &[(&str, String)]) -> Result<String> {
         let text = fs::read_to_string(&self.properties)?;
         let lines = text.lines().map(|line| {
             let key = line.split('=').next().unwrap_or_default();
@@ -189,19 +192,19 @@ impl Node {
         } else {
             "PLAINTEXT"
         };
-        let text = self.changed(&[("listeners", format!("{name}://{host}:{}", self.door))])?;
+        let text = self.properties_with(&[("listeners", format!("{name}://{host}:{}", self.port))])?;
         fs::write(&self.properties, text)?;
         host.clone_into(&mut self.host);
         Ok(())
     }
 
     /// A second process with this node's id, on an empty disk and a port of its own.
-    pub fn twin(&self) -> Result<Process> {
-        let folder = self
-            .data
+    pub fn start_duplicate(&self) -> Result<Process> {
+        let dir = self
+            .data_dir
             .parent()
             .context("a data directory stands in a folder")?;
-        let data = folder.join(format!("twin-{}", self.id));
+        let data = dir.join(format!("twin-{}", self.id));
         fs::create_dir_all(&data)?;
         let listener = format!("PLAINTEXT://127.0.0.1:{}", super::ports::free()?);
         let changes = [
@@ -210,9 +213,9 @@ impl Node {
             ("advertised.listeners", listener),
             ("metrics.listener", "127.0.0.1:0".to_owned()),
         ];
-        let properties = folder.join(format!("twin-{}.properties", self.id));
-        fs::write(&properties, self.changed(&changes)?)?;
-        let log = folder.join(format!("twin-{}.log", self.id));
+        let properties = dir.join(format!("twin-{}.properties", self.id));
+        fs::write(&properties, self.properties_with(&changes)?)?;
+        let log = dir.join(format!("twin-{}.log", self.id));
         Process::start(self.command(&properties, &data)?, &log)
     }
 
@@ -236,32 +239,35 @@ impl Node {
 }
 
 /// Lets a node speak TLS to others.
-fn protect(pairs: &mut Vec<(String, String)>, controls: bool) {
+fn enable_tls(pairs: &mut Vec<(String, String)>, is_controller: bool) {
     pairs.retain(|(key, _)| key != "listener.security.protocol.map");
     let protocols =
         "CONTROLLER:SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL";
     pairs.push(("listener.security.protocol.map".to_owned(), protocols.to_owned()));
-    if !controls {
+    if !is_controller {
         pairs.push(("inter.broker.listener.name".to_owned(), "SSL".to_owned()));
     }
 }
 
 /// Gives a broker more listeners, each at a port of its own.
-fn open(pairs: &mut [(String, String)], listeners: &[&'static str]) -> Result<Vec<(&'static str, u16)>> {
-    let doors = listeners.iter().map(|name| Ok((*name, ports::free()?)));
-    let doors = doors.collect::<Result<Vec<_>>>()?;
+fn add_listeners(
+    pairs: &mut [(String, String)],
+    listeners: &[&'static str],
+) -> Result<Vec<(&'static str, u16)>> {
+    let ports = listeners.iter().map(|name| Ok((*name, ports::free()?)));
+    let ports = ports.collect::<Result<Vec<_>>>()?;
     for (_, value) in pairs.iter_mut().filter(|(key, _)| key.ends_with("listeners")) {
-        let more = doors
+        let more = ports
             .iter()
-            .map(|(name, door)| format!(",{name}://127.0.0.1:{door}"));
+            .map(|(name, port)| format!(",{name}://127.0.0.1:{port}"));
         value.extend(more);
     }
-    Ok(doors)
+    Ok(ports)
 }
 
 /// `command`, run by what is put in front of it.
-fn behind(before: &[String], command: Command) -> Command {
-    let Some((program, arguments)) = before.split_first() else {
+fn with_launcher(launcher: &[String], command: Command) -> Command {
+    let Some((program, arguments)) = launcher.split_first() else {
         return command;
     };
     let mut wrapped = Command::new(program);
@@ -271,12 +277,12 @@ fn behind(before: &[String], command: Command) -> Command {
 }
 
 /// Creates so many log directories of a node, beside each other.
-fn directories(folder: &Path, id: NodeId, count: u32) -> Result<Vec<PathBuf>> {
+fn directories(dir: &Path, id: NodeId, count: u32) -> Result<Vec<PathBuf>> {
     let name = |n| match n {
         1 => format!("node-{id}"),
         n => format!("node-{id}-{n}"),
     };
-    let directories: Vec<PathBuf> = (1..=count).map(|n| folder.join(name(n))).collect();
+    let directories: Vec<PathBuf> = (1..=count).map(|n| dir.join(name(n))).collect();
     for directory in &directories {
         fs::create_dir_all(directory)?;
     }
@@ -284,43 +290,48 @@ fn directories(folder: &Path, id: NodeId, count: u32) -> Result<Vec<PathBuf>> {
 }
 
 /// Whether a log line says that a human must act.
-pub fn is_alarm(line: &str) -> bool {
+pub fn is_error_line(line: &str) -> bool {
     let level = line.split_whitespace().take(3).any(|word| word == "ERROR");
     level || line.contains("\"level\":\"ERROR\"") || line.contains("panicked at")
 }
 
 /// What only Millrace or only Apache Kafka is told.
-fn of_program(program: &Program, terms: &Terms, controls: bool, watch: u16) -> Vec<(String, String)> {
+fn program_settings(
+    program: &Program,
+    defaults: &NodeDefaults,
+    is_controller: bool,
+    metrics_port: u16,
+) -> Vec<(String, String)> {
     let apache = matches!(program, Program::ApacheKafka(_));
     let mut pairs = Vec::new();
     if !apache {
-        pairs.push(("metrics.listener".to_owned(), format!("127.0.0.1:{watch}")));
+        pairs.push(("metrics.listener".to_owned(), format!("127.0.0.1:{metrics_port}")));
     }
-    if controls || apache || terms.protected {
+    if is_controller || apache || defaults.tls {
         pairs.push(("controller.listener.names".to_owned(), "CONTROLLER".to_owned()));
     }
     if apache {
-        pairs.extend(kafka::settings_beside(terms.brokers));
+        pairs.extend(kafka::extra_settings(defaults.brokers));
     }
     pairs
 }
 
 #[cfg(test)]
 mod tests {
-    use super::is_alarm;
+    use super::is_error_line;
 
     #[test]
     fn an_error_or_a_panic_is_an_alarm_and_a_warning_is_not() {
-        assert!(is_alarm(
+        assert!(is_error_line(
             "2026-11-29T19:00:00.000001Z ERROR broker::lane: a sync failed"
         ));
-        assert!(is_alarm("{\"timestamp\":\"t\",\"level\":\"ERROR\"}"));
-        assert!(is_alarm(
+        assert!(is_error_line("{\"timestamp\":\"t\",\"level\":\"ERROR\"}"));
+        assert!(is_error_line(
             "thread 'lane-1' (17) panicked at broker/src/lane.rs:10:5:"
         ));
-        assert!(!is_alarm(
+        assert!(!is_error_line(
             "2026-11-29T19:00:00.000001Z  WARN broker: answered NOT_LEADER ERROR to a client"
         ));
-        assert!(!is_alarm(""));
+        assert!(!is_error_line(""));
     }
 }

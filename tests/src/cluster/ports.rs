@@ -27,11 +27,11 @@ static OWNED: Mutex<Vec<Block>> = Mutex::new(Vec::new());
 
 /// A port that nobody listens on, and that no test process gives out again while this one lives.
 pub fn free() -> Result<u16> {
-    row(1)
+    consecutive(1)
 }
 
 /// The first of `count` such ports in a row.
-pub fn row(count: u16) -> Result<u16> {
+pub fn consecutive(count: u16) -> Result<u16> {
     let mut owned = OWNED.lock();
     loop {
         if let Some(first) = owned.last_mut().and_then(|block| take(block, count)) {
@@ -88,11 +88,11 @@ mod tests {
     /// Once, a forwarder found its port taken: a child that another test was starting held the probe's listener.
     #[test]
     fn a_free_port_can_be_listened_on_while_other_threads_start_processes() {
-        let over = AtomicBool::new(false);
+        let stop = AtomicBool::new(false);
         thread::scope(|scope| {
             for _ in 0..4 {
                 scope.spawn(|| {
-                    while !over.load(Ordering::Relaxed) {
+                    while !stop.load(Ordering::Relaxed) {
                         assert!(Command::new("true").status().unwrap().success());
                     }
                 });
@@ -103,17 +103,17 @@ mod tests {
                     TcpListener::bind((Ipv4Addr::LOCALHOST, port)).err().map(|_| port)
                 })
                 .collect();
-            over.store(true, Ordering::Relaxed);
+            stop.store(true, Ordering::Relaxed);
             assert_eq!(taken, [] as [u16; 0]);
         });
     }
 
     #[test]
     fn a_row_is_free_and_given_out_once() {
-        let first = row(5).unwrap();
+        let first = consecutive(5).unwrap();
         let held = TcpListener::bind((Ipv4Addr::LOCALHOST, first + 4)).unwrap();
         assert!(!is_free(held.local_addr().unwrap().port()));
-        let second = row(5).unwrap();
+        let second = consecutive(5).unwrap();
         assert!(second >= first + 5 || second + 5 <= first, "{first} and {second}");
     }
 }

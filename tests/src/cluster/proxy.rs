@@ -17,9 +17,9 @@ use crate::process::owner_of_connection;
 
 #[derive(Default)]
 struct State {
-    cut: BTreeSet<(NodeId, NodeId)>,
+    partitioned: BTreeSet<(NodeId, NodeId)>,
     processes: BTreeMap<NodeId, u32>,
-    over: bool,
+    stopped: bool,
 }
 
 /// Which links are cut, shared by all forwarders of a cluster.
@@ -39,41 +39,41 @@ impl Links {
     }
 
     /// Holds everything between the two nodes, in both directions.
-    pub fn cut(&self, one: NodeId, other: NodeId) {
-        self.state().cut.insert(link(one, other));
+    pub fn partition(&self, one: NodeId, other: NodeId) {
+        self.state().partitioned.insert(link(one, other));
     }
 
     /// Lets everything between the two nodes pass again.
-    pub fn join(&self, one: NodeId, other: NodeId) {
-        self.state().cut.remove(&link(one, other));
+    pub fn heal(&self, one: NodeId, other: NodeId) {
+        self.state().partitioned.remove(&link(one, other));
         self.changed.notify_all();
     }
 
     /// Node `node` now runs as process `pid`.
-    pub fn runs_as(&self, node: NodeId, pid: u32) {
+    pub fn set_pid(&self, node: NodeId, pid: u32) {
         self.state().processes.insert(node, pid);
     }
 
     /// Ends every forwarder.
-    pub fn end(&self) {
-        self.state().over = true;
+    pub fn shut_down(&self) {
+        self.state().stopped = true;
         self.changed.notify_all();
     }
 
     /// Waits while the link is cut. False when everything is over.
-    fn passes(&self, from: Option<NodeId>, to: NodeId) -> bool {
+    fn wait_until_open(&self, from: Option<NodeId>, to: NodeId) -> bool {
         let mut state = self.state();
-        while !state.over && from.is_some_and(|from| state.cut.contains(&link(from, to))) {
+        while !state.stopped && from.is_some_and(|from| state.partitioned.contains(&link(from, to))) {
             state = self.changed.wait(state).expect("no holder of this lock panics");
         }
-        !state.over
+        !state.stopped
     }
 
-    fn is_over(&self) -> bool {
-        self.state().over
+    fn is_stopped(&self) -> bool {
+        self.state().stopped
     }
 
-    fn maker_of(&self, stream: &TcpStream, port: u16) -> Option<NodeId> {
+    fn source_node(&self, stream: &TcpStream, port: u16) -> Option<NodeId> {
         let local = stream.peer_addr().ok()?.port();
         let processes = self.state().processes.clone();
         let pids: Vec<u32> = processes.values().copied().collect();
@@ -94,14 +94,14 @@ pub fn forward(links: &Arc<Links>, port: u16, to: NodeId, target: u16) -> Result
         .name(format!("forward to {to}"))
         .spawn(move || {
             for stream in listener.incoming() {
-                if links.is_over() {
+                if links.is_stopped() {
                     return;
                 }
                 let Ok(stream) = stream else { continue };
                 let links = Arc::clone(&links);
                 thread::spawn(move || {
-                    let from = links.maker_of(&stream, port);
-                    if links.passes(from, to) {
+                    let from = links.source_node(&stream, port);
+                    if links.wait_until_open(from, to) {
                         // A refused target closes the connection that asked for it.
                         if let Ok(onward) = TcpStream::connect(("127.0.0.1", target)) {
                             join_streams(&links, stream, onward, from, to);
@@ -128,7 +128,7 @@ fn pump(links: &Links, mut source: TcpStream, mut sink: TcpStream, from: Option<
     let mut buffer = vec![0; 64 << 10];
     loop {
         let read = source.read(&mut buffer).unwrap_or(0);
-        if !links.passes(from, to) {
+        if !links.wait_until_open(from, to) {
             let _ = source.shutdown(Shutdown::Both);
             let _ = sink.shutdown(Shutdown::Both);
             return;
@@ -164,26 +164,26 @@ mod tests {
     fn a_cut_link_holds_bytes_and_a_join_delivers_them() {
         let links = Arc::new(Links::default());
         let (client, server) = (NodeId(1), NodeId(2));
-        links.runs_as(client, std::process::id());
+        links.set_pid(client, std::process::id());
         let port = ports::free().unwrap();
         forward(&links, port, server, echo()).unwrap();
         let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
         stream.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
-        let mut answer = [0; 1];
+        let mut response = [0; 1];
 
         stream.write_all(b"a").unwrap();
-        stream.read_exact(&mut answer).unwrap();
-        links.cut(client, server);
+        stream.read_exact(&mut response).unwrap();
+        links.partition(client, server);
         stream.write_all(b"b").unwrap();
         assert!(
-            stream.read_exact(&mut answer).is_err(),
+            stream.read_exact(&mut response).is_err(),
             "a byte passed a cut link"
         );
 
-        links.join(server, client);
+        links.heal(server, client);
         stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
-        stream.read_exact(&mut answer).unwrap();
-        assert_eq!(&answer, b"b");
-        links.end();
+        stream.read_exact(&mut response).unwrap();
+        assert_eq!(&response, b"b");
+        links.shut_down();
     }
 }

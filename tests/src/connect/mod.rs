@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, ports};
 use crate::process::Process;
 use crate::{clients, kafka, wait};
 
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Where a worker keeps all that it knows.
 pub const TOPICS: [&str; 3] = ["connect-configs", "connect-offsets", "connect-status"];
@@ -27,7 +27,7 @@ pub struct Worker {
 impl Worker {
     /// Starts it with these further lines of properties.
     pub fn start(cluster: &Cluster, more: &str) -> Result<Worker> {
-        let (folder, port) = (cluster.folder(), ports::free()?);
+        let (dir, port) = (cluster.dir(), ports::free()?);
         let [configs, offsets, status] = TOPICS;
         let properties = format!(
             "bootstrap.servers={}\ngroup.id=connect\nlisteners=http://127.0.0.1:{port}\n\
@@ -37,18 +37,18 @@ impl Worker {
              value.converter=org.apache.kafka.connect.storage.StringConverter\n\
              plugin.path={}\nplugin.discovery=only_scan\nscheduled.rebalance.max.delay.ms=0\n{more}",
             cluster.bootstrap(),
-            folder.join("plugins").display()
+            dir.join("plugins").display()
         );
-        fs::write(folder.join("worker.properties"), properties)?;
+        fs::write(dir.join("worker.properties"), properties)?;
         let mut command = kafka::tool("connect-distributed")?;
-        command.arg(folder.join("worker.properties"));
-        let process = Process::start(command, &folder.join("worker.log"))?;
+        command.arg(dir.join("worker.properties"));
+        let process = Process::start(command, &dir.join("worker.log"))?;
         Ok(Worker { process, port })
     }
 
     /// Asks its REST interface, until it has an answer that is no error.
-    pub fn ask(&self, method: &str, path: &str, body: &Value) -> Result<Value> {
-        wait::until(&format!("{method} {path}"), LIMIT, || {
+    pub fn request(&self, method: &str, path: &str, body: &Value) -> Result<Value> {
+        wait::until(&format!("{method} {path}"), TIMEOUT, || {
             let mut curl = Command::new("curl");
             curl.args(["-sS", "--noproxy", "*", "--fail-with-body", "-X", method]);
             if !body.is_null() {
@@ -60,25 +60,25 @@ impl Worker {
     }
 
     /// Lets a connector count up to there, and waits until that is its offset.
-    pub fn count(&self, name: &str, upto: i64) -> Result<()> {
+    pub fn count_up_to(&self, name: &str, upto: i64) -> Result<()> {
         let config = json!({ "connector.class": "Counter", "upto": upto.to_string() });
-        self.ask("PUT", &format!("/{name}/config"), &config)?;
-        wait::until_equal("its offset", LIMIT, json!(upto), || self.offset(name))
+        self.request("PUT", &format!("/{name}/config"), &config)?;
+        wait::until_equal("its offset", TIMEOUT, json!(upto), || self.offset(name))
     }
 
     /// How far a connector has counted, by its stored offset.
     pub fn offset(&self, name: &str) -> Result<Value> {
-        let offsets = self.ask("GET", &format!("/{name}/offsets"), &Value::Null)?;
+        let offsets = self.request("GET", &format!("/{name}/offsets"), &Value::Null)?;
         Ok(offsets["offsets"][0]["offset"]["last"].clone())
     }
 }
 
 /// Puts `Counter` where workers of the cluster in this folder look for plugins.
-pub fn compile_connector(folder: &Path) -> Result<()> {
-    let source = folder.join("Counter.java");
+pub fn compile_connector(dir: &Path) -> Result<()> {
+    let source = dir.join("Counter.java");
     fs::write(&source, include_str!("Counter.java"))?;
     let mut javac = Command::new("javac");
     javac.arg("-cp").arg(format!("{}/*", kafka::jars()?.display()));
-    javac.arg("-d").arg(folder.join("plugins/counter")).arg(source);
+    javac.arg("-d").arg(dir.join("plugins/counter")).arg(source);
     clients::run(javac, b"").map(drop)
 }

@@ -45,8 +45,8 @@ impl Acknowledgements {
             }
         }
         // A partition that fell silent is in a gap that has no end yet.
-        let silent = last.values().filter(|at| **at < to).map(|at| to - *at);
-        longest.max(silent.max().unwrap_or_default())
+        let stalled = last.values().filter(|at| **at < to).map(|at| to - *at);
+        longest.max(stalled.max().unwrap_or_default())
     }
 }
 

@@ -11,20 +11,20 @@ use anyhow::{Context, Result};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::gaps::Acknowledgements;
-use crate::access::Access;
+use crate::access::ConnectionConfig;
 use crate::oracle::{Outcome, Partition, Send};
 use crate::{kafka, wait};
 
 /// Keys by which the records are spread over the partitions.
 const KEYS: &str = "96";
 /// Records a second.
-const PACE: &str = "1200";
+const RECORDS_PER_SECOND: &str = "1200";
 /// How long the last acknowledgements may take after it was asked to end.
-const END_WITHIN: Duration = Duration::from_secs(60);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What it has said.
 #[derive(Clone, Debug, Default)]
-pub struct Said {
+pub struct ProducerReport {
     /// Acknowledged records.
     pub acknowledgements: Acknowledgements,
     /// What they were and where they are, by the number that is their value.
@@ -36,7 +36,7 @@ pub struct Said {
 /// A producer that runs until it is stopped.
 pub struct JavaLoad {
     child: Child,
-    said: Arc<Mutex<Said>>,
+    report: Arc<Mutex<ProducerReport>>,
     reader: Option<JoinHandle<()>>,
     _settings: tempfile::NamedTempFile,
 }
@@ -44,48 +44,52 @@ pub struct JavaLoad {
 impl JavaLoad {
     /// Starts it with the client's defaults: idempotent, acks=all, retries without end. (The tool itself would switch
     /// retries off.)
-    pub fn start(access: impl Into<Access>, topic: &str) -> Result<JavaLoad> {
-        JavaLoad::start_with(access, topic, &[])
+    pub fn start(client_config: impl Into<ConnectionConfig>, topic: &str) -> Result<JavaLoad> {
+        JavaLoad::start_with(client_config, topic, &[])
     }
 
     /// The same with further keys.
-    pub fn start_with(access: impl Into<Access>, topic: &str, keys: &[(&str, &str)]) -> Result<JavaLoad> {
+    pub fn start_with(
+        client_config: impl Into<ConnectionConfig>,
+        topic: &str,
+        keys: &[(&str, &str)],
+    ) -> Result<JavaLoad> {
         let keys: String = keys
             .iter()
             .map(|(key, value)| format!("{key}={value}\n"))
             .collect();
-        let (access, settings) = (access.into(), tempfile::NamedTempFile::new()?);
+        let (client_config, settings) = (client_config.into(), tempfile::NamedTempFile::new()?);
         let defaults = "retries=2147483647\nenable.idempotence=true\n";
-        std::fs::write(settings.path(), access.properties() + defaults + &keys)?;
+        std::fs::write(settings.path(), client_config.properties() + defaults + &keys)?;
         let mut command = kafka::tool("kafka-verifiable-producer")?;
-        command.args(["--bootstrap-server", &access.bootstrap, "--topic", topic]);
-        command.args(["--throughput", PACE, "--repeating-keys", KEYS]);
+        command.args(["--bootstrap-server", &client_config.bootstrap, "--topic", topic]);
+        command.args(["--throughput", RECORDS_PER_SECOND, "--repeating-keys", KEYS]);
         command.arg("--command-config").arg(settings.path());
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
         let lines = BufReader::new(child.stdout.take().context("its output")?).lines();
-        let said = Arc::new(Mutex::new(Said::default()));
-        let heard = Arc::clone(&said);
+        let report = Arc::new(Mutex::new(ProducerReport::default()));
+        let shared = Arc::clone(&report);
         let reader = std::thread::spawn(move || {
             for line in lines.map_while(Result::ok) {
-                heard.lock().expect("no holder panics").hear(&line);
+                shared.lock().expect("no holder panics").parse_line(&line);
             }
         });
         Ok(JavaLoad {
             child,
-            said,
+            report,
             reader: Some(reader),
             _settings: settings,
         })
     }
 
     /// Everything so far.
-    pub fn said(&self) -> Said {
-        self.said.lock().expect("no holder panics").clone()
+    pub fn report(&self) -> ProducerReport {
+        self.report.lock().expect("no holder panics").clone()
     }
 
     /// How many records have been acknowledged so far.
     pub fn acknowledged(&self) -> usize {
-        self.said
+        self.report
             .lock()
             .expect("no holder panics")
             .acknowledgements
@@ -93,37 +97,38 @@ impl JavaLoad {
     }
 
     /// Waits for so many further acknowledgements.
-    pub fn wait_for_more(&self, count: usize, limit: Duration) -> Result<()> {
-        let wanted = self.acknowledged() + count;
+    pub fn wait_for_more(&self, count: usize, timeout: Duration) -> Result<()> {
+        let expected = self.acknowledged() + count;
         wait::until(
             &format!("{count} acknowledgements of the Java client"),
-            limit,
+            timeout,
             || {
-                let got = self.acknowledged();
-                anyhow::ensure!(got >= wanted, "{got} of {wanted}");
+                let actual = self.acknowledged();
+                anyhow::ensure!(actual >= expected, "{actual} of {expected}");
                 Ok(())
             },
         )
     }
 
     /// Asks it to end, which it does when everything that it sent has ended.
-    pub fn finish(mut self) -> Result<Said> {
+    pub fn finish(mut self) -> Result<ProducerReport> {
         self.stop()?;
-        Ok(self.said())
+        Ok(self.report())
     }
 
     /// The same where an end that fails is a figure too: it stands among the errors.
-    pub fn end(mut self) -> Said {
+    pub fn finish_lenient(mut self) -> ProducerReport {
         let stopped = self.stop();
-        let mut said = self.said();
-        said.errors
+        let mut report = self.report();
+        report
+            .errors
             .extend(stopped.err().map(|error| format!("{error:#}")));
-        said
+        report
     }
 
     fn stop(&mut self) -> Result<()> {
         kill_process(Pid::from_child(&self.child), Signal::TERM)?;
-        wait::until("the end of the Java client", END_WITHIN, || {
+        wait::until("the end of the Java client", EXIT_TIMEOUT, || {
             self.child.try_wait()?.context("it still runs")
         })?;
         if let Some(reader) = self.reader.take() {
@@ -143,7 +148,7 @@ impl Drop for JavaLoad {
     }
 }
 
-impl Said {
+impl ProducerReport {
     /// The acknowledged records in the order in which they were sent, for the oracle.
     pub fn sends(&self) -> Vec<Send> {
         let records = self.acknowledged.iter();
@@ -153,14 +158,14 @@ impl Said {
             payload: value.to_string().into_bytes(),
             batch: None,
             outcome: match *offset {
-                told @ 0.. => Outcome::Acknowledged(told),
+                acked @ 0.. => Outcome::Acknowledged(acked),
                 _ => Outcome::Confirmed,
             },
         });
         sends.collect()
     }
 
-    fn hear(&mut self, line: &str) {
+    fn parse_line(&mut self, line: &str) {
         let Ok(event) = serde_json::from_str::<serde_json::Value>(line) else {
             return;
         };
@@ -190,14 +195,14 @@ mod tests {
 
     #[test]
     fn what_ended_well_and_what_did_not_is_told_apart() {
-        let mut said = Said::default();
-        said.hear(r#"{"timestamp":1,"name":"startup_complete"}"#);
-        said.hear(r#"{"timestamp":2,"name":"producer_send_success","key":"1","value":"5","offset":7,"partition":3,"topic":"t"}"#);
-        said.hear(r#"{"timestamp":3,"name":"producer_send_error","exception":"class X","message":"gone","topic":"t"}"#);
-        said.hear("no json");
-        assert_eq!(said.acknowledgements.count(), 1);
-        assert_eq!(said.errors, ["class X: gone"]);
-        let sends = said.sends();
+        let mut report = ProducerReport::default();
+        report.parse_line(r#"{"timestamp":1,"name":"startup_complete"}"#);
+        report.parse_line(r#"{"timestamp":2,"name":"producer_send_success","key":"1","value":"5","offset":7,"partition":3,"topic":"t"}"#);
+        report.parse_line(r#"{"timestamp":3,"name":"producer_send_error","exception":"class X","message":"gone","topic":"t"}"#);
+        report.parse_line("no json");
+        assert_eq!(report.acknowledgements.count(), 1);
+        assert_eq!(report.errors, ["class X: gone"]);
+        let sends = report.sends();
         assert_eq!(sends.len(), 1);
         assert_eq!(
             (sends[0].partition, sends[0].payload.as_slice()),

@@ -10,18 +10,18 @@ use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{DeliveryResult, Message};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer, ProducerContext};
 
-use super::read::each_record_by;
-use crate::access::Access;
+use super::read::for_each_record_with;
+use crate::access::ConnectionConfig;
 use crate::wait;
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A key and its value; nothing is a tombstone.
-pub type Pair = (String, Option<String>);
+pub type KeyValue = (String, Option<String>);
 
 /// A record where it lies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Keyed {
+pub struct KeyedRecord {
     /// Its partition.
     pub partition: i32,
     /// Its offset.
@@ -29,13 +29,13 @@ pub struct Keyed {
     /// Milliseconds.
     pub timestamp: Option<i64>,
     /// What it says.
-    pub pair: Pair,
+    pub pair: KeyValue,
 }
 
-impl Keyed {
-    fn of(message: &impl Message) -> Keyed {
+impl KeyedRecord {
+    fn from_message(message: &impl Message) -> KeyedRecord {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        Keyed {
+        KeyedRecord {
             partition: message.partition(),
             offset: message.offset(),
             timestamp: message.timestamp().to_millis(),
@@ -48,48 +48,48 @@ impl Keyed {
 }
 
 /// So many keys, each with a value that tells the round.
-pub fn round(keys: usize, round: usize) -> impl Iterator<Item = Pair> {
+pub fn round(keys: usize, round: usize) -> impl Iterator<Item = KeyValue> {
     (0..keys).map(move |key| (format!("key-{key}"), Some(format!("value {round} of key {key}"))))
 }
 
 /// The newest record of each key, tombstones too, in the order of the logs: what a cleaning leaves.
-pub fn newest(records: &[Keyed]) -> Vec<Keyed> {
-    let mut sorted: Vec<&Keyed> = records.iter().collect();
+pub fn latest_per_key(records: &[KeyedRecord]) -> Vec<KeyedRecord> {
+    let mut sorted: Vec<&KeyedRecord> = records.iter().collect();
     sorted.sort();
     let by_key = sorted.into_iter().map(|it| ((it.partition, &it.pair.0), it));
     let by_key: BTreeMap<_, _> = by_key.collect();
-    let mut newest: Vec<Keyed> = by_key.into_values().cloned().collect();
+    let mut newest: Vec<KeyedRecord> = by_key.into_values().cloned().collect();
     newest.sort();
     newest
 }
 
 /// Fails with the first difference.
-pub fn expect_same(read: &[Keyed], wanted: &[Keyed]) -> Result<()> {
-    let (has, wants) = (read.len(), wanted.len());
-    let first = (0..has.max(wants)).find(|at| read.get(*at) != wanted.get(*at));
+pub fn expect_same(read: &[KeyedRecord], expected: &[KeyedRecord]) -> Result<()> {
+    let (actual_len, expected_len) = (read.len(), expected.len());
+    let first = (0..actual_len.max(expected_len)).find(|at| read.get(*at) != expected.get(*at));
     match first {
         Some(at) => bail!(
-            "{has} records for {wants}: {:?} for {:?}",
+            "{actual_len} records for {expected_len}: {:?} for {:?}",
             read.get(at),
-            wanted.get(at)
+            expected.get(at)
         ),
         None => Ok(()),
     }
 }
 
 /// Everything in a topic with so many partitions, what transactions aborted too.
-pub fn read(bootstrap: &str, topic: &str, partitions: i32) -> Result<Vec<Keyed>> {
-    read_as(bootstrap, (topic, partitions), "read_uncommitted")
+pub fn read(bootstrap: &str, topic: &str, partitions: i32) -> Result<Vec<KeyedRecord>> {
+    read_with_isolation(bootstrap, (topic, partitions), "read_uncommitted")
 }
 
 /// The same with this `isolation.level`.
-pub fn read_as(bootstrap: &str, all: (&str, i32), isolation: &str) -> Result<Vec<Keyed>> {
+pub fn read_with_isolation(bootstrap: &str, all: (&str, i32), isolation: &str) -> Result<Vec<KeyedRecord>> {
     let (mut records, mut last) = (Vec::new(), BTreeMap::new());
     let settings = [("isolation.level", isolation)];
-    each_record_by(&bootstrap.into(), &settings, all, LIMIT, |message| {
+    for_each_record_with(&bootstrap.into(), &settings, all, TIMEOUT, |message| {
         let before = last.insert(message.partition(), message.offset());
         ensure!(before < Some(message.offset()), "{message:?} after {before:?}");
-        records.push(Keyed::of(message));
+        records.push(KeyedRecord::from_message(message));
         Ok(())
     })?;
     records.sort();
@@ -97,49 +97,57 @@ pub fn read_as(bootstrap: &str, all: (&str, i32), isolation: &str) -> Result<Vec
 }
 
 /// Waits until a topic holds exactly these records.
-pub fn until_it_holds(bootstrap: &str, (topic, partitions): (&str, i32), wanted: &[Keyed]) -> Result<()> {
-    wait::until(&format!("what {topic} holds"), LIMIT, || {
-        expect_same(&read(bootstrap, topic, partitions)?, wanted)
+pub fn wait_for_records(
+    bootstrap: &str,
+    (topic, partitions): (&str, i32),
+    expected: &[KeyedRecord],
+) -> Result<()> {
+    wait::until(&format!("what {topic} holds"), TIMEOUT, || {
+        expect_same(&read(bootstrap, topic, partitions)?, expected)
     })
 }
 
 #[derive(Default)]
-struct Reports(Mutex<Vec<Result<Keyed, KafkaError>>>);
+struct DeliveryReports(Mutex<Vec<Result<KeyedRecord, KafkaError>>>);
 
-impl ClientContext for Reports {
+impl ClientContext for DeliveryReports {
     fn log(&self, _: rdkafka::config::RDKafkaLogLevel, _: &str, _: &str) {}
     fn error(&self, _: KafkaError, _: &str) {}
 }
 
-impl ProducerContext for Reports {
+impl ProducerContext for DeliveryReports {
     type DeliveryOpaque = ();
 
     fn delivery(&self, result: &DeliveryResult<'_>, (): ()) {
-        let report = result.as_ref().map(Keyed::of).map_err(|(error, _)| error.clone());
+        let report = result
+            .as_ref()
+            .map(KeyedRecord::from_message)
+            .map_err(|(error, _)| error.clone());
         self.0.lock().expect("no holder panics").push(report);
     }
 }
 
 /// An idempotent producer.
-pub struct Writer(BaseProducer<Reports>);
+pub struct KeyedProducer(BaseProducer<DeliveryReports>);
 
-impl Writer {
+impl KeyedProducer {
     /// With these further settings.
-    pub fn new(bootstrap: &str, settings: &[(&str, &str)]) -> Result<Writer> {
-        let mut config = Access::from(bootstrap).config();
+    pub fn new(bootstrap: &str, settings: &[(&str, &str)]) -> Result<KeyedProducer> {
+        let mut config = ConnectionConfig::from(bootstrap).rdkafka_config();
         config.set("enable.idempotence", "true");
         for (key, value) in settings {
             config.set(*key, *value);
         }
-        let producer: BaseProducer<Reports> = config.create_with_context(Reports::default())?;
+        let producer: BaseProducer<DeliveryReports> =
+            config.create_with_context(DeliveryReports::default())?;
         if config.get("transactional.id").is_some() {
-            producer.init_transactions(LIMIT)?;
+            producer.init_transactions(TIMEOUT)?;
         }
-        Ok(Writer(producer))
+        Ok(KeyedProducer(producer))
     }
 
     /// Gives the records as they were acknowledged.
-    pub fn write(&self, topic: &str, pairs: impl IntoIterator<Item = Pair>) -> Result<Vec<Keyed>> {
+    pub fn write(&self, topic: &str, pairs: impl IntoIterator<Item = KeyValue>) -> Result<Vec<KeyedRecord>> {
         for (key, value) in pairs {
             let mut record = BaseRecord::<str, str>::to(topic).key(&key);
             record.payload = value.as_deref();
@@ -152,7 +160,7 @@ impl Writer {
                 record = again;
             }
         }
-        self.0.flush(LIMIT)?;
+        self.0.flush(TIMEOUT)?;
         let reports = std::mem::take(&mut *self.0.context().0.lock().expect("no holder panics"));
         let written = reports.into_iter().collect::<Result<Vec<_>, _>>();
         let mut written = written.with_context(|| format!("writing to {topic}"))?;
@@ -161,17 +169,17 @@ impl Writer {
     }
 
     /// The same in one transaction, which is committed or aborted.
-    pub fn transact(
+    pub fn write_in_txn(
         &self,
         topic: &str,
-        pairs: impl IntoIterator<Item = Pair>,
+        pairs: impl IntoIterator<Item = KeyValue>,
         commits: bool,
-    ) -> Result<Vec<Keyed>> {
+    ) -> Result<Vec<KeyedRecord>> {
         self.0.begin_transaction()?;
         let written = self.write(topic, pairs)?;
         match commits {
-            true => self.0.commit_transaction(LIMIT)?,
-            false => self.0.abort_transaction(LIMIT)?,
+            true => self.0.commit_transaction(TIMEOUT)?,
+            false => self.0.abort_transaction(TIMEOUT)?,
         }
         Ok(written)
     }

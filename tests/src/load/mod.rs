@@ -10,5 +10,5 @@ pub mod trial;
 pub mod write;
 
 pub use gaps::Acknowledgements;
-pub use read::{Tail, each_record, read_all};
-pub use write::{Load, Plan};
+pub use read::{TailReader, for_each_record, read_all};
+pub use write::{Load, LoadConfig};

@@ -22,9 +22,9 @@ impl Letters {
     fn letter(&mut self) -> u8 {
         // Draws from the incomplete last stretch of 31 bits would favour the first letters and are drawn again.
         loop {
-            let drawn = self.next_32() >> 1;
-            if drawn - drawn % 26 <= (1 << 31) - 26 {
-                return b'A' + (drawn % 26) as u8;
+            let random = self.next_32() >> 1;
+            if random - random % 26 <= (1 << 31) - 26 {
+                return b'A' + (random % 26) as u8;
             }
         }
     }
@@ -37,9 +37,9 @@ pub fn payloads(size: usize) -> impl Iterator<Item = Vec<u8>> {
 }
 
 /// Every record that must be read, ticked off one by one.
-pub struct Ledger {
-    owed: HashMap<(u64, u64), u32>,
-    newest: BTreeMap<i32, u32>,
+pub struct PayloadVerifier {
+    pending: HashMap<(u64, u64), u32>,
+    last_index: BTreeMap<i32, u32>,
     read: usize,
 }
 
@@ -51,25 +51,25 @@ fn digest(payload: &[u8]) -> (u64, u64) {
     (one.finish(), other.finish())
 }
 
-impl Ledger {
+impl PayloadVerifier {
     /// The first `count` payloads of `size` bytes, none read yet.
-    pub fn of(count: u32, size: usize) -> Ledger {
-        let owed = payloads(size)
+    pub fn new(count: u32, size: usize) -> PayloadVerifier {
+        let pending = payloads(size)
             .zip(0..count)
             .map(|(payload, index)| (digest(&payload), index));
-        Ledger {
-            owed: owed.collect(),
-            newest: BTreeMap::new(),
+        PayloadVerifier {
+            pending: pending.collect(),
+            last_index: BTreeMap::new(),
             read: 0,
         }
     }
 
     /// One record that was read from `partition`: fails unless it is owed, and sent after all read before it.
     pub fn read(&mut self, partition: i32, payload: &[u8]) -> Result<()> {
-        let index = self.owed.remove(&digest(payload));
+        let index = self.pending.remove(&digest(payload));
         let index =
             index.with_context(|| format!("record {} of {partition}: never sent, or twice", self.read))?;
-        let before = self.newest.insert(partition, index);
+        let before = self.last_index.insert(partition, index);
         ensure!(
             before.is_none_or(|before| before < index),
             "{index} after {before:?} in {partition}"
@@ -79,8 +79,12 @@ impl Ledger {
     }
 
     /// Fails unless everything has been read; gives how much that was.
-    pub fn close(self) -> Result<usize> {
-        ensure!(self.owed.is_empty(), "{} records were not read", self.owed.len());
+    pub fn finish(self) -> Result<usize> {
+        ensure!(
+            self.pending.is_empty(),
+            "{} records were not read",
+            self.pending.len()
+        );
         Ok(self.read)
     }
 }
@@ -92,12 +96,12 @@ mod tests {
     #[test]
     fn a_ledger_closes_only_when_everything_was_read_once_and_in_order() {
         let all: Vec<Vec<u8>> = payloads(16).take(3).collect();
-        let mut ledger = Ledger::of(3, 16);
+        let mut ledger = PayloadVerifier::new(3, 16);
         ledger.read(0, &all[0]).unwrap();
         ledger.read(1, &all[2]).unwrap();
         assert!(ledger.read(0, &all[0]).is_err(), "read twice");
         assert!(ledger.read(1, &all[1]).is_err(), "out of order");
         assert!(ledger.read(0, b"never sent").is_err());
-        assert!(Ledger::of(3, 16).close().is_err());
+        assert!(PayloadVerifier::new(3, 16).finish().is_err());
     }
 }

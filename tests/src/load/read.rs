@@ -12,29 +12,29 @@ use rdkafka::error::KafkaError;
 use rdkafka::message::{BorrowedMessage, Message};
 use rdkafka::{ClientContext, Offset, TopicPartitionList};
 
-use crate::access::Access;
+use crate::access::ConnectionConfig;
 use crate::oracle::{Partition, Read, Reader};
 
 /// How long one poll waits.
 const POLL: Duration = Duration::from_millis(100);
 
 /// Keeps the client's log lines off the terminal; errors come back from the polls.
-struct Quiet;
+struct QuietContext;
 
-impl ClientContext for Quiet {
+impl ClientContext for QuietContext {
     fn log(&self, _: rdkafka::config::RDKafkaLogLevel, _: &str, _: &str) {}
     fn error(&self, _: KafkaError, _: &str) {}
 }
 
-impl rdkafka::consumer::ConsumerContext for Quiet {}
+impl rdkafka::consumer::ConsumerContext for QuietContext {}
 
 fn consumer(
-    access: &Access,
+    client_config: &ConnectionConfig,
     settings: &[(&str, &str)],
     topic: &str,
     partitions: i32,
-) -> Result<BaseConsumer<Quiet>> {
-    let mut config = access.config();
+) -> Result<BaseConsumer<QuietContext>> {
+    let mut config = client_config.rdkafka_config();
     config
         .set("enable.auto.commit", "false")
         .set("group.id", "none")
@@ -49,7 +49,7 @@ fn consumer(
     for (key, value) in settings {
         config.set(*key, *value);
     }
-    let consumer: BaseConsumer<Quiet> = config.create_with_context(Quiet)?;
+    let consumer: BaseConsumer<QuietContext> = config.create_with_context(QuietContext)?;
     let mut list = TopicPartitionList::new();
     for partition in 0..partitions {
         list.add_partition_offset(topic, partition, Offset::Beginning)?;
@@ -69,15 +69,15 @@ fn as_read(reader: Reader, message: &impl Message) -> Read {
 
 /// Everything in a topic, from the start of each partition to its end.
 pub fn read_all(
-    access: impl Into<Access>,
+    client_config: impl Into<ConnectionConfig>,
     topic: &str,
     partitions: i32,
     reader: Reader,
-    limit: Duration,
+    timeout: Duration,
 ) -> Result<Vec<Read>> {
     let mut reads = Vec::new();
     let all = (topic, partitions);
-    each_record(access, all, limit, |message| {
+    for_each_record(client_config, all, timeout, |message| {
         reads.push(as_read(reader, message));
         Ok(())
     })?;
@@ -85,36 +85,36 @@ pub fn read_all(
 }
 
 /// Gives every record of a topic with so many partitions, from the start of each partition to its end.
-pub fn each_record(
-    access: impl Into<Access>,
+pub fn for_each_record(
+    client_config: impl Into<ConnectionConfig>,
     all: (&str, i32),
-    limit: Duration,
-    take: impl FnMut(&BorrowedMessage<'_>) -> Result<()>,
+    timeout: Duration,
+    on_record: impl FnMut(&BorrowedMessage<'_>) -> Result<()>,
 ) -> Result<()> {
-    each_record_by(&access.into(), &[], all, limit, take)
+    for_each_record_with(&client_config.into(), &[], all, timeout, on_record)
 }
 
 /// The same by a client with these further settings.
-pub fn each_record_by(
-    access: &Access,
+pub fn for_each_record_with(
+    client_config: &ConnectionConfig,
     settings: &[(&str, &str)],
     (topic, partitions): (&str, i32),
-    limit: Duration,
-    mut take: impl FnMut(&BorrowedMessage<'_>) -> Result<()>,
+    timeout: Duration,
+    mut on_record: impl FnMut(&BorrowedMessage<'_>) -> Result<()>,
 ) -> Result<()> {
-    let consumer = consumer(access, settings, topic, partitions)?;
-    let began = Instant::now();
+    let consumer = consumer(client_config, settings, topic, partitions)?;
+    let started = Instant::now();
     let mut ended = BTreeSet::new();
     while ended.len() < usize::try_from(partitions)? {
         let open = usize::try_from(partitions)? - ended.len();
-        ensure!(began.elapsed() < limit, "{open} partitions without an end");
+        ensure!(started.elapsed() < timeout, "{open} partitions without an end");
         match consumer.poll(POLL) {
             None => {}
-            Some(Ok(message)) => take(&message)?,
+            Some(Ok(message)) => on_record(&message)?,
             Some(Err(KafkaError::PartitionEOF(partition))) => drop(ended.insert(partition)),
             // A broker that is away is asked again by the client itself.
             Some(Err(KafkaError::MessageConsumption(code))) => {
-                ensure!(!fatal(code), "reading {topic}: {code}");
+                ensure!(!is_fatal(code), "reading {topic}: {code}");
             }
             Some(Err(error)) => return Err(error).with_context(|| format!("reading {topic}")),
         }
@@ -122,7 +122,7 @@ pub fn each_record_by(
     Ok(())
 }
 
-fn fatal(code: rdkafka::types::RDKafkaErrorCode) -> bool {
+fn is_fatal(code: rdkafka::types::RDKafkaErrorCode) -> bool {
     use rdkafka::types::RDKafkaErrorCode as Code;
     matches!(
         code,
@@ -131,17 +131,17 @@ fn fatal(code: rdkafka::types::RDKafkaErrorCode) -> bool {
 }
 
 /// A reader that follows the load while the cluster is broken under it.
-pub struct Tail {
-    over: Arc<AtomicBool>,
+pub struct TailReader {
+    stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<Vec<Read>>>,
 }
 
-impl Tail {
+impl TailReader {
     /// Starts reading every partition from its start.
-    pub fn start(bootstrap: &str, topic: &str, partitions: i32, reader: Reader) -> Result<Tail> {
-        let consumer = consumer(&Access::from(bootstrap), &[], topic, partitions)?;
-        let over = Arc::new(AtomicBool::new(false));
-        let ended = Arc::clone(&over);
+    pub fn start(bootstrap: &str, topic: &str, partitions: i32, reader: Reader) -> Result<TailReader> {
+        let consumer = consumer(&ConnectionConfig::from(bootstrap), &[], topic, partitions)?;
+        let stop = Arc::new(AtomicBool::new(false));
+        let ended = Arc::clone(&stop);
         let thread = std::thread::Builder::new()
             .name("tail".to_owned())
             .spawn(move || {
@@ -153,22 +153,22 @@ impl Tail {
                 }
                 reads
             })?;
-        Ok(Tail {
-            over,
+        Ok(TailReader {
+            stop,
             thread: Some(thread),
         })
     }
 
     /// Stops, and gives everything that was read.
     pub fn finish(mut self) -> Result<Vec<Read>> {
-        self.over.store(true, Ordering::Relaxed);
+        self.stop.store(true, Ordering::Relaxed);
         let thread = self.thread.take().context("a tail finishes once")?;
         thread.join().map_err(|_| anyhow!("the tail panicked"))
     }
 }
 
-impl Drop for Tail {
+impl Drop for TailReader {
     fn drop(&mut self) {
-        self.over.store(true, Ordering::Relaxed);
+        self.stop.store(true, Ordering::Relaxed);
     }
 }

@@ -10,26 +10,26 @@ use wire::ErrorCode;
 
 use crate::cluster::NodeId;
 use crate::raw::Connection;
-use crate::raw::transactions::{End, Identity, Isolation, Place};
+use crate::raw::transactions::{IsolationLevel, TopicPartition, TxnIdentity, TxnResult};
 use crate::{ask, wait};
 
-const LIMIT: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A timeout that no test reaches.
-pub const PATIENT_MS: i32 = 600_000;
+pub const LONG_TIMEOUT_MS: i32 = 600_000;
 
 /// The version of transactions, which the versions of the requests decide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Protocol {
+pub enum TxnVersion {
     /// The client adds partitions, and keeps its epoch.
     First,
     /// Leaders add them, and each transaction has an epoch of its own.
     Second,
 }
 
-impl Protocol {
+impl TxnVersion {
     /// Both.
-    pub const BOTH: [Protocol; 2] = [Protocol::First, Protocol::Second];
+    pub const BOTH: [TxnVersion; 2] = [TxnVersion::First, TxnVersion::Second];
 
     /// Of Produce.
     pub fn produce_version(self) -> i16 {
@@ -43,31 +43,34 @@ impl Protocol {
 
     fn either(self, first: i16, second: i16) -> i16 {
         match self {
-            Protocol::First => first,
-            Protocol::Second => second,
+            TxnVersion::First => first,
+            TxnVersion::Second => second,
         }
     }
 }
 
 /// The first answer that is not retriable.
-pub fn settled<T>(what: &str, mut request: impl FnMut() -> Result<(ErrorCode, T)>) -> Result<(ErrorCode, T)> {
-    wait::until(what, LIMIT, || {
-        let (code, told) = request()?;
+pub fn retry_until_final<T>(
+    what: &str,
+    mut request: impl FnMut() -> Result<(ErrorCode, T)>,
+) -> Result<(ErrorCode, T)> {
+    wait::until(what, TIMEOUT, || {
+        let (code, response) = request()?;
         ensure!(!code.is_retriable(), "{code}");
-        Ok((code, told))
+        Ok((code, response))
     })
 }
 
 /// The same, which must be no error.
-pub fn granted<T>(what: &str, request: impl FnMut() -> Result<(ErrorCode, T)>) -> Result<T> {
-    let (code, told) = settled(what, request)?;
+pub fn retry_until_ok<T>(what: &str, request: impl FnMut() -> Result<(ErrorCode, T)>) -> Result<T> {
+    let (code, response) = retry_until_final(what, request)?;
     ensure!(code == ErrorCode::NONE, "{what}: {code}");
-    Ok(told)
+    Ok(response)
 }
 
 /// The coordinator of a transactional id, as the first broker that answers says.
 pub fn coordinator(bootstrap: &str, name: &str) -> Result<(NodeId, Connection)> {
-    granted("a coordinator", || {
+    retry_until_ok("a coordinator", || {
         let mut asked = bootstrap
             .split(',')
             .map(|address| Connection::open(address)?.find_transaction_coordinator(name));
@@ -85,94 +88,98 @@ pub fn group_coordinator(bootstrap: &str, group: &str) -> Result<Connection> {
 }
 
 /// What a group has committed, once no transaction has a say in it any more.
-pub fn stable_offset(bootstrap: &str, group: &str, place: Place<'_>) -> Result<i64> {
-    granted("a stable offset", || {
-        group_coordinator(bootstrap, group)?.offset_of(group, place, Isolation::Committed)
+pub fn stable_offset(bootstrap: &str, group: &str, partition: TopicPartition<'_>) -> Result<i64> {
+    retry_until_ok("a stable offset", || {
+        group_coordinator(bootstrap, group)?.fetch_offset(group, partition, IsolationLevel::Committed)
     })
 }
 
 /// One producer.
 #[derive(Clone, Debug)]
-pub struct Producer {
+pub struct TxnProducer {
     /// Who it is now.
-    pub who: Identity,
+    pub identity: TxnIdentity,
     bootstrap: String,
-    protocol: Protocol,
+    txn_version: TxnVersion,
     sequences: BTreeMap<(String, i32), i32>,
 }
 
-impl Producer {
+impl TxnProducer {
     /// The next one with this transactional id.
-    pub fn start(bootstrap: &str, name: &str, protocol: Protocol) -> Result<Producer> {
-        Producer::with_timeout(bootstrap, name, protocol, PATIENT_MS)
+    pub fn start(bootstrap: &str, name: &str, txn_version: TxnVersion) -> Result<TxnProducer> {
+        TxnProducer::with_timeout(bootstrap, name, txn_version, LONG_TIMEOUT_MS)
     }
 
     /// The same with this `transaction.timeout.ms`.
     pub fn with_timeout(
         bootstrap: &str,
         name: &str,
-        protocol: Protocol,
+        txn_version: TxnVersion,
         timeout_ms: i32,
-    ) -> Result<Producer> {
-        let who = granted("InitProducerId", || {
+    ) -> Result<TxnProducer> {
+        let identity = retry_until_ok("InitProducerId", || {
             coordinator(bootstrap, name)?
                 .1
-                .init(&Identity::named(name), timeout_ms)
+                .init_txn_producer(&TxnIdentity::named(name), timeout_ms)
         })?;
-        Ok(Producer::resume(bootstrap, who, protocol))
+        Ok(TxnProducer::resume(bootstrap, identity, txn_version))
     }
 
     /// One that knows nothing but who it is.
-    pub fn resume(bootstrap: &str, who: Identity, protocol: Protocol) -> Producer {
-        Producer {
-            who,
+    pub fn resume(bootstrap: &str, identity: TxnIdentity, txn_version: TxnVersion) -> TxnProducer {
+        TxnProducer {
+            identity,
             bootstrap: bootstrap.to_owned(),
-            protocol,
+            txn_version,
             sequences: BTreeMap::new(),
         }
     }
 
     /// A new connection to its coordinator.
     pub fn coordinator(&self) -> Result<Connection> {
-        Ok(coordinator(&self.bootstrap, &self.who.name)?.1)
+        Ok(coordinator(&self.bootstrap, &self.identity.transactional_id)?.1)
     }
 
     /// Adds a partition to the transaction.
-    pub fn add(&self, place: Place<'_>) -> Result<()> {
-        granted("AddPartitionsToTxn", || {
-            Ok((self.coordinator()?.add_partition(&self.who, place)?, ()))
+    pub fn add_partition(&self, partition: TopicPartition<'_>) -> Result<()> {
+        retry_until_ok("AddPartitionsToTxn", || {
+            Ok((self.coordinator()?.add_partition(&self.identity, partition)?, ()))
         })
     }
 
     /// Adds a group to the transaction.
-    pub fn add_group(&self, group: &str) -> Result<()> {
-        granted("AddOffsetsToTxn", || {
-            Ok((self.coordinator()?.add_group(&self.who, group)?, ()))
+    pub fn add_offsets(&self, group: &str) -> Result<()> {
+        retry_until_ok("AddOffsetsToTxn", || {
+            Ok((self.coordinator()?.add_offsets(&self.identity, group)?, ()))
         })
     }
 
     /// Writes one batch in the transaction.
-    pub fn write(&mut self, place: Place<'_>, values: &[&str]) -> Result<()> {
-        if self.protocol == Protocol::First {
-            self.add(place)?;
+    pub fn write(&mut self, partition: TopicPartition<'_>, values: &[&str]) -> Result<()> {
+        if self.txn_version == TxnVersion::First {
+            self.add_partition(partition)?;
         }
-        let code = self.send(place, values)?;
+        let code = self.send(partition, values)?;
         ensure!(
             code == ErrorCode::NONE,
-            "Produce of {:?} to {place:?}: {code}",
-            self.who
+            "Produce of {:?} to {partition:?}: {code}",
+            self.identity
         );
         Ok(())
     }
 
     /// Sends one batch, and tells the coordinator nothing.
-    pub fn send(&mut self, place: Place<'_>, values: &[&str]) -> Result<ErrorCode> {
-        let sequence = self.sequences.entry((place.0.to_owned(), place.1)).or_default();
-        let (code, ()) = settled("Produce", || {
-            let mut leader = Connection::open(&ask::leader_address(&self.bootstrap, place.0, place.1)?)?;
-            let version = self.protocol.produce_version();
+    pub fn send(&mut self, partition: TopicPartition<'_>, values: &[&str]) -> Result<ErrorCode> {
+        let sequence = self
+            .sequences
+            .entry((partition.0.to_owned(), partition.1))
+            .or_default();
+        let (code, ()) = retry_until_final("Produce", || {
+            let mut leader =
+                Connection::open(&ask::leader_address(&self.bootstrap, partition.0, partition.1)?)?;
+            let version = self.txn_version.produce_version();
             Ok((
-                leader.produce_as(version, &self.who, place, (*sequence, values))?,
+                leader.produce_txn(version, &self.identity, partition, (*sequence, values))?,
                 (),
             ))
         })?;
@@ -183,68 +190,79 @@ impl Producer {
     }
 
     /// Commits an offset in the transaction.
-    pub fn stage(&self, group: &str, place: Place<'_>, offset: i64) -> Result<()> {
-        if self.protocol == Protocol::First {
+    pub fn commit_offset(&self, group: &str, partition: TopicPartition<'_>, offset: i64) -> Result<()> {
+        if self.txn_version == TxnVersion::First {
             // The partition of the offsets topic must be there before it can be added.
-            wait::until("the group's coordinator", LIMIT, || {
+            wait::until("the group's coordinator", TIMEOUT, || {
                 group_coordinator(&self.bootstrap, group)
             })?;
-            self.add_group(group)?;
+            self.add_offsets(group)?;
         }
-        self.send_offset(group, place, offset)
+        self.send_offset(group, partition, offset)
     }
 
     /// Sends an offset, and tells the coordinator of the transaction nothing.
-    pub fn send_offset(&self, group: &str, place: Place<'_>, offset: i64) -> Result<()> {
-        granted("TxnOffsetCommit", || {
+    pub fn send_offset(&self, group: &str, partition: TopicPartition<'_>, offset: i64) -> Result<()> {
+        retry_until_ok("TxnOffsetCommit", || {
             let mut coordinator = group_coordinator(&self.bootstrap, group)?;
             Ok((
-                coordinator.stage(self.protocol.end_version(), &self.who, group, (place, offset))?,
+                coordinator.txn_offset_commit(
+                    self.txn_version.end_version(),
+                    &self.identity,
+                    group,
+                    (partition, offset),
+                )?,
                 (),
             ))
         })
     }
 
     /// Ends the transaction. Its markers may still be on their way.
-    pub fn end(&mut self, end: End) -> Result<()> {
-        let next = granted("EndTxn", || {
+    pub fn end(&mut self, end: TxnResult) -> Result<()> {
+        let next = retry_until_ok("EndTxn", || {
             self.coordinator()?
-                .end(self.protocol.end_version(), &self.who, end)
+                .end_txn(self.txn_version.end_version(), &self.identity, end)
         })?;
-        if next != self.who {
+        if next != self.identity {
             self.sequences.clear();
         }
-        self.who = next;
+        self.identity = next;
         Ok(())
     }
 
     /// Ends it, and waits until its markers are written.
-    pub fn complete(&mut self, end: End) -> Result<()> {
+    pub fn complete(&mut self, end: TxnResult) -> Result<()> {
         self.end(end)?;
-        self.until_it_is(&format!("Complete{end:?}"))
+        self.wait_for_state(&format!("Complete{end:?}"))
     }
 
     /// Fails unless its commit is refused because there is a successor or its time was up.
     pub fn expect_fenced(&self) -> Result<()> {
-        let (code, _) = settled("EndTxn", || self.coordinator()?.end(4, &self.who, End::Commit))?;
+        let (code, _) = retry_until_final("EndTxn", || {
+            self.coordinator()?.end_txn(4, &self.identity, TxnResult::Commit)
+        })?;
         ensure!(
             code == ErrorCode::PRODUCER_FENCED,
             "the commit of {:?}: {code}",
-            self.who
+            self.identity
         );
         Ok(())
     }
 
     /// The state of its transaction, as Kafka calls it.
     pub fn state(&self) -> Result<String> {
-        granted("DescribeTransactions", || {
-            let told = self.coordinator()?.transaction(&self.who.name)?;
-            Ok((told.error_code, told.transaction_state))
+        retry_until_ok("DescribeTransactions", || {
+            let response = self
+                .coordinator()?
+                .describe_transaction(&self.identity.transactional_id)?;
+            Ok((response.error_code, response.transaction_state))
         })
     }
 
     /// Waits for that state.
-    pub fn until_it_is(&self, state: &str) -> Result<()> {
-        wait::until_equal(&self.who.name, LIMIT, state.to_owned(), || self.state())
+    pub fn wait_for_state(&self, state: &str) -> Result<()> {
+        wait::until_equal(&self.identity.transactional_id, TIMEOUT, state.to_owned(), || {
+            self.state()
+        })
     }
 }

@@ -5,53 +5,58 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail, ensure};
 
 use super::read::read_all;
-use super::write::{Load, Plan, Record};
-use crate::access::Access;
+use super::write::{Load, LoadConfig, SendHistory};
+use crate::access::ConnectionConfig;
 use crate::oracle::{History, Reader, check};
 use crate::{told, wait};
 
-const LIMIT: Duration = Duration::from_secs(240);
+const TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Writes to a new topic throughout a drill, as a client that was told nothing but to be idempotent. Gives the verdict.
-pub fn during(
-    access: &Access,
+pub fn run(
+    client_config: &ConnectionConfig,
     topic: &str,
     partitions: i32,
     drill: impl FnOnce() -> Result<()>,
 ) -> Result<String> {
-    told::create(access, topic, partitions)?;
-    let load = Load::start(Plan {
+    told::create_topic(client_config, topic, partitions)?;
+    let load = Load::start(LoadConfig {
         records_per_second: 500,
-        ..Plan::new(&access.bootstrap, topic, partitions)
+        ..LoadConfig::new(&client_config.bootstrap, topic, partitions)
             .with_defaults()
-            .by(access)
+            .with_connection(client_config)
     })?;
-    load.wait_for_more(500, LIMIT)?;
+    load.wait_for_more(500, TIMEOUT)?;
     let from = Instant::now();
     drill()?;
     let to = Instant::now();
     wait::until_equal(
         "partitions that take writes",
-        LIMIT,
+        TIMEOUT,
         partitions.try_into()?,
         || Ok(load.acknowledgements().partitions_since(to)),
     )?;
-    let record = load.finish()?;
-    let gap = record.acknowledgements.longest_gap(from, to).as_secs_f64();
+    let history = load.finish()?;
+    let gap = history.acknowledgements.longest_gap(from, to).as_secs_f64();
     Ok(format!(
         "{}, longest gap {gap:.2} s",
-        judged(access, topic, partitions, record)?
+        verify(client_config, topic, partitions, history)?
     ))
 }
 
 /// Reads everything back, and fails unless it is all there and the client saw no error.
-pub fn judged(access: &Access, topic: &str, partitions: i32, record: Record) -> Result<String> {
-    if let Some(first) = record.errors.first() {
-        bail!("{} errors at the client, first: {first}", record.errors.len());
+pub fn verify(
+    client_config: &ConnectionConfig,
+    topic: &str,
+    partitions: i32,
+    history: SendHistory,
+) -> Result<String> {
+    if let Some(first) = history.errors.first() {
+        bail!("{} errors at the client, first: {first}", history.errors.len());
     }
     let verdict = check(&History {
-        sends: record.sends,
-        reads: read_all(access.clone(), topic, partitions, Reader(1), LIMIT)?,
+        sends: history.sends,
+        reads: read_all(client_config.clone(), topic, partitions, Reader(1), TIMEOUT)?,
         complete: [Reader(1)].into(),
         ..History::default()
     });

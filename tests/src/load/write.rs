@@ -13,15 +13,15 @@ use rdkafka::message::{DeliveryResult, Message};
 use rdkafka::producer::{BaseRecord, Producer, ProducerContext, ThreadedProducer};
 
 use super::gaps::Acknowledgements;
-use crate::access::Access;
+use crate::access::ConnectionConfig;
 use crate::oracle::{Outcome, Partition, Send};
 use crate::wait;
 
 /// How often the producer catches up with its pace.
-const EVERY: Duration = Duration::from_millis(5);
+const TICK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// How long the last acknowledgements may take after the load has stopped.
-const FLUSH_WITHIN: Duration = Duration::from_secs(60);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// librdkafka's own values of what a load sets otherwise.
 const DEFAULTS: &[(&str, &str)] = &[
@@ -35,7 +35,7 @@ const DEFAULTS: &[(&str, &str)] = &[
 
 /// What to send, where, and how fast.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct LoadConfig {
     /// `bootstrap.servers`.
     pub bootstrap: String,
     /// The topic, which exists.
@@ -52,10 +52,10 @@ pub struct Plan {
     pub settings: Vec<(String, String)>,
 }
 
-impl Plan {
+impl LoadConfig {
     /// 2,400 records of 100 bytes a second, by producer 1.
-    pub fn new(bootstrap: &str, topic: &str, partitions: i32) -> Plan {
-        Plan {
+    pub fn new(bootstrap: &str, topic: &str, partitions: i32) -> LoadConfig {
+        LoadConfig {
             bootstrap: bootstrap.to_owned(),
             topic: topic.to_owned(),
             partitions,
@@ -67,7 +67,7 @@ impl Plan {
     }
 
     /// The same by a client that was told nothing but to be idempotent.
-    pub fn with_defaults(mut self) -> Plan {
+    pub fn with_defaults(mut self) -> LoadConfig {
         let defaults = DEFAULTS.iter();
         self.settings
             .extend(defaults.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())));
@@ -75,8 +75,8 @@ impl Plan {
     }
 
     /// The same by a client that comes in so.
-    pub fn by(mut self, access: &Access) -> Plan {
-        let settings = access.librdkafka().into_iter();
+    pub fn with_connection(mut self, client_config: &ConnectionConfig) -> LoadConfig {
+        let settings = client_config.librdkafka_settings().into_iter();
         self.settings
             .extend(settings.map(|(key, value)| (key.to_owned(), value)));
         self
@@ -85,7 +85,7 @@ impl Plan {
 
 /// What was sent and how each send ended.
 #[derive(Clone, Debug, Default)]
-pub struct Record {
+pub struct SendHistory {
     /// Every send, in order.
     pub sends: Vec<Send>,
     /// When it was acknowledged.
@@ -95,9 +95,9 @@ pub struct Record {
 }
 
 /// Receives delivery reports.
-struct Reports(Arc<Mutex<Record>>);
+struct DeliveryReports(Arc<Mutex<SendHistory>>);
 
-impl ClientContext for Reports {
+impl ClientContext for DeliveryReports {
     fn log(&self, _: rdkafka::config::RDKafkaLogLevel, _: &str, _: &str) {}
 
     fn error(&self, error: KafkaError, reason: &str) {
@@ -111,40 +111,40 @@ impl ClientContext for Reports {
     }
 }
 
-impl ProducerContext for Reports {
+impl ProducerContext for DeliveryReports {
     type DeliveryOpaque = Box<usize>;
 
     fn delivery(&self, result: &DeliveryResult<'_>, index: Box<usize>) {
         let now = Instant::now();
-        let mut record = self.0.lock().expect("no holder panics");
+        let mut history = self.0.lock().expect("no holder panics");
         match result {
             Ok(message) => {
-                record.acknowledgements.record(now, message.partition());
-                record.sends[*index].outcome = match message.offset() {
-                    told @ 0.. => Outcome::Acknowledged(told),
+                history.acknowledgements.record(now, message.partition());
+                history.sends[*index].outcome = match message.offset() {
+                    offset @ 0.. => Outcome::Acknowledged(offset),
                     _ => Outcome::Confirmed,
                 };
             }
-            Err((error, _)) => record.errors.push(error.to_string()),
+            Err((error, _)) => history.errors.push(error.to_string()),
         }
     }
 }
 
 /// A load that runs until it is stopped.
 pub struct Load {
-    over: Arc<AtomicBool>,
-    record: Arc<Mutex<Record>>,
+    stopping: Arc<AtomicBool>,
+    history: Arc<Mutex<SendHistory>>,
     thread: Option<JoinHandle<Result<()>>>,
 }
 
 impl Load {
     /// Starts sending.
-    pub fn start(plan: Plan) -> Result<Load> {
-        let record = Arc::new(Mutex::new(Record::default()));
-        let over = Arc::new(AtomicBool::new(false));
+    pub fn start(load_config: LoadConfig) -> Result<Load> {
+        let history = Arc::new(Mutex::new(SendHistory::default()));
+        let stop = Arc::new(AtomicBool::new(false));
         let mut config = ClientConfig::new();
         config
-            .set("bootstrap.servers", &plan.bootstrap)
+            .set("bootstrap.servers", &load_config.bootstrap)
             .set("enable.idempotence", "true");
         config
             .set("acks", "all")
@@ -156,23 +156,24 @@ impl Load {
         config
             .set("reconnect.backoff.ms", "20")
             .set("reconnect.backoff.max.ms", "200");
-        for (key, value) in &plan.settings {
+        for (key, value) in &load_config.settings {
             config.set(key, value);
         }
-        let producer: ThreadedProducer<Reports> = config.create_with_context(Reports(Arc::clone(&record)))?;
-        let (ended, kept) = (Arc::clone(&over), Arc::clone(&record));
+        let producer: ThreadedProducer<DeliveryReports> =
+            config.create_with_context(DeliveryReports(Arc::clone(&history)))?;
+        let (ended, kept) = (Arc::clone(&stop), Arc::clone(&history));
         let thread = std::thread::Builder::new().name("load".to_owned());
-        let thread = thread.spawn(move || pace(&plan, &producer, &ended, &kept))?;
+        let thread = thread.spawn(move || produce_loop(&load_config, &producer, &ended, &kept))?;
         Ok(Load {
-            over,
-            record,
+            stopping: stop,
+            history,
             thread: Some(thread),
         })
     }
 
     /// What has been acknowledged so far.
     pub fn acknowledgements(&self) -> Acknowledgements {
-        self.record
+        self.history
             .lock()
             .expect("no holder panics")
             .acknowledgements
@@ -181,7 +182,7 @@ impl Load {
 
     /// How many records have been acknowledged so far.
     pub fn acknowledged(&self) -> usize {
-        self.record
+        self.history
             .lock()
             .expect("no holder panics")
             .acknowledgements
@@ -189,45 +190,45 @@ impl Load {
     }
 
     /// Waits for so many further acknowledgements.
-    pub fn wait_for_more(&self, count: usize, limit: Duration) -> Result<()> {
-        let wanted = self.acknowledged() + count;
-        wait::until(&format!("{count} further acknowledgements"), limit, || {
-            let got = self.acknowledged();
-            anyhow::ensure!(got >= wanted, "{got} of {wanted}");
+    pub fn wait_for_more(&self, count: usize, timeout: Duration) -> Result<()> {
+        let expected = self.acknowledged() + count;
+        wait::until(&format!("{count} further acknowledgements"), timeout, || {
+            let actual = self.acknowledged();
+            anyhow::ensure!(actual >= expected, "{actual} of {expected}");
             Ok(())
         })
     }
 
     /// Stops sending, waits for the last acknowledgements, and gives everything.
-    pub fn finish(mut self) -> Result<Record> {
+    pub fn finish(mut self) -> Result<SendHistory> {
         self.stop()?;
-        Ok(self.take_record())
+        Ok(self.take_history())
     }
 
     /// The same where an end that fails is a figure too: it stands among the errors.
-    pub fn end(mut self) -> Record {
+    pub fn finish_lenient(mut self) -> SendHistory {
         let stopped = self.stop();
-        let mut record = self.take_record();
-        record
+        let mut history = self.take_history();
+        history
             .errors
             .extend(stopped.err().map(|error| format!("{error:#}")));
-        record
+        history
     }
 
     fn stop(&mut self) -> Result<()> {
-        self.over.store(true, Ordering::Relaxed);
+        self.stopping.store(true, Ordering::Relaxed);
         let thread = self.thread.take().context("a load finishes once")?;
         thread.join().map_err(|_| anyhow!("the load panicked"))?
     }
 
-    fn take_record(&self) -> Record {
-        std::mem::take(&mut *self.record.lock().expect("no holder panics"))
+    fn take_history(&self) -> SendHistory {
+        std::mem::take(&mut *self.history.lock().expect("no holder panics"))
     }
 }
 
 impl Drop for Load {
     fn drop(&mut self) {
-        self.over.store(true, Ordering::Relaxed);
+        self.stopping.store(true, Ordering::Relaxed);
         if let Some(thread) = self.thread.take().filter(|_| !std::thread::panicking()) {
             let _ = thread.join();
         }
@@ -247,49 +248,50 @@ pub fn payload(producer: u32, index: usize, bytes: usize) -> Vec<u8> {
     value
 }
 
-fn pace(
-    plan: &Plan,
-    producer: &ThreadedProducer<Reports>,
-    over: &AtomicBool,
-    record: &Mutex<Record>,
+fn produce_loop(
+    load_config: &LoadConfig,
+    producer: &ThreadedProducer<DeliveryReports>,
+    stop: &AtomicBool,
+    history: &Mutex<SendHistory>,
 ) -> Result<()> {
-    let began = Instant::now();
+    let started = Instant::now();
     let mut sent = 0_usize;
-    while !over.load(Ordering::Relaxed) {
-        let due = began.elapsed().as_secs_f64() * f64::from(plan.records_per_second);
-        while sent < due as usize && !over.load(Ordering::Relaxed) {
-            send_one(plan, producer, sent, record)?;
+    while !stop.load(Ordering::Relaxed) {
+        let due = started.elapsed().as_secs_f64() * f64::from(load_config.records_per_second);
+        while sent < due as usize && !stop.load(Ordering::Relaxed) {
+            send_one(load_config, producer, sent, history)?;
             sent += 1;
         }
-        wait::pass(EVERY);
+        wait::sleep(TICK_INTERVAL);
     }
-    producer.flush(FLUSH_WITHIN).context("the last acknowledgements")
+    producer.flush(FLUSH_TIMEOUT).context("the last acknowledgements")
 }
 
 fn send_one(
-    plan: &Plan,
-    producer: &ThreadedProducer<Reports>,
+    load_config: &LoadConfig,
+    producer: &ThreadedProducer<DeliveryReports>,
     index: usize,
-    record: &Mutex<Record>,
+    history: &Mutex<SendHistory>,
 ) -> Result<()> {
-    let partition = i32::try_from(index)? % plan.partitions;
-    let value = payload(plan.producer, index, plan.payload_bytes);
+    let partition = i32::try_from(index)? % load_config.partitions;
+    let value = payload(load_config.producer, index, load_config.payload_bytes);
     // Recorded before it is sent: the report may come at once.
-    record.lock().expect("no holder panics").sends.push(Send {
-        producer: plan.producer,
+    history.lock().expect("no holder panics").sends.push(Send {
+        producer: load_config.producer,
         partition: Partition(partition.cast_unsigned()),
         payload: value.clone(),
         batch: None,
         outcome: Outcome::Unknown,
     });
-    let mut message = BaseRecord::<(), Vec<u8>, Box<usize>>::with_opaque_to(&plan.topic, Box::new(index));
+    let mut message =
+        BaseRecord::<(), Vec<u8>, Box<usize>>::with_opaque_to(&load_config.topic, Box::new(index));
     message = message.partition(partition).payload(&value);
     loop {
         match producer.send(message) {
             Ok(()) => return Ok(()),
             Err((KafkaError::MessageProduction(RDKafkaErrorCode::QueueFull), again)) => {
                 message = again;
-                wait::pass(EVERY);
+                wait::sleep(TICK_INTERVAL);
             }
             Err((error, _)) => return Err(error).context("the client refuses to send"),
         }

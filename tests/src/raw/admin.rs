@@ -15,7 +15,7 @@ pub mod resource {
 
 /// What happens to a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Operation<'a> {
+pub enum ConfigOp<'a> {
     /// It gets this value.
     Set(&'a str),
     /// It loses its value.
@@ -24,7 +24,7 @@ pub enum Operation<'a> {
 
 /// One configuration, as DescribeConfigs shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Config {
+pub struct ConfigEntry {
     /// Its value; empty where there is none.
     pub value: String,
     /// Where the value comes from, as Kafka numbers it.
@@ -33,18 +33,18 @@ pub struct Config {
 
 impl Connection {
     /// IncrementalAlterConfigs v0 of one resource: the error code.
-    pub fn alter_config(&mut self, kind: i8, name: &str, changes: &[(&str, Operation<'_>)]) -> Result<i16> {
+    pub fn alter_config(&mut self, kind: i8, name: &str, changes: &[(&str, ConfigOp<'_>)]) -> Result<i16> {
         let mut body = Writer::new();
         body.count(1).i8(kind).string(name).count(changes.len());
         for (key, operation) in changes {
             body.string(key);
             match operation {
-                Operation::Set(value) => body.i8(0).string(value),
-                Operation::Delete => body.i8(1).null_string(),
+                ConfigOp::Set(value) => body.i8(0).string(value),
+                ConfigOp::Delete => body.i8(1).null_string(),
             };
         }
-        let answer = self.ask(44, 0, body.i8(0).bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(44, 0, body.i8(0).bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         let codes = reader.list(|reader| {
             let code = reader.i16()?;
@@ -58,18 +58,18 @@ impl Connection {
     }
 
     /// DescribeConfigs v1 of one key.
-    pub fn config(&mut self, kind: i8, name: &str, key: &str) -> Result<Config> {
+    pub fn describe_config(&mut self, kind: i8, name: &str, key: &str) -> Result<ConfigEntry> {
         let mut body = Writer::new();
         body.count(1).i8(kind).string(name).count(1).string(key).i8(0);
-        let answer = self.ask(32, 1, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(32, 1, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         let found = reader.list(|reader| {
             let code = reader.i16()?;
             reader.string()?;
             reader.i8()?;
             reader.string()?;
-            let configs = reader.list(config)?;
+            let configs = reader.list(read_config)?;
             anyhow::ensure!(code == 0, "DescribeConfigs was answered with error {code}");
             Ok(configs)
         })?;
@@ -78,11 +78,11 @@ impl Connection {
     }
 
     /// CreatePartitions v1 of one topic: the error code.
-    pub fn grow(&mut self, topic: &str, count: i32) -> Result<i16> {
+    pub fn create_partitions(&mut self, topic: &str, count: i32) -> Result<i16> {
         let mut body = Writer::new();
         body.count(1).string(topic).i32(count).i32(-1).i32(10_000).i8(0);
-        let answer = self.ask(37, 1, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(37, 1, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         let codes = reader.list(|reader| {
             reader.string()?;
@@ -95,7 +95,7 @@ impl Connection {
     }
 
     /// ElectLeaders v1 for one partition: the error code. Kind 0 is preferred, 1 is unclean.
-    pub fn elect(&mut self, kind: i8, topic: &str, partition: i32) -> Result<i16> {
+    pub fn elect_leader(&mut self, kind: i8, topic: &str, partition: i32) -> Result<i16> {
         let mut body = Writer::new();
         body.i8(kind)
             .count(1)
@@ -103,8 +103,8 @@ impl Connection {
             .count(1)
             .i32(partition)
             .i32(10_000);
-        let answer = self.ask(43, 1, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(43, 1, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         reader.i16()?;
         let codes = reader.list(|reader| {
@@ -133,8 +133,8 @@ impl Connection {
             .i32(partition)
             .i64(before)
             .i32(10_000);
-        let answer = self.ask(21, 1, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(21, 1, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         let results = reader.list(|reader| {
             reader.string()?;
@@ -153,11 +153,11 @@ impl Connection {
     }
 
     /// Metadata v4 of one topic that may be created by being named: its error code.
-    pub fn name_topic(&mut self, topic: &str) -> Result<i16> {
+    pub fn auto_create_topic(&mut self, topic: &str) -> Result<i16> {
         let mut body = Writer::new();
         body.count(1).string(topic).i8(1);
-        let answer = self.ask(3, 4, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(3, 4, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         reader.list(|reader| {
             reader.i32()?;
@@ -173,7 +173,7 @@ impl Connection {
     }
 }
 
-fn config(reader: &mut Reader<'_>) -> Result<Config> {
+fn read_config(reader: &mut Reader<'_>) -> Result<ConfigEntry> {
     reader.string()?;
     let value = reader.string()?;
     reader.i8()?;
@@ -184,5 +184,5 @@ fn config(reader: &mut Reader<'_>) -> Result<Config> {
         reader.string()?;
         reader.i8()
     })?;
-    Ok(Config { value, source })
+    Ok(ConfigEntry { value, source })
 }

@@ -13,7 +13,7 @@ const CRC_AT: usize = 17;
 /// Where the bytes that the checksum covers begin.
 const CRC_COVERS_FROM: usize = 21;
 
-/// A batch to write. `Batch::of` fills in what a client would; every field may be changed before `bytes`.
+/// A batch to write. `Batch::new` fills in what a client would; every field may be changed before `bytes`.
 #[derive(Clone, Debug)]
 pub struct Batch {
     /// Offset of the first record; a producer writes 0.
@@ -63,7 +63,7 @@ pub fn now_ms() -> i64 {
 
 impl Batch {
     /// An honest batch with these values, stamped now.
-    pub fn of(values: &[&[u8]]) -> Batch {
+    pub fn new(values: &[&[u8]]) -> Batch {
         let records = values.iter().zip(0..).map(|(value, offset_delta)| Record {
             offset_delta,
             timestamp_delta: 0,
@@ -89,7 +89,7 @@ impl Batch {
     }
 
     /// The same batch, as an idempotent producer numbers it.
-    pub fn from_producer(mut self, id: i64, epoch: i16, base_sequence: i32) -> Batch {
+    pub fn with_producer(mut self, id: i64, epoch: i16, base_sequence: i32) -> Batch {
         (self.producer_id, self.producer_epoch, self.base_sequence) = (id, epoch, base_sequence);
         self
     }
@@ -111,14 +111,14 @@ impl Batch {
         out.extend(self.base_sequence.to_be_bytes());
         out.extend(self.count.to_be_bytes());
         for record in &self.records {
-            record.put(&mut out);
+            record.encode(&mut out);
         }
-        sealed(out)
+        with_length_and_crc(out)
     }
 }
 
 impl Record {
-    fn put(&self, out: &mut Vec<u8>) {
+    fn encode(&self, out: &mut Vec<u8>) {
         let mut body = vec![0];
         put_varint(&mut body, self.timestamp_delta);
         put_varint(&mut body, self.offset_delta);
@@ -133,7 +133,7 @@ impl Record {
 }
 
 /// Writes the right length and checksum into a batch.
-pub fn sealed(mut bytes: Vec<u8>) -> Vec<u8> {
+pub fn with_length_and_crc(mut bytes: Vec<u8>) -> Vec<u8> {
     let length = i32::try_from(bytes.len() - 12).expect("a test writes short batches");
     bytes[8..12].copy_from_slice(&length.to_be_bytes());
     let crc = crc32c::crc32c(&bytes[CRC_COVERS_FROM..]);
@@ -143,7 +143,7 @@ pub fn sealed(mut bytes: Vec<u8>) -> Vec<u8> {
 
 /// A record as it was read: where it stands, when it was stamped, and what it says.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Stored {
+pub struct StoredRecord {
     /// Its offset.
     pub offset: i64,
     /// Milliseconds.
@@ -155,7 +155,7 @@ pub struct Stored {
 }
 
 /// The records of whole, uncompressed batches; a batch that was cut off at the end is left out.
-pub fn stored(bytes: &[u8]) -> Result<Vec<Stored>> {
+pub fn decode_records(bytes: &[u8]) -> Result<Vec<StoredRecord>> {
     let mut found = Vec::new();
     let mut rest = bytes;
     while rest.len() >= HEADER_BYTES {
@@ -179,13 +179,13 @@ pub fn stored(bytes: &[u8]) -> Result<Vec<Stored>> {
         let (base_time, max_time, producer_id) = (header.i64()?, header.i64()?, header.i64()?);
         header.raw(6)?;
         for _ in 0..header.i32()? {
-            let (delta, time, value) = one_record(&mut header)?;
+            let (delta, time, value) = decode_record(&mut header)?;
             let timestamp = if attributes & 8 == 0 {
                 base_time + time
             } else {
                 max_time
             };
-            found.push(Stored {
+            found.push(StoredRecord {
                 offset: base + delta,
                 timestamp,
                 producer_id,
@@ -197,7 +197,7 @@ pub fn stored(bytes: &[u8]) -> Result<Vec<Stored>> {
     Ok(found)
 }
 
-fn one_record(reader: &mut Reader<'_>) -> Result<(i64, i64, Vec<u8>)> {
+fn decode_record(reader: &mut Reader<'_>) -> Result<(i64, i64, Vec<u8>)> {
     let length = usize::try_from(reader.varint()?)?;
     let mut record = Reader::new(reader.raw(length)?);
     record.i8()?;
@@ -215,8 +215,8 @@ mod tests {
 
     #[test]
     fn what_was_written_is_read() {
-        let batch = Batch::of(&[b"one", b"two"]).from_producer(7, 0, 3);
-        let read = stored(&batch.bytes()).unwrap();
+        let batch = Batch::new(&[b"one", b"two"]).with_producer(7, 0, 3);
+        let read = decode_records(&batch.bytes()).unwrap();
         assert_eq!(read.len(), 2);
         assert_eq!(
             (read[1].offset, read[1].producer_id, read[1].value.as_slice()),
@@ -226,13 +226,13 @@ mod tests {
 
     #[test]
     fn zeros_are_no_batch() {
-        assert!(stored(&[0; 200]).is_err());
+        assert!(decode_records(&[0; 200]).is_err());
     }
 
     #[test]
     fn a_flipped_bit_is_noticed() {
-        let mut bytes = Batch::of(&[b"one"]).bytes();
+        let mut bytes = Batch::new(&[b"one"]).bytes();
         *bytes.last_mut().unwrap() ^= 1;
-        assert!(stored(&bytes).is_err());
+        assert!(decode_records(&bytes).is_err());
     }
 }

@@ -54,7 +54,7 @@ impl Writer {
     }
 
     /// Bytes with their length.
-    pub fn sized(&mut self, value: &[u8]) -> &mut Writer {
+    pub fn sized_bytes(&mut self, value: &[u8]) -> &mut Writer {
         self.count(value.len()).raw(value)
     }
 
@@ -130,7 +130,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Bytes with their length, empty where they are null.
-    pub fn sized(&mut self) -> Result<&'a [u8]> {
+    pub fn sized_bytes(&mut self) -> Result<&'a [u8]> {
         let length = usize::try_from(self.i32()?.max(0))?;
         self.raw(length)
     }
@@ -143,12 +143,12 @@ impl<'a> Reader<'a> {
 
     /// A base-128 number with its sign folded in, as records hold it.
     pub fn varint(&mut self) -> Result<i64> {
-        let mut folded = 0_u64;
+        let mut zigzag = 0_u64;
         for shift in (0..64).step_by(7) {
             let byte = self.array::<1>()?[0];
-            folded |= u64::from(byte & 0x7f) << shift;
+            zigzag |= u64::from(byte & 0x7f) << shift;
             if byte & 0x80 == 0 {
-                return Ok((folded >> 1).cast_signed() ^ -((folded & 1).cast_signed()));
+                return Ok((zigzag >> 1).cast_signed() ^ -((zigzag & 1).cast_signed()));
             }
         }
         anyhow::bail!("a varint without an end")
@@ -163,12 +163,12 @@ impl<'a> Reader<'a> {
 
 /// Appends a base-128 number with its sign folded in.
 pub fn put_varint(out: &mut Vec<u8>, value: i64) {
-    let mut folded = ((value << 1) ^ (value >> 63)).cast_unsigned();
-    while folded >= 0x80 {
-        out.push((folded & 0x7f) as u8 | 0x80);
-        folded >>= 7;
+    let mut zigzag = ((value << 1) ^ (value >> 63)).cast_unsigned();
+    while zigzag >= 0x80 {
+        out.push((zigzag & 0x7f) as u8 | 0x80);
+        zigzag >>= 7;
     }
-    out.push(folded as u8);
+    out.push(zigzag as u8);
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ pub(super) const SYNC_GROUP: i16 = 14;
 
 /// A committed offset as one broker tells it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Committed {
+pub struct CommittedOffset {
     /// Of which partition.
     pub partition: i32,
     /// −1 if there is none.
@@ -25,7 +25,7 @@ pub struct Committed {
 
 /// A committed offset with all that its committer said.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Told {
+pub struct OffsetAndMetadata {
     /// Of which topic.
     pub topic: String,
     /// Of which partition.
@@ -45,30 +45,30 @@ impl Connection {
     pub fn find_coordinator(&mut self, group: &str) -> Result<(i32, String)> {
         let mut body = Writer::new();
         body.string(group);
-        let answer = self.ask(FIND_COORDINATOR, 0, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(FIND_COORDINATOR, 0, body.bytes())?;
+        let mut reader = Reader::new(&response);
         let (error, node) = (reader.i16()?, reader.i32()?);
         ensure!(error == 0, "no coordinator of {group}: error {error}");
         Ok((node, format!("{}:{}", reader.string()?, reader.i32()?)))
     }
 
     /// The committed offsets of the first `partitions` partitions of a topic.
-    pub fn committed(&mut self, group: &str, topic: &str, partitions: i32) -> Result<Vec<Committed>> {
+    pub fn committed(&mut self, group: &str, topic: &str, partitions: i32) -> Result<Vec<CommittedOffset>> {
         let mut body = Writer::new();
         body.string(group).count(1).string(topic);
         body.count(usize::try_from(partitions)?);
         (0..partitions).for_each(|partition| {
             body.i32(partition);
         });
-        let answer = self.ask(OFFSET_FETCH, 1, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(OFFSET_FETCH, 1, body.bytes())?;
+        let mut reader = Reader::new(&response);
         let topics = reader.list(|reader| {
             reader.string()?;
             reader.list(|reader| {
                 let (partition, offset) = (reader.i32()?, reader.i64()?);
                 reader.string()?;
                 let error = reader.i16()?;
-                Ok(Committed {
+                Ok(CommittedOffset {
                     partition,
                     offset,
                     error,
@@ -91,8 +91,8 @@ impl Connection {
         for (partition, offset) in offsets {
             body.i32(*partition).i64(*offset).string("");
         }
-        let answer = self.ask(OFFSET_COMMIT, 2, body.bytes())?;
-        let codes = Reader::new(&answer).list(|reader| {
+        let response = self.request(OFFSET_COMMIT, 2, body.bytes())?;
+        let codes = Reader::new(&response).list(|reader| {
             reader.string()?;
             reader.list(|reader| {
                 reader.i32()?;
@@ -103,7 +103,7 @@ impl Connection {
     }
 
     /// OffsetCommit v6 of one partition from outside of the group; gives its code.
-    pub fn commit_saying(
+    pub fn commit_with_metadata(
         &mut self,
         group: &str,
         (topic, partition): (&str, i32),
@@ -117,8 +117,8 @@ impl Connection {
             Some(text) => body.string(text),
             None => body.null_string(),
         };
-        let answer = self.ask(OFFSET_COMMIT, 6, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(OFFSET_COMMIT, 6, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         let codes = reader.list(|reader| {
             reader.string()?;
@@ -136,19 +136,19 @@ impl Connection {
     }
 
     /// OffsetFetch v1 to v5 of some partitions of a topic, or of everything that the group has committed.
-    pub fn offsets_told(
+    pub fn fetch_offsets(
         &mut self,
         version: i16,
         group: &str,
-        wanted: Option<(&str, &[i32])>,
-    ) -> Result<Vec<Told>> {
+        requested: Option<(&str, &[i32])>,
+    ) -> Result<Vec<OffsetAndMetadata>> {
         ensure!(
             (1..=5).contains(&version),
             "version {version} is not written here"
         );
         let mut body = Writer::new();
         body.string(group);
-        match wanted {
+        match requested {
             Some((topic, partitions)) => {
                 body.count(1).string(topic).count(partitions.len());
                 partitions.iter().fold(&mut body, |body, index| body.i32(*index));
@@ -157,14 +157,14 @@ impl Connection {
                 body.i32(-1);
             }
         }
-        let answer = self.ask(OFFSET_FETCH, version, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(OFFSET_FETCH, version, body.bytes())?;
+        let mut reader = Reader::new(&response);
         if version >= 3 {
             reader.i32()?;
         }
         let topics = reader.list(|reader| {
             let topic = reader.string()?;
-            reader.list(|reader| told(reader, version, &topic))
+            reader.list(|reader| read_offset(reader, version, &topic))
         })?;
         if version >= 2 {
             let error = reader.i16()?;
@@ -181,9 +181,9 @@ impl Connection {
     pub fn join_alone(&mut self, group: &str, session_ms: i32) -> Result<(String, i32)> {
         let mut body = Writer::new();
         body.string(group).i32(session_ms).string("").string("consumer");
-        body.count(1).string("range").sized(b"all");
-        let answer = self.ask(JOIN_GROUP, 0, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        body.count(1).string("range").sized_bytes(b"all");
+        let response = self.request(JOIN_GROUP, 0, body.bytes())?;
+        let mut reader = Reader::new(&response);
         let (error, generation) = (reader.i16()?, reader.i32()?);
         ensure!(error == 0, "{group} takes no member: error {error}");
         reader.string()?;
@@ -191,9 +191,9 @@ impl Connection {
         let member = reader.string()?;
         let mut body = Writer::new();
         body.string(group).i32(generation).string(&member);
-        body.count(1).string(&member).sized(b"all");
-        let answer = self.ask(SYNC_GROUP, 0, body.bytes())?;
-        let error = Reader::new(&answer).i16()?;
+        body.count(1).string(&member).sized_bytes(b"all");
+        let response = self.request(SYNC_GROUP, 0, body.bytes())?;
+        let error = Reader::new(&response).i16()?;
         ensure!(error == 0, "{group} assigns nothing: error {error}");
         Ok((member, generation))
     }
@@ -202,15 +202,15 @@ impl Connection {
     pub fn heartbeat(&mut self, group: &str, generation: i32, member: &str) -> Result<i16> {
         let mut body = Writer::new();
         body.string(group).i32(generation).string(member);
-        let answer = self.ask(HEARTBEAT, 0, body.bytes())?;
-        Reader::new(&answer).i16()
+        let response = self.request(HEARTBEAT, 0, body.bytes())?;
+        Reader::new(&response).i16()
     }
 }
 
-fn told(reader: &mut Reader<'_>, version: i16, topic: &str) -> Result<Told> {
+fn read_offset(reader: &mut Reader<'_>, version: i16, topic: &str) -> Result<OffsetAndMetadata> {
     let (partition, offset) = (reader.i32()?, reader.i64()?);
     let leader_epoch = (version >= 5).then(|| reader.i32()).transpose()?;
-    Ok(Told {
+    Ok(OffsetAndMetadata {
         topic: topic.to_owned(),
         partition,
         offset,

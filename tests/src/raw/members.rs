@@ -4,16 +4,16 @@ use anyhow::{Result, bail, ensure};
 
 use super::bytes::{Reader, Writer};
 use super::groups::{JOIN_GROUP, OFFSET_COMMIT, SYNC_GROUP};
-use super::{Answer, Connection};
+use super::{Connection, RawResponse};
 
 const LEAVE_GROUP: i16 = 13;
 const LIST_GROUPS: i16 = 16;
 /// Longer than any test, so that no session and no rebalance ends by itself.
-const SESSION_MS: i32 = 600_000;
+const SESSION_TIMEOUT_MS: i32 = 600_000;
 
 /// Who somebody is in a group.
 #[derive(Clone, Debug)]
-pub struct Membership {
+pub struct GroupMember {
     /// The group.
     pub group: String,
     /// The id that he was given.
@@ -22,10 +22,10 @@ pub struct Membership {
     pub generation: i32,
 }
 
-impl Membership {
+impl GroupMember {
     /// Of somebody who only commits under this name.
-    pub fn outside(group: &str) -> Membership {
-        Membership {
+    pub fn standalone(group: &str) -> GroupMember {
+        GroupMember {
             group: group.to_owned(),
             member: String::new(),
             generation: -1,
@@ -45,21 +45,24 @@ impl Connection {
     pub fn send_join(&mut self, group: &str, topic: &str) -> Result<()> {
         let (mut body, mut subscription) = (Writer::new(), Writer::new());
         subscription.i16(0).count(1).string(topic).i32(-1);
-        body.string(group).i32(SESSION_MS).string("").string("consumer");
-        body.count(1).string("range").sized(subscription.bytes());
+        body.string(group)
+            .i32(SESSION_TIMEOUT_MS)
+            .string("")
+            .string("consumer");
+        body.count(1).string("range").sized_bytes(subscription.bytes());
         self.send(JOIN_GROUP, 0, body.bytes()).map(drop)
     }
 
     /// The answer to that.
-    pub fn joined(&mut self, group: &str) -> Result<Membership> {
-        let Answer::Frame(frame) = self.answer()? else {
+    pub fn receive_join(&mut self, group: &str) -> Result<GroupMember> {
+        let RawResponse::Frame(frame) = self.receive()? else {
             bail!("a join of {group} is not answered");
         };
         let mut reader = Reader::new(&frame);
         let (_correlation, error, generation) = (reader.i32()?, reader.i16()?, reader.i32()?);
         ensure!(error == 0, "{group} takes no member: error {error}");
         let (_protocol, _leader, member) = (reader.string()?, reader.string()?, reader.string()?);
-        Ok(Membership {
+        Ok(GroupMember {
             group: group.to_owned(),
             member,
             generation,
@@ -67,35 +70,38 @@ impl Connection {
     }
 
     /// SyncGroup v0 of a leader that assigns nothing.
-    pub fn sync_alone(&mut self, who: &Membership) -> Result<()> {
-        self.done(SYNC_GROUP, who.body().count(0))
+    pub fn sync_alone(&mut self, member: &GroupMember) -> Result<()> {
+        self.request_ok(SYNC_GROUP, member.body().count(0))
     }
 
     /// LeaveGroup v0.
-    pub fn leave(&mut self, who: &Membership) -> Result<()> {
-        self.done(LEAVE_GROUP, Writer::new().string(&who.group).string(&who.member))
+    pub fn leave(&mut self, member: &GroupMember) -> Result<()> {
+        self.request_ok(
+            LEAVE_GROUP,
+            Writer::new().string(&member.group).string(&member.member),
+        )
     }
 
     /// OffsetCommit v2 in partition 0, to be kept for so long; −1 leaves that to the broker.
-    pub fn commit_for(
+    pub fn commit_with_retention(
         &mut self,
-        who: &Membership,
+        member: &GroupMember,
         topic: &str,
         offset: i64,
         retention_ms: i64,
     ) -> Result<()> {
-        let mut body = who.body();
+        let mut body = member.body();
         body.i64(retention_ms).count(1).string(topic);
         body.count(1).i32(0).i64(offset).string("");
-        let answer = self.ask(OFFSET_COMMIT, 2, body.bytes())?;
-        ensure!(answer.ends_with(&[0, 0]), "a commit is refused: {answer:?}");
+        let response = self.request(OFFSET_COMMIT, 2, body.bytes())?;
+        ensure!(response.ends_with(&[0, 0]), "a commit is refused: {response:?}");
         Ok(())
     }
 
     /// ListGroups v0: the names, sorted.
-    pub fn groups(&mut self) -> Result<Vec<String>> {
-        let answer = self.ask(LIST_GROUPS, 0, &[])?;
-        let mut reader = Reader::new(&answer);
+    pub fn list_groups(&mut self) -> Result<Vec<String>> {
+        let response = self.request(LIST_GROUPS, 0, &[])?;
+        let mut reader = Reader::new(&response);
         let error = reader.i16()?;
         ensure!(error == 0, "groups are not listed: error {error}");
         let mut names = reader.list(|reader| Ok((reader.string()?, reader.string()?).0))?;
@@ -104,8 +110,8 @@ impl Connection {
     }
 
     /// Asks in version 0, whose answer begins with its code.
-    fn done(&mut self, api: i16, body: &Writer) -> Result<()> {
-        let error = Reader::new(&self.ask(api, 0, body.bytes())?).i16()?;
+    fn request_ok(&mut self, api: i16, body: &Writer) -> Result<()> {
+        let error = Reader::new(&self.request(api, 0, body.bytes())?).i16()?;
         ensure!(error == 0, "API {api} was answered with error {error}");
         Ok(())
     }

@@ -22,14 +22,14 @@ use bytes::{Reader, Writer};
 
 /// How long an answer may take unless said otherwise: longer than anything takes on a machine whose disk is shared, so that
 /// only a fault is cut off.
-const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Largest answer that is read, bytes.
-const ANSWER_BYTES_MAX: usize = 256 << 20;
+const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
 /// What came back for bytes that were sent.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Answer {
+pub enum RawResponse {
     /// One frame, without its length.
     Frame(Vec<u8>),
     /// The peer closed the connection.
@@ -37,7 +37,7 @@ pub enum Answer {
     /// A fatal alert of TLS in plain text, by its number.
     Alert(u8),
     /// Nothing within the time.
-    Silence,
+    TimedOut,
 }
 
 /// One connection to one broker.
@@ -58,13 +58,13 @@ impl Connection {
             stream,
             correlation: 0,
         };
-        connection.answers_within(ANSWER_WITHIN)?;
+        connection.set_timeout(RESPONSE_TIMEOUT)?;
         Ok(connection)
     }
 
     /// Sets how long an answer may take.
-    pub fn answers_within(&self, limit: Duration) -> Result<()> {
-        Ok(self.stream.set_read_timeout(Some(limit))?)
+    pub fn set_timeout(&self, timeout: Duration) -> Result<()> {
+        Ok(self.stream.set_read_timeout(Some(timeout))?)
     }
 
     /// Sends bytes as they are.
@@ -86,32 +86,32 @@ impl Connection {
     }
 
     /// The next frame, or why there is none.
-    pub fn answer(&mut self) -> Result<Answer> {
+    pub fn receive(&mut self) -> Result<RawResponse> {
         let mut length = [0; 4];
         match self.stream.read_exact(&mut length) {
             Ok(()) => {}
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
-                return Ok(Answer::Silence);
+                return Ok(RawResponse::TimedOut);
             }
-            Err(_) => return Ok(Answer::Closed),
+            Err(_) => return Ok(RawResponse::Closed),
         }
         if let [0x15, 3, 3, 0] = length {
             let mut alert = [0; 3];
             self.stream.read_exact(&mut alert)?;
-            return Ok(Answer::Alert(alert[2]));
+            return Ok(RawResponse::Alert(alert[2]));
         }
         let length = usize::try_from(i32::from_be_bytes(length))?;
-        ensure!(length <= ANSWER_BYTES_MAX, "an answer of {length} bytes");
+        ensure!(length <= RESPONSE_BYTES_MAX, "an answer of {length} bytes");
         let mut frame = vec![0; length];
         self.stream.read_exact(&mut frame)?;
-        Ok(Answer::Frame(frame))
+        Ok(RawResponse::Frame(frame))
     }
 
     /// Sends a request and gives the body of its answer (header version 0).
-    pub fn ask(&mut self, api: i16, version: i16, body: &[u8]) -> Result<Vec<u8>> {
+    pub fn request(&mut self, api: i16, version: i16, body: &[u8]) -> Result<Vec<u8>> {
         let sent = self.send(api, version, body)?;
-        match self.answer()? {
-            Answer::Frame(frame) => {
+        match self.receive()? {
+            RawResponse::Frame(frame) => {
                 let mut reader = Reader::new(&frame);
                 let correlation = reader.i32()?;
                 ensure!(correlation == sent, "answer {correlation} to request {sent}");

@@ -62,7 +62,7 @@ pub struct Partition {
     /// Assigned replicas, preferred first.
     pub replicas: Vec<i32>,
     /// Replicas in sync, sorted.
-    pub in_sync: Vec<i32>,
+    pub isr: Vec<i32>,
 }
 
 /// One topic, as Metadata shows it.
@@ -89,7 +89,7 @@ pub struct Metadata {
 
 /// What one partition of a Produce was answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Produced {
+pub struct ProduceResult {
     /// Which partition.
     pub index: i32,
     /// Error code.
@@ -104,15 +104,15 @@ pub struct Produced {
 
 /// What one partition of a Fetch was answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fetched {
+pub struct FetchResult {
     /// Error code.
     pub error: i16,
     /// End of what is committed.
     pub high_watermark: i64,
     /// First offset that is still there.
-    pub log_start: i64,
+    pub log_start_offset: i64,
     /// The replica at which to read instead, or −1.
-    pub preferred: i32,
+    pub preferred_read_replica: i32,
     /// The batches.
     pub records: Vec<u8>,
 }
@@ -151,7 +151,7 @@ impl NewTopic {
     }
 
     /// With these replicas, one list a partition.
-    pub fn on(mut self, assignment: &[(i32, &[i32])]) -> NewTopic {
+    pub fn assigned(mut self, assignment: &[(i32, &[i32])]) -> NewTopic {
         self.partitions = -1;
         self.replication_factor = -1;
         self.assignment = assignment
@@ -177,8 +177,8 @@ impl Connection {
                 .fold(body.count(names.len()), |body, name| body.string(name)),
         };
         body.i8(0).i8(0).i8(0);
-        let answer = self.ask(3, 8, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(3, 8, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         let mut brokers = reader.list(|reader| {
             let (id, host, port) = (reader.i32()?, reader.string()?, reader.i32()?);
@@ -204,16 +204,20 @@ impl Connection {
     }
 
     /// Produce v8 of `records` to one partition.
-    pub fn produce(&mut self, topic: &str, index: i32, acks: i16, records: &[u8]) -> Result<Produced> {
-        let mut answers = self.produce_many(acks, &[(topic, index, records)])?;
-        ensure!(answers.len() == 1, "{} answers to one partition", answers.len());
-        Ok(answers.remove(0))
+    pub fn produce(&mut self, topic: &str, index: i32, acks: i16, records: &[u8]) -> Result<ProduceResult> {
+        let mut responses = self.produce_many(acks, &[(topic, index, records)])?;
+        ensure!(
+            responses.len() == 1,
+            "{} answers to one partition",
+            responses.len()
+        );
+        Ok(responses.remove(0))
     }
 
     /// Produce v8 to several partitions of one topic; the answers are sorted by partition.
-    pub fn produce_many(&mut self, acks: i16, parts: &[(&str, i32, &[u8])]) -> Result<Vec<Produced>> {
-        let answer = self.ask(0, 8, produce_body(acks, parts).bytes())?;
-        let mut reader = Reader::new(&answer);
+    pub fn produce_many(&mut self, acks: i16, parts: &[(&str, i32, &[u8])]) -> Result<Vec<ProduceResult>> {
+        let response = self.request(0, 8, produce_body(acks, parts).bytes())?;
+        let mut reader = Reader::new(&response);
         let topics = reader.list(|reader| {
             reader.string()?;
             reader.list(|reader| {
@@ -222,7 +226,7 @@ impl Connection {
                 reader.i64()?;
                 let record_errors = reader.list(|reader| Ok((reader.i32()?, reader.string()?)))?;
                 reader.string()?;
-                Ok(Produced {
+                Ok(ProduceResult {
                     index,
                     error,
                     base_offset,
@@ -233,37 +237,51 @@ impl Connection {
         })?;
         reader.i32()?;
         reader.end()?;
-        let mut answers: Vec<Produced> = topics.into_iter().flatten().collect();
-        answers.sort_by_key(|answer| answer.index);
-        Ok(answers)
+        let mut responses: Vec<ProduceResult> = topics.into_iter().flatten().collect();
+        responses.sort_by_key(|response| response.index);
+        Ok(responses)
     }
 
     /// Fetch v11 from one partition, without a session; waits at most `wait_ms` for `min_bytes`.
-    pub fn fetch(&mut self, topic: &str, index: i32, offset: i64, limits: FetchLimits) -> Result<Fetched> {
-        let mut answers = self.fetch_many(&[(topic, index, offset)], limits)?;
-        ensure!(answers.len() == 1, "{} answers to one partition", answers.len());
-        Ok(answers.remove(0))
+    pub fn fetch(
+        &mut self,
+        topic: &str,
+        index: i32,
+        offset: i64,
+        limits: FetchLimits,
+    ) -> Result<FetchResult> {
+        let mut responses = self.fetch_many(&[(topic, index, offset)], limits)?;
+        ensure!(
+            responses.len() == 1,
+            "{} answers to one partition",
+            responses.len()
+        );
+        Ok(responses.remove(0))
     }
 
     /// Fetch v11 from several partitions.
-    pub fn fetch_many(&mut self, parts: &[(&str, i32, i64)], limits: FetchLimits) -> Result<Vec<Fetched>> {
-        self.fetch_as(&mut Fetcher::of(""), parts, limits)
+    pub fn fetch_many(
+        &mut self,
+        parts: &[(&str, i32, i64)],
+        limits: FetchLimits,
+    ) -> Result<Vec<FetchResult>> {
+        self.fetch_as(&mut FetchContext::for_rack(""), parts, limits)
     }
 
     /// The same as this fetcher, whose session goes on.
     pub fn fetch_as(
         &mut self,
-        fetcher: &mut Fetcher,
+        fetcher: &mut FetchContext,
         parts: &[(&str, i32, i64)],
         limits: FetchLimits,
-    ) -> Result<Vec<Fetched>> {
+    ) -> Result<Vec<FetchResult>> {
         let mut body = Writer::new();
         body.i32(-1)
             .i32(limits.wait_ms)
             .i32(limits.min_bytes)
             .i32(limits.max_bytes)
             .i8(0)
-            .i32(fetcher.session)
+            .i32(fetcher.session_id)
             .i32(fetcher.epoch);
         body.count(parts.len());
         for (topic, index, offset) in parts {
@@ -276,16 +294,16 @@ impl Connection {
                 .i32(limits.partition_max_bytes);
         }
         body.count(0).string(&fetcher.rack);
-        let answer = self.ask(1, 11, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(1, 11, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         let error = reader.i16()?;
         ensure!(error == 0, "Fetch was answered with error {error}");
-        fetcher.session = reader.i32()?;
-        fetcher.epoch += i32::from(fetcher.session != 0);
+        fetcher.session_id = reader.i32()?;
+        fetcher.epoch += i32::from(fetcher.session_id != 0);
         let topics = reader.list(|reader| {
             reader.string()?;
-            reader.list(fetched)
+            reader.list(read_fetch_result)
         })?;
         reader.end()?;
         Ok(topics.into_iter().flatten().collect())
@@ -302,8 +320,8 @@ impl Connection {
             .i32(index)
             .i32(-1)
             .i64(time);
-        let answer = self.ask(2, 5, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(2, 5, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         let topics = reader.list(|reader| {
             reader.string()?;
@@ -323,7 +341,7 @@ impl Connection {
     }
 
     /// OffsetForLeaderEpoch v3 of one partition, as a consumer asks it: error, epoch, where that epoch ends.
-    pub fn epoch_end(
+    pub fn offset_for_leader_epoch(
         &mut self,
         topic: &str,
         index: i32,
@@ -338,8 +356,8 @@ impl Connection {
             .i32(index)
             .i32(current)
             .i32(epoch);
-        let answer = self.ask(23, 3, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(23, 3, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         let topics = reader.list(|reader| {
             reader.string()?;
@@ -377,8 +395,8 @@ impl Connection {
             }
         }
         body.i32(10_000).i8(0);
-        let answer = self.ask(19, 4, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(19, 4, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         let topics = reader.list(|reader| Ok((reader.string()?, reader.i16()?, reader.string()?)))?;
         reader.end()?;
@@ -392,8 +410,8 @@ impl Connection {
             .iter()
             .fold(body.count(names.len()), |body, name| body.string(name))
             .i32(10_000);
-        let answer = self.ask(20, 3, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(20, 3, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         let topics = reader.list(|reader| Ok((reader.string()?, reader.i16()?)))?;
         reader.end()?;
@@ -401,11 +419,11 @@ impl Connection {
     }
 
     /// InitProducerId v1 without a transactional id: producer id and epoch.
-    pub fn producer_id(&mut self) -> Result<(i64, i16)> {
+    pub fn init_producer_id(&mut self) -> Result<(i64, i16)> {
         let mut body = Writer::new();
         body.null_string().i32(60_000);
-        let answer = self.ask(22, 1, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(22, 1, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.i32()?;
         let error = reader.i16()?;
         ensure!(error == 0, "InitProducerId was answered with error {error}");
@@ -416,14 +434,14 @@ impl Connection {
 
     /// ApiVersions v0: error, and each key with its first and last version.
     pub fn api_versions(&mut self) -> Result<(i16, Vec<ApiVersion>)> {
-        let answer = self.ask(18, 0, &[])?;
-        api_versions(&answer)
+        let response = self.request(18, 0, &[])?;
+        api_versions(&response)
     }
 }
 
 /// The body of an ApiVersions v0 answer.
-pub fn api_versions(answer: &[u8]) -> Result<(i16, Vec<ApiVersion>)> {
-    let mut reader = Reader::new(answer);
+pub fn api_versions(response: &[u8]) -> Result<(i16, Vec<ApiVersion>)> {
+    let mut reader = Reader::new(response);
     let error = reader.i16()?;
     let keys = reader.list(|reader| Ok((reader.i16()?, reader.i16()?, reader.i16()?)))?;
     reader.end()?;
@@ -432,26 +450,26 @@ pub fn api_versions(answer: &[u8]) -> Result<(i16, Vec<ApiVersion>)> {
 
 /// What a consumer says of itself in a Fetch.
 #[derive(Clone, Debug)]
-pub struct Fetcher {
+pub struct FetchContext {
     rack: String,
     /// The session that it was given; 0 is none.
-    pub session: i32,
+    pub session_id: i32,
     epoch: i32,
 }
 
-impl Fetcher {
+impl FetchContext {
     /// One in this rack, without a session.
-    pub fn of(rack: &str) -> Fetcher {
-        Fetcher {
+    pub fn for_rack(rack: &str) -> FetchContext {
+        FetchContext {
             rack: rack.to_owned(),
-            session: 0,
+            session_id: 0,
             epoch: -1,
         }
     }
 
     /// Its next request begins a session.
-    pub fn in_session(self) -> Fetcher {
-        Fetcher { epoch: 0, ..self }
+    pub fn with_session(self) -> FetchContext {
+        FetchContext { epoch: 0, ..self }
     }
 }
 
@@ -489,7 +507,7 @@ fn produce_body(acks: i16, parts: &[(&str, i32, &[u8])]) -> Writer {
         .string(topic)
         .count(parts.len());
     for (_, index, records) in parts {
-        body.i32(*index).sized(records);
+        body.i32(*index).sized_bytes(records);
     }
     body
 }
@@ -500,8 +518,8 @@ fn topic(reader: &mut Reader<'_>) -> Result<Topic> {
     let mut partitions = reader.list(|reader| {
         let (error, index, leader, leader_epoch) =
             (reader.i16()?, reader.i32()?, reader.i32()?, reader.i32()?);
-        let (replicas, mut in_sync) = (ids(reader)?, ids(reader)?);
-        in_sync.sort_unstable();
+        let (replicas, mut isr) = (ids(reader)?, ids(reader)?);
+        isr.sort_unstable();
         ids(reader)?;
         Ok(Partition {
             error,
@@ -509,7 +527,7 @@ fn topic(reader: &mut Reader<'_>) -> Result<Topic> {
             leader,
             leader_epoch,
             replicas,
-            in_sync,
+            isr,
         })
     })?;
     partitions.sort_by_key(|partition| partition.index);
@@ -521,17 +539,17 @@ fn topic(reader: &mut Reader<'_>) -> Result<Topic> {
     })
 }
 
-fn fetched(reader: &mut Reader<'_>) -> Result<Fetched> {
+fn read_fetch_result(reader: &mut Reader<'_>) -> Result<FetchResult> {
     reader.i32()?;
     let (error, high_watermark) = (reader.i16()?, reader.i64()?);
     reader.i64()?;
     let log_start = reader.i64()?;
     reader.list(|reader| Ok((reader.i64()?, reader.i64()?)))?;
-    Ok(Fetched {
+    Ok(FetchResult {
         error,
         high_watermark,
-        log_start,
-        preferred: reader.i32()?,
-        records: reader.sized()?.to_vec(),
+        log_start_offset: log_start,
+        preferred_read_replica: reader.i32()?,
+        records: reader.sized_bytes()?.to_vec(),
     })
 }

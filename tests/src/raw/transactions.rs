@@ -14,44 +14,49 @@ use wire::{ApiVersion, CorrelationId, ErrorCode, Request, frame};
 
 use super::batch::Batch;
 use super::bytes::{Reader, Writer};
-use super::{Answer, Connection};
+use super::{Connection, RawResponse};
 
 /// The bit of a batch's attributes.
 const TRANSACTIONAL: i16 = 0x10;
 
 /// A topic, and one of its partitions.
-pub type Place<'a> = (&'a str, i32);
+pub type TopicPartition<'a> = (&'a str, i32);
 
 /// Who writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Identity {
+pub struct TxnIdentity {
     /// The transactional id.
-    pub name: String,
+    pub transactional_id: String,
     /// The producer id; −1 before there is one.
-    pub id: i64,
+    pub producer_id: i64,
     /// Its epoch.
     pub epoch: i16,
 }
 
-impl Identity {
+impl TxnIdentity {
     /// One that has no producer id yet.
-    pub fn named(name: &str) -> Identity {
-        Identity {
-            name: name.to_owned(),
-            id: -1,
+    pub fn named(name: &str) -> TxnIdentity {
+        TxnIdentity {
+            transactional_id: name.to_owned(),
+            producer_id: -1,
             epoch: -1,
         }
     }
 
-    fn as_told(&self, id: i64, epoch: i16) -> Identity {
-        let name = self.name.clone();
-        Identity { name, id, epoch }
+    fn with_id_and_epoch(&self, id: i64, epoch: i16) -> TxnIdentity {
+        let name = self.transactional_id.clone();
+        TxnIdentity {
+            transactional_id: name,
+            producer_id: id,
+            epoch,
+        }
     }
 }
 
 /// How a transaction ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+#[doc(alias = "TransactionResult")]
+pub enum TxnResult {
     /// What it wrote counts.
     Commit,
     /// It does not.
@@ -60,7 +65,7 @@ pub enum End {
 
 /// `isolation.level`
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Isolation {
+pub enum IsolationLevel {
     /// What open transactions have written is no obstacle.
     Uncommitted = 0,
     /// It is.
@@ -69,7 +74,7 @@ pub enum Isolation {
 
 /// What a coordinator of two phases asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Prepared {
+pub enum PreparedTxn {
     /// A transaction that is open is aborted.
     Abort = 0,
     /// It stays.
@@ -88,8 +93,8 @@ impl Connection {
     pub fn call<R: Request>(&mut self, version: i16, request: &R) -> Result<R::Response> {
         let version = ApiVersion(version);
         self.send_bytes(&frame::request(version, CorrelationId(0), Some("tests"), request)?.into_bytes())?;
-        match self.answer()? {
-            Answer::Frame(answer) => Ok(frame::parse_response::<R>(version, answer.into())?.1),
+        match self.receive()? {
+            RawResponse::Frame(response) => Ok(frame::parse_response::<R>(version, response.into())?.1),
             other => bail!("no answer to {}: {other:?}", R::NAME),
         }
     }
@@ -110,46 +115,57 @@ impl Connection {
     }
 
     /// InitProducerId v4.
-    pub fn init(&mut self, who: &Identity, timeout_ms: i32) -> Result<(ErrorCode, Identity)> {
+    pub fn init_txn_producer(
+        &mut self,
+        identity: &TxnIdentity,
+        timeout_ms: i32,
+    ) -> Result<(ErrorCode, TxnIdentity)> {
         #[allow(clippy::needless_update, reason = "later versions have more fields")]
         let request = init_producer_id::InitProducerIdRequest {
-            transactional_id: Some(who.name.clone()),
+            transactional_id: Some(identity.transactional_id.clone()),
             transaction_timeout_ms: timeout_ms,
-            producer_id: who.id,
-            producer_epoch: who.epoch,
+            producer_id: identity.producer_id,
+            producer_epoch: identity.epoch,
             ..Default::default()
         };
-        let told = self.call(4, &request)?;
+        let response = self.call(4, &request)?;
         Ok((
-            told.error_code,
-            who.as_told(told.producer_id, told.producer_epoch),
+            response.error_code,
+            identity.with_id_and_epoch(response.producer_id, response.producer_epoch),
         ))
     }
 
     /// InitProducerId v6 with two-phase commit, by hand. The name is shorter than 127 bytes.
-    pub fn init_two_phases(
+    pub fn init_two_phase(
         &mut self,
         name: &str,
         timeout_ms: i32,
-        open: Prepared,
-    ) -> Result<(ErrorCode, Identity)> {
+        open: PreparedTxn,
+    ) -> Result<(ErrorCode, TxnIdentity)> {
         let mut body = Writer::new();
         // The first and the last byte count tagged fields: the header's and the body's.
         body.i8(0).i8(i8::try_from(name.len() + 1)?).raw(name.as_bytes());
         body.i32(timeout_ms).i64(-1).i16(-1).i8(1).i8(open as i8).i8(0);
-        let answer = self.ask(22, 6, body.bytes())?;
-        let mut reader = Reader::new(&answer);
+        let response = self.request(22, 6, body.bytes())?;
+        let mut reader = Reader::new(&response);
         reader.raw(5)?;
         let (code, id, epoch) = (reader.i16()?, reader.i64()?, reader.i16()?);
-        Ok((ErrorCode(code), Identity::named(name).as_told(id, epoch)))
+        Ok((
+            ErrorCode(code),
+            TxnIdentity::named(name).with_id_and_epoch(id, epoch),
+        ))
     }
 
     /// AddPartitionsToTxn v3, the last of clients.
-    pub fn add_partition(&mut self, who: &Identity, (topic, index): Place<'_>) -> Result<ErrorCode> {
+    pub fn add_partition(
+        &mut self,
+        identity: &TxnIdentity,
+        (topic, index): TopicPartition<'_>,
+    ) -> Result<ErrorCode> {
         let request = add::AddPartitionsToTxnRequest {
-            v3_and_below_transactional_id: who.name.clone(),
-            v3_and_below_producer_id: who.id,
-            v3_and_below_producer_epoch: who.epoch,
+            v3_and_below_transactional_id: identity.transactional_id.clone(),
+            v3_and_below_producer_id: identity.producer_id,
+            v3_and_below_producer_epoch: identity.epoch,
             v3_and_below_topics: vec![add::AddPartitionsToTxnTopic {
                 name: topic.to_owned(),
                 partitions: vec![index],
@@ -161,41 +177,46 @@ impl Connection {
     }
 
     /// AddOffsetsToTxn v3.
-    pub fn add_group(&mut self, who: &Identity, group: &str) -> Result<ErrorCode> {
+    pub fn add_offsets(&mut self, identity: &TxnIdentity, group: &str) -> Result<ErrorCode> {
         let request = add_offsets::AddOffsetsToTxnRequest {
-            transactional_id: who.name.clone(),
-            producer_id: who.id,
-            producer_epoch: who.epoch,
+            transactional_id: identity.transactional_id.clone(),
+            producer_id: identity.producer_id,
+            producer_epoch: identity.epoch,
             group_id: group.to_owned(),
         };
         Ok(self.call(3, &request)?.error_code)
     }
 
     /// Produce of one transactional batch, up to v12.
-    pub fn produce_as(
+    pub fn produce_txn(
         &mut self,
         version: i16,
-        who: &Identity,
-        place: Place<'_>,
+        identity: &TxnIdentity,
+        topic_partition: TopicPartition<'_>,
         (sequence, values): (i32, &[&str]),
     ) -> Result<ErrorCode> {
         let values: Vec<&[u8]> = values.iter().map(|value| value.as_bytes()).collect();
-        self.produce_batch_as(version, who, place, (sequence, Batch::of(&values)))
+        self.produce_txn_batch(
+            version,
+            identity,
+            topic_partition,
+            (sequence, Batch::new(&values)),
+        )
     }
 
     /// The same with a batch of the caller's making.
-    pub fn produce_batch_as(
+    pub fn produce_txn_batch(
         &mut self,
         version: i16,
-        who: &Identity,
-        (topic, index): Place<'_>,
+        identity: &TxnIdentity,
+        (topic, index): TopicPartition<'_>,
         (sequence, batch): (i32, Batch),
     ) -> Result<ErrorCode> {
-        let mut batch = batch.from_producer(who.id, who.epoch, sequence);
+        let mut batch = batch.with_producer(identity.producer_id, identity.epoch, sequence);
         batch.attributes = TRANSACTIONAL;
         let records = Bytes::from(batch.bytes()).into();
         let request = produce::ProduceRequest {
-            transactional_id: Some(who.name.clone()),
+            transactional_id: Some(identity.transactional_id.clone()),
             acks: -1,
             timeout_ms: 30_000,
             topic_data: vec![produce::TopicProduceData {
@@ -208,12 +229,12 @@ impl Connection {
     }
 
     /// TxnOffsetCommit of one offset from outside of the group, up to v5.
-    pub fn stage(
+    pub fn txn_offset_commit(
         &mut self,
         version: i16,
-        who: &Identity,
+        identity: &TxnIdentity,
         group: &str,
-        ((topic, index), offset): (Place<'_>, i64),
+        ((topic, index), offset): (TopicPartition<'_>, i64),
     ) -> Result<ErrorCode> {
         let partition = stage::TxnOffsetCommitRequestPartition {
             partition_index: index,
@@ -221,10 +242,10 @@ impl Connection {
             ..Default::default()
         };
         let request = stage::TxnOffsetCommitRequest {
-            transactional_id: who.name.clone(),
+            transactional_id: identity.transactional_id.clone(),
             group_id: group.to_owned(),
-            producer_id: who.id,
-            producer_epoch: who.epoch,
+            producer_id: identity.producer_id,
+            producer_epoch: identity.epoch,
             topics: vec![stage::TxnOffsetCommitRequestTopic {
                 name: topic.to_owned(),
                 partitions: vec![partition],
@@ -236,27 +257,32 @@ impl Connection {
     }
 
     /// EndTxn: the code, and who goes on. That is somebody else from v5 on.
-    pub fn end(&mut self, version: i16, who: &Identity, end: End) -> Result<(ErrorCode, Identity)> {
+    pub fn end_txn(
+        &mut self,
+        version: i16,
+        identity: &TxnIdentity,
+        end: TxnResult,
+    ) -> Result<(ErrorCode, TxnIdentity)> {
         let request = end_txn::EndTxnRequest {
-            transactional_id: who.name.clone(),
-            producer_id: who.id,
-            producer_epoch: who.epoch,
-            committed: end == End::Commit,
+            transactional_id: identity.transactional_id.clone(),
+            producer_id: identity.producer_id,
+            producer_epoch: identity.epoch,
+            committed: end == TxnResult::Commit,
         };
-        let told = self.call(version, &request)?;
+        let response = self.call(version, &request)?;
         let next = match version {
-            5.. => who.as_told(told.producer_id, told.producer_epoch),
-            _ => who.clone(),
+            5.. => identity.with_id_and_epoch(response.producer_id, response.producer_epoch),
+            _ => identity.clone(),
         };
-        Ok((told.error_code, next))
+        Ok((response.error_code, next))
     }
 
     /// OffsetFetch v7 of one partition; `Committed` asks for a stable offset.
-    pub fn offset_of(
+    pub fn fetch_offset(
         &mut self,
         group: &str,
-        (topic, index): Place<'_>,
-        level: Isolation,
+        (topic, index): TopicPartition<'_>,
+        level: IsolationLevel,
     ) -> Result<(ErrorCode, i64)> {
         let request = offset_fetch::OffsetFetchRequest {
             group_id: group.to_owned(),
@@ -264,21 +290,21 @@ impl Connection {
                 name: topic.to_owned(),
                 partition_indexes: vec![index],
             }]),
-            require_stable: level == Isolation::Committed,
+            require_stable: level == IsolationLevel::Committed,
             ..Default::default()
         };
-        let told = self.call(7, &request)?;
-        if told.error_code != ErrorCode::NONE {
-            return Ok((told.error_code, -1));
+        let response = self.call(7, &request)?;
+        if response.error_code != ErrorCode::NONE {
+            return Ok((response.error_code, -1));
         }
-        let partition = only(only(told.topics)?.partitions)?;
+        let partition = only(only(response.topics)?.partitions)?;
         Ok((partition.error_code, partition.committed_offset))
     }
 
     /// Fetch v12 of one partition with `read_committed`.
     pub fn fetch_committed(
         &mut self,
-        (topic, index): Place<'_>,
+        (topic, index): TopicPartition<'_>,
         offset: i64,
         wait_ms: i32,
     ) -> Result<fetch::PartitionData> {
@@ -291,7 +317,7 @@ impl Connection {
         let request = fetch::FetchRequest {
             max_wait_ms: wait_ms,
             min_bytes: 1,
-            isolation_level: Isolation::Committed as i8,
+            isolation_level: IsolationLevel::Committed as i8,
             topics: vec![fetch::FetchTopic {
                 topic: topic.to_owned(),
                 partitions: vec![partition],
@@ -303,7 +329,12 @@ impl Connection {
     }
 
     /// ListOffsets v7 of one partition; −1 asks for the latest.
-    pub fn offset_at(&mut self, (topic, index): Place<'_>, time: i64, level: Isolation) -> Result<i64> {
+    pub fn offset_at(
+        &mut self,
+        (topic, index): TopicPartition<'_>,
+        time: i64,
+        level: IsolationLevel,
+    ) -> Result<i64> {
         let partition = list_offsets::ListOffsetsPartition {
             partition_index: index,
             timestamp: time,
@@ -324,28 +355,31 @@ impl Connection {
     }
 
     /// DescribeTransactions v0 of one id.
-    pub fn transaction(&mut self, name: &str) -> Result<describe_transactions::TransactionState> {
+    pub fn describe_transaction(&mut self, name: &str) -> Result<describe_transactions::TransactionState> {
         let transactional_ids = vec![name.to_owned()];
         let request = describe_transactions::DescribeTransactionsRequest { transactional_ids };
         only(self.call(0, &request)?.transaction_states)
     }
 
     /// ListTransactions v0: the ids that this broker coordinates, sorted.
-    pub fn transactional_ids(&mut self) -> Result<Vec<String>> {
-        let told = self.call(0, &list_transactions::ListTransactionsRequest::default())?;
+    pub fn list_transactions(&mut self) -> Result<Vec<String>> {
+        let response = self.call(0, &list_transactions::ListTransactionsRequest::default())?;
         ensure!(
-            told.error_code == ErrorCode::NONE,
+            response.error_code == ErrorCode::NONE,
             "the list: {}",
-            told.error_code
+            response.error_code
         );
-        let states = told.transaction_states.into_iter();
+        let states = response.transaction_states.into_iter();
         let mut names: Vec<String> = states.map(|state| state.transactional_id).collect();
         names.sort();
         Ok(names)
     }
 
     /// DescribeProducers v0 of one partition.
-    pub fn producers(&mut self, (topic, index): Place<'_>) -> Result<describe_producers::PartitionResponse> {
+    pub fn describe_producers(
+        &mut self,
+        (topic, index): TopicPartition<'_>,
+    ) -> Result<describe_producers::PartitionResponse> {
         let topics = vec![describe_producers::TopicRequest {
             name: topic.to_owned(),
             partition_indexes: vec![index],

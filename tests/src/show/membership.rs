@@ -5,8 +5,8 @@ use sim::hunt::{SearchConfig, search_seeds};
 use sim::marks::Mark;
 use sim::plan::Constraints;
 
-use super::sim::{line_of, no_failure};
-use super::{Board, at_least, kubernetes, mutants};
+use super::sim::{expect_no_failure, test_output_line};
+use super::{Report, at_least, kubernetes, mutants};
 use crate::cases::{moves, voters};
 use crate::conformance;
 
@@ -18,30 +18,31 @@ const MUTANTS: [&str; 4] = [
 ];
 
 /// Measures every row.
-pub fn show(board: &mut Board) {
-    board.row("controllers 1, 3, 5, 3", voters::scaled);
-    board.row("controllers of an older release", || {
-        let folder = std::env::var_os("MILLRACE_SHOW_RELEASED");
-        voters::moved_over(Some(
-            folder
-                .context("MILLRACE_SHOW_RELEASED is needed: see tests/README.md")?
+pub fn run_suite(report: &mut Report) {
+    report.check("controllers 1, 3, 5, 3", voters::scale_out_and_in);
+    report.check("controllers of an older release", || {
+        let dir = std::env::var_os("MILLRACE_SHOW_RELEASED");
+        voters::static_to_dynamic_quorum(Some(
+            dir.context("MILLRACE_SHOW_RELEASED is needed: see tests/README.md")?
                 .into(),
         ))
     });
-    board.row("brokers 3, 5, 3", || moves::scaled(300));
-    board.row("brokers: kafka-reassign-partitions", moves::by_kafkas_tool);
-    board.row("brokers: drain interrupted", moves::drain_interrupted);
-    board.row("brokers: drain of a dead one", moves::drain_of_the_dead);
-    board.row("brokers: drain of a coordinator", moves::drain_of_a_coordinator);
-    board.row("BC-030", voters::removed_stays_out);
-    board.row("BC-031", voters::more_listeners);
-    board.row("BC-044", moves::duplicate_id);
-    board.row("BC-045", || line_of("--test it transcripts", " 1 passed"));
-    board.row("BC-051", voters::renamed);
-    board.row("probes", probes);
-    board.row("sim reassignments", reassignments);
-    board.row("sim voters", || {
-        line_of(
+    report.check("brokers 3, 5, 3", || moves::scale_out_and_in(300));
+    report.check("brokers: kafka-reassign-partitions", moves::with_kafka_tool);
+    report.check("brokers: drain interrupted", moves::drain_interrupted);
+    report.check("brokers: drain of a dead one", moves::drain_dead_broker);
+    report.check("brokers: drain of a coordinator", moves::drain_coordinator);
+    report.check("BC-030", voters::removed_stays_out);
+    report.check("BC-031", voters::more_listeners);
+    report.check("BC-044", moves::duplicate_id);
+    report.check("BC-045", || {
+        test_output_line("--test it transcripts", " 1 passed")
+    });
+    report.check("BC-051", voters::renamed);
+    report.check("probes", probes);
+    report.check("sim reassignments", reassignments);
+    report.check("sim voters", || {
+        test_output_line(
             "--config env.TURMOIL_SEEDS='30' --test turmoil seeds_keep -- --nocapture",
             "no law broken",
         )
@@ -50,20 +51,20 @@ pub fn show(board: &mut Board) {
         .iter()
         .filter(|mutant| MUTANTS.contains(&mutant.name))
     {
-        mutants::rows(board, std::slice::from_ref(mutant));
+        mutants::checks(report, std::slice::from_ref(mutant));
     }
-    kubernetes::membership(board);
+    kubernetes::membership(report);
 }
 
 fn probes() -> Result<String> {
     let cluster = conformance::cluster()?.start()?;
     let counts = conformance::check(&cluster.bootstrap(), &["quorum/", "reassign/"])?;
-    let told = format!("{} same\n{}", counts.same, counts.lines.join("\n"));
+    let output = format!("{} same\n{}", counts.same, counts.lines.join("\n"));
     ensure!(
         10 <= counts.same && counts.differs + counts.not_served == 0,
-        "{told}"
+        "{output}"
     );
-    Ok(told)
+    Ok(output)
 }
 
 fn reassignments() -> Result<String> {
@@ -74,7 +75,7 @@ fn reassignments() -> Result<String> {
         jobs: 2,
         limits: Constraints::default(),
     });
-    no_failure(&found)?;
+    expect_no_failure(&found)?;
     let reached = |mark: Mark| {
         Ok(format!(
             "{} {}",

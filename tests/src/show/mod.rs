@@ -24,101 +24,101 @@ use std::time::Instant;
 use anyhow::Result;
 
 /// The rows so far.
-pub struct Board {
+pub struct Report {
     only: Vec<String>,
-    held: usize,
-    broken: Vec<String>,
-    began: Instant,
+    passed: usize,
+    failed: Vec<String>,
+    started: Instant,
 }
 
-impl Board {
+impl Report {
     /// A board that measures only rows whose name begins with one of `only`; all of them where there is none.
-    pub fn new(only: Vec<String>) -> Board {
-        Board {
+    pub fn new(only: Vec<String>) -> Report {
+        Report {
             only,
-            held: 0,
-            broken: Vec::new(),
-            began: Instant::now(),
+            passed: 0,
+            failed: Vec::new(),
+            started: Instant::now(),
         }
     }
 
     /// Whether a row of this name is wanted.
-    pub fn wants(&self, what: &str) -> bool {
-        self.only.is_empty() || self.only.iter().any(|prefix| what.starts_with(prefix.as_str()))
+    pub fn is_selected(&self, name: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|prefix| name.starts_with(prefix.as_str()))
     }
 
     /// Whether any row whose name begins with `group` can be wanted, so that nothing is started for nothing.
-    pub fn wants_some_of(&self, group: &str) -> bool {
-        let meets = |prefix: &String| prefix.starts_with(group) || group.starts_with(prefix.as_str());
-        self.only.is_empty() || self.only.iter().any(meets)
+    pub fn selects_any(&self, group: &str) -> bool {
+        let overlaps = |prefix: &String| prefix.starts_with(group) || group.starts_with(prefix.as_str());
+        self.only.is_empty() || self.only.iter().any(overlaps)
     }
 
     /// Measures one row. The figure of a row that does not hold is the reason.
-    pub fn row(&mut self, what: &str, measure: impl FnOnce() -> Result<String>) {
-        if !self.wants(what) {
+    pub fn check(&mut self, name: &str, measure: impl FnOnce() -> Result<String>) {
+        if !self.is_selected(name) {
             return;
         }
-        let began = Instant::now();
-        let guarded = std::panic::catch_unwind(std::panic::AssertUnwindSafe(measure));
-        let figure = guarded.unwrap_or_else(|panic| {
+        let started = Instant::now();
+        let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(measure));
+        let summary = caught.unwrap_or_else(|panic| {
             let text = panic.downcast_ref::<String>().map_or("a panic", String::as_str);
             Err(anyhow::anyhow!("{text}"))
         });
-        let (held, figure) = match figure {
-            Ok(figure) => (true, figure),
+        let (passed, summary) = match summary {
+            Ok(summary) => (true, summary),
             Err(error) => (false, format!("{error:#}")),
         };
-        self.put(what, &figure, held, began);
+        self.record(name, &summary, passed, started);
     }
 
     /// Measures a row that others stand on, wanted or not, and gives what it made.
-    pub fn basis<T>(&mut self, what: &str, make: impl FnOnce() -> Result<(T, String)>) -> Option<T> {
-        let began = Instant::now();
-        let made = make();
-        match &made {
-            Ok((_, figure)) => self.put(what, figure, true, began),
-            Err(error) => self.put(what, &format!("{error:#}"), false, began),
+    pub fn setup<T>(&mut self, name: &str, make: impl FnOnce() -> Result<(T, String)>) -> Option<T> {
+        let started = Instant::now();
+        let created = make();
+        match &created {
+            Ok((_, summary)) => self.record(name, summary, true, started),
+            Err(error) => self.record(name, &format!("{error:#}"), false, started),
         }
-        made.ok().map(|(made, _)| made)
+        created.ok().map(|(created, _)| created)
     }
 
-    fn put(&mut self, what: &str, figure: &str, held: bool, began: Instant) {
-        let mut lines = figure.lines();
-        let verdict = if held { "held" } else { "NOT HELD" };
-        let seconds = began.elapsed().as_secs_f64();
+    fn record(&mut self, name: &str, summary: &str, passed: bool, started: Instant) {
+        let mut lines = summary.lines();
+        let verdict = if passed { "held" } else { "NOT HELD" };
+        let seconds = started.elapsed().as_secs_f64();
         println!(
-            "{what:<44} {verdict:<8} {seconds:>6.1} s  {}",
+            "{name:<44} {verdict:<8} {seconds:>6.1} s  {}",
             lines.next().unwrap_or_default()
         );
         lines.for_each(|line| println!("{:62}{line}", ""));
-        if held {
-            self.held += 1;
+        if passed {
+            self.passed += 1;
         } else {
-            self.broken.push(what.to_owned());
+            self.failed.push(name.to_owned());
         }
     }
 
     /// The last line, and whether everything held.
-    pub fn close(self) -> bool {
-        let minutes = self.began.elapsed().as_secs_f64() / 60.0;
-        let (held, broken) = (self.held, self.broken.len());
-        println!("{held} held, {broken} not held, {minutes:.1} minutes");
-        self.broken.iter().for_each(|what| println!("  not held: {what}"));
-        broken == 0 && held > 0
+    pub fn finish(self) -> bool {
+        let minutes = self.started.elapsed().as_secs_f64() / 60.0;
+        let (passed, failed) = (self.passed, self.failed.len());
+        println!("{passed} held, {failed} not held, {minutes:.1} minutes");
+        self.failed.iter().for_each(|name| println!("  not held: {name}"));
+        failed == 0 && passed > 0
     }
 }
 
 /// Fails unless `got` is at least `least`: a row that did less proves nothing.
-pub fn at_least(what: &str, got: impl Into<u64>, least: u64) -> Result<u64> {
-    let got = got.into();
-    anyhow::ensure!(got >= least, "only {got} {what}, at least {least} are needed");
-    Ok(got)
+pub fn at_least(name: &str, actual: impl Into<u64>, min: u64) -> Result<u64> {
+    let actual = actual.into();
+    anyhow::ensure!(actual >= min, "only {actual} {name}, at least {min} are needed");
+    Ok(actual)
 }
 
 /// Fails unless `got` is at most `most`.
-pub fn at_most<T: PartialOrd + Display>(what: &str, got: T, most: &T) -> Result<T> {
-    anyhow::ensure!(got <= *most, "{what}: {got}, at most {most} is allowed");
-    Ok(got)
+pub fn at_most<T: PartialOrd + Display>(name: &str, actual: T, max: &T) -> Result<T> {
+    anyhow::ensure!(actual <= *max, "{name}: {actual}, at most {max} is allowed");
+    Ok(actual)
 }
 
 #[cfg(test)]
@@ -127,26 +127,26 @@ mod tests {
 
     #[test]
     fn a_board_holds_only_if_every_row_does() {
-        let mut board = Board::new(Vec::new());
-        board.row("one", || Ok("1".to_owned()));
-        assert!(board.close());
-        let mut board = Board::new(Vec::new());
-        board.row("one", || Ok("1".to_owned()));
-        board.row("two", || anyhow::bail!("no"));
-        assert!(!board.close());
+        let mut report = Report::new(Vec::new());
+        report.check("one", || Ok("1".to_owned()));
+        assert!(report.finish());
+        let mut report = Report::new(Vec::new());
+        report.check("one", || Ok("1".to_owned()));
+        report.check("two", || anyhow::bail!("no"));
+        assert!(!report.finish());
     }
 
     #[test]
     fn a_board_without_rows_does_not_hold() {
-        let mut board = Board::new(vec!["other".to_owned()]);
-        board.row("one", || Ok("1".to_owned()));
-        assert!(!board.close());
+        let mut report = Report::new(vec!["other".to_owned()]);
+        report.check("one", || Ok("1".to_owned()));
+        assert!(!report.finish());
     }
 
     #[test]
     fn a_row_that_panics_does_not_hold() {
-        let mut board = Board::new(Vec::new());
-        board.row("one", || panic!("a surprise"));
-        assert!(!board.close());
+        let mut report = Report::new(Vec::new());
+        report.check("one", || panic!("a surprise"));
+        assert!(!report.finish());
     }
 }

@@ -11,7 +11,7 @@ use sim::marks::{Coverage, Mark};
 use sim::plan::Constraints;
 use sim::run::run;
 
-use super::{Board, at_least, mutants};
+use super::{Report, at_least, mutants};
 use crate::binaries::workspace;
 
 /// The row of the hunt proves nothing in less.
@@ -27,16 +27,16 @@ const CI_SEEDS: u64 = 200;
 const HASHED: std::ops::Range<u64> = 1..13;
 
 /// All rows, the quick ones first. The hunt lasts for `minutes`; without, for as long as it must.
-pub fn show(board: &mut Board, minutes: Option<u64>) {
+pub fn run_suite(report: &mut Report, minutes: Option<u64>) {
     // A process of a simulated cluster that panics is an outcome, and told as one.
     std::panic::set_hook(Box::new(|_| {}));
-    board.row("sim two runs of a seed", same_hash_twice);
-    board.row("sim debug and release", same_hash_in_both_builds);
-    board.row("sim corpus", corpus_reaches_marks);
-    board.row("sim as in ci", as_in_ci);
-    board.row("sim turmoil", turmoil);
-    mutants::rows(board, mutants::ALL);
-    board.row("sim hunt", || hunted(minutes.unwrap_or(MINUTES_MIN)));
+    report.check("sim two runs of a seed", same_hash_twice);
+    report.check("sim debug and release", same_hash_in_both_builds);
+    report.check("sim corpus", corpus_coverage);
+    report.check("sim as in ci", as_in_ci);
+    report.check("sim turmoil", turmoil);
+    mutants::checks(report, mutants::ALL);
+    report.check("sim hunt", || seed_search(minutes.unwrap_or(MINUTES_MIN)));
 }
 
 fn same_hash_twice() -> Result<String> {
@@ -87,7 +87,7 @@ fn same_hash_in_both_builds() -> Result<String> {
     Ok(format!("{} seeds, equal hashes", release.len()))
 }
 
-fn corpus_reaches_marks() -> Result<String> {
+fn corpus_coverage() -> Result<String> {
     let found = search_seeds(&SearchConfig {
         first: corpus::SEEDS.start,
         count: corpus::SEEDS.end - corpus::SEEDS.start,
@@ -95,7 +95,7 @@ fn corpus_reaches_marks() -> Result<String> {
         jobs: CORES,
         limits: Constraints::default(),
     });
-    no_failure(&found)?;
+    expect_no_failure(&found)?;
     let missing = corpus::missing(&found.coverage);
     ensure!(missing.is_empty(), "never reached: {missing:?}");
     Ok(format!("{} seeds\n{}", found.runs.len(), counts(&found.coverage)))
@@ -113,23 +113,23 @@ fn counts(marks: &Coverage) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-fn hunted(minutes: u64) -> Result<String> {
+fn seed_search(minutes: u64) -> Result<String> {
     use host::Entropy;
-    let lasts = Duration::from_secs(minutes * 60);
+    let duration = Duration::from_secs(minutes * 60);
     let first = host::OsEntropy.below(1 << 32);
     let found = search_seeds(&SearchConfig {
         first,
         count: u64::MAX,
-        until: Some(Instant::now() + lasts),
+        until: Some(Instant::now() + duration),
         jobs: CORES,
         limits: Constraints::default(),
     });
-    no_failure(&found)?;
+    expect_no_failure(&found)?;
     found.check_activity().map_err(anyhow::Error::msg)?;
-    let told = found.summary().join("\n");
+    let output = found.summary().join("\n");
     let ran = at_least("minutes", found.elapsed.as_secs() / 60, MINUTES_MIN);
-    ran.map_err(|error| anyhow::anyhow!("{error}\n{told}"))?;
-    Ok(format!("from seed {first} on, no violation\n{told}"))
+    ran.map_err(|error| anyhow::anyhow!("{error}\n{output}"))?;
+    Ok(format!("from seed {first} on, no violation\n{output}"))
 }
 
 /// The stage of `.ci/run`, and the tests that hold the corpus, in the build that CI makes.
@@ -141,13 +141,13 @@ fn as_in_ci() -> Result<String> {
         "`.ci/run` does not run {CI_SEEDS} fixed seeds"
     );
     cargo(&["test", "-q", "--no-run", "--workspace"])?;
-    let began = Instant::now();
+    let started = Instant::now();
     let corpus = cargo(&["test", "--workspace", "--test", "corpus"])?;
     ensure!(
         corpus.contains("the_fixed_corpus_holds_and_reaches_every_required_mark ... ok"),
         "{corpus}"
     );
-    let corpus = began.elapsed();
+    let corpus = started.elapsed();
     let (seeds, jobs) = (CI_SEEDS.to_string(), CORES.to_string());
     let output = cargo(&[
         "run",
@@ -166,14 +166,14 @@ fn as_in_ci() -> Result<String> {
     let ran = output.lines().find(|line| line.contains(" seeds, "));
     let ran = ran.filter(|line| line.starts_with(&format!("{CI_SEEDS} ")));
     let ran = ran.with_context(|| format!("{CI_SEEDS} seeds were to be run: {output}"))?;
-    let took = began.elapsed();
-    let figure = format!(
+    let elapsed = started.elapsed();
+    let summary = format!(
         "{} s, {} s of it the corpus; then {ran}",
-        took.as_secs(),
+        elapsed.as_secs(),
         corpus.as_secs()
     );
-    ensure!(took <= CI_MAX, "{figure}");
-    Ok(figure)
+    ensure!(elapsed <= CI_MAX, "{summary}");
+    Ok(summary)
 }
 
 /// What a cargo command prints; one that fails fails the row.
@@ -190,20 +190,21 @@ pub(super) fn cargo(arguments: &[&str]) -> Result<String> {
 }
 
 /// The line with these words that some tests print.
-pub(super) fn line_of(tests: &str, words: &str) -> Result<String> {
-    let said = cargo(
+pub(super) fn test_output_line(tests: &str, words: &str) -> Result<String> {
+    let output = cargo(
         &["test", "--workspace"]
             .into_iter()
             .chain(tests.split(' '))
             .collect::<Vec<_>>(),
     )?;
-    said.lines()
+    output
+        .lines()
         .find(|line| line.contains(words))
         .map(str::to_owned)
-        .context(said)
+        .context(output)
 }
 
-pub(super) fn no_failure(found: &SeedSearch) -> Result<()> {
+pub(super) fn expect_no_failure(found: &SeedSearch) -> Result<()> {
     let failures: Vec<String> = found.failures.iter().map(ToString::to_string).collect();
     ensure!(failures.is_empty(), "{}", failures.join("\n"));
     Ok(())

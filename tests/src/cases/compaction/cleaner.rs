@@ -5,42 +5,44 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{LIMIT, counted, eager, logged, sizes};
-use crate::cases::expect_refused;
+use super::{TIMEOUT, fast_cleaner, file_sizes, metric, wait_for_log_line};
+use crate::cases::expect_failure;
 use crate::clients::millrace;
 use crate::cluster::{Cluster, broker};
-use crate::load::keyed::{Keyed, Writer, expect_same, newest, read, round, until_it_holds};
+use crate::load::keyed::{
+    KeyedProducer, KeyedRecord, expect_same, latest_per_key, read, round, wait_for_records,
+};
 use crate::raw::requests::NewTopic;
 use crate::{ask, wait};
 
-const MOVED: &str = "kafka_utils_throttler_cleaner_io_total";
+const CLEANER_IO_METRIC: &str = "kafka_utils_throttler_cleaner_io_total";
 /// Twenty looks of a cleaner that has nothing to do.
-const A_WHILE: Duration = Duration::from_secs(1);
+const IDLE_PERIOD: Duration = Duration::from_secs(1);
 const COMPACT: &str = "cleanup.policy=compact max.compaction.lag.ms=300";
 
 /// A topic of many small segments that is not compacted yet, with `keys` keys written three times.
-fn dirty(cluster: &Cluster, topic: &str, keys: usize) -> Result<Vec<Keyed>> {
+fn create_dirty_topic(cluster: &Cluster, topic: &str, keys: usize) -> Result<Vec<KeyedRecord>> {
     let bootstrap = cluster.bootstrap();
     let new = NewTopic::new(topic, 1, 1).with("internal.segment.bytes", "16384");
-    ask::create(&bootstrap, new)?;
-    let writer = Writer::new(&bootstrap, &[("batch.num.messages", "50")])?;
+    ask::create_topic(&bootstrap, new)?;
+    let writer = KeyedProducer::new(&bootstrap, &[("batch.num.messages", "50")])?;
     writer.write(topic, (0..3).flat_map(|number| round(keys, number)))
 }
 
 /// BC-097.
-pub fn rests_when_nothing_is_left_to_do() -> Result<String> {
-    let mut cluster = eager().start()?;
+pub fn idles_when_clean() -> Result<String> {
+    let mut cluster = fast_cleaner().start()?;
     let bootstrap = cluster.bootstrap();
-    let mut written = dirty(&cluster, "users", 1_000)?;
+    let mut written = create_dirty_topic(&cluster, "users", 1_000)?;
     millrace(&bootstrap, &format!("config set topic:users {COMPACT}"))?;
-    until_it_holds(&bootstrap, ("users", 1), &newest(&written))?;
+    wait_for_records(&bootstrap, ("users", 1), &latest_per_key(&written))?;
     cluster.restart(broker(1))?;
-    written.extend(Writer::new(&bootstrap, &[])?.write("users", round(1, 3))?);
-    until_it_holds(&bootstrap, ("users", 1), &newest(&written))?;
-    let moved = wait::until("the cleaner rests", LIMIT, || {
-        let before = counted(&cluster, broker(1), MOVED)?;
-        wait::pass(A_WHILE);
-        let after = counted(&cluster, broker(1), MOVED)?;
+    written.extend(KeyedProducer::new(&bootstrap, &[])?.write("users", round(1, 3))?);
+    wait_for_records(&bootstrap, ("users", 1), &latest_per_key(&written))?;
+    let moved = wait::until("the cleaner rests", TIMEOUT, || {
+        let before = metric(&cluster, broker(1), CLEANER_IO_METRIC)?;
+        wait::sleep(IDLE_PERIOD);
+        let after = metric(&cluster, broker(1), CLEANER_IO_METRIC)?;
         ensure!(after <= before, "{before} bytes, then {after}");
         Ok(after)
     })?;
@@ -48,44 +50,44 @@ pub fn rests_when_nothing_is_left_to_do() -> Result<String> {
 }
 
 /// BC-101, with a cleaning that its throttle holds back.
-pub fn stops_when_the_policy_changes() -> Result<String> {
-    let cluster = eager().start()?;
+pub fn aborts_on_policy_change() -> Result<String> {
+    let cluster = fast_cleaner().start()?;
     let bootstrap = cluster.bootstrap();
-    let written = dirty(&cluster, "users", 1_000)?;
+    let written = create_dirty_topic(&cluster, "users", 1_000)?;
     millrace(
         &bootstrap,
         "config set brokers log.cleaner.io.max.bytes.per.second=100",
     )?;
-    logged(&cluster, broker(1), &["other settings", "Some(100)"])?;
+    wait_for_log_line(&cluster, broker(1), &["other settings", "Some(100)"])?;
     millrace(&bootstrap, &format!("config set topic:users {COMPACT}"))?;
-    wait::until("a cleaning is under way", LIMIT, || {
-        ensure!(0.0 < counted(&cluster, broker(1), MOVED)?);
+    wait::until("a cleaning is under way", TIMEOUT, || {
+        ensure!(0.0 < metric(&cluster, broker(1), CLEANER_IO_METRIC)?);
         Ok(())
     })?;
 
     millrace(&bootstrap, "config set topic:users cleanup.policy=delete")?;
-    logged(&cluster, broker(1), &["called off", "users-0"])?;
+    wait_for_log_line(&cluster, broker(1), &["called off", "users-0"])?;
     millrace(
         &bootstrap,
         "config set brokers log.cleaner.io.max.bytes.per.second=1e12",
     )?;
-    let other = dirty(&cluster, "other", 100)?;
+    let other = create_dirty_topic(&cluster, "other", 100)?;
     millrace(&bootstrap, &format!("config set topic:other {COMPACT}"))?;
-    until_it_holds(&bootstrap, ("other", 1), &newest(&other))?;
+    wait_for_records(&bootstrap, ("other", 1), &latest_per_key(&other))?;
     expect_same(&read(&bootstrap, "users", 1)?, &written)?;
     Ok(format!("called off, all {} records stay", written.len()))
 }
 
 /// `log.cleaner.enable`, `log.cleaner.threads`, and a buffer for fewer keys than there are.
-pub fn keeps_within_what_it_is_given() -> Result<String> {
-    let mut cluster = eager().set("log.cleaner.enable", false).start()?;
+pub fn respects_configured_limits() -> Result<String> {
+    let mut cluster = fast_cleaner().set("log.cleaner.enable", false).start()?;
     let bootstrap = cluster.bootstrap();
-    let written = dirty(&cluster, "users", 2_000)?;
+    let written = create_dirty_topic(&cluster, "users", 2_000)?;
     millrace(&bootstrap, &format!("config set topic:users {COMPACT}"))?;
-    wait::pass(A_WHILE);
+    wait::sleep(IDLE_PERIOD);
     expect_same(&read(&bootstrap, "users", 1)?, &written)?;
 
-    cluster.term(broker(1))?;
+    cluster.terminate(broker(1))?;
     let keys = [
         ("log.cleaner.enable", "true"),
         ("log.cleaner.threads", "2"),
@@ -94,7 +96,7 @@ pub fn keeps_within_what_it_is_given() -> Result<String> {
     ];
     cluster.configure(broker(1), &keys)?;
     cluster.start_all()?;
-    until_it_holds(&bootstrap, ("users", 1), &newest(&written))?;
+    wait_for_records(&bootstrap, ("users", 1), &latest_per_key(&written))?;
     let log = cluster.log(broker(1))?;
     let cleanings = log.lines().filter(|line| line.contains("log cleaned"));
     let keys = cleanings.filter_map(|line| line.split(' ').find_map(|it| it.strip_prefix("keys=")));
@@ -108,13 +110,13 @@ pub fn keeps_within_what_it_is_given() -> Result<String> {
 }
 
 /// BC-096's bad log: it is told in three places, holds no other up, and is cleaned once it is mended.
-pub fn tells_what_it_cannot_clean() -> Result<String> {
-    let mut cluster = eager().start()?;
+pub fn reports_uncleanable_log() -> Result<String> {
+    let mut cluster = fast_cleaner().start()?;
     cluster.expect_in_logs("a log is uncleanable");
-    let (bootstrap, data) = (cluster.bootstrap(), cluster.data(broker(1))?);
-    let (damaged, sound) = (
-        dirty(&cluster, "damaged", 1_000)?,
-        dirty(&cluster, "sound", 1_000)?,
+    let (bootstrap, data) = (cluster.bootstrap(), cluster.data_dir(broker(1))?);
+    let (damaged, intact) = (
+        create_dirty_topic(&cluster, "damaged", 1_000)?,
+        create_dirty_topic(&cluster, "sound", 1_000)?,
     );
     let first = data.join("damaged-0/00000000000000000000.log");
     let flip = || -> Result<()> {
@@ -124,27 +126,27 @@ pub fn tells_what_it_cannot_clean() -> Result<String> {
         Ok(file.write_all_at(&[byte[0] ^ 1], 70)?)
     };
     flip()?;
-    let before = sizes(&data.join("damaged-0"), ".log")?.iter().sum::<u64>();
+    let before = file_sizes(&data.join("damaged-0"), ".log")?.iter().sum::<u64>();
     for topic in ["damaged", "sound"] {
         millrace(&bootstrap, &format!("config set topic:{topic} {COMPACT}"))?;
     }
 
-    let line = logged(&cluster, broker(1), &["ERROR", "uncleanable", "damaged-0"])?;
-    until_it_holds(&bootstrap, ("sound", 1), &newest(&sound))?;
+    let line = wait_for_log_line(&cluster, broker(1), &["ERROR", "uncleanable", "damaged-0"])?;
+    wait_for_records(&bootstrap, ("sound", 1), &latest_per_key(&intact))?;
     let series = format!(
         "kafka_log_logcleanermanager_uncleanable_partitions_count{{logDirectory=\"{}\"}}",
         data.display()
     );
-    let marked = || Ok(0.5 < counted(&cluster, broker(1), &series)?);
-    wait::until_equal("the metric", LIMIT, true, marked)?;
-    expect_refused(millrace(&bootstrap, "status --check"), "damaged-0 is uncleanable")?;
-    let after = sizes(&data.join("damaged-0"), ".log")?.iter().sum::<u64>();
+    let marked = || Ok(0.5 < metric(&cluster, broker(1), &series)?);
+    wait::until_equal("the metric", TIMEOUT, true, marked)?;
+    expect_failure(millrace(&bootstrap, "status --check"), "damaged-0 is uncleanable")?;
+    let after = file_sizes(&data.join("damaged-0"), ".log")?.iter().sum::<u64>();
     ensure!(before == after, "{before} bytes have become {after}");
 
     flip()?;
-    logged(&cluster, broker(1), &["not uncleanable any more", "damaged-0"])?;
-    until_it_holds(&bootstrap, ("damaged", 1), &newest(&damaged))?;
-    wait::until_equal("the metric", LIMIT, false, marked)?;
+    wait_for_log_line(&cluster, broker(1), &["not uncleanable any more", "damaged-0"])?;
+    wait_for_records(&bootstrap, ("damaged", 1), &latest_per_key(&damaged))?;
+    wait::until_equal("the metric", TIMEOUT, false, marked)?;
     millrace(&bootstrap, "status --check")?;
     Ok(line.split_once("why=").context("no reason")?.1.to_owned())
 }

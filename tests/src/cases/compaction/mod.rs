@@ -9,40 +9,40 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use crate::cluster::{Builder, Cluster, NodeId};
+use crate::cluster::{Cluster, ClusterBuilder, NodeId};
 use crate::raw::requests::NewTopic;
 use crate::{wait, watch};
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Brokers whose cleaner looks for work often.
-pub fn eager() -> Builder {
+pub fn fast_cleaner() -> ClusterBuilder {
     Cluster::builder().set("log.cleaner.backoff.ms", 50)
 }
 
 /// A topic that is compacted up to its last record soon after that was written.
-pub fn table(name: &str, partitions: i32, replicas: i16) -> NewTopic {
+pub fn compacted_topic(name: &str, partitions: i32, replicas: i16) -> NewTopic {
     NewTopic::new(name, partitions, replicas)
         .with("cleanup.policy", "compact")
         .with("max.compaction.lag.ms", "300")
 }
 
 /// The sizes of the files in a folder whose names end so.
-pub fn sizes(folder: &Path, ending: &str) -> Result<Vec<u64>> {
-    let files = fs::read_dir(folder)?.flatten();
-    let files = files.filter(|file| file.file_name().to_string_lossy().ends_with(ending));
+pub fn file_sizes(dir: &Path, suffix: &str) -> Result<Vec<u64>> {
+    let files = fs::read_dir(dir)?.flatten();
+    let files = files.filter(|file| file.file_name().to_string_lossy().ends_with(suffix));
     Ok(files
         .filter_map(|file| Some(file.metadata().ok()?.len()))
         .collect())
 }
 
-fn counted(cluster: &Cluster, id: NodeId, series: &str) -> Result<f64> {
-    watch::value(&watch::scrape(&cluster.watched_at(id)?)?.body, series)
+fn metric(cluster: &Cluster, id: NodeId, series: &str) -> Result<f64> {
+    watch::value(&watch::scrape(&cluster.metrics_address(id)?)?.body, series)
 }
 
 /// The first line with these words that a node logs.
-pub fn logged(cluster: &Cluster, id: NodeId, words: &[&str]) -> Result<String> {
-    wait::until(&format!("{id} logs {words:?}"), LIMIT, || {
+pub fn wait_for_log_line(cluster: &Cluster, id: NodeId, words: &[&str]) -> Result<String> {
+    wait::until(&format!("{id} logs {words:?}"), TIMEOUT, || {
         let log = cluster.log(id)?;
         let line = log.lines().find(|line| words.iter().all(|it| line.contains(it)));
         line.map(str::to_owned).ok_or_else(|| anyhow::anyhow!("not yet"))

@@ -6,18 +6,18 @@ use std::os::unix::fs::PermissionsExt;
 
 use anyhow::{Context, Result, bail};
 
-use super::ran::Ran;
+use super::ran::DrillOutput;
 use crate::clients;
 use crate::cluster::{Cluster, NodeId};
 
 /// Plays a drill, and does what its hook is asked for.
-pub fn by_hook(
+pub fn run_with_hook(
     cluster: &mut Cluster,
     line: &str,
     mut act: impl FnMut(&mut Cluster, &str, NodeId) -> Result<()>,
-) -> Result<Ran> {
+) -> Result<DrillOutput> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
-    let (address, hook) = (listener.local_addr()?, cluster.folder().join("hook"));
+    let (address, hook) = (listener.local_addr()?, cluster.dir().join("hook"));
     let script = format!(
         "#!/usr/bin/env bash\nexec 3<>/dev/tcp/127.0.0.1/{}\necho \"$1 $3\" >&3\nread -r answer <&3\necho \"$answer\"\n[ \"$answer\" = done ]\n",
         address.port()
@@ -32,40 +32,40 @@ pub fn by_hook(
         TcpStream::connect(address).and(output)
     });
     loop {
-        let (mut asking, mut asked) = (listener.accept()?.0, String::new());
-        BufReader::new(&asking).read_line(&mut asked)?;
-        let Some((action, id)) = asked.trim().split_once(' ') else {
+        let (mut stream, mut request) = (listener.accept()?.0, String::new());
+        BufReader::new(&stream).read_line(&mut request)?;
+        let Some((action, id)) = request.trim().split_once(' ') else {
             break;
         };
         let done = act(cluster, action, NodeId(id.parse()?));
         writeln!(
-            asking,
+            stream,
             "{}",
-            done.map_or_else(|why| format!("{why:#}"), |()| "done".to_owned())
+            done.map_or_else(|reason| format!("{reason:#}"), |()| "done".to_owned())
         )?;
     }
-    Ran::of(drill.join().ok().context("the thread of the drill")??)
+    DrillOutput::from_output(drill.join().ok().context("the thread of the drill")??)
 }
 
 /// By signals.
-pub fn as_a_host(cluster: &mut Cluster, action: &str, id: NodeId) -> Result<()> {
+pub fn signal_hook(cluster: &mut Cluster, action: &str, id: NodeId) -> Result<()> {
     match action {
         "kill" => cluster.kill(id),
-        "term" => cluster.term(id).map(drop),
+        "term" => cluster.terminate(id).map(drop),
         "start" => cluster.start(id),
-        "pause" => cluster.stop(id),
-        "resume" => cluster.cont(id),
+        "pause" => cluster.pause(id),
+        "resume" => cluster.resume(id),
         other => bail!("no hook is asked to {other}"),
     }
 }
 
 /// The same, but who is silent goes on running and is only cut off from the other nodes.
-pub fn cut_off(cluster: &mut Cluster, action: &str, id: NodeId) -> Result<()> {
+pub fn partition_hook(cluster: &mut Cluster, action: &str, id: NodeId) -> Result<()> {
     let all = [cluster.controllers(), cluster.brokers()].concat();
     match action {
         "pause" => cluster.isolate(id, &all),
         "resume" => cluster.heal(id, &all),
-        _ => return as_a_host(cluster, action, id),
+        _ => return signal_hook(cluster, action, id),
     }
     Ok(())
 }

@@ -9,20 +9,20 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-pub use self::hooked::{as_a_host, by_hook, cut_off};
-pub use self::ran::Ran;
-use self::ran::WITHIN;
-pub use self::up::Up;
-use super::versions::Operator;
-use crate::cluster::{Builder, Cluster, broker};
+pub use self::hooked::{partition_hook, run_with_hook, signal_hook};
+pub use self::ran::DrillOutput;
+use self::ran::TIMEOUT;
+pub use self::up::LocalCluster;
+use super::versions::Cli;
+use crate::cluster::{Cluster, ClusterBuilder, broker};
 use crate::{quorum, wait, watch};
 
 /// So long that whoever is fenced in a test is fenced on other evidence.
 const SESSION_TIMEOUT: (&str, &str) = ("broker.session.timeout.ms", "600000");
 /// Little enough for a machine that runs other tests.
-const LIGHT: &str = "--partitions 3 --throughput 150 --limit 60";
+const LIGHT_LOAD: &str = "--partitions 3 --throughput 150 --limit 60";
 
-fn patient() -> Builder {
+fn long_sessions() -> ClusterBuilder {
     Cluster::builder()
         .controllers(3)
         .brokers(3)
@@ -30,10 +30,10 @@ fn patient() -> Builder {
 }
 
 /// How many brokers the controllers have given up on this evidence.
-fn given_up(cluster: &Cluster, evidence: &str) -> Result<f64> {
+fn fenced_count(cluster: &Cluster, evidence: &str) -> Result<f64> {
     let series = format!("millrace_controller_brokers_given_up_total{{evidence=\"{evidence}\"}}");
-    let of = |id| watch::value(&watch::scrape(&cluster.watched_at(id)?)?.body, &series);
-    cluster.controllers().into_iter().map(of).sum()
+    let count_on = |id| watch::value(&watch::scrape(&cluster.metrics_address(id)?)?.body, &series);
+    cluster.controllers().into_iter().map(count_on).sum()
 }
 
 fn has_every_phase(report: &Value) -> Result<()> {
@@ -46,12 +46,12 @@ fn has_every_phase(report: &Value) -> Result<()> {
 
 /// A host is lost twice, the second time for a baseline that it cannot meet; `up` then ends what the drill has begun.
 pub fn node_loss_on_up() -> Result<String> {
-    let up = Up::start(&format!(
+    let up = LocalCluster::start(&format!(
         "--secure --set {}={}",
         SESSION_TIMEOUT.0, SESSION_TIMEOUT.1
     ))?;
     let mut report = up
-        .run(&format!("drill node-loss {LIGHT} --json --html page.html"))?
+        .run(&format!("drill node-loss {LIGHT_LOAD} --json --html page.html"))?
         .passed()?;
     has_every_phase(&report)?;
     let events = report["steps"][0]["events"].to_string();
@@ -60,15 +60,15 @@ pub fn node_loss_on_up() -> Result<String> {
         "{events}"
     );
     ensure!(
-        std::fs::read_to_string(up.folder().join("page.html"))?.contains("<circle"),
+        std::fs::read_to_string(up.dir().join("page.html"))?.contains("<circle"),
         "a page without points"
     );
     report["summary"]["gap"]["median_ms"] = 100.into();
-    std::fs::write(up.folder().join("before.json"), report.to_string())?;
-    let again = up.run(&format!("drill node-loss {LIGHT} --baseline before.json"))?;
-    again.ended(1, "regression: longest gap")?;
+    std::fs::write(up.dir().join("before.json"), report.to_string())?;
+    let again = up.run(&format!("drill node-loss {LIGHT_LOAD} --baseline before.json"))?;
+    again.expect_exit(1, "regression: longest gap")?;
     ensure!(
-        again.answer.contains("all are there, once and in order"),
+        again.stdout.contains("all are there, once and in order"),
         "{again:#?}"
     );
     up.stop()?;
@@ -76,40 +76,47 @@ pub fn node_loss_on_up() -> Result<String> {
 }
 
 /// It does nothing where that would hurt, and brings everybody back when it stops at its limit.
-pub fn refusals_and_the_limit() -> Result<String> {
-    let mut cluster = patient().start()?;
-    let operator = Operator::of(&cluster)?;
-    operator.hears(
+pub fn preconditions_and_limit() -> Result<String> {
+    let mut cluster = long_sessions().start()?;
+    let cli = Cli::for_cluster(&cluster)?;
+    cli.expect_exit(
         "drill broker-kill",
         2,
         &["no process of a `millrace up`", "--hook"],
     )?;
-    operator.runs("topic create single --partitions 3 --replication-factor 1")?;
+    cli.run("topic create single --partitions 3 --replication-factor 1")?;
     let untouched = |_: &mut Cluster, action: &str, _| anyhow::bail!("{action} was asked for");
-    by_hook(&mut cluster, "broker-kill", untouched)?
-        .ended(1, "single cannot be written while a broker is away")?;
-    cluster.term(broker(3))?;
-    by_hook(&mut cluster, "controller-kill", untouched)?.ended(1, "not healthy")?;
+    run_with_hook(&mut cluster, "broker-kill", untouched)?
+        .expect_exit(1, "single cannot be written while a broker is away")?;
+    cluster.terminate(broker(3))?;
+    run_with_hook(&mut cluster, "controller-kill", untouched)?.expect_exit(1, "not healthy")?;
     cluster.start_all()?;
-    let stopped = by_hook(
+    let stopped = run_with_hook(
         &mut cluster,
         "silence --only broker --partitions 3 --limit 2 --allow-unavailable",
-        as_a_host,
+        signal_hook,
     )?;
-    stopped.ended(1, "no acknowledgement for the --limit of 2 s")?;
-    ensure!(stopped.answer.contains("all are there"), "{stopped:#?}");
-    operator.runs("status --check")?;
-    let topics = operator.runs("topic list")?;
+    stopped.expect_exit(1, "no acknowledgement for the --limit of 2 s")?;
+    ensure!(stopped.stdout.contains("all are there"), "{stopped:#?}");
+    cli.run("status --check")?;
+    let topics = cli.run("topic list")?;
     ensure!(!topics.contains("drill"), "{topics}");
-    Ok(stopped.told)
+    Ok(stopped.stderr)
 }
 
 /// A host that is cut off with the active controller is given up on the word of the others. A lost controller and a roll are
 /// timed too.
-pub fn cut_off_rolled_and_killed() -> Result<String> {
-    let mut cluster = patient().cuttable().start()?;
-    has_every_phase(&by_hook(&mut cluster, &format!("silence {LIGHT} --json"), cut_off)?.passed()?)?;
-    ensure!(1.0 <= given_up(&cluster, "silence")?, "not counted");
+pub fn partition_roll_and_kill() -> Result<String> {
+    let mut cluster = long_sessions().partitionable().start()?;
+    has_every_phase(
+        &run_with_hook(
+            &mut cluster,
+            &format!("silence {LIGHT_LOAD} --json"),
+            partition_hook,
+        )?
+        .passed()?,
+    )?;
+    ensure!(1.0 <= fenced_count(&cluster, "silence")?, "not counted");
     let logs = cluster
         .controllers()
         .into_iter()
@@ -120,31 +127,31 @@ pub fn cut_off_rolled_and_killed() -> Result<String> {
         .find(|line| line.contains("broker given up") && line.contains("no answer to brokers"));
     let line = line.context("no log names the evidence")?.to_owned();
     has_every_phase(
-        &by_hook(
+        &run_with_hook(
             &mut cluster,
-            &format!("controller-kill {LIGHT} --json"),
-            as_a_host,
+            &format!("controller-kill {LIGHT_LOAD} --json"),
+            signal_hook,
         )?
         .passed()?,
     )?;
-    let rolled = by_hook(&mut cluster, &format!("roll {LIGHT} --json"), as_a_host)?.passed()?;
+    let rolled = run_with_hook(&mut cluster, &format!("roll {LIGHT_LOAD} --json"), signal_hook)?.passed()?;
     ensure!(rolled["steps"].as_array().map(Vec::len) == Some(6), "{rolled:#}");
     Ok(line)
 }
 
 /// The drill must be one that can fail: its hook brings back empty disks.
-pub fn lost_records_are_found() -> Result<String> {
-    let mut cluster = patient()
+pub fn detects_lost_records() -> Result<String> {
+    let mut cluster = long_sessions()
         .controllers(1)
         .set("unclean.leader.election.enable", true)
         .start()?;
     let empty_disks = |cluster: &mut Cluster, action: &str, id| {
         if action != "start" {
-            return as_a_host(cluster, action, id);
+            return signal_hook(cluster, action, id);
         }
         let others: Vec<_> = cluster.brokers().into_iter().filter(|it| *it != id).collect();
         for other in others {
-            cluster.term(other)?;
+            cluster.terminate(other)?;
         }
         cluster
             .brokers()
@@ -152,30 +159,30 @@ pub fn lost_records_are_found() -> Result<String> {
             .try_for_each(|id| cluster.wipe(id))?;
         cluster.start_all()
     };
-    let ran = by_hook(&mut cluster, &format!("broker-term {LIGHT}"), empty_disks)?;
-    ran.ended(1, "are LOST")?;
-    ran.ended(1, "is kept")?;
-    Ok(ran.told)
+    let output = run_with_hook(&mut cluster, &format!("broker-term {LIGHT_LOAD}"), empty_disks)?;
+    output.expect_exit(1, "are LOST")?;
+    output.expect_exit(1, "is kept")?;
+    Ok(output.stderr)
 }
 
 /// One witness and the controller miss a broker for much longer than a silence takes, and the other does not.
-pub fn one_cut_between_hosts() -> Result<String> {
-    let cluster = patient().controllers(1).cuttable().start()?;
+pub fn partial_partition() -> Result<String> {
+    let cluster = long_sessions().controllers(1).partitionable().start()?;
     let active = quorum::active(&cluster)?;
-    let doubted = || Ok(quorum::status(&cluster.address(active)?)?.doubted.contains(&1));
+    let suspected = || Ok(quorum::status(&cluster.address(active)?)?.doubted.contains(&1));
     // Nothing is said of one that never answered, so the first cut may come too soon.
-    wait::until("broker 1 is doubted", WITHIN, || {
+    wait::until("broker 1 is doubted", TIMEOUT, || {
         cluster.heal(broker(1), &[broker(2), active]);
-        wait::pass(Duration::from_secs(3));
+        wait::sleep(Duration::from_secs(3));
         cluster.isolate(broker(1), &[broker(2), active]);
-        wait::until_equal("it is", Duration::from_secs(5), true, doubted)
+        wait::until_equal("it is", Duration::from_secs(5), true, suspected)
     })?;
-    wait::pass(Duration::from_secs(6));
+    wait::sleep(Duration::from_secs(6));
     let log = cluster.log(active)?;
     ensure!(!log.contains("broker given up"), "{log}");
-    cluster.cut(broker(1), broker(3));
-    wait::until_equal("it is given up with the last link", WITHIN, 1.0, || {
-        given_up(&cluster, "silence")
+    cluster.partition(broker(1), broker(3));
+    wait::until_equal("it is given up with the last link", TIMEOUT, 1.0, || {
+        fenced_count(&cluster, "silence")
     })?;
     Ok("kept with one link cut, given up with all".to_owned())
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 
-use super::ran::{Ran, WITHIN};
+use super::ran::{DrillOutput, TIMEOUT};
 use crate::binaries::binary;
 use crate::cluster::ports;
 use crate::process::Process;
@@ -15,43 +15,43 @@ use crate::wait;
 const PORTS: u16 = 25;
 
 /// It runs until it is stopped or dropped.
-pub struct Up {
+pub struct LocalCluster {
     process: Process,
-    folder: tempfile::TempDir,
+    dir: tempfile::TempDir,
 }
 
-impl Up {
+impl LocalCluster {
     /// With these options, once it serves.
-    pub fn start(options: &str) -> Result<Up> {
-        let folder = tempfile::tempdir()?;
-        let line = format!("up --json --port {} {options}", ports::row(PORTS)?);
-        let log = folder.path().join("up.log");
-        let process = Process::start(command(folder.path(), &line)?, &log)?;
-        wait::until("it serves", WITHIN, || {
-            let said = std::fs::read_to_string(&log)?;
-            ensure!(said.contains("\"bootstrap\""), "{said}");
+    pub fn start(options: &str) -> Result<LocalCluster> {
+        let dir = tempfile::tempdir()?;
+        let line = format!("up --json --port {} {options}", ports::consecutive(PORTS)?);
+        let log = dir.path().join("up.log");
+        let process = Process::start(command(dir.path(), &line)?, &log)?;
+        wait::until("it serves", TIMEOUT, || {
+            let output = std::fs::read_to_string(&log)?;
+            ensure!(output.contains("\"bootstrap\""), "{output}");
             Ok(())
         })?;
-        Ok(Up { process, folder })
+        Ok(LocalCluster { process, dir })
     }
 
     /// Where it was typed.
-    pub fn folder(&self) -> &Path {
-        self.folder.path()
+    pub fn dir(&self) -> &Path {
+        self.dir.path()
     }
 
     /// Types a line there.
-    pub fn run(&self, line: &str) -> Result<Ran> {
-        Ran::of(command(self.folder(), line)?.output()?)
+    pub fn run(&self, line: &str) -> Result<DrillOutput> {
+        DrillOutput::from_output(command(self.dir(), line)?.output()?)
     }
 
     /// Ctrl-C, after which no node is left, whoever has begun it.
     pub fn stop(mut self) -> Result<()> {
-        let ended = self.process.interrupt(2 * WITHIN)?;
+        let ended = self.process.interrupt(2 * TIMEOUT)?;
         let is_here = |process: &host::Process| {
             process
                 .launch_spec()
-                .is_some_and(|it| it.working_dir.starts_with(self.folder()))
+                .is_some_and(|it| it.working_dir.starts_with(self.dir()))
         };
         let left: Vec<_> = host::Process::all().into_iter().filter(is_here).collect();
         ensure!(
@@ -62,17 +62,17 @@ impl Up {
     }
 }
 
-impl Drop for Up {
+impl Drop for LocalCluster {
     fn drop(&mut self) {
         // What a drill has begun again does not end with a command that is killed.
-        if self.process.ended().is_none() {
-            let _ = self.process.interrupt(2 * WITHIN);
+        if self.process.exit_status().is_none() {
+            let _ = self.process.interrupt(2 * TIMEOUT);
         }
     }
 }
 
-fn command(folder: &Path, line: &str) -> Result<Command> {
+fn command(dir: &Path, line: &str) -> Result<Command> {
     let mut command = Command::new(binary("millrace")?);
-    command.args(line.split_whitespace()).current_dir(folder);
+    command.args(line.split_whitespace()).current_dir(dir);
     Ok(command)
 }

@@ -5,37 +5,37 @@ use std::io::Write as _;
 use anyhow::{Context, Result, ensure};
 use wire::ErrorCode;
 
-use super::{LIMIT, ORDERS, STATES, TOPIC, brokers, expect, expect_read, with_orders};
+use super::{ORDERS, TIMEOUT, TOPIC, TXN_STATE_TOPIC, brokers, expect, expect_read, start_with_topic};
 use crate::cluster::{Cluster, broker};
-use crate::load::transactional::{PATIENT_MS, Producer, Protocol, coordinator, granted};
+use crate::load::transactional::{LONG_TIMEOUT_MS, TxnProducer, TxnVersion, coordinator, retry_until_ok};
 use crate::raw::batch::{Batch, now_ms};
 use crate::raw::bytes::Writer;
-use crate::raw::transactions::{End, Identity};
+use crate::raw::transactions::{TxnIdentity, TxnResult};
 use crate::{ask, wait};
 
 /// The last that a producer is given; the one after it is for markers.
 const LAST_EPOCH: i16 = i16::MAX - 1;
 
 /// Who passes it, named after how.
-const WRITERS: [(&str, Protocol); 4] = [
-    ("commits", Protocol::Second),
-    ("asks", Protocol::First),
-    ("hangs", Protocol::First),
-    ("hangs too", Protocol::Second),
+const WRITERS: [(&str, TxnVersion); 4] = [
+    ("commits", TxnVersion::Second),
+    ("asks", TxnVersion::First),
+    ("hangs", TxnVersion::First),
+    ("hangs too", TxnVersion::Second),
 ];
 
 /// BC-107: a successor that asks again and again while the coordinator cannot write uses up no epochs.
-pub fn outage_burns_none() -> Result<String> {
-    let (mut cluster, bootstrap) = with_orders(brokers(3))?;
-    let mut old = Producer::start(&bootstrap, "writer", Protocol::First)?;
+pub fn outage_consumes_no_epochs() -> Result<String> {
+    let (mut cluster, bootstrap) = start_with_topic(brokers(3))?;
+    let mut old = TxnProducer::start(&bootstrap, "writer", TxnVersion::First)?;
     old.write(ORDERS, &["aborted"])?;
-    ask::everything_in_sync(&bootstrap, STATES, LIMIT)?;
-    let (stays, mut connection) = coordinator(&bootstrap, "writer")?;
-    for id in cluster.brokers().into_iter().filter(|id| *id != stays) {
-        cluster.term(id)?;
+    ask::wait_for_full_isr(&bootstrap, TXN_STATE_TOPIC, TIMEOUT)?;
+    let (survivor, mut connection) = coordinator(&bootstrap, "writer")?;
+    for id in cluster.brokers().into_iter().filter(|id| *id != survivor) {
+        cluster.terminate(id)?;
     }
-    wait::until_equal("replicas in sync", LIMIT, 1, || {
-        Ok(ask::partitions(&bootstrap, STATES)?[0].in_sync.len())
+    wait::until_equal("replicas in sync", TIMEOUT, 1, || {
+        Ok(ask::partitions(&bootstrap, TXN_STATE_TOPIC)?[0].isr.len())
     })?;
     let retriable = [
         ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
@@ -44,18 +44,18 @@ pub fn outage_burns_none() -> Result<String> {
         ErrorCode::CONCURRENT_TRANSACTIONS,
     ];
     for _ in 0..200 {
-        let (code, _) = connection.init(&Identity::named("writer"), PATIENT_MS)?;
+        let (code, _) = connection.init_txn_producer(&TxnIdentity::named("writer"), LONG_TIMEOUT_MS)?;
         expect("InitProducerId with one replica of three", code, &retriable)?;
     }
 
     cluster.start_all()?;
-    let mut new = Producer::start(&bootstrap, "writer", Protocol::First)?;
-    let grown = new.who.epoch - old.who.epoch;
+    let mut new = TxnProducer::start(&bootstrap, "writer", TxnVersion::First)?;
+    let grown = new.identity.epoch - old.identity.epoch;
     ensure!(
-        new.who.id == old.who.id && (1..=2).contains(&grown),
+        new.identity.producer_id == old.identity.producer_id && (1..=2).contains(&grown),
         "{:?} after {:?}",
-        new.who,
-        old.who
+        new.identity,
+        old.identity
     );
     old.expect_fenced()?;
     expect(
@@ -64,58 +64,60 @@ pub fn outage_burns_none() -> Result<String> {
         &[ErrorCode::INVALID_PRODUCER_EPOCH],
     )?;
     new.write(ORDERS, &["committed"])?;
-    new.end(End::Commit)?;
+    new.end(TxnResult::Commit)?;
     expect_read(&bootstrap, 1, &["committed"])?;
     Ok(format!("200 refusals, the epoch grew by {grown}"))
 }
 
 /// How producers come to their last epoch but one.
 #[derive(Clone, Copy, Debug)]
-pub enum Ageing {
+pub enum EpochSetup {
     /// By one InitProducerId for each.
-    Lived,
+    Bumped,
     /// By a record in Kafka's format, which is put into the coordinator's log.
-    Planted,
+    Injected,
 }
 
 /// At the last epoch a producer gets a new id: by a commit, by asking for it, or as the successor of an open transaction.
-pub fn last_one_leads_to_a_new_id(ageing: Ageing) -> Result<String> {
-    let (mut cluster, bootstrap) = with_orders(brokers(1))?;
+pub fn exhaustion_rotates_producer_id(setup: EpochSetup) -> Result<String> {
+    let (mut cluster, bootstrap) = start_with_topic(brokers(1))?;
     let start_all = || {
         WRITERS
             .iter()
-            .map(|(name, protocol)| Producer::start(&bootstrap, name, *protocol))
+            .map(|(name, txn_version)| TxnProducer::start(&bootstrap, name, *txn_version))
             .collect::<Result<Vec<_>>>()
     };
-    match ageing {
-        Ageing::Lived => live(&start_all()?)?,
-        Ageing::Planted => plant(&mut cluster, &start_all()?)?,
+    match setup {
+        EpochSetup::Bumped => bump_epochs(&start_all()?)?,
+        EpochSetup::Injected => inject_epochs(&mut cluster, &start_all()?)?,
     }
     let mut old = start_all()?;
     for producer in &mut old {
-        ensure!(producer.who.epoch == LAST_EPOCH, "{:?}", producer.who);
-        producer.write(ORDERS, &[&producer.who.name.clone()])?;
+        ensure!(producer.identity.epoch == LAST_EPOCH, "{:?}", producer.identity);
+        producer.write(ORDERS, &[&producer.identity.transactional_id.clone()])?;
     }
 
-    let commit = |mut producer: Producer| producer.complete(End::Commit).map(|()| producer.who);
+    let commit = |mut producer: TxnProducer| producer.complete(TxnResult::Commit).map(|()| producer.identity);
     let mut new = vec![commit(old[0].clone())?];
     ensure!(
         commit(old[0].clone())? == new[0],
         "a retry of the commit is told another id"
     );
     commit(old[1].clone())?;
-    let ask_for_next = || {
-        granted("the next epoch", || {
-            old[1].coordinator()?.init(&old[1].who, PATIENT_MS)
+    let bump_epoch = || {
+        retry_until_ok("the next epoch", || {
+            old[1]
+                .coordinator()?
+                .init_txn_producer(&old[1].identity, LONG_TIMEOUT_MS)
         })
     };
-    new.push(ask_for_next()?);
+    new.push(bump_epoch()?);
     ensure!(
-        ask_for_next()? == new[1],
+        bump_epoch()? == new[1],
         "a retry of InitProducerId is told another id"
     );
-    for (name, protocol) in &WRITERS[2..] {
-        new.push(Producer::start(&bootstrap, name, *protocol)?.who);
+    for (name, txn_version) in &WRITERS[2..] {
+        new.push(TxnProducer::start(&bootstrap, name, *txn_version)?.identity);
     }
     cluster.restart(broker(1))?;
     ensure!(
@@ -123,17 +125,17 @@ pub fn last_one_leads_to_a_new_id(ageing: Ageing) -> Result<String> {
         "a retry of the commit after a kill is told another id"
     );
 
-    for ((old, new), (_, protocol)) in old.iter().zip(new).zip(WRITERS) {
+    for ((old, new), (_, txn_version)) in old.iter().zip(new).zip(WRITERS) {
         // A successor may have been counted once more, after the abort.
-        let epoch_max = i16::from(old.who.name.starts_with("hangs"));
+        let epoch_max = i16::from(old.identity.transactional_id.starts_with("hangs"));
         ensure!(
-            new.id != old.who.id && new.epoch <= epoch_max,
+            new.producer_id != old.identity.producer_id && new.epoch <= epoch_max,
             "{new:?} after {:?}",
-            old.who
+            old.identity
         );
-        let mut next = Producer::resume(&bootstrap, new, protocol);
+        let mut next = TxnProducer::resume(&bootstrap, new, txn_version);
         next.write(ORDERS, &["next"])?;
-        next.end(End::Commit)?;
+        next.end(TxnResult::Commit)?;
     }
     expect_read(
         &bootstrap,
@@ -145,12 +147,14 @@ pub fn last_one_leads_to_a_new_id(ageing: Ageing) -> Result<String> {
     ))
 }
 
-fn live(producers: &[Producer]) -> Result<()> {
-    let one = |producer: &Producer| {
-        let (mut connection, mut who) = (producer.coordinator()?, producer.who.clone());
+fn bump_epochs(producers: &[TxnProducer]) -> Result<()> {
+    let one = |producer: &TxnProducer| {
+        let (mut connection, mut identity) = (producer.coordinator()?, producer.identity.clone());
         for epoch in 1..LAST_EPOCH {
-            who = granted("the next epoch", || connection.init(&who, PATIENT_MS))?;
-            ensure!(who.epoch == epoch, "{who:?} instead of epoch {epoch}");
+            identity = retry_until_ok("the next epoch", || {
+                connection.init_txn_producer(&identity, LONG_TIMEOUT_MS)
+            })?;
+            ensure!(identity.epoch == epoch, "{identity:?} instead of epoch {epoch}");
         }
         Ok(())
     };
@@ -162,25 +166,39 @@ fn live(producers: &[Producer]) -> Result<()> {
     })
 }
 
-fn plant(cluster: &mut Cluster, producers: &[Producer]) -> Result<()> {
+fn inject_epochs(cluster: &mut Cluster, producers: &[TxnProducer]) -> Result<()> {
     let bootstrap = cluster.bootstrap();
-    let mut batch = Batch::of(&vec![&b""[..]; producers.len()]);
-    batch.base_offset = ask::leader(&bootstrap, STATES, 0)?.list_offset(STATES, 0, -1)?.2;
-    batch.leader_epoch = ask::partitions(&bootstrap, STATES)?[0].leader_epoch;
-    for (record, Producer { who, .. }) in batch.records.iter_mut().zip(producers) {
-        record.key = Some(Writer::new().i16(0).string(&who.name).bytes().to_vec());
+    let mut batch = Batch::new(&vec![&b""[..]; producers.len()]);
+    batch.base_offset = ask::leader(&bootstrap, TXN_STATE_TOPIC, 0)?
+        .list_offset(TXN_STATE_TOPIC, 0, -1)?
+        .2;
+    batch.leader_epoch = ask::partitions(&bootstrap, TXN_STATE_TOPIC)?[0].leader_epoch;
+    for (record, TxnProducer { identity, .. }) in batch.records.iter_mut().zip(producers) {
+        record.key = Some(
+            Writer::new()
+                .i16(0)
+                .string(&identity.transactional_id)
+                .bytes()
+                .to_vec(),
+        );
         let mut value = Writer::new();
-        value.i16(0).i64(who.id).i16(LAST_EPOCH - 1).i32(PATIENT_MS);
+        value
+            .i16(0)
+            .i64(identity.producer_id)
+            .i16(LAST_EPOCH - 1)
+            .i32(LONG_TIMEOUT_MS);
         // Empty, without partitions, changed now and never begun.
         value.i8(0).i32(-1).i64(now_ms()).i64(-1);
         record.value = Some(value.bytes().to_vec());
     }
     cluster.kill(broker(1))?;
-    let segment = cluster.data(broker(1))?.join(format!("{STATES}-0/{:020}.log", 0));
+    let segment = cluster
+        .data_dir(broker(1))?
+        .join(format!("{TXN_STATE_TOPIC}-0/{:020}.log", 0));
     std::fs::OpenOptions::new()
         .append(true)
         .open(segment)?
         .write_all(&batch.bytes())?;
     cluster.start_all()?;
-    ask::everything_in_sync(&bootstrap, TOPIC, LIMIT)
+    ask::wait_for_full_isr(&bootstrap, TOPIC, TIMEOUT)
 }

@@ -2,10 +2,10 @@
 
 use anyhow::{Result, ensure};
 
-use super::{LIMIT, OFFSETS, ORDERS, TOPIC, brokers, expect, expect_read, with_orders};
-use crate::load::transactional::{Producer, Protocol, stable_offset};
+use super::{OFFSETS_TOPIC, ORDERS, TIMEOUT, TOPIC, brokers, expect, expect_read, start_with_topic};
+use crate::load::transactional::{TxnProducer, TxnVersion, stable_offset};
 use crate::raw::batch::now_ms;
-use crate::raw::transactions::End;
+use crate::raw::transactions::TxnResult;
 use crate::{kafka, wait};
 
 /// The rows of the table that `kafka-transactions` prints, word by word.
@@ -28,20 +28,20 @@ pub fn found_and_aborted() -> Result<String> {
         .set("transaction.partition.verification.enable", false)
         .set("transactional.id.expiration.ms", 3_000)
         .set("transaction.remove.expired.transaction.cleanup.interval.ms", 100);
-    let (_cluster, bootstrap) = with_orders(builder)?;
-    let began_ms = now_ms();
+    let (_cluster, bootstrap) = start_with_topic(builder)?;
+    let started_ms = now_ms();
     stable_offset(&bootstrap, "readers", ORDERS)?;
-    let mut healthy = Producer::start(&bootstrap, "healthy", Protocol::First)?;
+    let mut healthy = TxnProducer::start(&bootstrap, "healthy", TxnVersion::First)?;
     healthy.write(ORDERS, &["healthy"])?;
-    let mut lost = Producer::start(&bootstrap, "lost", Protocol::First)?;
+    let mut lost = TxnProducer::start(&bootstrap, "lost", TxnVersion::First)?;
     expect(
         "a batch that nobody verifies",
         lost.send(ORDERS, &["hanging"])?,
         &[wire::ErrorCode::NONE],
     )?;
     lost.send_offset("readers", ORDERS, 7)?;
-    wait::until_equal("the ids", LIMIT, vec!["healthy".to_owned()], || {
-        healthy.coordinator()?.transactional_ids()
+    wait::until_equal("the ids", TIMEOUT, vec!["healthy".to_owned()], || {
+        healthy.coordinator()?.list_transactions()
     })?;
 
     let find = |scope: &str| {
@@ -52,19 +52,22 @@ pub fn found_and_aborted() -> Result<String> {
     };
     let found = find("--broker-id 1")?;
     ensure!(found.len() == 2, "{found:?}");
-    for (row, (topic, start)) in found.iter().zip([(OFFSETS, 0), (TOPIC, 1)]) {
+    for (row, (topic, start)) in found.iter().zip([(OFFSETS_TOPIC, 0), (TOPIC, 1)]) {
         // No marker has told the partition a coordinator's epoch yet.
-        let wanted = format!("{topic} 0 {} {} -1 {start}", lost.who.id, lost.who.epoch);
-        ensure!(
-            row.len() == 8 && row[..6].join(" ") == wanted,
-            "{row:?} instead of {wanted}"
+        let expected = format!(
+            "{topic} 0 {} {} -1 {start}",
+            lost.identity.producer_id, lost.identity.epoch
         );
         ensure!(
-            (began_ms..=now_ms()).contains(&row[6].parse()?),
+            row.len() == 8 && row[..6].join(" ") == expected,
+            "{row:?} instead of {expected}"
+        );
+        ensure!(
+            (started_ms..=now_ms()).contains(&row[6].parse()?),
             "the time of {row:?}"
         );
     }
-    let by_topic = find(&format!("--topic {OFFSETS}"))?;
+    let by_topic = find(&format!("--topic {OFFSETS_TOPIC}"))?;
     ensure!(
         by_topic.len() == 1 && by_topic[0][..7] == found[0][..7],
         "{by_topic:?}"
@@ -81,7 +84,7 @@ pub fn found_and_aborted() -> Result<String> {
         "the aborted offset counts"
     );
     healthy.write(ORDERS, &["behind it"])?;
-    healthy.end(End::Commit)?;
+    healthy.end(TxnResult::Commit)?;
     expect_read(&bootstrap, 1, &["healthy", "behind it"])?;
     Ok("2 found by broker, 1 by topic, the healthy one not; readers go on after the aborts".to_owned())
 }

@@ -15,27 +15,27 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use wire::ErrorCode;
 
-use crate::cluster::{Builder, Cluster, NodeId};
-use crate::load::read::each_record_by;
+use crate::cluster::{Cluster, ClusterBuilder, NodeId};
+use crate::load::read::for_each_record_with;
 use crate::raw::Connection;
-use crate::raw::admin::{Operation, resource};
+use crate::raw::admin::{ConfigOp, resource};
 use crate::raw::requests::{NewTopic, code};
-use crate::raw::transactions::Place;
+use crate::raw::transactions::TopicPartition;
 use crate::{ask, wait};
 
-const LIMIT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Where coordinators keep transactions.
-pub const STATES: &str = "__transaction_state";
+pub const TXN_STATE_TOPIC: &str = "__transaction_state";
 /// Where they keep groups.
-pub const OFFSETS: &str = "__consumer_offsets";
+pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// The topic of most cases.
 pub const TOPIC: &str = "orders";
 /// Its first partition.
-pub const ORDERS: Place<'static> = (TOPIC, 0);
+pub const ORDERS: TopicPartition<'static> = (TOPIC, 0);
 
 /// So many brokers, each of which holds the only partition of both internal topics. All but one must be in sync.
-pub fn brokers(count: u32) -> Builder {
+pub fn brokers(count: u32) -> ClusterBuilder {
     Cluster::builder()
         .brokers(count)
         .set("offsets.topic.num.partitions", 1)
@@ -46,10 +46,10 @@ pub fn brokers(count: u32) -> Builder {
 }
 
 /// Starts them, with one partition of the topic on every broker.
-pub fn with_orders(builder: Builder) -> Result<(Cluster, String)> {
+pub fn start_with_topic(builder: ClusterBuilder) -> Result<(Cluster, String)> {
     let cluster = builder.start()?;
     let bootstrap = cluster.bootstrap();
-    ask::create(
+    ask::create_topic(
         &bootstrap,
         NewTopic::new(TOPIC, 1, i16::try_from(cluster.brokers().len())?),
     )?;
@@ -57,49 +57,52 @@ pub fn with_orders(builder: Builder) -> Result<(Cluster, String)> {
 }
 
 /// Gives each broker a partition of its own of a new topic: broker n has partition n − 1.
-fn one_each(cluster: &Cluster, topic: &str) -> Result<()> {
+fn create_partition_per_broker(cluster: &Cluster, topic: &str) -> Result<()> {
     let mut new = NewTopic::new(topic, -1, -1);
     new.assignment = (0..)
         .zip(cluster.brokers())
         .map(|(index, id)| (index, vec![id.0.cast_signed()]))
         .collect();
-    ask::create(&cluster.bootstrap(), new)
+    ask::create_topic(&cluster.bootstrap(), new)
 }
 
 fn partition_of(id: NodeId) -> i32 {
     id.0.cast_signed() - 1
 }
 
-fn expect(what: &str, got: ErrorCode, allowed: &[ErrorCode]) -> Result<()> {
-    ensure!(allowed.contains(&got), "{what}: {got} instead of {allowed:?}");
+fn expect(what: &str, actual: ErrorCode, allowed: &[ErrorCode]) -> Result<()> {
+    ensure!(
+        allowed.contains(&actual),
+        "{what}: {actual} instead of {allowed:?}"
+    );
     Ok(())
 }
 
 /// Waits until librdkafka with `read_committed` gets exactly these values from the first partitions of the topic. Any other
 /// value fails at once.
-fn expect_read(bootstrap: &str, partitions: i32, wanted: &[&str]) -> Result<()> {
+fn expect_read(bootstrap: &str, partitions: i32, expected: &[&str]) -> Result<()> {
     let settings = [("isolation.level", "read_committed")];
-    let mut wanted = wanted.to_vec();
-    wanted.sort_unstable();
-    let read = wait::until("what was committed", LIMIT, || {
+    let mut expected = expected.to_vec();
+    expected.sort_unstable();
+    let read = wait::until("what was committed", TIMEOUT, || {
         let mut read = Vec::new();
-        each_record_by(
+        for_each_record_with(
             &bootstrap.into(),
             &settings,
             (TOPIC, partitions),
-            LIMIT,
+            TIMEOUT,
             |message| {
                 let value = rdkafka::Message::payload(message).unwrap_or_default();
                 read.push(String::from_utf8_lossy(value).into_owned());
                 Ok(())
             },
         )?;
-        let has_other = read.iter().any(|value| !wanted.contains(&value.as_str()));
-        ensure!(has_other || wanted.len() <= read.len(), "only {read:?}");
+        let has_other = read.iter().any(|value| !expected.contains(&value.as_str()));
+        ensure!(has_other || expected.len() <= read.len(), "only {read:?}");
         read.sort();
         Ok(read)
     })?;
-    ensure!(read == wanted, "read {read:?} instead of {wanted:?}");
+    ensure!(read == expected, "read {read:?} instead of {expected:?}");
     Ok(())
 }
 
@@ -107,15 +110,16 @@ fn expect_read(bootstrap: &str, partitions: i32, wanted: &[&str]) -> Result<()> 
 fn configure_topic(cluster: &Cluster, topic: &str, keys: &[(&str, &str)]) -> Result<()> {
     let changes: Vec<_> = keys
         .iter()
-        .map(|(key, value)| (*key, Operation::Set(value)))
+        .map(|(key, value)| (*key, ConfigOp::Set(value)))
         .collect();
-    let got = ask::leader(&cluster.bootstrap(), topic, 0)?.alter_config(resource::TOPIC, topic, &changes)?;
-    super::expect(topic, got, &[code::NONE])?;
+    let actual =
+        ask::leader(&cluster.bootstrap(), topic, 0)?.alter_config(resource::TOPIC, topic, &changes)?;
+    super::expect(topic, actual, &[code::NONE])?;
     for id in cluster.brokers() {
         let mut connection = Connection::open(&cluster.address(id)?)?;
         for (key, value) in keys {
-            wait::until_equal(key, LIMIT, (*value).to_owned(), || {
-                Ok(connection.config(resource::TOPIC, topic, key)?.value)
+            wait::until_equal(key, TIMEOUT, (*value).to_owned(), || {
+                Ok(connection.describe_config(resource::TOPIC, topic, key)?.value)
             })?;
         }
     }
@@ -125,7 +129,7 @@ fn configure_topic(cluster: &Cluster, topic: &str, keys: &[(&str, &str)]) -> Res
 /// Stops every broker in order, and starts them with these keys.
 fn restart_with(cluster: &mut Cluster, keys: &[(&str, &str)]) -> Result<()> {
     for id in cluster.brokers() {
-        cluster.term(id)?;
+        cluster.terminate(id)?;
         cluster.configure(id, keys)?;
     }
     cluster.start_all()

@@ -7,12 +7,17 @@ use wire::ErrorCode;
 use wire::messages::delete_groups::DeleteGroupsRequest;
 use wire::messages::list_groups::ListGroupsRequest;
 
-use super::{LIMIT, OFFSETS, ORDERS, STATES, TOPIC, brokers, configure_topic, expect, with_orders};
-use crate::cases::compaction::sizes;
-use crate::cluster::{Builder, Cluster, NodeId, broker};
+use super::{
+    OFFSETS_TOPIC, ORDERS, TIMEOUT, TOPIC, TXN_STATE_TOPIC, brokers, configure_topic, expect,
+    start_with_topic,
+};
+use crate::cases::compaction::file_sizes;
+use crate::cluster::{Cluster, ClusterBuilder, NodeId, broker};
 use crate::load::keyed::read;
-use crate::load::transactional::{Producer, Protocol, granted, group_coordinator, settled, stable_offset};
-use crate::raw::transactions::{End, Isolation};
+use crate::load::transactional::{
+    TxnProducer, TxnVersion, group_coordinator, retry_until_final, retry_until_ok, stable_offset,
+};
+use crate::raw::transactions::{IsolationLevel, TxnResult};
 use crate::{ask, wait};
 
 /// Of the offsets topic, so that a few dozen commits fill a segment and one is worth a cleaning.
@@ -21,11 +26,11 @@ const SMALL: [(&str, &str); 2] = [
     ("min.cleanable.dirty.ratio", "0.01"),
 ];
 
-fn expect_offset(bootstrap: &str, group: &str, wanted: i64, when: &str) -> Result<()> {
-    let got = stable_offset(bootstrap, group, ORDERS)?;
+fn expect_offset(bootstrap: &str, group: &str, expected: i64, when: &str) -> Result<()> {
+    let actual = stable_offset(bootstrap, group, ORDERS)?;
     ensure!(
-        got == wanted,
-        "{group} has offset {got} instead of {wanted} {when}"
+        actual == expected,
+        "{group} has offset {actual} instead of {expected} {when}"
     );
     Ok(())
 }
@@ -35,7 +40,7 @@ fn commit(bootstrap: &str, group: &str, offsets: impl IntoIterator<Item = i64>) 
     stable_offset(bootstrap, "nobody", ORDERS)?;
     let mut coordinator = group_coordinator(bootstrap, group)?;
     offsets.into_iter().try_for_each(|offset| {
-        granted("a commit", || {
+        retry_until_ok("a commit", || {
             Ok((
                 ErrorCode(coordinator.commit(group, TOPIC, &[(0, offset)])?[0]),
                 (),
@@ -50,33 +55,34 @@ fn coordinator_of(bootstrap: &str, group: &str) -> Result<NodeId> {
 
 /// How many records of each of these groups the offsets topic holds.
 fn records_of<const N: usize>(bootstrap: &str, groups: [&str; N]) -> Result<[i64; N]> {
-    let records = read(bootstrap, OFFSETS, 1)?;
+    let records = read(bootstrap, OFFSETS_TOPIC, 1)?;
     Ok(groups.map(|group| records.iter().filter(|it| it.pair.0.contains(group)).count() as i64))
 }
 
-fn cleaning(count: u32) -> Builder {
+fn fast_cleaner(count: u32) -> ClusterBuilder {
     brokers(count).set("log.cleaner.backoff.ms", 50)
 }
 
 /// BC-106: once a commit has returned, nobody is told the offset before it. The group's coordinator is killed every so many
 /// rounds, by turns before and after the commit.
-pub fn there_when_the_commit_returns(rounds: i64, kill_every: i64) -> Result<String> {
-    let (mut cluster, bootstrap) = with_orders(brokers(3).set("transaction.state.log.num.partitions", 3))?;
+pub fn visible_once_commit_returns(rounds: i64, kill_every: i64) -> Result<String> {
+    let (mut cluster, bootstrap) =
+        start_with_topic(brokers(3).set("transaction.state.log.num.partitions", 3))?;
     let mut producers = [
-        Producer::start(&bootstrap, "one", Protocol::First)?,
-        Producer::start(&bootstrap, "two", Protocol::Second)?,
+        TxnProducer::start(&bootstrap, "one", TxnVersion::First)?,
+        TxnProducer::start(&bootstrap, "two", TxnVersion::Second)?,
     ];
     let (mut kills, mut unstable) = (0, 0);
     for round in 0..rounds {
         let producer = &mut producers[usize::from(round % 3 == 0)];
-        producer.stage("readers", ORDERS, round)?;
+        producer.commit_offset("readers", ORDERS, round)?;
         let mut reader = group_coordinator(&bootstrap, "readers")?;
-        let loose = reader.offset_of("readers", ORDERS, Isolation::Uncommitted)?;
+        let uncommitted = reader.fetch_offset("readers", ORDERS, IsolationLevel::Uncommitted)?;
         ensure!(
-            loose == (ErrorCode::NONE, round - 1),
-            "{loose:?} before the commit of {round}"
+            uncommitted == (ErrorCode::NONE, round - 1),
+            "{uncommitted:?} before the commit of {round}"
         );
-        let (code, _) = reader.offset_of("readers", ORDERS, Isolation::Committed)?;
+        let (code, _) = reader.fetch_offset("readers", ORDERS, IsolationLevel::Committed)?;
         expect(
             "a stable offset before the commit",
             code,
@@ -86,32 +92,32 @@ pub fn there_when_the_commit_returns(rounds: i64, kill_every: i64) -> Result<Str
         let victim = (round % kill_every == kill_every / 2).then(|| coordinator_of(&bootstrap, "readers"));
         let victim = victim.transpose()?;
         if victim.is_some() {
-            [STATES, OFFSETS]
+            [TXN_STATE_TOPIC, OFFSETS_TOPIC]
                 .iter()
-                .try_for_each(|topic| ask::everything_in_sync(&bootstrap, topic, LIMIT))?;
+                .try_for_each(|topic| ask::wait_for_full_isr(&bootstrap, topic, TIMEOUT))?;
             kills += 1;
         }
         victim
             .filter(|_| kills % 2 == 1)
             .map(|id| cluster.restart(id))
             .transpose()?;
-        producer.end(End::Commit)?;
+        producer.end(TxnResult::Commit)?;
         victim
             .filter(|_| kills % 2 == 0)
             .map(|id| cluster.restart(id))
             .transpose()?;
-        let told = settled("the offset", || {
-            let told = group_coordinator(&bootstrap, "readers")?.offset_of(
+        let result = retry_until_final("the offset", || {
+            let result = group_coordinator(&bootstrap, "readers")?.fetch_offset(
                 "readers",
                 ORDERS,
-                Isolation::Committed,
+                IsolationLevel::Committed,
             )?;
-            unstable += usize::from(told.0 == ErrorCode::UNSTABLE_OFFSET_COMMIT);
-            Ok(told)
+            unstable += usize::from(result.0 == ErrorCode::UNSTABLE_OFFSET_COMMIT);
+            Ok(result)
         })?;
         ensure!(
-            told == (ErrorCode::NONE, round),
-            "{told:?} after the commit of {round}"
+            result == (ErrorCode::NONE, round),
+            "{result:?} after the commit of {round}"
         );
     }
     ensure!(2 <= kills, "only {kills} kills");
@@ -121,21 +127,22 @@ pub fn there_when_the_commit_returns(rounds: i64, kill_every: i64) -> Result<Str
 }
 
 /// BC-115: a group that has nothing but a staged offset is not cleaned away. One that is deleted does not come back by the commit.
-pub fn staged_ones_keep_their_group() -> Result<String> {
-    let (mut cluster, bootstrap) = with_orders(brokers(1).set("offsets.retention.check.interval.ms", 50))?;
-    let mut producer = Producer::start(&bootstrap, "writer", Protocol::Second)?;
-    producer.stage("kept", ORDERS, 7)?;
-    producer.stage("deleted", ORDERS, 8)?;
+pub fn pending_offsets_keep_group() -> Result<String> {
+    let (mut cluster, bootstrap) =
+        start_with_topic(brokers(1).set("offsets.retention.check.interval.ms", 50))?;
+    let mut producer = TxnProducer::start(&bootstrap, "writer", TxnVersion::Second)?;
+    producer.commit_offset("kept", ORDERS, 7)?;
+    producer.commit_offset("deleted", ORDERS, 8)?;
     let mut coordinator = group_coordinator(&bootstrap, "kept")?;
     for _ in 0..5 {
-        wait::pass(Duration::from_millis(100));
+        wait::sleep(Duration::from_millis(100));
         let listed = coordinator.call(4, &ListGroupsRequest::default())?.groups;
         ensure!(listed.len() == 2, "listed are {listed:?}");
     }
     let groups_names = vec!["deleted".to_owned()];
     let deleted = coordinator.call(2, &DeleteGroupsRequest { groups_names })?;
     expect("the deletion", deleted.results[0].error_code, &[ErrorCode::NONE])?;
-    producer.complete(End::Commit)?;
+    producer.complete(TxnResult::Commit)?;
 
     expect_offset(&bootstrap, "kept", 7, "after the commit")?;
     expect_offset(&bootstrap, "deleted", -1, "after the commit")?;
@@ -149,17 +156,17 @@ pub fn staged_ones_keep_their_group() -> Result<String> {
 /// cleaning.
 pub fn later_in_the_log_wins() -> Result<String> {
     let runs = [
-        ("staged-plain-commit", End::Commit, 50),
-        ("plain-staged-commit", End::Commit, 100),
-        ("staged-plain-abort", End::Abort, 50),
-        ("plain-staged-abort", End::Abort, 50),
+        ("staged-plain-commit", TxnResult::Commit, 50),
+        ("plain-staged-commit", TxnResult::Commit, 100),
+        ("staged-plain-abort", TxnResult::Abort, 50),
+        ("plain-staged-abort", TxnResult::Abort, 50),
     ];
-    let (mut cluster, bootstrap) = with_orders(cleaning(2))?;
-    let mut producer = Producer::start(&bootstrap, "writer", Protocol::Second)?;
+    let (mut cluster, bootstrap) = start_with_topic(fast_cleaner(2))?;
+    let mut producer = TxnProducer::start(&bootstrap, "writer", TxnVersion::Second)?;
     for (group, end, _) in runs {
         for step in group.split('-').take(2) {
             match step {
-                "staged" => producer.stage(group, ORDERS, 100)?,
+                "staged" => producer.commit_offset(group, ORDERS, 100)?,
                 _ => commit(&bootstrap, group, [50])?,
             }
         }
@@ -167,25 +174,25 @@ pub fn later_in_the_log_wins() -> Result<String> {
     }
     let expect_all = |when| {
         runs.iter()
-            .try_for_each(|(group, _, wanted)| expect_offset(&bootstrap, group, *wanted, when))
+            .try_for_each(|(group, _, expected)| expect_offset(&bootstrap, group, *expected, when))
     };
-    let move_on = |cluster: &mut Cluster| {
-        ask::everything_in_sync(&bootstrap, OFFSETS, LIMIT)?;
-        cluster.term(coordinator_of(&bootstrap, "any")?)?;
+    let fail_over = |cluster: &mut Cluster| {
+        ask::wait_for_full_isr(&bootstrap, OFFSETS_TOPIC, TIMEOUT)?;
+        cluster.terminate(coordinator_of(&bootstrap, "any")?)?;
         cluster.start_all()
     };
     expect_all("at once")?;
-    move_on(&mut cluster)?;
+    fail_over(&mut cluster)?;
     expect_all("at the next coordinator")?;
 
-    configure_topic(&cluster, OFFSETS, &SMALL)?;
+    configure_topic(&cluster, OFFSETS_TOPIC, &SMALL)?;
     commit(&bootstrap, "filler", 0..100)?;
     // Twice, so that a log that was seen clean is read.
     for _ in 0..2 {
-        wait::until_equal("records of each group", LIMIT, [1; 4], || {
+        wait::until_equal("records of each group", TIMEOUT, [1; 4], || {
             records_of(&bootstrap, runs.map(|run| run.0))
         })?;
-        move_on(&mut cluster)?;
+        fail_over(&mut cluster)?;
         expect_all("after a cleaning")?;
     }
     Ok(
@@ -196,8 +203,8 @@ pub fn later_in_the_log_wins() -> Result<String> {
 
 /// BC-166: the offsets topic is cleaned up to the oldest open transaction, and beyond it once that has ended. Before it stand so
 /// many plain commits, behind it as many, and those of so many producers.
-pub fn cleaned_up_to_an_open_transaction(commits: i64, producers: i64) -> Result<String> {
-    let (mut cluster, bootstrap) = with_orders(cleaning(1))?;
+pub fn compaction_stops_at_open_txn(commits: i64, producers: i64) -> Result<String> {
+    let (mut cluster, bootstrap) = start_with_topic(fast_cleaner(1))?;
     commit(&bootstrap, "commits", [1])?;
     commit(&bootstrap, "aborts", [1])?;
     let segment_bytes = (commits * 10).max(4_096).to_string();
@@ -206,24 +213,24 @@ pub fn cleaned_up_to_an_open_transaction(commits: i64, producers: i64) -> Result
         SMALL[1],
         ("min.compaction.lag.ms", "3600000"),
     ];
-    configure_topic(&cluster, OFFSETS, &held_back)?;
+    configure_topic(&cluster, OFFSETS_TOPIC, &held_back)?;
     commit(&bootstrap, "before", 1..=commits)?;
     let mut open = Vec::new();
-    for (group, end) in [("commits", End::Commit), ("aborts", End::Abort)] {
-        let producer = Producer::start(&bootstrap, group, Protocol::Second)?;
-        producer.stage(group, ORDERS, 2)?;
+    for (group, end) in [("commits", TxnResult::Commit), ("aborts", TxnResult::Abort)] {
+        let producer = TxnProducer::start(&bootstrap, group, TxnVersion::Second)?;
+        producer.commit_offset(group, ORDERS, 2)?;
         open.push((producer, end));
     }
     for number in 1..=producers {
-        let mut producer = Producer::start(&bootstrap, &format!("loop-{number}"), Protocol::Second)?;
+        let mut producer = TxnProducer::start(&bootstrap, &format!("loop-{number}"), TxnVersion::Second)?;
         producer.write(ORDERS, &["copied"])?;
-        producer.stage("behind", ORDERS, number)?;
-        producer.complete(End::Commit)?;
+        producer.commit_offset("behind", ORDERS, number)?;
+        producer.complete(TxnResult::Commit)?;
     }
     commit(&bootstrap, "behind", 1..=commits)?;
 
-    configure_topic(&cluster, OFFSETS, &[("min.compaction.lag.ms", "0")])?;
-    let left = wait::until("a cleaning of what stands before them", LIMIT, || {
+    configure_topic(&cluster, OFFSETS_TOPIC, &[("min.compaction.lag.ms", "0")])?;
+    let left = wait::until("a cleaning of what stands before them", TIMEOUT, || {
         let left = records_of(&bootstrap, ["before", "commits", "aborts", "behind"])?;
         ensure!(left[0] < commits / 2, "{left:?}");
         Ok(left)
@@ -232,15 +239,15 @@ pub fn cleaned_up_to_an_open_transaction(commits: i64, producers: i64) -> Result
         left[1..] == [2, 2, commits + producers],
         "while they are open there are {left:?} records"
     );
-    let folder = cluster.data(broker(1))?.join(format!("{OFFSETS}-0"));
-    let size_bytes = || anyhow::Ok(sizes(&folder, ".log")?.iter().sum::<u64>());
+    let dir = cluster.data_dir(broker(1))?.join(format!("{OFFSETS_TOPIC}-0"));
+    let size_bytes = || anyhow::Ok(file_sizes(&dir, ".log")?.iter().sum::<u64>());
     let open_bytes = size_bytes()?;
     cluster.restart(broker(1))?;
     open.iter_mut()
         .try_for_each(|(producer, end)| producer.complete(*end))?;
     // Their markers leave the active segment.
     commit(&bootstrap, "filler", 0..commits / 2)?;
-    let closed_bytes = wait::until("a cleaning of the rest", LIMIT, || {
+    let closed_bytes = wait::until("a cleaning of the rest", TIMEOUT, || {
         let (left, closed_bytes) = (
             records_of(&bootstrap, ["commits", "aborts", "behind"])?,
             size_bytes()?,
@@ -253,13 +260,13 @@ pub fn cleaned_up_to_an_open_transaction(commits: i64, producers: i64) -> Result
     })?;
 
     cluster.restart(broker(1))?;
-    for (group, wanted) in [
+    for (group, expected) in [
         ("before", commits),
         ("commits", 2),
         ("aborts", 1),
         ("behind", commits),
     ] {
-        expect_offset(&bootstrap, group, wanted, "after cleanings and a kill")?;
+        expect_offset(&bootstrap, group, expected, "after cleanings and a kill")?;
     }
     Ok(format!(
         "{} commits: {open_bytes} bytes while two are open, {closed_bytes} after; offsets right",

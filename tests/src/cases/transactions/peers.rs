@@ -3,26 +3,28 @@
 use anyhow::{Context, Result, ensure};
 use wire::ErrorCode;
 
-use super::{LIMIT, STATES, TOPIC, brokers, expect, expect_read, one_each, partition_of};
+use super::{
+    TIMEOUT, TOPIC, TXN_STATE_TOPIC, brokers, create_partition_per_broker, expect, expect_read, partition_of,
+};
 use crate::ask;
-use crate::cluster::narrow::Narrow;
-use crate::cluster::{Builder, Cluster, NodeId};
-use crate::load::transactional::{Producer, Protocol, coordinator};
-use crate::raw::transactions::End;
+use crate::cluster::narrow::VersionProxy;
+use crate::cluster::{Cluster, ClusterBuilder, NodeId};
+use crate::load::transactional::{TxnProducer, TxnVersion, coordinator};
+use crate::raw::transactions::TxnResult;
 
 const ADD_PARTITIONS_TO_TXN: i16 = 24;
 /// The last version of it that is for clients, and the last that old brokers know.
 const OLD: i16 = 3;
 
 /// Two brokers, of which each coordinates some ids alone.
-fn apart() -> Builder {
+fn separate_coordinators() -> ClusterBuilder {
     brokers(2)
         .set("transaction.state.log.num.partitions", 4)
         .set("transaction.state.log.replication.factor", 1)
 }
 
 /// A transactional id of this coordinator.
-fn name_at(bootstrap: &str, id: NodeId, prefix: &str) -> Result<String> {
+fn txn_id_on(bootstrap: &str, id: NodeId, prefix: &str) -> Result<String> {
     for name in (0..16).map(|number| format!("{prefix}-{number}")) {
         if coordinator(bootstrap, &name)?.0 == id {
             return Ok(name);
@@ -32,11 +34,12 @@ fn name_at(bootstrap: &str, id: NodeId, prefix: &str) -> Result<String> {
 }
 
 /// Commits and aborts a record at each broker, with each of them as the coordinator. Gives how many were committed.
-fn across(cluster: &Cluster, protocol: Protocol) -> Result<usize> {
+fn write_across_brokers(cluster: &Cluster, txn_version: TxnVersion) -> Result<usize> {
     let (bootstrap, both) = (cluster.bootstrap(), cluster.brokers());
     for id in &both {
-        let mut producer = Producer::start(&bootstrap, &name_at(&bootstrap, *id, "writer")?, protocol)?;
-        for (value, end) in [("committed", End::Commit), ("aborted", End::Abort)] {
+        let mut producer =
+            TxnProducer::start(&bootstrap, &txn_id_on(&bootstrap, *id, "writer")?, txn_version)?;
+        for (value, end) in [("committed", TxnResult::Commit), ("aborted", TxnResult::Abort)] {
             both.iter()
                 .try_for_each(|leader| producer.write((TOPIC, partition_of(*leader)), &[value]))?;
             producer.complete(end)?;
@@ -46,57 +49,58 @@ fn across(cluster: &Cluster, protocol: Protocol) -> Result<usize> {
 }
 
 /// What the other broker says to a batch that its coordinator knows nothing of.
-fn stray(cluster: &Cluster, id: NodeId, step: usize) -> Result<ErrorCode> {
+fn send_unregistered(cluster: &Cluster, id: NodeId, step: usize) -> Result<ErrorCode> {
     let bootstrap = cluster.bootstrap();
-    let name = name_at(&bootstrap, id, &format!("stray-{step}"))?;
-    Producer::start(&bootstrap, &name, Protocol::First)?.send(("strays", 1 - partition_of(id)), &["stray"])
+    let name = txn_id_on(&bootstrap, id, &format!("stray-{step}"))?;
+    TxnProducer::start(&bootstrap, &name, TxnVersion::First)?
+        .send(("strays", 1 - partition_of(id)), &["stray"])
 }
 
 /// BC-135: brokers become old one after the other, and new again. A leader has a new coordinator verify, and sends an old one nothing
 /// that it does not know.
-pub fn old_coordinators_are_not_asked() -> Result<String> {
-    let mut cluster = apart().prepare()?;
-    let mut fronts = Vec::new();
+pub fn old_coordinators_skip_verification() -> Result<String> {
+    let mut cluster = separate_coordinators().prepare()?;
+    let mut proxies = Vec::new();
     for id in cluster.brokers() {
-        let front = Narrow::before(cluster.address(id)?, ADD_PARTITIONS_TO_TXN)?;
+        let proxy = VersionProxy::start(cluster.address(id)?, ADD_PARTITIONS_TO_TXN)?;
         cluster.configure(
             id,
-            &[("advertised.listeners", &format!("PLAINTEXT://{}", front.address))],
+            &[("advertised.listeners", &format!("PLAINTEXT://{}", proxy.address))],
         )?;
-        fronts.push((id, front, i16::MAX));
+        proxies.push((id, proxy, i16::MAX));
     }
     cluster.start_all()?;
-    one_each(&cluster, TOPIC)?;
-    one_each(&cluster, "strays")?;
-    let mut committed = across(&cluster, Protocol::First)?;
+    create_partition_per_broker(&cluster, TOPIC)?;
+    create_partition_per_broker(&cluster, "strays")?;
+    let mut committed = write_across_brokers(&cluster, TxnVersion::First)?;
     for (step, (at, version)) in [(0, OLD), (1, OLD), (0, i16::MAX), (1, i16::MAX)]
         .into_iter()
         .enumerate()
     {
-        let (id, front, serves) = &mut fronts[at];
-        cluster.term(*id)?;
-        front.serve_up_to(version);
-        front.take_seen();
+        let (id, proxy, serves) = &mut proxies[at];
+        cluster.terminate(*id)?;
+        proxy.set_max_version(version);
+        proxy.take_seen_versions();
         *serves = version;
         cluster.start_all()?;
-        ask::everything_in_sync(&cluster.bootstrap(), STATES, LIMIT)?;
-        committed += across(&cluster, Protocol::First)?;
-        for (id, front, serves) in &fronts {
+        ask::wait_for_full_isr(&cluster.bootstrap(), TXN_STATE_TOPIC, TIMEOUT)?;
+        committed += write_across_brokers(&cluster, TxnVersion::First)?;
+        for (id, proxy, serves) in &proxies {
             let is_old = *serves == OLD;
-            let wanted = if is_old {
+            let expected = if is_old {
                 ErrorCode::NONE
             } else {
                 ErrorCode::TRANSACTION_ABORTABLE
             };
             expect(
                 &format!("step {step}, a stray of coordinator {id}"),
-                stray(&cluster, *id, step)?,
-                &[wanted],
+                send_unregistered(&cluster, *id, step)?,
+                &[expected],
             )?;
-            let seen = front.take_seen();
-            let was_asked = seen.iter().any(|version| OLD < *version);
+            let seen = proxy.take_seen_versions();
+            let was_queried = seen.iter().any(|version| OLD < *version);
             ensure!(
-                was_asked != is_old,
+                was_queried != is_old,
                 "step {step}: broker {id} serves up to v{serves} and got {seen:?}"
             );
         }
@@ -108,11 +112,11 @@ pub fn old_coordinators_are_not_asked() -> Result<String> {
 }
 
 /// Brokers that log in at each other by TLS, and alone have rights in the cluster, add partitions and write markers.
-pub fn behind_tls_and_logins() -> Result<String> {
+pub fn with_tls_and_sasl() -> Result<String> {
     let users = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"broker\" \
                  password=\"among-us\" user_broker=\"among-us\";";
-    let cluster = apart()
-        .protected()
+    let cluster = separate_coordinators()
+        .tls()
         .set(
             "listener.security.protocol.map",
             "CONTROLLER:SSL,PLAINTEXT:PLAINTEXT,SSL:SASL_SSL",
@@ -125,9 +129,10 @@ pub fn behind_tls_and_logins() -> Result<String> {
         .set("allow.everyone.if.no.acl.found", true)
         .set("super.users", "User:broker;User:CN=node")
         .start()?;
-    one_each(&cluster, TOPIC)?;
-    super::rights::close_the_cluster(&cluster)?;
-    let committed = across(&cluster, Protocol::First)? + across(&cluster, Protocol::Second)?;
+    create_partition_per_broker(&cluster, TOPIC)?;
+    super::rights::deny_cluster_operations(&cluster)?;
+    let committed = write_across_brokers(&cluster, TxnVersion::First)?
+        + write_across_brokers(&cluster, TxnVersion::Second)?;
     expect_read(&cluster.bootstrap(), 2, &vec!["committed"; committed])?;
     Ok(format!(
         "{committed} records committed, as many aborted; both versions"

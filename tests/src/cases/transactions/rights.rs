@@ -9,11 +9,11 @@ use wire::messages::create_acls::{AclCreation, CreateAclsRequest};
 use wire::messages::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
 use wire::messages::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
 
-use super::{LIMIT, ORDERS, TOPIC, brokers, expect, with_orders};
+use super::{ORDERS, TIMEOUT, TOPIC, brokers, expect, start_with_topic};
 use crate::cluster::Cluster;
-use crate::load::transactional::{PATIENT_MS, Producer, Protocol, stable_offset};
+use crate::load::transactional::{LONG_TIMEOUT_MS, TxnProducer, TxnVersion, stable_offset};
 use crate::raw::Connection;
-use crate::raw::transactions::{End, Identity, Prepared};
+use crate::raw::transactions::{PreparedTxn, TxnIdentity, TxnResult};
 use crate::wait;
 
 pub(super) const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
@@ -22,7 +22,7 @@ pub(super) const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.Standa
 const TOPICS: i8 = 2;
 const GROUPS: i8 = 3;
 const CLUSTER: i8 = 4;
-const IDS: i8 = 5;
+const TRANSACTIONAL_IDS: i8 = 5;
 const ANY: i8 = 1;
 const ALL: i8 = 2;
 const READ: i8 = 3;
@@ -37,12 +37,16 @@ const ALLOW: i8 = 3;
 /// A right that is denied, and all that is refused then with its code, or hidden.
 const DENIED: [(i8, i8, &str); 8] = [
     (
-        IDS,
+        TRANSACTIONAL_IDS,
         WRITE,
         "init 53, two phases 53, add 53, add group 53, produce 53, stage 53, end 53",
     ),
-    (IDS, DESCRIBE, "find 53, describe 53, no id, no topic"),
-    (IDS, TWO_PHASE_COMMIT, "two phases 53"),
+    (
+        TRANSACTIONAL_IDS,
+        DESCRIBE,
+        "find 53, describe 53, no id, no topic",
+    ),
+    (TRANSACTIONAL_IDS, TWO_PHASE_COMMIT, "two phases 53"),
     (TOPICS, WRITE, "add 29, produce 29"),
     (TOPICS, READ, "stage 29, producers 29"),
     (TOPICS, DESCRIBE, "no topic"),
@@ -52,17 +56,17 @@ const DENIED: [(i8, i8, &str); 8] = [
 ];
 
 /// Rules for whoever does not log in, on every resource of a kind.
-fn add_rules(at: &mut Connection, rules: &[(i8, i8, i8)]) -> Result<()> {
-    let creations = rules.iter().map(|(kind, operation, verdict)| AclCreation {
+fn create_acls(connection: &mut Connection, acls: &[(i8, i8, i8)]) -> Result<()> {
+    let creations = acls.iter().map(|(kind, operation, permission)| AclCreation {
         resource_type: *kind,
         resource_name: if *kind == CLUSTER { "kafka-cluster" } else { "*" }.to_owned(),
         resource_pattern_type: 3,
         principal: "User:ANONYMOUS".to_owned(),
         host: "*".to_owned(),
         operation: *operation,
-        permission_type: *verdict,
+        permission_type: *permission,
     });
-    let results = at
+    let results = connection
         .call(
             1,
             &CreateAclsRequest {
@@ -75,7 +79,7 @@ fn add_rules(at: &mut Connection, rules: &[(i8, i8, i8)]) -> Result<()> {
         .try_for_each(|result| expect("a rule", result.error_code, &[ErrorCode::NONE]))
 }
 
-fn remove_denials(at: &mut Connection) -> Result<()> {
+fn delete_deny_acls(connection: &mut Connection) -> Result<()> {
     let filters = vec![DeleteAclsFilter {
         resource_type_filter: ANY,
         resource_name_filter: None,
@@ -85,24 +89,24 @@ fn remove_denials(at: &mut Connection) -> Result<()> {
         operation: ANY,
         permission_type: DENY,
     }];
-    let results = at.call(1, &DeleteAclsRequest { filters })?.filter_results;
+    let results = connection.call(1, &DeleteAclsRequest { filters })?.filter_results;
     ensure!(results[0].matching_acls.len() == 1, "{results:?}");
     Ok(())
 }
 
 /// Asks as a leader does.
-fn verify(at: &mut Connection, who: &Identity) -> Result<ErrorCode> {
+fn verify(connection: &mut Connection, identity: &TxnIdentity) -> Result<ErrorCode> {
     let transactions = vec![AddPartitionsToTxnTransaction {
-        transactional_id: who.name.clone(),
-        producer_id: who.id,
-        producer_epoch: who.epoch,
+        transactional_id: identity.transactional_id.clone(),
+        producer_id: identity.producer_id,
+        producer_epoch: identity.epoch,
         verify_only: true,
         topics: vec![AddPartitionsToTxnTopic {
             name: TOPIC.to_owned(),
             partitions: vec![0],
         }],
     }];
-    Ok(at
+    Ok(connection
         .call(
             4,
             &AddPartitionsToTxnRequest {
@@ -114,98 +118,127 @@ fn verify(at: &mut Connection, who: &Identity) -> Result<ErrorCode> {
 }
 
 /// Asks as a coordinator does.
-fn mark(at: &mut Connection, who: &Identity) -> Result<ErrorCode> {
+fn write_marker(connection: &mut Connection, identity: &TxnIdentity) -> Result<ErrorCode> {
     let markers = vec![WritableTxnMarker {
-        producer_id: who.id,
-        producer_epoch: who.epoch,
+        producer_id: identity.producer_id,
+        producer_epoch: identity.epoch,
         topics: vec![WritableTxnMarkerTopic {
             name: TOPIC.to_owned(),
             partition_indexes: vec![0],
         }],
         ..Default::default()
     }];
-    Ok(at.call(1, &WriteTxnMarkersRequest { markers })?.markers[0].topics[0].partitions[0].error_code)
+    Ok(
+        connection.call(1, &WriteTxnMarkersRequest { markers })?.markers[0].topics[0].partitions[0]
+            .error_code,
+    )
 }
 
 /// Sends every request, and tells which were refused for want of a right. They come with a producer id that nobody has, so
 /// that the open transaction stays as it is.
-fn refused(at: &mut Connection) -> Result<String> {
-    let who = Identity {
-        id: 1 << 40,
+fn denied_requests(connection: &mut Connection) -> Result<String> {
+    let identity = TxnIdentity {
+        producer_id: 1 << 40,
         epoch: 0,
-        ..Identity::named("open")
+        ..TxnIdentity::named("open")
     };
-    let described = at.transaction("open")?;
+    let described = connection.describe_transaction("open")?;
     let codes = [
-        ("find", at.find_transaction_coordinator("open")?.0),
-        ("init", at.init(&Identity::named("other"), PATIENT_MS)?.0),
+        ("find", connection.find_transaction_coordinator("open")?.0),
+        (
+            "init",
+            connection
+                .init_txn_producer(&TxnIdentity::named("other"), LONG_TIMEOUT_MS)?
+                .0,
+        ),
         (
             "two phases",
-            at.init_two_phases("other", PATIENT_MS, Prepared::Abort)?.0,
+            connection
+                .init_two_phase("other", LONG_TIMEOUT_MS, PreparedTxn::Abort)?
+                .0,
         ),
-        ("add", at.add_partition(&who, ORDERS)?),
-        ("add group", at.add_group(&who, "readers")?),
-        ("produce", at.produce_as(11, &who, ORDERS, (0, &["x"]))?),
-        ("stage", at.stage(4, &who, "readers", (ORDERS, 1))?),
-        ("end", at.end(4, &who, End::Commit)?.0),
+        ("add", connection.add_partition(&identity, ORDERS)?),
+        ("add group", connection.add_offsets(&identity, "readers")?),
+        (
+            "produce",
+            connection.produce_txn(11, &identity, ORDERS, (0, &["x"]))?,
+        ),
+        (
+            "stage",
+            connection.txn_offset_commit(4, &identity, "readers", (ORDERS, 1))?,
+        ),
+        ("end", connection.end_txn(4, &identity, TxnResult::Commit)?.0),
         ("describe", described.error_code),
-        ("producers", at.producers(ORDERS)?.error_code),
-        ("verify", verify(at, &who)?),
-        ("mark", mark(at, &who)?),
+        ("producers", connection.describe_producers(ORDERS)?.error_code),
+        ("verify", verify(connection, &identity)?),
+        ("mark", write_marker(connection, &identity)?),
     ];
-    let refused = codes
+    let denied = codes
         .iter()
         .filter(|(_, code)| code.name().is_some_and(|name| name.contains("AUTHORIZATION")));
-    let mut refused: Vec<String> = refused.map(|(what, code)| format!("{what} {}", code.0)).collect();
-    refused.extend(at.transactional_ids()?.is_empty().then(|| "no id".to_owned()));
-    refused.extend(described.topics.is_empty().then(|| "no topic".to_owned()));
-    Ok(refused.join(", "))
+    let mut denied: Vec<String> = denied.map(|(what, code)| format!("{what} {}", code.0)).collect();
+    denied.extend(
+        connection
+            .list_transactions()?
+            .is_empty()
+            .then(|| "no id".to_owned()),
+    );
+    denied.extend(described.topics.is_empty().then(|| "no topic".to_owned()));
+    Ok(denied.join(", "))
 }
 
 /// Each right is denied in turn, which refuses the requests that need it and no others.
-pub fn each_request_needs_its_own() -> Result<String> {
+pub fn each_request_needs_its_acl() -> Result<String> {
     let builder = brokers(1)
-        .protected()
+        .tls()
         .set("ssl.client.auth", "required")
         .set("authorizer.class.name", AUTHORIZER)
         .set("allow.everyone.if.no.acl.found", true)
         .set("super.users", "User:CN=node")
         .set("unstable.api.versions.enable", true)
         .set("transaction.two.phase.commit.enable", true);
-    let (_cluster, bootstrap) = with_orders(builder)?;
+    let (_cluster, bootstrap) = start_with_topic(builder)?;
     stable_offset(&bootstrap, "readers", ORDERS)?;
-    let mut producer = Producer::start(&bootstrap, "open", Protocol::First)?;
+    let mut producer = TxnProducer::start(&bootstrap, "open", TxnVersion::First)?;
     producer.write(ORDERS, &["open"])?;
-    let at = &mut Connection::open(&bootstrap)?;
-    add_rules(at, &[TOPICS, GROUPS, CLUSTER, IDS].map(|kind| (kind, ALL, ALLOW)))?;
-    let until_refused = |at: &mut Connection, wanted: &str| {
-        wait::until_equal("what is refused", LIMIT, wanted.to_owned(), || refused(at))
+    let connection = &mut Connection::open(&bootstrap)?;
+    create_acls(
+        connection,
+        &[TOPICS, GROUPS, CLUSTER, TRANSACTIONAL_IDS].map(|kind| (kind, ALL, ALLOW)),
+    )?;
+    let wait_for_denied = |connection: &mut Connection, expected: &str| {
+        wait::until_equal("what is refused", TIMEOUT, expected.to_owned(), || {
+            denied_requests(connection)
+        })
     };
-    for (kind, operation, wanted) in DENIED {
-        add_rules(at, &[(kind, operation, DENY)])?;
-        until_refused(at, wanted)?;
-        remove_denials(at)?;
-        until_refused(at, "")?;
+    for (kind, operation, expected) in DENIED {
+        create_acls(connection, &[(kind, operation, DENY)])?;
+        wait_for_denied(connection, expected)?;
+        delete_deny_acls(connection)?;
+        wait_for_denied(connection, "")?;
     }
-    add_rules(at, &[(CLUSTER, ALTER, DENY), (CLUSTER, CLUSTER_ACTION, DENY)])?;
-    until_refused(at, "verify 31, mark 31")?;
-    producer.complete(End::Commit)?;
+    create_acls(
+        connection,
+        &[(CLUSTER, ALTER, DENY), (CLUSTER, CLUSTER_ACTION, DENY)],
+    )?;
+    wait_for_denied(connection, "verify 31, mark 31")?;
+    producer.complete(TxnResult::Commit)?;
     Ok(format!("{} rights, 13 requests", DENIED.len() + 1))
 }
 
 /// Takes every right in the cluster as such from those who do not log in.
-pub(super) fn close_the_cluster(cluster: &Cluster) -> Result<()> {
-    add_rules(
+pub(super) fn deny_cluster_operations(cluster: &Cluster) -> Result<()> {
+    create_acls(
         &mut Connection::open(&cluster.address(cluster.brokers()[0])?)?,
         &[(CLUSTER, ALL, DENY)],
     )?;
     cluster.brokers().into_iter().try_for_each(|id| {
-        let at = &mut Connection::open(&cluster.address(id)?)?;
+        let connection = &mut Connection::open(&cluster.address(id)?)?;
         wait::until_equal(
             "a client that verifies",
-            LIMIT,
+            TIMEOUT,
             ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
-            || verify(at, &Identity::named("any")),
+            || verify(connection, &TxnIdentity::named("any")),
         )
     })
 }

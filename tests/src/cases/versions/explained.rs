@@ -7,16 +7,16 @@ use anyhow::{Result, ensure};
 use wire::messages::AlterPartitionReassignmentsRequest;
 use wire::messages::alter_partition_reassignments::{ReassignablePartition, ReassignableTopic};
 
-use super::{Operator, WITHIN, write};
+use super::{Cli, TIMEOUT, write};
 use crate::cluster::{Cluster, broker, controller};
 use crate::raw::Connection;
 use crate::raw::requests::NewTopic;
 use crate::{ask, binaries, wait};
 
-struct Story {
+struct Transcript {
     cluster: Cluster,
-    operator: Operator,
-    told: String,
+    cli: Cli,
+    text: String,
 }
 
 /// Plays all of them, and gives the transcript.
@@ -29,86 +29,86 @@ pub fn situations() -> Result<String> {
         .set("min.insync.replicas", 2)
         .set("initial.feature.levels", "millrace.version=1");
     let cluster = builder.start()?;
-    let operator = Operator::of(&cluster)?;
-    let mut story = Story {
+    let cli = Cli::for_cluster(&cluster)?;
+    let mut transcript = Transcript {
         cluster,
-        operator,
-        told: String::new(),
+        cli,
+        text: String::new(),
     };
-    story.in_peace()?;
-    story.brokers_leave()?;
-    story.brokers_return()?;
+    transcript.healthy()?;
+    transcript.brokers_leave()?;
+    transcript.brokers_return()?;
     let file = binaries::workspace().join("tests/src/cases/versions/explained.txt");
     if std::env::var("MILLRACE_TRANSCRIPTS").is_ok_and(|it| it == "write") {
-        std::fs::write(&file, &story.told)?;
+        std::fs::write(&file, &transcript.text)?;
     }
     let expected = std::fs::read_to_string(file)?;
     let first = expected
         .lines()
-        .zip(story.told.lines())
-        .find(|(expected, told)| expected != told);
-    ensure!(story.told == expected, "{first:#?} in\n{}", story.told);
+        .zip(transcript.text.lines())
+        .find(|(expected, output)| expected != output);
+    ensure!(transcript.text == expected, "{first:#?} in\n{}", transcript.text);
     Ok(format!(
         "{} situations\n{}",
-        story.told.matches("\n$ ").count(),
-        story.told
+        transcript.text.matches("\n$ ").count(),
+        transcript.text
     ))
 }
 
-impl Story {
+impl Transcript {
     /// Notes what is said of `subject` once `part` is in it.
-    fn ask(&mut self, cause: &str, subject: &str, part: &str) -> Result<()> {
+    fn explain(&mut self, cause: &str, subject: &str, part: &str) -> Result<()> {
         let line = format!("explain {subject}");
-        let said = self.operator.awaits(line.trim(), part)?;
-        let lines: Vec<String> = said.lines().map(without_chance).collect();
+        let output = self.cli.wait_for_output(line.trim(), part)?;
+        let lines: Vec<String> = output.lines().map(normalize).collect();
         Ok(writeln!(
-            self.told,
+            self.text,
             "# {cause}\n$ millrace {}\n{}\n",
             line.trim(),
             lines.join("\n")
         )?)
     }
 
-    fn in_peace(&mut self) -> Result<()> {
+    fn healthy(&mut self) -> Result<()> {
         let bootstrap = self.cluster.bootstrap();
         for (name, replicas) in [
             ("orders", &[1, 2, 3][..]),
             ("__consumer_offsets", &[1, 2, 3]),
             ("scratch", &[1]),
         ] {
-            ask::create(&bootstrap, NewTopic::new(name, 1, 1).on(&[(0, replicas)]))?;
+            ask::create_topic(&bootstrap, NewTopic::new(name, 1, 1).assigned(&[(0, replicas)]))?;
         }
         write(&self.cluster, "orders", -1, 10)?;
-        self.ask("Nothing is wrong.", "topic orders", "all in sync")?;
-        wait::until_equal("a commit", WITHIN, vec![0], || {
+        self.explain("Nothing is wrong.", "topic orders", "all in sync")?;
+        wait::until_equal("a commit", TIMEOUT, vec![0], || {
             Connection::open(&self.cluster.address(broker(1))?)?.commit("billing", "orders", &[(0, 3)])
         })?;
-        self.ask(
+        self.explain(
             "A group has committed, and its consumers are gone.",
             "group billing",
             "no members",
         )?;
-        self.ask(
+        self.explain(
             "A level is not finalised.",
             "feature millrace.version",
             "nobody is against it",
         )?;
-        self.ask(
+        self.explain(
             "A level has no way back.",
             "feature metadata.version",
             "cannot go below",
         )?;
-        self.operator.runs("config set broker:2 cordoned.log.dirs=*")?;
-        self.ask("A broker was cordoned.", "broker 2", "no new replicas")?;
-        self.operator
-            .runs("config set broker:2 --delete cordoned.log.dirs")
+        self.cli.run("config set broker:2 cordoned.log.dirs=*")?;
+        self.explain("A broker was cordoned.", "broker 2", "no new replicas")?;
+        self.cli
+            .run("config set broker:2 --delete cordoned.log.dirs")
             .map(drop)
     }
 
     fn brokers_leave(&mut self) -> Result<()> {
-        self.cluster.term(broker(3))?;
-        self.ask("Broker 3 was shut down.", "broker 3", "is fenced")?;
-        self.ask("It had a replica.", "partition orders-0", "under-replicated")?;
+        self.cluster.terminate(broker(3))?;
+        self.explain("Broker 3 was shut down.", "broker 3", "is fenced")?;
+        self.explain("It had a replica.", "partition orders-0", "under-replicated")?;
         let partitions = vec![ReassignablePartition {
             partition_index: 0,
             replicas: Some(vec![3]),
@@ -122,51 +122,51 @@ impl Story {
             ..Default::default()
         };
         Connection::open(&self.cluster.address(broker(1))?)?.call(1, &request)?;
-        self.ask(
+        self.explain(
             "A partition is moved to it all the same.",
             "partition scratch-0",
             "being reassigned",
         )?;
-        self.operator.runs("topic delete scratch")?;
-        self.ask("Somebody deleted a topic.", "topic scratch", "was deleted")?;
+        self.cli.run("topic delete scratch")?;
+        self.explain("Somebody deleted a topic.", "topic scratch", "was deleted")?;
 
         write(&self.cluster, "orders", -1, 5)?;
-        self.cluster.stop(broker(2))?;
-        self.ask("Broker 2 hangs.", "broker 2", "is fenced")?;
+        self.cluster.pause(broker(2))?;
+        self.explain("Broker 2 hangs.", "broker 2", "is fenced")?;
         self.cluster.kill(broker(2))?;
-        self.ask(
+        self.explain(
             "Too few replicas are left.",
             "partition orders-0",
             "refuses writes",
         )?;
-        self.ask(
+        self.explain(
             "So it is with the offsets of groups.",
             "group billing",
             "can neither commit",
         )?;
         self.cluster.kill(broker(1))?;
-        self.ask("The last broker was killed.", "", "without a leader")
+        self.explain("The last broker was killed.", "", "without a leader")
     }
 
     fn brokers_return(&mut self) -> Result<()> {
         self.cluster.start(broker(3))?;
         self.cluster.wait_until_serving()?;
-        self.ask(
+        self.explain(
             "Only the broker that left first is back.",
             "partition orders-0",
             "has no leader",
         )?;
-        self.ask("It cannot coordinate either.", "group billing", "no coordinator")?;
-        self.operator.runs("partition recover orders-0 --execute")?;
+        self.explain("It cannot coordinate either.", "group billing", "no coordinator")?;
+        self.cli.run("partition recover orders-0 --execute")?;
         self.cluster.start(broker(1))?;
         self.cluster.start(broker(2))?;
-        self.ask(
+        self.explain(
             "It was made the leader, and the others returned.",
             "partition orders-0",
             "is well",
         )?;
         self.cluster.kill_all(&[controller(1), controller(2)])?;
-        self.ask(
+        self.explain(
             "Two of three controllers were killed.",
             "topic orders",
             "no controller is active",
@@ -176,7 +176,7 @@ impl Story {
 
 /// Times, offsets and durations differ from run to run, and so do the order in which replicas caught up and whether a leader could
 /// still say what it had committed.
-fn without_chance(line: &str) -> String {
+fn normalize(line: &str) -> String {
     let verdicts = [
         "whether committed records are given up is not known",
         "at least 5 committed records are given up",

@@ -17,20 +17,20 @@ use crate::raw::batch::Batch;
 use crate::raw::requests::code;
 use crate::{ask, clients, wait, watch};
 
-const WITHIN: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// `millrace`, told where all nodes of a cluster are.
 #[derive(Clone)]
-pub struct Operator {
+pub struct Cli {
     bootstrap: String,
     controllers: String,
 }
 
-impl Operator {
+impl Cli {
     /// Of this cluster.
-    pub fn of(cluster: &Cluster) -> Result<Operator> {
+    pub fn for_cluster(cluster: &Cluster) -> Result<Cli> {
         let controllers = cluster.controllers().into_iter().map(|id| cluster.address(id));
-        Ok(Operator {
+        Ok(Cli {
             bootstrap: cluster.bootstrap(),
             controllers: controllers.collect::<Result<Vec<_>>>()?.join(","),
         })
@@ -43,26 +43,26 @@ impl Operator {
     }
 
     /// All that a command prints, which must end with `code` and say each of `parts`.
-    pub fn hears(&self, line: &str, code: i32, parts: &[&str]) -> Result<String> {
+    pub fn expect_exit(&self, line: &str, code: i32, parts: &[&str]) -> Result<String> {
         let output = self.command(line)?.output()?;
-        let said = String::from_utf8([output.stdout, output.stderr].concat())?;
-        let lacking: Vec<_> = parts.iter().filter(|part| !said.contains(*part)).collect();
+        let text = String::from_utf8([output.stdout, output.stderr].concat())?;
+        let missing: Vec<_> = parts.iter().filter(|part| !text.contains(*part)).collect();
         ensure!(
-            output.status.code() == Some(code) && lacking.is_empty(),
-            "`millrace {line}`, {}, without {lacking:?}:\n{said}",
+            output.status.code() == Some(code) && missing.is_empty(),
+            "`millrace {line}`, {}, without {missing:?}:\n{text}",
             output.status
         );
-        Ok(said)
+        Ok(text)
     }
 
     /// Of one that succeeds.
-    pub fn runs(&self, line: &str) -> Result<String> {
-        self.hears(line, 0, &[])
+    pub fn run(&self, line: &str) -> Result<String> {
+        self.expect_exit(line, 0, &[])
     }
 
     /// The same, once it says `part`.
-    pub fn awaits(&self, line: &str, part: &str) -> Result<String> {
-        wait::until(line, WITHIN, || self.hears(line, 0, &[part]))
+    pub fn wait_for_output(&self, line: &str, part: &str) -> Result<String> {
+        wait::until(line, TIMEOUT, || self.expect_exit(line, 0, &[part]))
     }
 
     /// What it prints with `--json`.
@@ -76,8 +76,8 @@ impl Operator {
 
 /// Writes so many records to partition 0, each once.
 fn write(cluster: &Cluster, topic: &str, acks: i16, count: usize) -> Result<()> {
-    let batch = Batch::of(&vec![&b"a record"[..]; count]).bytes();
-    let error = wait::until("a leader that takes it", WITHIN, || {
+    let batch = Batch::new(&vec![&b"a record"[..]; count]).bytes();
+    let error = wait::until("a leader that takes it", TIMEOUT, || {
         let error = ask::leader(&cluster.bootstrap(), topic, 0)?
             .produce(topic, 0, acks, &batch)?
             .error;
@@ -89,5 +89,5 @@ fn write(cluster: &Cluster, topic: &str, acks: i16, count: usize) -> Result<()> 
 }
 
 fn metric(cluster: &Cluster, id: NodeId, series: &str) -> Result<f64> {
-    watch::value(&watch::scrape(&cluster.watched_at(id)?)?.body, series)
+    watch::value(&watch::scrape(&cluster.metrics_address(id)?)?.body, series)
 }

@@ -5,45 +5,45 @@ use std::process::Command;
 
 use anyhow::{Context as _, anyhow};
 
-use super::guarded::{Guarded, PASSWORD, USER};
-use crate::show::Board;
+use super::guarded::{PASSWORD, SaslCluster, USER};
+use crate::show::Report;
 use crate::show::network::clients::CLIENTS;
 
 const MECHANISMS: [&str; 4] = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
 
 /// A row for each client and mechanism.
-pub fn rows(board: &mut Board, guarded: &Guarded) {
-    for (client, trip) in CLIENTS {
+pub fn checks(report: &mut Report, sasl: &SaslCluster) {
+    for (client, round_trip) in CLIENTS {
         for mechanism in MECHANISMS {
-            if mechanism == "OAUTHBEARER" && !speaks_tokens(client) {
+            if mechanism == "OAUTHBEARER" && !supports_oauth(client) {
                 continue;
             }
-            board.row(&format!("client {client} {mechanism}"), || {
-                let login = match mechanism {
-                    "OAUTHBEARER" => guarded.with_token(USER)?,
-                    _ => Guarded::with_password(mechanism, PASSWORD),
+            report.check(&format!("client {client} {mechanism}"), || {
+                let credentials = match mechanism {
+                    "OAUTHBEARER" => sasl.token_credentials(USER)?,
+                    _ => SaslCluster::password_credentials(mechanism, PASSWORD),
                 };
-                let [plain, by_tls] = guarded.cluster.access_by_login(&login);
+                let [plain, over_tls] = sasl.cluster.sasl_configs(&credentials);
                 let topic = format!("of-{client}-by-{mechanism}");
                 // Most of a trip is waiting: both are made at once.
-                let told = std::thread::scope(|scope| {
-                    let protected = scope.spawn(|| trip(&by_tls, &format!("{topic}-and-tls")));
-                    let told = trip(&plain, &topic).context("in plain text")?;
-                    let protected = protected.join().map_err(|_| anyhow!("a panic"))?;
-                    protected.context("by TLS").map(|_| told)
+                let output = std::thread::scope(|scope| {
+                    let tls_run = scope.spawn(|| round_trip(&over_tls, &format!("{topic}-and-tls")));
+                    let output = round_trip(&plain, &topic).context("in plain text")?;
+                    let tls_run = tls_run.join().map_err(|_| anyhow!("a panic"))?;
+                    tls_run.context("by TLS").map(|_| output)
                 })?;
-                Ok(format!("{told}, in plain text and by TLS"))
+                Ok(format!("{output}, in plain text and by TLS"))
             });
         }
     }
 }
 
 /// In librdkafka an application gets its tokens itself, or the library does where it was built with libcurl.
-pub fn speaks_tokens(client: &str) -> bool {
-    let told = Command::new("kcat").arg("-V").output();
+pub fn supports_oauth(client: &str) -> bool {
+    let output = Command::new("kcat").arg("-V").output();
     match client {
         "rdkafka" => false,
-        "kcat" => told.is_ok_and(|told| String::from_utf8_lossy(&told.stdout).contains("oidc")),
+        "kcat" => output.is_ok_and(|output| String::from_utf8_lossy(&output.stdout).contains("oidc")),
         _ => true,
     }
 }

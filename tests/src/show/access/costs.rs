@@ -12,12 +12,12 @@ use metadata::dump::snapshot_records;
 use metadata::image::Image;
 use metadata::record::Record;
 
-use super::guarded::{Guarded, PASSWORD, USER};
+use super::guarded::{PASSWORD, SaslCluster, USER};
 use crate::binaries::binary;
 use crate::cluster::Cluster;
 use crate::raw::Connection;
 use crate::raw::bytes::{Reader, Writer};
-use crate::show::{Board, at_least, at_most};
+use crate::show::{Report, at_least, at_most};
 
 /// The topic of the load.
 const TOPIC: &str = "orders";
@@ -25,68 +25,68 @@ const TOPIC: &str = "orders";
 const ROUNDS: usize = 5;
 
 /// How many log in at the same time, and for how long.
-const VISITORS: usize = 8;
-const LOGINS_FOR: Duration = Duration::from_secs(5);
+const CLIENT_THREADS: usize = 8;
+const AUTHENTICATION_DURATION: Duration = Duration::from_secs(5);
 
 /// The rows that need no cluster at which clients log in.
-pub fn rows(board: &mut Board) {
-    board.row("cost of 10,000 rules", rules);
-    board.row("cost of a snapshot with 100,000 rules", snapshot);
+pub fn checks(report: &mut Report) {
+    report.check("cost of 10,000 rules", acl_overhead);
+    report.check("cost of a snapshot with 100,000 rules", snapshot);
 }
 
 /// The row that needs one.
-pub fn rows_of_logins(board: &mut Board, guarded: &Guarded) {
-    board.row("cost of logins", || logins(guarded));
+pub fn sasl_checks(report: &mut Report, sasl: &SaslCluster) {
+    report.check("cost of logins", || authentication_rate(sasl));
 }
 
 /// The same load on a cluster without an authorizer and on one with 10,000 rules.
-fn rules() -> Result<String> {
+fn acl_overhead() -> Result<String> {
     let open = Cluster::builder().start()?;
-    let ruled = Cluster::builder()
+    let with_acls = Cluster::builder()
         .set(
             "authorizer.class.name",
             "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         )
         .set("allow.everyone.if.no.acl.found", true)
         .start()?;
-    for cluster in [&open, &ruled] {
-        let made = Command::new(binary("millrace")?)
+    for cluster in [&open, &with_acls] {
+        let created = Command::new(binary("millrace")?)
             .args(["topic", "create", TOPIC, "--bootstrap", &cluster.bootstrap()])
             .args(["--partitions", "12", "--replication-factor", "1"])
             .output()?;
-        let said = String::from_utf8_lossy(&made.stderr);
-        ensure!(made.status.success(), "no topic: {said}");
+        let output = String::from_utf8_lossy(&created.stderr);
+        ensure!(created.status.success(), "no topic: {output}");
     }
-    let mut connection = Connection::open(&ruled.bootstrap())?;
-    let all: Vec<Acl> = (0..10_000).map(rule).collect();
+    let mut connection = Connection::open(&with_acls.bootstrap())?;
+    let all: Vec<Acl> = (0..10_000).map(acl).collect();
     for some in all.chunks(1_000) {
         create(&mut connection, some)?;
     }
-    let (mut rates, mut costs) = (Figures::default(), Figures::default());
+    let (mut rates, mut costs) = (Measurements::default(), Measurements::default());
     for _ in 0..ROUNDS {
-        for (name, cluster) in [("open", &open), ("ruled", &ruled)] {
+        for (name, cluster) in [("open", &open), ("ruled", &with_acls)] {
             let (rate, cost) = load(&cluster.bootstrap())?;
             rates.entry(name).or_default().push(rate);
             costs.entry(name).or_default().push(cost);
         }
     }
-    let share = |mut figures: Figures| median(&mut figures, "ruled") / median(&mut figures, "open");
+    let share = |mut stats: Measurements| median(&mut stats, "ruled") / median(&mut stats, "open");
     let (rate, cost) = (share(rates), share(costs));
-    let said = format!("{rate:.3} of the records/s, {cost:.3} of the brokers' CPU a record");
-    ensure!(0.97 <= rate || cost <= 1.03, "{said}; at most 3 % is allowed");
-    Ok(said)
+    let output = format!("{rate:.3} of the records/s, {cost:.3} of the brokers' CPU a record");
+    ensure!(0.97 <= rate || cost <= 1.03, "{output}; at most 3 % is allowed");
+    Ok(output)
 }
 
-type Figures = BTreeMap<&'static str, Vec<f64>>;
+type Measurements = BTreeMap<&'static str, Vec<f64>>;
 
-fn median(figures: &mut Figures, name: &str) -> f64 {
-    let figures = figures.get_mut(name).expect("both were measured");
-    figures.sort_by(f64::total_cmp);
-    figures[figures.len() / 2]
+fn median(stats: &mut Measurements, name: &str) -> f64 {
+    let stats = stats.get_mut(name).expect("both were measured");
+    stats.sort_by(f64::total_cmp);
+    stats[stats.len() / 2]
 }
 
 /// Every tenth rule is about the topic of the load, one of them lets it through; the others are about names like it.
-fn rule(number: usize) -> Acl {
+fn acl(number: usize) -> Acl {
     let (pattern_type, name) = match number % 10 {
         0 => (PatternType::Literal, TOPIC.to_owned()),
         1..=4 => (
@@ -126,12 +126,12 @@ fn create(connection: &mut Connection, acls: &[Acl]) -> Result<()> {
             .i8(acl.operation.number())
             .i8(acl.permission.number());
     }
-    let answer = connection.ask(30, 1, body.bytes())?;
-    let mut answer = Reader::new(&answer);
-    answer.i32()?;
-    let results = answer.list(|result| Ok((result.i16()?, result.nullable_string()?)))?;
-    let refused = results.iter().find(|(code, _)| *code != 0);
-    ensure!(refused.is_none(), "a rule was refused: {refused:?}");
+    let response = connection.request(30, 1, body.bytes())?;
+    let mut response = Reader::new(&response);
+    response.i32()?;
+    let results = response.list(|result| Ok((result.i16()?, result.nullable_string()?)))?;
+    let rejected = results.iter().find(|(code, _)| *code != 0);
+    ensure!(rejected.is_none(), "a rule was refused: {rejected:?}");
     Ok(())
 }
 
@@ -141,26 +141,26 @@ fn load(bootstrap: &str) -> Result<(f64, f64)> {
         .args(["bench", "--bootstrap", bootstrap, "--topic", TOPIC, "--json"])
         .args(["--seconds", "4", "--warm-up", "2", "--record-size", "100"])
         .output()?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "the load ended with {said}");
+    let text = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "the load ended with {text}");
     let measured: serde_json::Value = serde_json::from_slice(&output.stdout)?;
-    let figure = |name: &str| {
-        let figure = measured["figures"][name].as_f64();
-        figure.with_context(|| format!("there is no {name:?} in {measured}"))
+    let measurement = |name: &str| {
+        let measurement = measured["figures"][name].as_f64();
+        measurement.with_context(|| format!("there is no {name:?} in {measured}"))
     };
     Ok((
-        figure("records/s acknowledged")?,
-        figure("brokers' CPU s per million records")?,
+        measurement("records/s acknowledged")?,
+        measurement("brokers' CPU s per million records")?,
     ))
 }
 
 /// Logins by SCRAM in a second, each on a connection of its own. Whoever logs in works on the same processors, and hashes his
 /// password once.
-fn logins(guarded: &Guarded) -> Result<String> {
-    let [access, _] = guarded
+fn authentication_rate(sasl: &SaslCluster) -> Result<String> {
+    let [client_config, _] = sasl
         .cluster
-        .access_by_login(&Guarded::with_password("SCRAM-SHA-256", PASSWORD));
-    let broker = access.bootstrap.split(',').next().unwrap_or_default();
+        .sasl_configs(&SaslCluster::password_credentials("SCRAM-SHA-256", PASSWORD));
+    let broker = client_config.bootstrap.split(',').next().unwrap_or_default();
     let settings = SaslClientSettings {
         mechanism: SaslMechanism::Scram(ScramMechanism::Sha256),
         credentials: SaslCredentials::Password {
@@ -168,42 +168,49 @@ fn logins(guarded: &Guarded) -> Result<String> {
             password: Secret::new(PASSWORD),
         },
     };
-    let login = sasl::SaslClient::open(&settings, &net::fetcher());
-    let began = Instant::now();
+    let sasl_client = sasl::SaslClient::open(&settings, &net::fetcher());
+    let started = Instant::now();
     let counts = std::thread::scope(|scope| {
-        let visitor = || {
+        let client = || {
             let mut count = 0_u64;
-            while began.elapsed() < LOGINS_FOR {
-                log_in(&login, broker)?;
+            while started.elapsed() < AUTHENTICATION_DURATION {
+                authenticate(&sasl_client, broker)?;
                 count += 1;
             }
             Ok(count)
         };
-        let visitors: Vec<_> = (0..VISITORS).map(|_| scope.spawn(visitor)).collect();
-        let ends = visitors
+        let clients: Vec<_> = (0..CLIENT_THREADS).map(|_| scope.spawn(client)).collect();
+        let ends = clients
             .into_iter()
-            .map(|visitor| visitor.join().expect("no visitor panics"));
+            .map(|client| client.join().expect("no visitor panics"));
         ends.collect::<Result<Vec<u64>>>()
     })?;
-    let rate = counts.iter().sum::<u64>() as f64 / began.elapsed().as_secs_f64();
+    let rate = counts.iter().sum::<u64>() as f64 / started.elapsed().as_secs_f64();
     at_least("logins a second", rate as u64, 1_000)?;
     Ok(format!("{rate:.0} a second by SCRAM-SHA-256"))
 }
 
-fn log_in(login: &sasl::SaslClient, broker: &str) -> Result<()> {
+fn authenticate(sasl_client: &sasl::SaslClient, broker: &str) -> Result<()> {
     const HANDSHAKE: i16 = 17;
     const AUTHENTICATE: i16 = 36;
-    let begun = login.start().now_or_never().context("a password is at hand")?;
+    let begun = sasl_client
+        .start()
+        .now_or_never()
+        .context("a password is at hand")?;
     let (mut exchange, first) = begun?;
     let mut connection = Connection::open(broker)?;
-    connection.ask(HANDSHAKE, 1, Writer::new().string(login.mechanism()).bytes())?;
+    connection.request(
+        HANDSHAKE,
+        1,
+        Writer::new().string(sasl_client.mechanism()).bytes(),
+    )?;
     let mut token = Some(first);
     while let Some(next) = token {
-        let answer = connection.ask(AUTHENTICATE, 1, Writer::new().sized(&next).bytes())?;
-        let mut answer = Reader::new(&answer);
-        let (code, why) = (answer.i16()?, answer.nullable_string()?);
-        ensure!(code == 0, "the login ended with {code}: {why:?}");
-        token = exchange.evaluate_challenge(answer.sized()?)?;
+        let response = connection.request(AUTHENTICATE, 1, Writer::new().sized_bytes(&next).bytes())?;
+        let mut response = Reader::new(&response);
+        let (code, reason) = (response.i16()?, response.nullable_string()?);
+        ensure!(code == 0, "the login ended with {code}: {reason:?}");
+        token = exchange.evaluate_challenge(response.sized_bytes()?)?;
     }
     Ok(())
 }
@@ -212,19 +219,19 @@ fn log_in(login: &sasl::SaslClient, broker: &str) -> Result<()> {
 fn snapshot() -> Result<String> {
     const COUNT: usize = 100_000;
     let mut image = Image::default();
-    let rules = (0..COUNT).map(|number| Record::AclAdded(rule(number)));
-    image.replay_all(&rules.collect::<Vec<_>>())?;
+    let acls = (0..COUNT).map(|number| Record::AclAdded(acl(number)));
+    image.replay_all(&acls.collect::<Vec<_>>())?;
     let stored: Vec<_> = snapshot_records(&image).map(|record| record.encode()).collect();
-    let began = Instant::now();
+    let started = Instant::now();
     let records: Result<Vec<_>, _> = stored.iter().map(|bytes| Record::decode(bytes)).collect();
     let loaded = Image::from_snapshot(image.snapshot_header(), records?)?;
-    let took = began.elapsed();
+    let elapsed = started.elapsed();
     ensure!(loaded == image, "another image came out of the snapshot");
     at_least("rules", loaded.security.acls.len() as u64, COUNT as u64)?;
-    at_most("milliseconds", took.as_millis(), &1_000)?;
+    at_most("milliseconds", elapsed.as_millis(), &1_000)?;
     Ok(format!(
         "{} rules in {} ms",
         loaded.security.acls.len(),
-        took.as_millis()
+        elapsed.as_millis()
     ))
 }

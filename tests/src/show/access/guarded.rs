@@ -2,9 +2,9 @@
 
 use anyhow::Result;
 
-use crate::access::Login;
+use crate::access::SaslCredentials;
 use crate::cluster::{Cluster, Role};
-use crate::issuer::Issuer;
+use crate::issuer::OAuthServer;
 use crate::kafka;
 
 const MODULES: &str = "org.apache.kafka.common.security";
@@ -14,36 +14,36 @@ pub const USER: &str = "alice";
 pub const PASSWORD: &str = "wonder";
 
 /// A cluster at which clients log in, and who gives tokens for it.
-pub struct Guarded {
+pub struct SaslCluster {
     /// Its nodes.
     pub cluster: Cluster,
-    issuer: Issuer,
+    oauth_server: OAuthServer,
 }
 
-impl Guarded {
+impl SaslCluster {
     /// Starts it, and lets [`USER`] in.
     ///
     /// # Errors
     /// When it does not serve in time.
-    pub fn start() -> Result<Guarded> {
-        let issuer = Issuer::start()?;
+    pub fn start() -> Result<SaslCluster> {
+        let oauth_server = OAuthServer::start()?;
         let allowed = format!(
             "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={}",
-            issuer.keys_url()
+            oauth_server.jwks_url()
         );
         let mut builder = Cluster::builder()
             .controllers(1)
             .brokers(3)
-            .protected()
-            .logins()
+            .tls()
+            .sasl()
             .set(
                 "sasl.enabled.mechanisms",
                 "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER",
             )
             .set("group.initial.rebalance.delay.ms", "0")
-            .set("sasl.oauthbearer.jwks.endpoint.url", issuer.keys_url())
-            .set("sasl.oauthbearer.expected.issuer", Issuer::NAME)
-            .set("sasl.oauthbearer.expected.audience", Issuer::AUDIENCE)
+            .set("sasl.oauthbearer.jwks.endpoint.url", oauth_server.jwks_url())
+            .set("sasl.oauthbearer.expected.issuer", OAuthServer::ISSUER)
+            .set("sasl.oauthbearer.expected.audience", OAuthServer::AUDIENCE)
             .environment(Role::Broker, "JDK_JAVA_OPTIONS", &allowed);
         let plain = format!("plain.PlainLoginModule required user_{USER}=\"{PASSWORD}\"");
         let validator = format!("{MODULES}.oauthbearer.OAuthBearerValidatorCallbackHandler");
@@ -73,14 +73,17 @@ impl Guarded {
                 "--add-config",
                 &credential,
             ];
-            kafka::run_by(&cluster.bootstrap().as_str().into(), "kafka-configs", &alter)?;
+            kafka::run_with(&cluster.bootstrap().as_str().into(), "kafka-configs", &alter)?;
         }
-        Ok(Guarded { cluster, issuer })
+        Ok(SaslCluster {
+            cluster,
+            oauth_server,
+        })
     }
 
     /// [`USER`] with some password.
-    pub fn with_password(mechanism: &'static str, password: &str) -> Login {
-        Login::Password {
+    pub fn password_credentials(mechanism: &'static str, password: &str) -> SaslCredentials {
+        SaslCredentials::Password {
             mechanism,
             user: USER.to_owned(),
             password: password.to_owned(),
@@ -91,11 +94,11 @@ impl Guarded {
     ///
     /// # Errors
     /// When no token can be signed.
-    pub fn with_token(&self, client: &str) -> Result<Login> {
-        Ok(Login::Token {
-            endpoint: self.issuer.token_url(),
+    pub fn token_credentials(&self, client: &str) -> Result<SaslCredentials> {
+        Ok(SaslCredentials::Token {
+            endpoint: self.oauth_server.token_url(),
             client: client.to_owned(),
-            token: self.issuer.token(client)?,
+            token: self.oauth_server.token(client)?,
         })
     }
 }

@@ -7,24 +7,21 @@ mod guarded;
 mod refused;
 mod tools;
 
-use super::Board;
-use guarded::Guarded;
+use super::Report;
+use guarded::SaslCluster;
 
 /// All rows.
-pub fn show(board: &mut Board) {
-    if board.wants_some_of("client")
-        || board.wants_some_of("refused")
-        || board.wants_some_of("cost of logins")
-    {
-        match Guarded::start() {
-            Ok(guarded) => {
-                clients::rows(board, &guarded);
-                refused::rows(board, &guarded);
-                costs::rows_of_logins(board, &guarded);
+pub fn run_suite(report: &mut Report) {
+    if report.selects_any("client") || report.selects_any("refused") || report.selects_any("cost of logins") {
+        match SaslCluster::start() {
+            Ok(sasl) => {
+                clients::checks(report, &sasl);
+                refused::checks(report, &sasl);
+                costs::sasl_checks(report, &sasl);
             }
-            Err(error) => board.row("client", || Err(error)),
+            Err(error) => report.check("client", || Err(error)),
         }
     }
-    tools::rows(board);
-    costs::rows(board);
+    tools::checks(report);
+    costs::checks(report);
 }

@@ -5,94 +5,112 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
-use super::clients::speaks_tokens;
-use super::guarded::Guarded;
-use crate::access::{Access, Login};
+use super::clients::supports_oauth;
+use super::guarded::SaslCluster;
+use crate::access::{ConnectionConfig, SaslCredentials};
 use crate::binaries::binary;
 use crate::clients;
-use crate::issuer::Issuer;
+use crate::issuer::OAuthServer;
 use crate::kafka;
-use crate::show::Board;
-use crate::show::network::programs::Program;
+use crate::show::Report;
+use crate::show::network::programs::ClientProgram;
 
 /// Java alone takes seconds until it speaks.
-const SOON: Duration = Duration::from_secs(45);
+const REJECTION_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// How a client asks for what every one is told; all that it says.
-type Ask = fn(&Access) -> Result<String>;
+type ClientProbe = fn(&ConnectionConfig) -> Result<String>;
 
-const CLIENTS: &[(&str, Ask)] = &[
+const CLIENTS: &[(&str, ClientProbe)] = &[
     ("Java", |access| {
-        let (mut command, _settings) = kafka::tool_by(access, "kafka-topics")?;
-        all_said(command.arg("--list"))
+        let (mut command, _settings) = kafka::tool_with(access, "kafka-topics")?;
+        failure_output(command.arg("--list"))
     }),
     ("kcat", |access| {
-        all_said(clients::kcat(access).args(["-L", "-m", "10"]))
+        failure_output(clients::kcat(access).args(["-L", "-m", "10"]))
     }),
     ("millrace", |access| {
         let settings = tempfile::NamedTempFile::new()?;
         std::fs::write(settings.path(), access.properties())?;
         let mut command = Command::new(binary("millrace")?);
         command.args(["topic", "list", "--bootstrap", &access.bootstrap]);
-        all_said(command.arg("--command-config").arg(settings.path()))
+        failure_output(command.arg("--command-config").arg(settings.path()))
     }),
     ("kafka-python", |access| {
-        of(Program::Python("with_kafka_python.py"), access)
+        run_program(ClientProgram::Python("with_kafka_python.py"), access)
     }),
     ("aiokafka", |access| {
-        of(Program::Python("with_aiokafka.py"), access)
+        run_program(ClientProgram::Python("with_aiokafka.py"), access)
     }),
-    ("franz-go", |access| of(Program::Franz, access)),
+    ("franz-go", |access| run_program(ClientProgram::Franz, access)),
 ];
 
 /// Two rows for passwords and two for tokens, for each client.
-pub fn rows(board: &mut Board, guarded: &Guarded) {
-    for (client, ask) in CLIENTS {
-        let mut refused = |why: &str, login: Result<Login>, told: &str| {
-            board.row(&format!("refused {client} {why}"), || {
-                let [_, by_tls] = guarded.cluster.access_by_login(&login?);
-                let began = Instant::now();
-                let said = ask(&by_tls)?;
-                let took = began.elapsed();
-                ensure!(said.contains(told), "it does not say {told:?}:\n{said}");
-                ensure!(took < SOON, "it says so only after {} s", took.as_secs());
-                Ok(format!("it says {told:?}{}", own_fault(client, why)))
+pub fn checks(report: &mut Report, sasl: &SaslCluster) {
+    for (client, probe) in CLIENTS {
+        let mut rejected = |reason: &str, credentials: Result<SaslCredentials>, expected: &str| {
+            report.check(&format!("refused {client} {reason}"), || {
+                let [_, over_tls] = sasl.cluster.sasl_configs(&credentials?);
+                let started = Instant::now();
+                let output = probe(&over_tls)?;
+                let elapsed = started.elapsed();
+                ensure!(
+                    output.contains(expected),
+                    "it does not say {expected:?}:\n{output}"
+                );
+                ensure!(
+                    elapsed < REJECTION_TIMEOUT,
+                    "it says so only after {} s",
+                    elapsed.as_secs()
+                );
+                Ok(format!(
+                    "it says {expected:?}{}",
+                    known_client_bug(client, reason)
+                ))
             });
         };
-        let wrong = |mechanism| Ok(Guarded::with_password(mechanism, "wander"));
+        let wrong = |mechanism| Ok(SaslCluster::password_credentials(mechanism, "wander"));
         let by_scram = "invalid credentials with SASL mechanism SCRAM-SHA-512";
-        let [of_plain, of_scram, of_token] = match *client {
+        let [plain_error, scram_error, token_error] = match *client {
             "kafka-python" => ["Unable to bootstrap"; 3],
             "aiokafka" => ["Invalid username or password", by_scram, "AttributeError"],
             _ => ["Invalid username or password", by_scram, "invalid_token"],
         };
-        refused("wrong password", wrong("PLAIN"), of_plain);
-        refused("wrong password SCRAM", wrong("SCRAM-SHA-512"), of_scram);
-        if !speaks_tokens(client) {
+        rejected("wrong password", wrong("PLAIN"), plain_error);
+        rejected("wrong password SCRAM", wrong("SCRAM-SHA-512"), scram_error);
+        if !supports_oauth(client) {
             continue;
         }
-        refused("expired token", guarded.with_token(Issuer::EXPIRED), of_token);
-        refused("token of others", guarded.with_token(Issuer::STRANGER), of_token);
+        rejected(
+            "expired token",
+            sasl.token_credentials(OAuthServer::EXPIRED),
+            token_error,
+        );
+        rejected(
+            "token of others",
+            sasl.token_credentials(OAuthServer::WRONG_AUDIENCE),
+            token_error,
+        );
     }
 }
 
 /// What a client does with Apache Kafka as well, though it should not.
-fn own_fault(client: &str, why: &str) -> &'static str {
+fn known_client_bug(client: &str, reason: &str) -> &'static str {
     match client {
         "kafka-python" => ": it drops an answer after which the connection ends, with Apache Kafka as well",
-        "aiokafka" if why.contains("token") => {
+        "aiokafka" if reason.contains("token") => {
             ": it takes the reason for a welcome, with Apache Kafka as well"
         }
         _ => "",
     }
 }
 
-fn of(program: Program, access: &Access) -> Result<String> {
-    all_said(&mut program.command(access, "never-made", 1)?)
+fn run_program(program: ClientProgram, client_config: &ConnectionConfig) -> Result<String> {
+    failure_output(&mut program.command(client_config, "never-made", 1)?)
 }
 
 /// What a command says that must fail.
-fn all_said(command: &mut Command) -> Result<String> {
+fn failure_output(command: &mut Command) -> Result<String> {
     let Output {
         status,
         stdout,

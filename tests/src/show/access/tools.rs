@@ -4,7 +4,7 @@ use anyhow::{Result, anyhow, ensure};
 
 use crate::cluster::Cluster;
 use crate::kafka;
-use crate::show::Board;
+use crate::show::Report;
 
 /// In this order: some see what others did.
 const ACLS: &[&str] = &[
@@ -55,24 +55,24 @@ const CONFIGS: &[&str] = &[
 ];
 
 /// A row for each tool.
-pub fn rows(board: &mut Board) {
-    if !board.wants_some_of("tool") {
+pub fn checks(report: &mut Report) {
+    if !report.selects_any("tool") {
         return;
     }
     let started = builder()
         .start()
         .and_then(|ours| Ok((ours, builder().apache_kafka().start()?)));
     match started {
-        Err(error) => board.row("tool", || Err(error)),
+        Err(error) => report.check("tool", || Err(error)),
         Ok((ours, theirs)) => {
             for (tool, all) in [("kafka-acls", ACLS), ("kafka-configs", CONFIGS)] {
-                board.row(&format!("tool {tool}"), || compare(tool, all, &ours, &theirs));
+                report.check(&format!("tool {tool}"), || compare(tool, all, &ours, &theirs));
             }
         }
     }
 }
 
-fn builder() -> crate::cluster::Builder {
+fn builder() -> crate::cluster::ClusterBuilder {
     let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let builder = Cluster::builder().set("authorizer.class.name", authorizer);
     builder.set("super.users", "User:ANONYMOUS")
@@ -82,22 +82,23 @@ fn compare(tool: &str, all: &[&str], ours: &Cluster, theirs: &Cluster) -> Result
     let mut different = String::new();
     let mut count = 0;
     for arguments in all {
-        let (here, there) = std::thread::scope(|scope| {
-            let here = scope.spawn(|| said(tool, arguments, ours));
-            let there = said(tool, arguments, theirs);
-            (here.join(), there)
+        let (ours_output, theirs_output) = std::thread::scope(|scope| {
+            let ours_output = scope.spawn(|| tool_output(tool, arguments, ours));
+            let theirs_output = tool_output(tool, arguments, theirs);
+            (ours_output.join(), theirs_output)
         });
-        let (here, there) = (here.map_err(|_| anyhow!("a panic"))??, there?);
-        if here != there {
+        let (ours_output, theirs_output) = (ours_output.map_err(|_| anyhow!("a panic"))??, theirs_output?);
+        if ours_output != theirs_output {
             count += 1;
-            let shown = |lines: &[String]| {
+            let output = |lines: &[String]| {
                 lines
                     .iter()
                     .map(|line| format!("    {line}\n"))
                     .collect::<String>()
             };
-            let (here, there) = (shown(&here), shown(&there));
-            different += &format!("{tool} {arguments}\n  Apache Kafka:\n{there}  here:\n{here}");
+            let (ours_output, theirs_output) = (output(&ours_output), output(&theirs_output));
+            different +=
+                &format!("{tool} {arguments}\n  Apache Kafka:\n{theirs_output}  here:\n{ours_output}");
         }
     }
     ensure!(
@@ -109,7 +110,7 @@ fn compare(tool: &str, all: &[&str], ours: &Cluster, theirs: &Cluster) -> Result
 }
 
 /// What a tool says, in order: what it lists comes as it came out of a hash table. The first line is how it ended.
-fn said(tool: &str, arguments: &str, cluster: &Cluster) -> Result<Vec<String>> {
+fn tool_output(tool: &str, arguments: &str, cluster: &Cluster) -> Result<Vec<String>> {
     let bootstrap = cluster.bootstrap();
     let mut command = kafka::tool(tool)?;
     command
@@ -122,14 +123,14 @@ fn said(tool: &str, arguments: &str, cluster: &Cluster) -> Result<Vec<String>> {
     let lines = text
         .lines()
         .filter(|line| !line.trim().is_empty() && !line.starts_with("\tat "));
-    let mut lines: Vec<String> = lines.map(|line| without_words(line).to_owned()).collect();
+    let mut lines: Vec<String> = lines.map(|line| strip_error_message(line).to_owned()).collect();
     lines.sort_unstable();
     lines.insert(0, output.status.to_string());
     Ok(lines)
 }
 
 /// A line up to the words of a broker's refusal.
-fn without_words(line: &str) -> &str {
+fn strip_error_message(line: &str) -> &str {
     let error = line.find("org.apache.kafka.common.errors.");
     let end = error.and_then(|from| Some(from + line[from..].find(": ")?));
     line[..end.unwrap_or(line.len())].trim_end()
@@ -139,9 +140,9 @@ fn without_words(line: &str) -> &str {
 mod tests {
     #[test]
     fn of_a_refusal_its_kind_counts() {
-        let told = "Caused by: org.apache.kafka.common.errors.InvalidRequestException: no: never";
+        let output = "Caused by: org.apache.kafka.common.errors.InvalidRequestException: no: never";
         let kind = "Caused by: org.apache.kafka.common.errors.InvalidRequestException";
-        assert_eq!(super::without_words(told), kind);
-        assert_eq!(super::without_words("a: b "), "a: b");
+        assert_eq!(super::strip_error_message(output), kind);
+        assert_eq!(super::strip_error_message("a: b "), "a: b");
     }
 }

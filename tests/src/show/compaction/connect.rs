@@ -5,50 +5,50 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-use crate::cases::compaction::eager;
+use crate::cases::compaction::fast_cleaner;
 use crate::connect::{TOPICS, Worker, compile_connector};
-use crate::load::keyed::{newest, read};
+use crate::load::keyed::{latest_per_key, read};
 use crate::raw::requests::NewTopic;
 use crate::{ask, wait};
 
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 const ROUNDS: i64 = 6;
 const EACH: i64 = 50;
 
 pub(super) fn rebuilt_after_kills() -> Result<String> {
-    let mut cluster = eager()
+    let mut cluster = fast_cleaner()
         .brokers(3)
         .set("log.cleaner.max.compaction.lag.ms", 500)
         .start()?;
     let bootstrap = cluster.bootstrap();
-    compile_connector(cluster.folder())?;
-    ask::create(&bootstrap, NewTopic::new("counted", 1, 3))?;
+    compile_connector(cluster.dir())?;
+    ask::create_topic(&bootstrap, NewTopic::new("counted", 1, 3))?;
     let mut worker = Worker::start(&cluster, "")?;
-    worker.count("removed", 1)?;
-    worker.ask("DELETE", "/removed", &Value::Null)?;
+    worker.count_up_to("removed", 1)?;
+    worker.request("DELETE", "/removed", &Value::Null)?;
     for (round, id) in (1..=ROUNDS).zip(cluster.brokers().into_iter().cycle()) {
-        worker.count("kept", round * EACH)?;
+        worker.count_up_to("kept", round * EACH)?;
         cluster.restart(id)?;
         cluster.wait_until_serving()?;
         TOPICS
             .iter()
-            .try_for_each(|topic| ask::everything_in_sync(&bootstrap, topic, LIMIT))?;
+            .try_for_each(|topic| ask::wait_for_full_isr(&bootstrap, topic, TIMEOUT))?;
     }
     worker.process.kill()?;
-    let left = TOPICS.map(|topic| until_compacted(&bootstrap, topic));
+    let left = TOPICS.map(|topic| wait_until_compacted(&bootstrap, topic));
     let left = left.into_iter().collect::<Result<Vec<_>>>()?;
     cluster.kill_all(&cluster.brokers())?;
     cluster.start_all()?;
 
     let worker = Worker::start(&cluster, "")?;
-    wait::until_equal("its connectors", LIMIT, json!(["kept"]), || {
-        worker.ask("GET", "", &Value::Null)
+    wait::until_equal("its connectors", TIMEOUT, json!(["kept"]), || {
+        worker.request("GET", "", &Value::Null)
     })?;
-    let config = worker.ask("GET", "/kept/config", &Value::Null)?;
+    let config = worker.request("GET", "/kept/config", &Value::Null)?;
     ensure!(config["upto"] == json!((ROUNDS * EACH).to_string()), "{config}");
     ensure!(worker.offset("kept")? == json!(ROUNDS * EACH), "another offset");
     let before = read(&bootstrap, "counted", 1)?.len();
-    worker.count("kept", (ROUNDS + 1) * EACH)?;
+    worker.count_up_to("kept", (ROUNDS + 1) * EACH)?;
     let counted = read(&bootstrap, "counted", 1)?;
     let first = counted.get(before).context("nothing new")?;
     ensure!(
@@ -62,12 +62,12 @@ pub(super) fn rebuilt_after_kills() -> Result<String> {
     ))
 }
 
-fn until_compacted(bootstrap: &str, topic: &str) -> Result<String> {
-    wait::until(&format!("{topic} is compacted"), LIMIT, || {
+fn wait_until_compacted(bootstrap: &str, topic: &str) -> Result<String> {
+    wait::until(&format!("{topic} is compacted"), TIMEOUT, || {
         let records = read(bootstrap, topic, 1)?;
         let written = records.last().context("it is empty")?.offset + 1;
         ensure!(
-            records == newest(&records) && (records.len() as i64) < written,
+            records == latest_per_key(&records) && (records.len() as i64) < written,
             "{records:?}"
         );
         Ok(format!("{topic}: {} of {written} records", records.len()))

@@ -6,55 +6,57 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
-use crate::cases::compaction::{eager, sizes};
+use crate::cases::compaction::{fast_cleaner, file_sizes};
 use crate::clients::millrace;
 use crate::cluster::{Cluster, broker};
-use crate::load::keyed::{Keyed, Writer, expect_same, newest, read, read_as, round};
+use crate::load::keyed::{
+    KeyedProducer, KeyedRecord, expect_same, latest_per_key, read, read_with_isolation, round,
+};
 use crate::raw::requests::NewTopic;
-use crate::show::Board;
+use crate::show::Report;
 use crate::{ask, wait};
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const COMPACT: &str = "cleanup.policy=compact min.cleanable.dirty.ratio=0.001";
 
 /// How the broker that has written the files ends.
 #[derive(Clone, Copy)]
-enum End {
+enum StopMode {
     /// When it has cleaned, by SIGTERM.
-    InOrder,
+    Graceful,
     /// By SIGKILL, while it writes a cleaned segment.
     Writing,
     /// By itself, as a rename fails: a directory that is not empty stands where this file of the first segment is to go.
     Renaming(&'static str),
 }
 
-const ENDS: [(&str, End); 4] = [
-    ("stopped", End::InOrder),
-    ("died-writing", End::Writing),
-    ("died-renaming", End::Renaming("timeindex.swap")),
-    ("died-swapping", End::Renaming("log.deleted")),
+const STOP_MODES: [(&str, StopMode); 4] = [
+    ("stopped", StopMode::Graceful),
+    ("died-writing", StopMode::Writing),
+    ("died-renaming", StopMode::Renaming("timeindex.swap")),
+    ("died-swapping", StopMode::Renaming("log.deleted")),
 ];
 
-pub(super) fn rows(board: &mut Board) {
-    if !board.wants_some_of("files") {
+pub(super) fn checks(report: &mut Report) {
+    if !report.selects_any("files") {
         return;
     }
-    let both = board.basis("files: both run", || {
-        let mut both = [eager().apache_kafka().start()?, eager().start()?];
+    let both = report.setup("files: both run", || {
+        let mut both = [fast_cleaner().apache_kafka().start()?, fast_cleaner().start()?];
         // One of them is made to fail.
         both.iter_mut().for_each(|it| it.expect_in_logs(""));
         Ok((both, "one broker each".to_owned()))
     });
     let Some([mut kafka, mut ours]) = both else { return };
-    for (name, end) in ENDS {
-        board.row(&format!("files of Kafka, {name}"), || {
-            handed_over(&mut kafka, &mut ours, &format!("kafka-{name}"), end)
+    for (name, mode) in STOP_MODES {
+        report.check(&format!("files of Kafka, {name}"), || {
+            transfer_files(&mut kafka, &mut ours, &format!("kafka-{name}"), mode)
         });
-        board.row(&format!("files of ours, {name}"), || {
-            handed_over(&mut ours, &mut kafka, &format!("ours-{name}"), end)
+        report.check(&format!("files of ours, {name}"), || {
+            transfer_files(&mut ours, &mut kafka, &format!("ours-{name}"), mode)
         });
     }
-    board.row("files with transactions, there and back", || {
+    report.check("files with transactions, there and back", || {
         transactions(&mut kafka, &mut ours)
     });
 }
@@ -67,8 +69,8 @@ fn restart(cluster: &mut Cluster, cleans: bool) -> Result<()> {
 }
 
 fn stop(cluster: &mut Cluster) -> Result<()> {
-    if cluster.runs(broker(1)) {
-        cluster.term(broker(1))?;
+    if cluster.is_running(broker(1)) {
+        cluster.terminate(broker(1))?;
     }
     Ok(())
 }
@@ -79,17 +81,17 @@ fn prepare(from: &mut Cluster, to: &mut Cluster, topic: &str) -> Result<()> {
     to.start_all()?;
     for cluster in [from, to] {
         let new = NewTopic::new(topic, 1, 1).with("segment.bytes", "1048576");
-        ask::create(&cluster.bootstrap(), new)?;
+        ask::create_topic(&cluster.bootstrap(), new)?;
     }
     Ok(())
 }
 
 /// Puts the files of a partition in place of the other broker's, which keeps its own id of the topic. Gives their endings.
 fn copy(from: &Cluster, to: &Cluster, topic: &str) -> Result<String> {
-    let [from, to] = [from, to].map(|it| it.data(broker(1)).map(|data| data.join(format!("{topic}-0"))));
+    let [from, to] = [from, to].map(|it| it.data_dir(broker(1)).map(|data| data.join(format!("{topic}-0"))));
     let (from, to) = (from?, to?);
-    let files = |folder: &Path| -> Result<Vec<_>> {
-        let names = fs::read_dir(folder)?.flatten().map(|file| file.file_name());
+    let files = |dir: &Path| -> Result<Vec<_>> {
+        let names = fs::read_dir(dir)?.flatten().map(|file| file.file_name());
         Ok(names.filter(|name| name != "partition.metadata").collect())
     };
     for name in files(&to)? {
@@ -98,23 +100,23 @@ fn copy(from: &Cluster, to: &Cluster, topic: &str) -> Result<String> {
     for name in files(&from)? {
         fs::copy(from.join(&name), to.join(&name))?;
     }
-    let endings = [".log", ".cleaned", ".swap", ".deleted"].into_iter();
-    let counted = endings.map(|ending| Ok(format!("{} {ending}", sizes(&to, ending)?.len())));
+    let suffixes = [".log", ".cleaned", ".swap", ".deleted"].into_iter();
+    let counted = suffixes.map(|suffix| Ok(format!("{} {suffix}", file_sizes(&to, suffix)?.len())));
     Ok(counted.collect::<Result<Vec<_>>>()?.join(", "))
 }
 
-fn handed_over(from: &mut Cluster, to: &mut Cluster, topic: &str, end: End) -> Result<String> {
+fn transfer_files(from: &mut Cluster, to: &mut Cluster, topic: &str, mode: StopMode) -> Result<String> {
     prepare(from, to, topic)?;
     let mut written = Vec::new();
     for (number, codec) in ["gzip", "snappy", "lz4", "zstd", "none"].into_iter().enumerate() {
-        let writer = Writer::new(&from.bootstrap(), &[("compression.type", codec)])?;
+        let writer = KeyedProducer::new(&from.bootstrap(), &[("compression.type", codec)])?;
         let pairs = round(90_000 - 10_000 * number, number).enumerate();
         let pairs = pairs.map(|(at, (key, value))| (key, value.filter(|_| at % 11 != number)));
         written.extend(writer.write(topic, pairs)?);
     }
-    clean_and_end(from, topic, end, written.len())?;
-    match end {
-        End::InOrder => stop(to)?,
+    clean_and_stop(from, topic, mode, written.len())?;
+    match mode {
+        StopMode::Graceful => stop(to)?,
         _ => to.kill(broker(1))?,
     }
     let files = copy(from, to, topic)?;
@@ -124,7 +126,7 @@ fn handed_over(from: &mut Cluster, to: &mut Cluster, topic: &str, end: End) -> R
     let [own, other] = [&from, &to].map(|it| read(&it.bootstrap(), topic, 1));
     let (own, other) = (own?, other?);
     expect_same(&other, &own)?;
-    expect_same(&newest(&other), &newest(&written))?;
+    expect_same(&latest_per_key(&other), &latest_per_key(&written))?;
     millrace(
         &from.bootstrap(),
         &format!("config set topic:{topic} cleanup.policy=delete"),
@@ -136,10 +138,10 @@ fn handed_over(from: &mut Cluster, to: &mut Cluster, topic: &str, end: End) -> R
     ))
 }
 
-fn clean_and_end(cluster: &mut Cluster, topic: &str, end: End, written: usize) -> Result<()> {
-    let (bootstrap, folder) = (
+fn clean_and_stop(cluster: &mut Cluster, topic: &str, mode: StopMode, written: usize) -> Result<()> {
+    let (bootstrap, dir) = (
         cluster.bootstrap(),
-        cluster.data(broker(1))?.join(format!("{topic}-0")),
+        cluster.data_dir(broker(1))?.join(format!("{topic}-0")),
     );
     let compact = || millrace(&bootstrap, &format!("config set topic:{topic} {COMPACT}"));
     let throttle = |rate: &str| {
@@ -148,45 +150,45 @@ fn clean_and_end(cluster: &mut Cluster, topic: &str, end: End, written: usize) -
             &format!("config set brokers log.cleaner.io.max.bytes.per.second={rate}"),
         )
     };
-    match end {
-        End::InOrder => {
+    match mode {
+        StopMode::Graceful => {
             throttle("1e12")?;
             compact()?;
-            until_fewer_than(cluster, topic, written / 2)?;
+            wait_for_fewer_than(cluster, topic, written / 2)?;
             stop(cluster)
         }
-        End::Writing => {
+        StopMode::Writing => {
             throttle("1000000")?;
             compact()?;
             // Stopped before the look that counts, so that it is what the kill leaves.
-            let is_writing = || Ok(sizes(&folder, ".log.cleaned")?.iter().any(|size| 0 < *size));
-            wait::until("a cleaned segment is written", LIMIT, || {
-                cluster.stop(broker(1))?;
+            let is_writing = || Ok(file_sizes(&dir, ".log.cleaned")?.iter().any(|size| 0 < *size));
+            wait::until("a cleaned segment is written", TIMEOUT, || {
+                cluster.pause(broker(1))?;
                 let caught: Result<bool> = is_writing();
                 if !caught? {
-                    cluster.cont(broker(1))?;
+                    cluster.resume(broker(1))?;
                     anyhow::bail!("not now");
                 }
                 cluster.kill(broker(1))
             })
         }
-        End::Renaming(ending) => {
+        StopMode::Renaming(suffix) => {
             throttle("1e12")?;
-            let obstacle = folder.join(format!("{:020}.{ending}", 0));
+            let obstacle = dir.join(format!("{:020}.{suffix}", 0));
             fs::create_dir_all(obstacle.join("in the way"))?;
             compact()?;
-            cluster.wait_for_end(broker(1))?;
+            cluster.wait_for_exit(broker(1))?;
             fs::remove_dir_all(obstacle)?;
-            ensure!(!sizes(&folder, ".swap")?.is_empty(), "it has ended elsewhere");
+            ensure!(!file_sizes(&dir, ".swap")?.is_empty(), "it has ended elsewhere");
             Ok(())
         }
     }
 }
 
-fn until_fewer_than(cluster: &Cluster, topic: &str, most: usize) -> Result<()> {
-    wait::until("it is cleaned", LIMIT, || {
+fn wait_for_fewer_than(cluster: &Cluster, topic: &str, max: usize) -> Result<()> {
+    wait::until("it is cleaned", TIMEOUT, || {
         let left = read(&cluster.bootstrap(), topic, 1)?.len();
-        ensure!(left < most, "{left} records");
+        ensure!(left < max, "{left} records");
         Ok(())
     })
 }
@@ -195,11 +197,11 @@ fn until_fewer_than(cluster: &Cluster, topic: &str, most: usize) -> Result<()> {
 fn transactions(kafka: &mut Cluster, ours: &mut Cluster) -> Result<String> {
     const TOPIC: &str = "transactions";
     prepare(kafka, ours, TOPIC)?;
-    let writer = Writer::new(&kafka.bootstrap(), &[("transactional.id", "writer")])?;
-    let (mut committed, mut all): (Vec<Keyed>, usize) = (Vec::new(), 0);
+    let writer = KeyedProducer::new(&kafka.bootstrap(), &[("transactional.id", "writer")])?;
+    let (mut committed, mut all): (Vec<KeyedRecord>, usize) = (Vec::new(), 0);
     for number in 0..30 {
         let commits = number % 3 != 2;
-        let written = writer.transact(TOPIC, round(12_000 - 300 * number, number), commits)?;
+        let written = writer.write_in_txn(TOPIC, round(12_000 - 300 * number, number), commits)?;
         all += written.len();
         committed.extend(written.into_iter().filter(|_| commits));
     }
@@ -210,17 +212,17 @@ fn transactions(kafka: &mut Cluster, ours: &mut Cluster) -> Result<String> {
     restart(ours, true)?;
     let line = format!("config set topic:{TOPIC} {COMPACT} max.compaction.lag.ms=1000");
     millrace(&ours.bootstrap(), &line)?;
-    let wanted = newest(&committed);
-    until_fewer_than(ours, TOPIC, wanted.len() + 1)?;
+    let expected = latest_per_key(&committed);
+    wait_for_fewer_than(ours, TOPIC, expected.len() + 1)?;
     stop(ours)?;
     let files = copy(ours, kafka, TOPIC)?;
     restart(kafka, false)?;
     expect_same(
-        &read_as(&kafka.bootstrap(), (TOPIC, 1), "read_committed")?,
-        &wanted,
+        &read_with_isolation(&kafka.bootstrap(), (TOPIC, 1), "read_committed")?,
+        &expected,
     )?;
     Ok(format!(
         "{} of {all} records stay, none of the aborted, in {files}",
-        wanted.len()
+        expected.len()
     ))
 }

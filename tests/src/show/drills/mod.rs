@@ -13,9 +13,9 @@ use sim::marks::Mark;
 use sim::plan::{Constraints, Plan};
 
 use self::page::PHASES;
-use super::sim::no_failure;
-use super::{Board, at_least, mutants};
-use crate::cases::drills::{Up, as_a_host, by_hook, cut_off};
+use super::sim::expect_no_failure;
+use super::{Report, at_least, mutants};
+use crate::cases::drills::{LocalCluster, partition_hook, run_with_hook, signal_hook};
 use crate::cluster::Cluster;
 use crate::kafka;
 
@@ -40,60 +40,64 @@ const DRILLS: [(&str, u32, u32); 11] = [
 const MUTANTS: [&str; 2] = ["fences_on_one_witness", "ignores_busy_controller"];
 
 /// Measures every row.
-pub fn show(board: &mut Board, minutes: Option<u64>) {
+pub fn run_suite(report: &mut Report, minutes: Option<u64>) {
     for (drill, controllers, brokers) in DRILLS {
-        board.row(&format!("millrace {controllers}+{brokers} {drill}"), || {
-            let up = Up::start(&format!("--controllers {controllers} --brokers {brokers}"))?;
-            told(&up.run(&line(drill, "drill "))?.passed()?, true)
+        report.check(&format!("millrace {controllers}+{brokers} {drill}"), || {
+            let up = LocalCluster::start(&format!("--controllers {controllers} --brokers {brokers}"))?;
+            summarize(&up.run(&command_line(drill, "drill "))?.passed()?, true)
         });
     }
-    board.row("millrace 3+3 silence, cut off", || {
-        let mut cluster = Cluster::builder().controllers(3).brokers(3).cuttable().start()?;
-        told(
-            &by_hook(&mut cluster, &line("silence", ""), cut_off)?.passed()?,
+    report.check("millrace 3+3 silence, cut off", || {
+        let mut cluster = Cluster::builder()
+            .controllers(3)
+            .brokers(3)
+            .partitionable()
+            .start()?;
+        summarize(
+            &run_with_hook(&mut cluster, &command_line("silence", ""), partition_hook)?.passed()?,
             true,
         )
     });
     for (drill, controllers, brokers) in DRILLS.into_iter().filter(|(drill, ..)| !drill.contains("--only")) {
-        board.row(&format!("kafka {controllers}+{brokers} {drill}"), || {
+        report.check(&format!("kafka {controllers}+{brokers} {drill}"), || {
             let nodes = Cluster::builder()
                 .apache_kafka()
                 .controllers(controllers)
                 .brokers(brokers);
-            let keys = kafka::settings_beside(brokers).into_iter();
+            let keys = kafka::extra_settings(brokers).into_iter();
             let mut cluster = keys
                 .fold(nodes, |nodes, (key, value)| nodes.set(&key, value))
                 .start()?;
-            told(
-                &by_hook(&mut cluster, &line(drill, ""), as_a_host)?.passed()?,
+            summarize(
+                &run_with_hook(&mut cluster, &command_line(drill, ""), signal_hook)?.passed()?,
                 false,
             )
         });
     }
-    stock_clients::rows(board);
-    board.row("report in chromium", page::holds_the_points);
-    board.row("trouble in the simulator", an_hour_simulated);
-    board.row(ON_PROCESSES, || {
+    stock_clients::checks(report);
+    report.check("report in chromium", page::plots_match_report);
+    report.check("trouble in the simulator", simulate_one_hour);
+    report.check(ON_PROCESSES, || {
         trouble::on_processes(Duration::from_secs(60 * minutes.unwrap_or(10)))
     });
     for mutant in mutants::ALL.iter().filter(|it| MUTANTS.contains(&it.name)) {
-        mutants::rows(board, std::slice::from_ref(mutant));
+        mutants::checks(report, std::slice::from_ref(mutant));
     }
 }
 
-fn line(drill: &str, before: &str) -> String {
+fn command_line(drill: &str, before: &str) -> String {
     format!("{before}{drill} --rounds {ROUNDS} --limit 60 --json")
 }
 
 /// Median and worst of each phase. Where the goal counts, the worst round must meet it.
-fn told(report: &Value, has_goal: bool) -> Result<String> {
+fn summarize(report: &Value, has_goal: bool) -> Result<String> {
     let steps = report["steps"].as_array().context("steps")?;
     ensure!(
         steps.last().is_some_and(|step| step["round"] == ROUNDS),
         "not every round was played"
     );
     let seconds = |millis: &Value| Some(millis.as_f64()? / 1000.0);
-    let of = |phase: &str| {
+    let format_phase = |phase: &str| {
         let spread = &report["summary"][phase];
         Some(format!(
             "{phase} {:.2}/{:.2}",
@@ -102,18 +106,22 @@ fn told(report: &Value, has_goal: bool) -> Result<String> {
         ))
     };
     let goal = seconds(&report["goal_ms"]).filter(|_| has_goal);
-    let told = format!(
+    let output = format!(
         "median/worst s: {}{}\n{} acknowledged, all there once and in order",
-        PHASES.into_iter().filter_map(of).collect::<Vec<_>>().join(", "),
+        PHASES
+            .into_iter()
+            .filter_map(format_phase)
+            .collect::<Vec<_>>()
+            .join(", "),
         goal.map(|goal| format!("; goal for the gap {goal}"))
             .unwrap_or_default(),
         report["records"]["acknowledged"],
     );
-    ensure!(goal.is_none() || report["goal_met"] == true, "{told}");
-    Ok(told)
+    ensure!(goal.is_none() || report["goal_met"] == true, "{output}");
+    Ok(output)
 }
 
-fn an_hour_simulated() -> Result<String> {
+fn simulate_one_hour() -> Result<String> {
     let limits = Constraints {
         benign_faults: true,
         ..Constraints::default()
@@ -125,7 +133,7 @@ fn an_hour_simulated() -> Result<String> {
         jobs: 2,
         limits: limits.clone(),
     });
-    no_failure(&found)?;
+    expect_no_failure(&found)?;
     let (mut time, mut injected) = (Duration::ZERO, std::collections::BTreeMap::<_, u64>::new());
     for plan in found.runs.iter().map(|(seed, _)| Plan::generate(*seed, &limits)) {
         time += plan.safety;

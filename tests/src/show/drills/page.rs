@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use crate::cases::drills::Up;
+use crate::cases::drills::LocalCluster;
 use crate::clients;
 
 /// As a report names and draws them.
@@ -38,15 +38,15 @@ document.body.textContent = 'READ' + JSON.stringify(plots) + 'READ';
 /// By plot and series.
 type Plots = Vec<Vec<Vec<(f64, f64)>>>;
 
-pub fn holds_the_points() -> Result<String> {
-    let up = Up::start("")?;
+pub fn plots_match_report() -> Result<String> {
+    let up = LocalCluster::start("")?;
     let report = up
         .run("drill node-loss --rounds 3 --json --html page.html")?
         .passed()?;
-    let page = up.folder().join("page.html");
+    let page = up.dir().join("page.html");
     std::fs::write(&page, std::fs::read_to_string(&page)? + READER)?;
     let (drawn, measured) = (
-        opened(&page)?,
+        read_plots(&page)?,
         measured(&report).context("a report with all its figures")?,
     );
     let counts = |plots: &Plots| -> Vec<Vec<usize>> {
@@ -101,7 +101,7 @@ fn measured(report: &Value) -> Option<Plots> {
     Some(plots)
 }
 
-fn opened(page: &Path) -> Result<Plots> {
+fn read_plots(page: &Path) -> Result<Plots> {
     let (mut browser, profile) = (Command::new("chromium"), tempfile::tempdir()?);
     browser.args([
         "--headless",
@@ -120,8 +120,8 @@ fn opened(page: &Path) -> Result<Plots> {
     browser
         .arg(format!("--user-data-dir={}", profile.path().display()))
         .arg(page);
-    let shown = String::from_utf8(clients::run(browser, &[]).context("chromium is needed")?)?;
+    let output = String::from_utf8(clients::run(browser, &[]).context("chromium is needed")?)?;
     Ok(serde_json::from_str(
-        shown.split("READ").nth(1).context("the page was not read")?,
+        output.split("READ").nth(1).context("the page was not read")?,
     )?)
 }

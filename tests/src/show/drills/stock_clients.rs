@@ -4,43 +4,43 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
-use crate::access::Access;
+use crate::access::ConnectionConfig;
 use crate::cluster::{Cluster, NodeId, broker};
 use crate::load::java::JavaLoad;
-use crate::load::{Load, Plan, trial};
-use crate::show::Board;
+use crate::load::{Load, LoadConfig, trial};
+use crate::show::Report;
 use crate::{quorum, told, wait};
 
 const PARTITIONS: i32 = 12;
-const LIMIT: Duration = Duration::from_secs(150);
+const TIMEOUT: Duration = Duration::from_secs(150);
 /// What deploy/docs/failover.md advises.
 const LIBRDKAFKA: &[(&str, &str)] = &[("socket.timeout.ms", "3000"), ("request.timeout.ms", "3000")];
 const JAVA: &[(&str, &str)] = &[("request.timeout.ms", "3000")];
 
-type Blow = fn(&mut Cluster, NodeId) -> Result<()>;
+type InjectFault = fn(&mut Cluster, NodeId) -> Result<()>;
 
-pub fn rows(board: &mut Board) {
-    board.row("clients as they come, host killed", || {
+pub fn checks(report: &mut Report) {
+    report.check("clients as they come, host killed", || {
         gaps(Cluster::kill, 2, &[], &[])
     });
-    board.row("clients as they come, host silent", || {
-        gaps(Cluster::stop, 2, &[], &[])
+    report.check("clients as they come, host silent", || {
+        gaps(Cluster::pause, 2, &[], &[])
     });
     // It matters whether a client also asks this one for metadata.
     for id in 1..=3 {
-        board.row(&format!("clients as advised, host {id} silent"), || {
-            gaps(Cluster::stop, id, LIBRDKAFKA, JAVA)
+        report.check(&format!("clients as advised, host {id} silent"), || {
+            gaps(Cluster::pause, id, LIBRDKAFKA, JAVA)
         });
     }
 }
 
 /// The host carries the active controller and a broker, and does not come back.
-fn gaps(blow: Blow, id: u32, librdkafka: &[(&str, &str)], java: &[(&str, &str)]) -> Result<String> {
+fn gaps(inject: InjectFault, id: u32, librdkafka: &[(&str, &str)], java: &[(&str, &str)]) -> Result<String> {
     let mut cluster = Cluster::builder().controllers(3).brokers(3).start()?;
-    let access = Access::from(cluster.bootstrap().as_str());
-    told::create(&access, "librdkafka", PARTITIONS)?;
-    told::create(&access, "java", PARTITIONS)?;
-    let mut plan = Plan::new(&access.bootstrap, "librdkafka", PARTITIONS).with_defaults();
+    let client_config = ConnectionConfig::from(cluster.bootstrap().as_str());
+    told::create_topic(&client_config, "librdkafka", PARTITIONS)?;
+    told::create_topic(&client_config, "java", PARTITIONS)?;
+    let mut plan = LoadConfig::new(&client_config.bootstrap, "librdkafka", PARTITIONS).with_defaults();
     plan.settings.extend(
         librdkafka
             .iter()
@@ -48,27 +48,27 @@ fn gaps(blow: Blow, id: u32, librdkafka: &[(&str, &str)], java: &[(&str, &str)])
     );
     let (load, java) = (
         Load::start(plan)?,
-        JavaLoad::start_with(access.clone(), "java", java)?,
+        JavaLoad::start_with(client_config.clone(), "java", java)?,
     );
-    java.wait_for_more(6_000, LIMIT)?;
+    java.wait_for_more(6_000, TIMEOUT)?;
     let (active, from) = (quorum::active(&cluster)?, Instant::now());
-    blow(&mut cluster, active)?;
-    blow(&mut cluster, broker(id))?;
+    inject(&mut cluster, active)?;
+    inject(&mut cluster, broker(id))?;
     let since = Instant::now() + Duration::from_millis(500);
-    wait::until("every partition is written again", LIMIT, || {
-        wait::pass(Duration::from_millis(200));
+    wait::until("every partition is written again", TIMEOUT, || {
+        wait::sleep(Duration::from_millis(200));
         let written =
-            [load.acknowledgements(), java.said().acknowledgements].map(|it| it.partitions_since(since));
+            [load.acknowledgements(), java.report().acknowledgements].map(|it| it.partitions_since(since));
         ensure!(written == [PARTITIONS as usize; 2], "{written:?}");
         Ok(())
     })?;
     let to = Instant::now();
-    let (record, said) = (load.finish()?, java.finish()?);
-    ensure!(said.errors.is_empty(), "{:?}", said.errors.first());
-    let [rd, java] =
-        [&record.acknowledgements, &said.acknowledgements].map(|it| it.longest_gap(from, to).as_secs_f64());
-    let verdict = trial::judged(
-        &Access::from(cluster.address(broker(id % 3 + 1))?.as_str()),
+    let (record, java_report) = (load.finish()?, java.finish()?);
+    ensure!(java_report.errors.is_empty(), "{:?}", java_report.errors.first());
+    let [rd, java] = [&record.acknowledgements, &java_report.acknowledgements]
+        .map(|it| it.longest_gap(from, to).as_secs_f64());
+    let verdict = trial::verify(
+        &ConnectionConfig::from(cluster.address(broker(id % 3 + 1))?.as_str()),
         "librdkafka",
         PARTITIONS,
         record,

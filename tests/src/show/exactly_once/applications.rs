@@ -16,36 +16,41 @@ use crate::connect::{Worker, compile_connector};
 use crate::process::Process;
 use crate::{kafka, wait};
 
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Which application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum AppKind {
     Streams,
     Connect,
     Java,
     Librdkafka,
 }
 
-impl Kind {
-    pub(super) const ALL: [Kind; 4] = [Kind::Streams, Kind::Connect, Kind::Java, Kind::Librdkafka];
+impl AppKind {
+    pub(super) const ALL: [AppKind; 4] = [
+        AppKind::Streams,
+        AppKind::Connect,
+        AppKind::Java,
+        AppKind::Librdkafka,
+    ];
 
     /// The topic that it writes.
     pub(super) fn output(self) -> &'static str {
         match self {
-            Kind::Streams => "counts",
-            Kind::Connect => "counted",
-            Kind::Java => "copied-by-java",
-            Kind::Librdkafka => copier::OUTPUT,
+            AppKind::Streams => "counts",
+            AppKind::Connect => "counted",
+            AppKind::Java => "copied-by-java",
+            AppKind::Librdkafka => copier::OUTPUT,
         }
     }
 
     /// What it must write for so many numbers, in any order.
-    pub(super) fn wanted(self, numbers: u64) -> Vec<String> {
+    pub(super) fn expected_output(self, numbers: u64) -> Vec<String> {
         let value = |number: u64| match self {
-            Kind::Streams => format!("{} {}", number % 10, number / 10 + 1),
-            Kind::Connect => (number + 1).to_string(),
-            Kind::Java | Kind::Librdkafka => format!("copy of {number}"),
+            AppKind::Streams => format!("{} {}", number % 10, number / 10 + 1),
+            AppKind::Connect => (number + 1).to_string(),
+            AppKind::Java | AppKind::Librdkafka => format!("copy of {number}"),
         };
         (0..numbers).map(value).collect()
     }
@@ -53,16 +58,16 @@ impl Kind {
 
 /// A thread that is told when it is over: at the latest when this is dropped.
 pub(super) struct Background<T> {
-    is_over: Arc<AtomicBool>,
+    stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<T>>,
 }
 
 impl<T: Send + 'static> Background<T> {
     pub(super) fn start(work: impl FnOnce(&AtomicBool) -> T + Send + 'static) -> Background<T> {
-        let is_over = Arc::new(AtomicBool::new(false));
-        let told = Arc::clone(&is_over);
-        let thread = Some(std::thread::spawn(move || work(&told)));
-        Background { is_over, thread }
+        let stop = Arc::new(AtomicBool::new(false));
+        let flag = Arc::clone(&stop);
+        let thread = Some(std::thread::spawn(move || work(&flag)));
+        Background { stop, thread }
     }
 
     pub(super) fn finish(mut self) -> Result<T> {
@@ -74,7 +79,7 @@ impl<T: Send + 'static> Background<T> {
 
 impl<T> Drop for Background<T> {
     fn drop(&mut self) {
-        self.is_over.store(true, Ordering::Relaxed);
+        self.stop.store(true, Ordering::Relaxed);
     }
 }
 
@@ -86,31 +91,31 @@ pub(super) enum Application {
 }
 
 impl Application {
-    pub(super) fn start(kind: Kind, cluster: &Cluster) -> Result<Application> {
-        let (bootstrap, folder) = (cluster.bootstrap(), cluster.folder());
+    pub(super) fn start(kind: AppKind, cluster: &Cluster) -> Result<Application> {
+        let (bootstrap, dir) = (cluster.bootstrap(), cluster.dir());
         let mut command = match kind {
-            Kind::Streams => {
+            AppKind::Streams => {
                 kafka::application("src/show/exactly_once/Count.java", &[kafka::streams_jars()?])?
             }
-            Kind::Java => kafka::application("src/show/exactly_once/Copier.java", &[])?,
-            Kind::Connect => return source(cluster),
-            Kind::Librdkafka => {
-                let work = Background::start(move |is_over| copier::run(&bootstrap, is_over));
+            AppKind::Java => kafka::application("src/show/exactly_once/Copier.java", &[])?,
+            AppKind::Connect => return start_source(cluster),
+            AppKind::Librdkafka => {
+                let work = Background::start(move |stop| copier::run(&bootstrap, stop));
                 return Ok(Application::Librdkafka(work));
             }
         };
-        command.arg(bootstrap).arg(folder.join("streams"));
+        command.arg(bootstrap).arg(dir.join("streams"));
         // As for the tools: the optimising compiler would take more than it gives.
         command.env("JDK_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1");
-        let log = folder.join(format!("{kind:?}.log"));
+        let log = dir.join(format!("{kind:?}.log"));
         let process = Process::start(command, &log)?;
         Ok(Application::Java { process, log })
     }
 
     /// Starts a task of Connect again that has failed, as its operator would. The others do that themselves.
-    pub(super) fn look_after(&mut self) -> Result<()> {
+    pub(super) fn restart_failed_task(&mut self) -> Result<()> {
         if let Application::Connect { worker, failures } = self {
-            let task = &worker.ask("GET", "/counter/status", &Value::Null)?["tasks"][0];
+            let task = &worker.request("GET", "/counter/status", &Value::Null)?["tasks"][0];
             if task["state"] == "FAILED" {
                 failures.extend(
                     task["trace"]
@@ -118,7 +123,7 @@ impl Application {
                         .and_then(|it| it.lines().next())
                         .map(str::to_owned),
                 );
-                worker.ask(
+                worker.request(
                     "POST",
                     "/counter/restart?includeTasks=true&onlyFailed=true",
                     &Value::Null,
@@ -129,13 +134,13 @@ impl Application {
     }
 
     /// How many numbers it was given, of which so many were fed. The source makes its own: it is stopped, and its offset tells.
-    pub(super) fn given(&self, fed: u64) -> Result<u64> {
+    pub(super) fn input_count(&self, fed: u64) -> Result<u64> {
         let Application::Connect { worker, .. } = self else {
             return Ok(fed);
         };
-        worker.ask("PUT", "/counter/stop", &Value::Null)?;
-        wait::until("the source stops", LIMIT, || {
-            let status = worker.ask("GET", "/counter/status", &Value::Null)?;
+        worker.request("PUT", "/counter/stop", &Value::Null)?;
+        wait::until("the source stops", TIMEOUT, || {
+            let status = worker.request("GET", "/counter/status", &Value::Null)?;
             ensure!(
                 status["connector"]["state"] == "STOPPED" && status["tasks"] == json!([]),
                 "{status}"
@@ -159,11 +164,11 @@ impl Application {
     }
 }
 
-fn source(cluster: &Cluster) -> Result<Application> {
-    compile_connector(cluster.folder())?;
+fn start_source(cluster: &Cluster) -> Result<Application> {
+    compile_connector(cluster.dir())?;
     let worker = Worker::start(cluster, "exactly.once.source.support=enabled\n")?;
     let config = json!({ "connector.class": "Counter", "upto": i64::MAX.to_string() });
-    worker.ask("PUT", "/counter/config", &config)?;
+    worker.request("PUT", "/counter/config", &config)?;
     Ok(Application::Connect {
         worker,
         failures: Vec::new(),

@@ -12,23 +12,23 @@ use rdkafka::message::OwnedMessage;
 use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer, ThreadedProducer};
 use rdkafka::{Message, Offset, TopicPartitionList};
 
-use crate::access::Access;
+use crate::access::ConnectionConfig;
 
 pub(super) const OUTPUT: &str = "copied-by-librdkafka";
-const LIMIT: Duration = Duration::from_secs(60);
+const CALL_TIMEOUT: Duration = Duration::from_secs(60);
 const RECORDS_MAX: usize = 500;
 
 /// Copies until it is over. Gives the failures after which it began anew with new clients.
-pub(super) fn run(bootstrap: &str, is_over: &AtomicBool) -> Vec<String> {
+pub(super) fn run(bootstrap: &str, stop: &AtomicBool) -> Vec<String> {
     let mut failures = Vec::new();
-    while !is_over.load(Ordering::Relaxed) {
-        failures.extend(copy(bootstrap, is_over).err().map(|error| format!("{error:#}")));
+    while !stop.load(Ordering::Relaxed) {
+        failures.extend(copy(bootstrap, stop).err().map(|error| format!("{error:#}")));
     }
     failures
 }
 
-fn copy(bootstrap: &str, is_over: &AtomicBool) -> Result<()> {
-    let mut config = Access::from(bootstrap).config();
+fn copy(bootstrap: &str, stop: &AtomicBool) -> Result<()> {
+    let mut config = ConnectionConfig::from(bootstrap).rdkafka_config();
     config.set("reconnect.backoff.max.ms", "1000");
     let producer: ThreadedProducer<DefaultProducerContext> =
         config.clone().set("transactional.id", "librdkafka").create()?;
@@ -39,14 +39,14 @@ fn copy(bootstrap: &str, is_over: &AtomicBool) -> Result<()> {
         .set("enable.auto.commit", "false")
         .set("auto.offset.reset", "earliest");
     let consumer: BaseConsumer = config.create()?;
-    insist(|| producer.init_transactions(LIMIT))?;
+    retry(|| producer.init_transactions(CALL_TIMEOUT))?;
     consumer.subscribe(&["numbers"])?;
     let mut count = 0;
-    while !is_over.load(Ordering::Relaxed) {
+    while !stop.load(Ordering::Relaxed) {
         let records = next_records(&consumer);
         if records.is_empty() {
-            if let Some((code, why)) = consumer.client().fatal_error() {
-                bail!("the consumer: {code}: {why}");
+            if let Some((code, reason)) = consumer.client().fatal_error() {
+                bail!("the consumer: {code}: {reason}");
             }
             continue;
         }
@@ -74,18 +74,18 @@ fn copy(bootstrap: &str, is_over: &AtomicBool) -> Result<()> {
             consumer.group_metadata().context("it is in a group")?,
         )?;
         // The binding's own flush, which a commit begins with, looks only ten times a second.
-        crate::wait::until("the acknowledgements", LIMIT, || {
+        crate::wait::until("the acknowledgements", CALL_TIMEOUT, || {
             Ok(producer.flush(Duration::ZERO)?)
         })?;
         if aborts {
-            insist(|| producer.abort_transaction(LIMIT))?;
+            retry(|| producer.abort_transaction(CALL_TIMEOUT))?;
             consumer
-                .seek_partitions(starts, LIMIT)?
+                .seek_partitions(starts, CALL_TIMEOUT)?
                 .elements()
                 .iter()
                 .try_for_each(|it| it.error())?;
         } else {
-            insist(|| producer.commit_transaction(LIMIT))?;
+            retry(|| producer.commit_transaction(CALL_TIMEOUT))?;
         }
     }
     Ok(())
@@ -101,11 +101,11 @@ fn send_offsets(
     const TIMEOUT: Duration = Duration::from_secs(3);
     let (producer, (returned, returns)) = (producer.clone(), mpsc::channel());
     let caller = std::thread::spawn(move || {
-        insist(|| {
-            let ended = producer.send_offsets_to_transaction(&ends, &group, TIMEOUT);
+        retry(|| {
+            let result = producer.send_offsets_to_transaction(&ends, &group, TIMEOUT);
             // Nobody listens to one that was left behind.
             let _ = returned.send(());
-            ended
+            result
         })
     });
     loop {
@@ -125,10 +125,10 @@ fn next_records(consumer: &BaseConsumer) -> Vec<OwnedMessage> {
 }
 
 /// Calls again where librdkafka says so.
-fn insist(call: impl Fn() -> KafkaResult<()>) -> Result<()> {
-    let ended = crate::wait::until("a call of the producer", LIMIT, || match call() {
+fn retry(call: impl Fn() -> KafkaResult<()>) -> Result<()> {
+    let result = crate::wait::until("a call of the producer", CALL_TIMEOUT, || match call() {
         Err(KafkaError::Transaction(error)) if error.is_retriable() => Err(error.into()),
-        ended => Ok(ended),
+        result => Ok(result),
     });
-    Ok(ended??)
+    Ok(result??)
 }

@@ -9,22 +9,22 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 
-use super::applications::{Application, Background, Kind};
-use crate::cases::transactions::{OFFSETS, STATES};
+use super::applications::{AppKind, Application, Background};
+use crate::cases::transactions::{OFFSETS_TOPIC, TXN_STATE_TOPIC};
 use crate::cluster::{Cluster, broker};
-use crate::load::keyed::{Keyed, Writer, read, read_as};
-use crate::load::read::Tail;
+use crate::load::keyed::{KeyedProducer, KeyedRecord, read, read_with_isolation};
+use crate::load::read::TailReader;
 use crate::oracle::{Read, Reader};
 use crate::raw::Connection;
 use crate::raw::batch::HEADER_BYTES;
 use crate::raw::bytes;
 use crate::raw::requests::{FetchLimits, NewTopic, code};
-use crate::show::{Board, at_least};
+use crate::show::{Report, at_least};
 use crate::{ask, quorum, wait};
 
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 /// A look costs what the applications would like to have.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const PARTITIONS: i32 = 3;
 const KILLS: u64 = 20;
 /// Committed by all four together. Fewer applications owe their share.
@@ -34,21 +34,21 @@ const BETWEEN_KILLS: u64 = 10;
 
 /// The transactions that have ended in the first partition of a topic: never more than there were.
 #[derive(Default)]
-struct Markers {
+struct MarkerCounts {
     next: i64,
     open: BTreeSet<i64>,
     commits: u64,
     aborts: u64,
 }
 
-impl Markers {
-    fn read_on(&mut self, bootstrap: &str, topic: &str) -> Result<()> {
+impl MarkerCounts {
+    fn read_more(&mut self, bootstrap: &str, topic: &str) -> Result<()> {
         let mut leader = Connection::open(&ask::leader_address(bootstrap, topic, 0)?)?;
         let fetched = leader.fetch(topic, 0, self.next, FetchLimits::default())?;
         ensure!(fetched.error == code::NONE, "{topic}: error {}", fetched.error);
         let mut batches = bytes::Reader::new(&fetched.records);
         // The last batch may be cut off.
-        while let (Ok(base), Ok(batch)) = (batches.i64(), batches.sized()) {
+        while let (Ok(base), Ok(batch)) = (batches.i64(), batches.sized_bytes()) {
             let mut header = bytes::Reader::new(batch);
             header.raw(9)?;
             let (is_marker, last) = (header.i16()? & 0x20 != 0, header.i32()?);
@@ -69,62 +69,67 @@ impl Markers {
     }
 }
 
-struct Watched {
-    kind: Kind,
+struct MonitoredApp {
+    kind: AppKind,
     application: Application,
-    tail: Tail,
-    markers: Markers,
+    tail: TailReader,
+    markers: MarkerCounts,
 }
 
-struct Trial {
-    all: Vec<Watched>,
+struct KillRun {
+    apps: Vec<MonitoredApp>,
     cluster: Cluster,
 }
 
-fn row_of(kind: Kind) -> String {
+fn check_name(kind: AppKind) -> String {
     format!("kills: {kind:?}")
 }
 
-pub(super) fn rows(board: &mut Board) {
-    let kinds: Vec<Kind> = Kind::ALL
+pub(super) fn checks(report: &mut Report) {
+    let kinds: Vec<AppKind> = AppKind::ALL
         .into_iter()
-        .filter(|kind| board.wants(&row_of(*kind)))
+        .filter(|kind| report.is_selected(&check_name(*kind)))
         .collect();
     if kinds.is_empty() {
         return;
     }
-    let Some((Trial { all, mut cluster }, fed)) = board.basis("kills", || run(&kinds)) else {
+    let Some((
+        KillRun {
+            apps: all,
+            mut cluster,
+        },
+        fed,
+    )) = report.setup("kills", || run(&kinds))
+    else {
         return;
     };
-    for watched in all {
-        board.row(&row_of(watched.kind), || {
-            judge(watched, &cluster.bootstrap(), fed)
-        });
+    for app in all {
+        report.check(&check_name(app.kind), || verify(app, &cluster.bootstrap(), fed));
     }
-    board.basis("kills: the nodes' logs", || {
-        let surprises = cluster.surprises();
+    report.setup("kills: the nodes' logs", || {
+        let unexpected = cluster.unexpected_log_lines();
         // They are told here, and not once more by a panic when the cluster ends.
         cluster.expect_in_logs("");
-        ensure!(surprises.is_empty(), "{}", surprises.join("\n"));
+        ensure!(unexpected.is_empty(), "{}", unexpected.join("\n"));
         Ok(((), "no error and no panic".to_owned()))
     });
 }
 
-fn run(kinds: &[Kind]) -> Result<((Trial, u64), String)> {
-    let mut trial = Trial::start(kinds)?;
-    let bootstrap = trial.cluster.bootstrap();
-    let feeder = Background::start(move |is_over| feed(&bootstrap, is_over));
+fn run(kinds: &[AppKind]) -> Result<((KillRun, u64), String)> {
+    let mut kill_run = KillRun::start(kinds)?;
+    let bootstrap = kill_run.cluster.bootstrap();
+    let feeder = Background::start(move |stop| feed(&bootstrap, stop));
     let killed = kill_in_turn(
-        &mut trial,
-        TRANSACTIONS * kinds.len() as u64 / Kind::ALL.len() as u64,
+        &mut kill_run,
+        TRANSACTIONS * kinds.len() as u64 / AppKind::ALL.len() as u64,
     );
     let fed = feeder.finish()?.context("the feeder");
     match (killed, fed) {
-        (Ok(figure), Ok(fed)) => Ok(((trial, fed), figure)),
+        (Ok(summary), Ok(fed)) => Ok(((kill_run, fed), summary)),
         (killed, fed) => {
-            trial.cluster.keep_if_asked();
-            let failures = trial
-                .all
+            kill_run.cluster.keep_if_requested();
+            let failures = kill_run
+                .apps
                 .drain(..)
                 .map(|it| format!("{:?} began anew after {:?}", it.kind, it.application.finish()));
             let failures = failures.collect::<Vec<_>>().join("\n");
@@ -135,34 +140,34 @@ fn run(kinds: &[Kind]) -> Result<((Trial, u64), String)> {
     }
 }
 
-fn kill_in_turn(trial: &mut Trial, least: u64) -> Result<String> {
+fn kill_in_turn(kill_run: &mut KillRun, min: u64) -> Result<String> {
     let mut controllers = 0;
     for kill in 0..KILLS {
         // The transactions are spread over the kills.
-        trial
-            .go_on(least * kill / KILLS)
+        kill_run
+            .wait_for_commits(min * kill / KILLS)
             .with_context(|| format!("after {kill} kills"))?;
-        trial.until_whole()?;
+        kill_run.wait_until_healthy()?;
         let victim = match kill % 4 {
-            3 => quorum::active(&trial.cluster)?,
+            3 => quorum::active(&kill_run.cluster)?,
             turn => broker(u32::try_from(turn)? + 1),
         };
         controllers += u64::from(kill % 4 == 3);
-        trial.cluster.kill(victim)?;
+        kill_run.cluster.kill(victim)?;
         if kill == KILLS / 2 {
-            trial.restart_applications()?;
+            kill_run.restart_applications()?;
         }
         // Two of three come back at once, the third when all have gone on without it.
         if kill % 3 == 0 {
-            trial
-                .go_on(0)
+            kill_run
+                .wait_for_commits(0)
                 .with_context(|| format!("without node {victim}, kill {}", kill + 1))?;
         }
-        trial.cluster.start(victim)?;
+        kill_run.cluster.start(victim)?;
     }
-    trial.go_on(least)?;
-    trial.until_whole()?;
-    let commits = at_least("committed transactions", trial.commits(), least)?;
+    kill_run.wait_for_commits(min)?;
+    kill_run.wait_until_healthy()?;
+    let commits = at_least("committed transactions", kill_run.commits(), min)?;
     Ok(format!(
         "{} kills of brokers and {controllers} of the active controller, in {commits} committed transactions",
         KILLS - controllers
@@ -170,19 +175,19 @@ fn kill_in_turn(trial: &mut Trial, least: u64) -> Result<String> {
 }
 
 /// Writes 0, 1, 2, … until it is over, and tells how many.
-fn feed(bootstrap: &str, is_over: &AtomicBool) -> Result<u64> {
-    let writer = Writer::new(bootstrap, &[("reconnect.backoff.max.ms", "500")])?;
+fn feed(bootstrap: &str, stop: &AtomicBool) -> Result<u64> {
+    let writer = KeyedProducer::new(bootstrap, &[("reconnect.backoff.max.ms", "500")])?;
     let mut fed = 0;
-    while !is_over.load(Ordering::Relaxed) {
+    while !stop.load(Ordering::Relaxed) {
         let numbers = (fed..fed + 9).map(|number: u64| (number.to_string(), Some(number.to_string())));
         fed += writer.write("numbers", numbers)?.len() as u64;
-        wait::pass(Duration::from_millis(20));
+        wait::sleep(Duration::from_millis(20));
     }
     Ok(fed)
 }
 
-impl Trial {
-    fn start(kinds: &[Kind]) -> Result<Trial> {
+impl KillRun {
+    fn start(kinds: &[AppKind]) -> Result<KillRun> {
         let builder = Cluster::builder()
             .controllers(3)
             .brokers(3)
@@ -191,43 +196,43 @@ impl Trial {
         let cluster = builder.set("broker.heartbeat.interval.ms", 500).start()?;
         let bootstrap = cluster.bootstrap();
         for topic in kinds.iter().map(|kind| kind.output()).chain(["numbers"]) {
-            ask::create(&bootstrap, NewTopic::new(topic, PARTITIONS, 3))?;
+            ask::create_topic(&bootstrap, NewTopic::new(topic, PARTITIONS, 3))?;
         }
         let all = kinds.iter().map(|kind| {
-            Ok(Watched {
+            Ok(MonitoredApp {
                 kind: *kind,
                 application: Application::start(*kind, &cluster)?,
                 // With librdkafka's default, which is `read_committed`.
-                tail: Tail::start(&bootstrap, kind.output(), PARTITIONS, Reader(0))?,
-                markers: Markers::default(),
+                tail: TailReader::start(&bootstrap, kind.output(), PARTITIONS, Reader(0))?,
+                markers: MarkerCounts::default(),
             })
         });
         let all = all.collect::<Result<_>>()?;
-        Ok(Trial { all, cluster })
+        Ok(KillRun { apps: all, cluster })
     }
 
     fn commits(&self) -> u64 {
-        self.all.iter().map(|it| it.markers.commits).sum()
+        self.apps.iter().map(|it| it.markers.commits).sum()
     }
 
     fn count(&mut self) -> Result<()> {
         let bootstrap = self.cluster.bootstrap();
-        self.all
+        self.apps
             .iter_mut()
-            .try_for_each(|it| it.markers.read_on(&bootstrap, it.kind.output()))
+            .try_for_each(|it| it.markers.read_more(&bootstrap, it.kind.output()))
     }
 
     /// Waits until each application has committed some more, and all together so many.
-    fn go_on(&mut self, in_all: u64) -> Result<()> {
-        wait::until("the markers so far", LIMIT, || self.count())?;
-        let before: Vec<u64> = self.all.iter().map(|it| it.markers.commits).collect();
-        wait::until("the applications go on", LIMIT, || {
-            wait::pass(LOOK_EVERY);
-            self.all
+    fn wait_for_commits(&mut self, total: u64) -> Result<()> {
+        wait::until("the markers so far", TIMEOUT, || self.count())?;
+        let before: Vec<u64> = self.apps.iter().map(|it| it.markers.commits).collect();
+        wait::until("the applications go on", TIMEOUT, || {
+            wait::sleep(POLL_INTERVAL);
+            self.apps
                 .iter_mut()
-                .try_for_each(|it| it.application.look_after())?;
+                .try_for_each(|it| it.application.restart_failed_task())?;
             self.count()?;
-            for (it, before) in self.all.iter().zip(&before) {
+            for (it, before) in self.apps.iter().zip(&before) {
                 ensure!(
                     before + BETWEEN_KILLS <= it.markers.commits,
                     "{:?} stands at {}",
@@ -235,19 +240,19 @@ impl Trial {
                     it.markers.commits
                 );
             }
-            at_least("transactions", self.commits(), in_all).map(drop)
+            at_least("transactions", self.commits(), total).map(drop)
         })
     }
 
-    fn until_whole(&mut self) -> Result<()> {
+    fn wait_until_healthy(&mut self) -> Result<()> {
         self.cluster.wait_until_serving()?;
-        let topics = self.all.iter().map(|it| it.kind.output());
-        let mut topics = topics.chain(["numbers", STATES, OFFSETS]);
-        topics.try_for_each(|topic| ask::everything_in_sync(&self.cluster.bootstrap(), topic, LIMIT))
+        let topics = self.apps.iter().map(|it| it.kind.output());
+        let mut topics = topics.chain(["numbers", TXN_STATE_TOPIC, OFFSETS_TOPIC]);
+        topics.try_for_each(|topic| ask::wait_for_full_isr(&self.cluster.bootstrap(), topic, TIMEOUT))
     }
 
     fn restart_applications(&mut self) -> Result<()> {
-        for it in &mut self.all {
+        for it in &mut self.apps {
             if let Application::Java { process, .. } = &mut it.application {
                 process.kill()?;
                 it.application = Application::start(it.kind, &self.cluster)?;
@@ -257,42 +262,42 @@ impl Trial {
     }
 }
 
-fn judge(mut watched: Watched, bootstrap: &str, fed: u64) -> Result<String> {
-    let (kind, topic) = (watched.kind, watched.kind.output());
-    let wanted = kind.wanted(watched.application.given(fed)?);
-    let committed = || read_as(bootstrap, (topic, PARTITIONS), "read_committed");
-    let caught_up = wait::until("it catches up", LIMIT, || {
-        wait::pass(LOOK_EVERY);
-        at_least("records", committed()?.len() as u64, wanted.len() as u64)
+fn verify(mut app: MonitoredApp, bootstrap: &str, fed: u64) -> Result<String> {
+    let (kind, topic) = (app.kind, app.kind.output());
+    let expected = kind.expected_output(app.application.input_count(fed)?);
+    let committed = || read_with_isolation(bootstrap, (topic, PARTITIONS), "read_committed");
+    let caught_up = wait::until("it catches up", TIMEOUT, || {
+        wait::sleep(POLL_INTERVAL);
+        at_least("records", committed()?.len() as u64, expected.len() as u64)
     });
     // Whatever it would write twice has time to come.
-    wait::pass(Duration::from_secs(1));
-    let failures = watched.application.finish()?;
+    wait::sleep(Duration::from_secs(1));
+    let failures = app.application.finish()?;
     let committed = committed()?;
-    exactly(&committed, &wanted)?;
+    expect_exactly_once(&committed, &expected)?;
     caught_up?;
-    let followed = followed(&watched.tail.finish()?, &committed)?;
+    let followed = verify_tail_reads(&app.tail.finish()?, &committed)?;
 
-    watched.markers.read_on(bootstrap, topic)?;
-    let Markers { commits, aborts, .. } = watched.markers;
+    app.markers.read_more(bootstrap, topic)?;
+    let MarkerCounts { commits, aborts, .. } = app.markers;
     let hidden = read(bootstrap, topic, PARTITIONS)?.len() - committed.len();
-    if matches!(kind, Kind::Java | Kind::Librdkafka) {
+    if matches!(kind, AppKind::Java | AppKind::Librdkafka) {
         at_least("aborted transactions", aborts, commits / 20)?;
     }
-    let mut told = format!(
+    let mut output = format!(
         "{} records, each once, in {commits} transactions; {hidden} records of {aborts} aborted ones unseen; {followed} read meanwhile",
         committed.len()
     );
     for failure in failures.iter().collect::<BTreeSet<_>>() {
         let times = failures.iter().filter(|it| *it == failure).count();
-        told += &format!("\nbegan anew {times} × after {failure}");
+        output += &format!("\nbegan anew {times} × after {failure}");
     }
-    Ok(told)
+    Ok(output)
 }
 
 /// Fails unless each value that is wanted is there once, and no other.
-fn exactly(committed: &[Keyed], wanted: &[String]) -> Result<()> {
-    let mut surplus: BTreeMap<&str, i64> = wanted.iter().map(|value| (value.as_str(), -1)).collect();
+fn expect_exactly_once(committed: &[KeyedRecord], expected: &[String]) -> Result<()> {
+    let mut surplus: BTreeMap<&str, i64> = expected.iter().map(|value| (value.as_str(), -1)).collect();
     for record in committed {
         *surplus
             .entry(record.pair.1.as_deref().context("a tombstone")?)
@@ -318,7 +323,7 @@ fn exactly(committed: &[Keyed], wanted: &[String]) -> Result<()> {
 }
 
 /// Fails unless what was read during the kills is how each partition begins now, and nearly all of it.
-fn followed(reads: &[Read], committed: &[Keyed]) -> Result<u64> {
+fn verify_tail_reads(reads: &[Read], committed: &[KeyedRecord]) -> Result<u64> {
     for partition in 0..PARTITIONS {
         let mut now = committed.iter().filter(|it| it.partition == partition);
         for then in reads
@@ -347,13 +352,13 @@ mod tests {
     #[test]
     fn a_lost_a_doubled_and_an_aborted_record_are_each_noticed() {
         let holds = |values: &[&str]| {
-            let records = values.iter().map(|value| Keyed {
+            let records = values.iter().map(|value| KeyedRecord {
                 partition: 0,
                 offset: 0,
                 timestamp: None,
                 pair: (String::new(), Some((*value).to_owned())),
             });
-            exactly(&records.collect::<Vec<_>>(), &Kind::Java.wanted(2)).is_ok()
+            expect_exactly_once(&records.collect::<Vec<_>>(), &AppKind::Java.expected_output(2)).is_ok()
         };
         assert!(holds(&["copy of 1", "copy of 0"]));
         assert!(!holds(&["copy of 0"]));

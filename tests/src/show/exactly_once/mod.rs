@@ -13,8 +13,8 @@ use sim::hunt::{SearchConfig, search_seeds};
 use sim::marks::Mark;
 use sim::plan::Constraints;
 
-use super::sim::{line_of, no_failure};
-use super::{Board, at_least, mutants};
+use super::sim::{expect_no_failure, test_output_line};
+use super::{Report, at_least, mutants};
 use crate::cases::transactions::{coordinator, epochs, hanging, keys, offsets, peers, reading, rights};
 use crate::cases::{produce, rolls};
 use crate::cluster::Cluster;
@@ -48,13 +48,13 @@ const MUTANTS: [&str; 8] = [
 ];
 
 /// Measures every row.
-pub fn show(board: &mut Board) {
-    kills::rows(board);
-    tools::rows(board);
-    board.row("probes", probes);
-    cases(board);
-    simulated(board);
-    speed::rows(board);
+pub fn run_suite(report: &mut Report) {
+    kills::checks(report);
+    tools::checks(report);
+    report.check("probes", probes);
+    scenarios(report);
+    simulated(report);
+    speed::checks(report);
 }
 
 fn probes() -> Result<String> {
@@ -71,12 +71,12 @@ fn probes() -> Result<String> {
     Ok(format!("{same} the same, {accepted} accepted\n{lines}"))
 }
 
-fn cases(board: &mut Board) {
-    board.row("BC-010", || {
+fn scenarios(report: &mut Report) {
+    report.check("BC-010", || {
         let builder = Cluster::builder().controllers(3).brokers(3);
         rolls::leadership_returns(builder.set("auto.leader.rebalance.enable", false).start()?)
     });
-    board.row("BC-063", || {
+    report.check("BC-063", || {
         let expiration = Duration::from_secs(3);
         let builder = Cluster::builder().set("producer.id.expiration.ms", expiration.as_millis());
         produce::idle_producer(
@@ -86,37 +86,35 @@ fn cases(board: &mut Board) {
             expiration,
         )
     });
-    board.row("BC-065", reading::ends_at_an_open_transaction);
-    board.row("BC-106", || offsets::there_when_the_commit_returns(500, 50));
-    board.row("BC-107", epochs::outage_burns_none);
-    board.row("BC-109", || coordinator::many_ids_expire_together(50_000));
-    board.row("BC-110", coordinator::old_clients_hear_what_they_know);
-    board.row("BC-115", offsets::staged_ones_keep_their_group);
-    board.row("BC-116", offsets::later_in_the_log_wins);
-    board.row("BC-135", peers::old_coordinators_are_not_asked);
-    board.row("BC-160", hanging::found_and_aborted);
-    board.row("BC-166", || {
-        offsets::cleaned_up_to_an_open_transaction(100_000, 50)
+    report.check("BC-065", reading::stops_at_open_transaction);
+    report.check("BC-106", || offsets::visible_once_commit_returns(500, 50));
+    report.check("BC-107", epochs::outage_consumes_no_epochs);
+    report.check("BC-109", || coordinator::many_ids_expire_together(50_000));
+    report.check("BC-110", coordinator::old_clients_get_known_errors);
+    report.check("BC-115", offsets::pending_offsets_keep_group);
+    report.check("BC-116", offsets::later_in_the_log_wins);
+    report.check("BC-135", peers::old_coordinators_skip_verification);
+    report.check("BC-160", hanging::found_and_aborted);
+    report.check("BC-166", || offsets::compaction_stops_at_open_txn(100_000, 50));
+    report.check("last epoch", || {
+        epochs::exhaustion_rotates_producer_id(epochs::EpochSetup::Bumped)
     });
-    board.row("last epoch", || {
-        epochs::last_one_leads_to_a_new_id(epochs::Ageing::Lived)
-    });
-    board.row("resumed commit", coordinator::commit_is_resumed);
-    board.row("two phases", keys::two_phases);
-    board.row("damaged .txnindex", reading::damaged_index_is_made_anew);
-    board.row("rights", rights::each_request_needs_its_own);
+    report.check("resumed commit", coordinator::commit_is_resumed);
+    report.check("two phases", keys::two_phase_commit);
+    report.check("damaged .txnindex", reading::corrupt_txn_index_is_rebuilt);
+    report.check("rights", rights::each_request_needs_its_acl);
 }
 
-fn simulated(board: &mut Board) {
-    board.row("sim made-up aborted read", || {
-        line_of("--lib a_read_of_what_nobody_has_committed", " 1 passed")
+fn simulated(report: &mut Report) {
+    report.check("sim made-up aborted read", || {
+        test_output_line("--lib a_read_of_what_nobody_has_committed", " 1 passed")
     });
-    board.row("sim made-up torn transaction", || {
-        line_of("--lib a_transaction_that_counts_in_part", " 1 passed")
+    report.check("sim made-up torn transaction", || {
+        test_output_line("--lib a_transaction_that_counts_in_part", " 1 passed")
     });
-    board.row("sim with all faults", seeds);
+    report.check("sim with all faults", seeds);
     for mutant in mutants::ALL.iter().filter(|it| MUTANTS.contains(&it.name)) {
-        mutants::rows(board, std::slice::from_ref(mutant));
+        mutants::checks(report, std::slice::from_ref(mutant));
     }
 }
 
@@ -129,7 +127,7 @@ fn seeds() -> Result<String> {
         jobs: 2,
         limits: Constraints::default(),
     });
-    no_failure(&found)?;
+    expect_no_failure(&found)?;
     let marks = [
         Mark::TransactionTimedOut,
         Mark::ProducerFenced,

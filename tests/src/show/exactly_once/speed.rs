@@ -6,33 +6,33 @@ use anyhow::{Result, ensure};
 
 use crate::cluster::{Cluster, Role};
 use crate::raw::requests::NewTopic;
-use crate::show::Board;
+use crate::show::Report;
 use crate::{ask, clients, kafka};
 
 /// For each system.
-const WARMING_SECONDS: u32 = 30;
+const WARM_UP_SECONDS: u32 = 30;
 /// For each rate; twice that for latencies.
 const EACH_SECONDS: u32 = 4;
 const ROUNDS: u32 = 3;
 
-pub(super) fn rows(board: &mut Board) {
-    board.row("speed", beside);
+pub(super) fn checks(report: &mut Report) {
+    report.check("speed", compare_with_kafka);
 }
 
-fn beside() -> Result<String> {
+fn compare_with_kafka() -> Result<String> {
     let builder = || Cluster::builder().brokers(3);
     let theirs = builder().apache_kafka();
-    let theirs = theirs.environment(Role::Broker, "_JAVA_OPTIONS", kafka::AS_IN_PRODUCTION);
+    let theirs = theirs.environment(Role::Broker, "_JAVA_OPTIONS", kafka::PRODUCTION_JVM_OPTIONS);
     let both = [builder().start()?, theirs.start()?];
     let mut command = kafka::application("src/show/exactly_once/Speed.java", &[])?;
     for cluster in &both {
-        ask::create(
+        ask::create_topic(
             &cluster.bootstrap(),
             NewTopic::new("speed", 3, 3).with("min.insync.replicas", "2"),
         )?;
         command.arg(cluster.bootstrap());
     }
-    command.args([WARMING_SECONDS, EACH_SECONDS, ROUNDS].map(|number| number.to_string()));
+    command.args([WARM_UP_SECONDS, EACH_SECONDS, ROUNDS].map(|number| number.to_string()));
     let printed = String::from_utf8(clients::run(command, b"")?)?;
 
     let both = |what, share| {
@@ -63,9 +63,9 @@ fn beside() -> Result<String> {
 /// Of the figures of one kind that were printed for one cluster.
 fn quantile(printed: &str, cluster: usize, what: &str, share: f64) -> Result<f64> {
     let prefix = format!("figure {cluster} {what} ");
-    let figures = printed.lines().filter_map(|line| line.strip_prefix(&prefix));
-    let mut figures = figures.map(str::parse).collect::<Result<Vec<f64>, _>>()?;
-    ensure!(ROUNDS as usize <= figures.len(), "only {figures:?} for {prefix}");
-    figures.sort_by(f64::total_cmp);
-    Ok(figures[(figures.len() as f64 * share) as usize])
+    let stats = printed.lines().filter_map(|line| line.strip_prefix(&prefix));
+    let mut stats = stats.map(str::parse).collect::<Result<Vec<f64>, _>>()?;
+    ensure!(ROUNDS as usize <= stats.len(), "only {stats:?} for {prefix}");
+    stats.sort_by(f64::total_cmp);
+    Ok(stats[(stats.len() as f64 * share) as usize])
 }

@@ -3,12 +3,12 @@
 use anyhow::{Context, Result, ensure};
 use wire::ErrorCode;
 
-use crate::cases::transactions::{ORDERS, brokers, with_orders};
-use crate::cluster::{Builder, Cluster, broker};
+use crate::cases::transactions::{ORDERS, brokers, start_with_topic};
+use crate::cluster::{Cluster, ClusterBuilder, broker};
 use crate::kafka;
-use crate::load::transactional::{Producer, Protocol, stable_offset};
-use crate::raw::transactions::End;
-use crate::show::Board;
+use crate::load::transactional::{TxnProducer, TxnVersion, stable_offset};
+use crate::raw::transactions::TxnResult;
+use crate::show::Report;
 
 /// In this order: some see what others did. With each, how many lines it prints at least.
 const TRANSACTIONS: [(&str, usize); 14] = [
@@ -42,59 +42,66 @@ const DUMPS: [(&str, usize); 4] = [
     ("--files orders-0/00000000000000000000.txnindex", 3),
 ];
 
-pub(super) fn rows(board: &mut Board) {
-    if !board.wants_some_of("tool") {
+pub(super) fn checks(report: &mut Report) {
+    if !report.selects_any("tool") {
         return;
     }
-    let both = board.basis("tools: the same requests to both", || {
-        let both = [played(brokers(1))?, played(brokers(1).apache_kafka())?];
+    let both = report.setup("tools: the same requests to both", || {
+        let both = [
+            prepared_cluster(brokers(1))?,
+            prepared_cluster(brokers(1).apache_kafka())?,
+        ];
         Ok((
             both,
             "commits and aborts of both versions, an open and a hanging transaction".to_owned(),
         ))
     });
     let Some(both) = both else { return };
-    board.row("tool kafka-dump-log", || compare(&both, "kafka-dump-log", &DUMPS));
-    board.row("tool kafka-transactions", || {
+    report.check("tool kafka-dump-log", || compare(&both, "kafka-dump-log", &DUMPS));
+    report.check("tool kafka-transactions", || {
         compare(&both, "kafka-transactions", &TRANSACTIONS)
     });
 }
 
-fn played(builder: Builder) -> Result<Cluster> {
-    let (cluster, bootstrap) = with_orders(builder.set("transaction.partition.verification.enable", false))?;
+fn prepared_cluster(builder: ClusterBuilder) -> Result<Cluster> {
+    let (cluster, bootstrap) =
+        start_with_topic(builder.set("transaction.partition.verification.enable", false))?;
     stable_offset(&bootstrap, "readers", ORDERS)?;
-    Producer::start(&bootstrap, "idle", Protocol::First)?;
-    for protocol in Protocol::BOTH {
-        let mut producer = Producer::start(&bootstrap, &format!("{protocol:?}"), protocol)?;
-        for (offset, end) in [(1, End::Commit), (2, End::Abort)] {
+    TxnProducer::start(&bootstrap, "idle", TxnVersion::First)?;
+    for protocol in TxnVersion::BOTH {
+        let mut producer = TxnProducer::start(&bootstrap, &format!("{protocol:?}"), protocol)?;
+        for (offset, end) in [(1, TxnResult::Commit), (2, TxnResult::Abort)] {
             producer.write(ORDERS, &["one", "two"])?;
-            producer.stage("readers", ORDERS, offset)?;
+            producer.commit_offset("readers", ORDERS, offset)?;
             producer.complete(end)?;
         }
     }
-    let code = Producer::start(&bootstrap, "hanging", Protocol::First)?.send(ORDERS, &["at 12"])?;
+    let code = TxnProducer::start(&bootstrap, "hanging", TxnVersion::First)?.send(ORDERS, &["at 12"])?;
     ensure!(code == ErrorCode::NONE, "the batch that is to hang: {code}");
-    Producer::start(&bootstrap, "open", Protocol::Second)?.write(ORDERS, &["at 13"])?;
+    TxnProducer::start(&bootstrap, "open", TxnVersion::Second)?.write(ORDERS, &["at 13"])?;
     Ok(cluster)
 }
 
 fn compare([ours, theirs]: &[Cluster; 2], tool: &str, all: &[(&str, usize)]) -> Result<String> {
     let (mut different, mut lines) = (Vec::new(), 0);
-    for (arguments, least) in all {
-        let (here, there) = std::thread::scope(|scope| {
-            let here = scope.spawn(|| said(ours, tool, arguments));
-            let there = said(theirs, tool, arguments);
-            anyhow::Ok((here.join().ok().context("it panicked")??, there?))
+    for (arguments, min) in all {
+        let (ours_output, theirs_output) = std::thread::scope(|scope| {
+            let ours_output = scope.spawn(|| tool_output(ours, tool, arguments));
+            let theirs_output = tool_output(theirs, tool, arguments);
+            anyhow::Ok((ours_output.join().ok().context("it panicked")??, theirs_output?))
         })?;
         ensure!(
-            *least < there.len(),
-            "{arguments} shows too little of Apache Kafka: {there:?}"
+            *min < theirs_output.len(),
+            "{arguments} shows too little of Apache Kafka: {theirs_output:?}"
         );
-        lines += there.len() - 1;
-        if let Some(at) = (0..here.len().max(there.len())).find(|at| here.get(*at) != there.get(*at)) {
-            let [here, there] = [&here, &there].map(|lines| lines.get(at).map_or("nothing", String::as_str));
+        lines += theirs_output.len() - 1;
+        if let Some(at) = (0..ours_output.len().max(theirs_output.len()))
+            .find(|at| ours_output.get(*at) != theirs_output.get(*at))
+        {
+            let [ours_output, theirs_output] =
+                [&ours_output, &theirs_output].map(|lines| lines.get(at).map_or("nothing", String::as_str));
             different.push(format!(
-                "{arguments}\n  Apache Kafka: {there}\n  here:         {here}"
+                "{arguments}\n  Apache Kafka: {theirs_output}\n  here:         {ours_output}"
             ));
         }
     }
@@ -112,14 +119,14 @@ fn compare([ours, theirs]: &[Cluster; 2], tool: &str, all: &[(&str, usize)]) -> 
 }
 
 /// How a tool ended, and what it printed.
-fn said(cluster: &Cluster, tool: &str, arguments: &str) -> Result<Vec<String>> {
+fn tool_output(cluster: &Cluster, tool: &str, arguments: &str) -> Result<Vec<String>> {
     let mut command = kafka::tool(tool)?;
     let is_table = tool == "kafka-transactions";
     if is_table {
         command.args(["--bootstrap-server", &cluster.bootstrap()]);
     }
     let output = command
-        .current_dir(cluster.data(broker(1))?)
+        .current_dir(cluster.data_dir(broker(1))?)
         .args(arguments.split(' '))
         .output()?;
     let text = String::from_utf8([output.stdout, output.stderr].concat())?;
@@ -127,7 +134,7 @@ fn said(cluster: &Cluster, tool: &str, arguments: &str) -> Result<Vec<String>> {
     let lines = text
         .lines()
         .filter(|line| !line.trim().is_empty() && !line.starts_with('\t'));
-    let mut lines: Vec<String> = lines.map(without_chance).collect();
+    let mut lines: Vec<String> = lines.map(normalize).collect();
     if is_table {
         without_durations(&mut lines);
         // Rows come as they came out of a hash table.
@@ -138,7 +145,7 @@ fn said(cluster: &Cluster, tool: &str, arguments: &str) -> Result<Vec<String>> {
 }
 
 /// A line without what differs from run to run: times, and checksums over them, and topic ids.
-fn without_chance(line: &str) -> String {
+fn normalize(line: &str) -> String {
     let mut words: Vec<&str> = line
         .split([' ', '\t', ',', ':', '{', '}'])
         .filter(|word| !word.is_empty())

@@ -3,11 +3,11 @@
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 
-use super::reading::Reading;
+use super::reading::ReadResult;
 use crate::oracle::{AnomalyClass, History, Reader, Send, Verdict, check};
 
 /// The records of one client, and what readers found of them.
-pub struct Account {
+pub struct RecordAudit {
     /// Which client.
     pub client: &'static str,
     /// How many were acknowledged.
@@ -15,30 +15,30 @@ pub struct Account {
     /// The longest time between two acknowledgements of a partition.
     pub gap: Duration,
     /// Errors that the client did not get over.
-    pub given_up: Vec<String>,
+    pub failed: Vec<String>,
     /// Every record that was sent.
     pub sends: Vec<Send>,
     /// What was read from whom, judged, and why not more was read.
-    pub readings: Vec<(String, Verdict, Vec<String>)>,
+    pub read_results: Vec<(String, Verdict, Vec<String>)>,
 }
 
-impl Account {
+impl RecordAudit {
     /// Judges everything that was read from `source`.
-    pub fn settle(&mut self, source: &str, reading: Reading) {
-        let Reading { reads, stops } = reading;
+    pub fn verify(&mut self, source: &str, reading: ReadResult) {
+        let ReadResult { reads, errors } = reading;
         let verdict = check(&History {
             sends: self.sends.clone(),
             reads,
             complete: [Reader(1)].into(),
             ..History::default()
         });
-        self.readings.push((source.to_owned(), verdict, stops));
+        self.read_results.push((source.to_owned(), verdict, errors));
     }
 
     /// Whether nothing was lost, doubled, given up or otherwise wrong.
     pub fn is_clean(&self) -> bool {
-        let mut readings = self.readings.iter();
-        self.given_up.is_empty() && readings.all(|(_, verdict, stops)| verdict.is_valid() && stops.is_empty())
+        let mut readings = self.read_results.iter();
+        self.failed.is_empty() && readings.all(|(_, verdict, errors)| verdict.is_valid() && errors.is_empty())
     }
 }
 
@@ -47,39 +47,39 @@ fn count(verdict: &Verdict, class: AnomalyClass) -> usize {
     found.map_or(0, |anomaly| anomaly.count)
 }
 
-impl fmt::Display for Account {
+impl fmt::Display for RecordAudit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Account {
+        let RecordAudit {
             client,
             acknowledged,
-            given_up,
+            failed,
             ..
         } = self;
         let gap = self.gap.as_millis();
         write!(
             f,
             "{client:<10} {acknowledged:>6} acknowledged, longest gap {gap:>5} ms, {} given up",
-            given_up.len()
+            failed.len()
         )?;
-        let mut witnesses = String::new();
-        for (source, verdict, stops) in &self.readings {
-            let (lost, doubled) = (
+        let mut examples = String::new();
+        for (source, verdict, errors) in &self.read_results {
+            let (lost, duplicated) = (
                 count(verdict, AnomalyClass::Lost),
                 count(verdict, AnomalyClass::Duplicate),
             );
-            write!(f, "; {source}: {lost} lost, {doubled} doubled")?;
+            write!(f, "; {source}: {lost} lost, {duplicated} doubled")?;
             for anomaly in &verdict.anomalies {
                 let (class, count, witness) = (anomaly.class, anomaly.count, &anomaly.example);
-                write!(witnesses, "\n  {source}: {class:?} × {count}: {witness}")?;
+                write!(examples, "\n  {source}: {class:?} × {count}: {witness}")?;
             }
-            for stop in stops {
-                write!(witnesses, "\n  {source}: not read on: {stop}")?;
+            for stop in errors {
+                write!(examples, "\n  {source}: not read on: {stop}")?;
             }
         }
-        if let Some(first) = given_up.first() {
+        if let Some(first) = failed.first() {
             write!(f, "\n  given up: {first}")?;
         }
-        f.write_str(&witnesses)
+        f.write_str(&examples)
     }
 }
 
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
     use crate::oracle::{Outcome, Partition, Read};
 
-    fn account(outcomes: &[Outcome]) -> Account {
+    fn audit(outcomes: &[Outcome]) -> RecordAudit {
         let sends = outcomes.iter().enumerate().map(|(index, outcome)| Send {
             producer: 1,
             partition: Partition(0),
@@ -96,55 +96,55 @@ mod tests {
             batch: None,
             outcome: *outcome,
         });
-        Account {
+        RecordAudit {
             client: "a client",
             acknowledged: outcomes.len(),
             gap: Duration::from_millis(7),
-            given_up: Vec::new(),
+            failed: Vec::new(),
             sends: sends.collect(),
-            readings: Vec::new(),
+            read_results: Vec::new(),
         }
     }
 
-    fn reads(payloads: &[u8]) -> Reading {
+    fn reads(payloads: &[u8]) -> ReadResult {
         let read = |(offset, payload): (i64, &u8)| Read {
             reader: Reader(1),
             partition: Partition(0),
             offset,
             payload: vec![*payload],
         };
-        Reading {
+        ReadResult {
             reads: (0..).zip(payloads).map(read).collect(),
-            stops: Vec::new(),
+            errors: Vec::new(),
         }
     }
 
     #[test]
     fn what_one_reader_finds_does_not_make_up_for_what_another_misses() {
-        let mut account = account(&[Outcome::Acknowledged(0), Outcome::Acknowledged(1)]);
-        account.settle("all", reads(b"ab"));
+        let mut account = audit(&[Outcome::Acknowledged(0), Outcome::Acknowledged(1)]);
+        account.verify("all", reads(b"ab"));
         assert!(account.is_clean());
-        account.settle("one alone", reads(b"a"));
+        account.verify("one alone", reads(b"a"));
         assert!(!account.is_clean());
-        let told = account.to_string();
+        let summary = account.to_string();
         assert!(
-            told.contains("all: 0 lost, 0 doubled; one alone: 1 lost, 0 doubled"),
-            "{told}"
+            summary.contains("all: 0 lost, 0 doubled; one alone: 1 lost, 0 doubled"),
+            "{summary}"
         );
     }
 
     #[test]
     fn a_record_that_stands_there_twice_is_doubled() {
-        let mut account = account(&[Outcome::Acknowledged(0), Outcome::Acknowledged(2)]);
-        account.settle("all", reads(b"aab"));
+        let mut account = audit(&[Outcome::Acknowledged(0), Outcome::Acknowledged(2)]);
+        account.verify("all", reads(b"aab"));
         assert!(account.to_string().contains("0 lost, 1 doubled"), "{account}");
     }
 
     #[test]
     fn what_a_client_gave_up_counts() {
-        let mut account = account(&[Outcome::Acknowledged(0)]);
-        account.settle("all", reads(b"a"));
-        account.given_up.push("timed out".to_owned());
+        let mut account = audit(&[Outcome::Acknowledged(0)]);
+        account.verify("all", reads(b"a"));
+        account.failed.push("timed out".to_owned());
         assert!(!account.is_clean());
         assert!(account.to_string().contains("1 given up"), "{account}");
     }

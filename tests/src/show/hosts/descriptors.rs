@@ -6,55 +6,55 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 
-use super::trial::{TROUBLED, Trial, hosts};
-use crate::show::{Board, at_least};
+use super::trial::{FAULTY_BROKER, FaultRun, three_brokers};
+use crate::show::{Report, at_least};
 use crate::wait;
 
 /// What the broker may have open.
-const LIMIT: usize = 256;
+const FD_LIMIT: usize = 256;
 /// How long clients want everything.
-const HELD: Duration = Duration::from_secs(20);
+const HOLD_DURATION: Duration = Duration::from_secs(20);
 
 /// The row.
-pub fn rows(board: &mut Board) {
-    board.row("descriptors taken, and free again", || {
-        let mut cluster = hosts().prepare()?;
-        let limit = format!("--nofile={LIMIT}:{LIMIT}");
-        cluster.start_by(TROUBLED, &["prlimit", &limit])?;
+pub fn checks(report: &mut Report) {
+    report.check("descriptors taken, and free again", || {
+        let mut cluster = three_brokers().prepare()?;
+        let limit = format!("--nofile={FD_LIMIT}:{FD_LIMIT}");
+        cluster.set_launcher(FAULTY_BROKER, &["prlimit", &limit])?;
         cluster.expect_in_logs(" ERROR ");
         cluster.start_all()?;
-        Trial::of(&mut cluster, take_all)
+        FaultRun::run(&mut cluster, exhaust_descriptors)
     });
 }
 
-fn take_all(trial: &mut Trial<'_>) -> Result<String> {
-    let address = trial.cluster.address(TROUBLED)?.parse()?;
-    let (began, mut held, mut most) = (Instant::now(), Vec::new(), 0);
+fn exhaust_descriptors(run: &mut FaultRun<'_>) -> Result<String> {
+    let address = run.cluster.address(FAULTY_BROKER)?.parse()?;
+    let (started, mut held, mut max) = (Instant::now(), Vec::new(), 0);
     let (mut opened, mut closed) = (0, 0);
-    while began.elapsed() < HELD {
+    while started.elapsed() < HOLD_DURATION {
         // They come back at once when they are sent away.
-        while held.len() < LIMIT {
+        while held.len() < FD_LIMIT {
             match TcpStream::connect_timeout(&address, Duration::from_millis(100)) {
                 Ok(client) => held.push(client),
                 Err(_) => break,
             }
             opened += 1;
         }
-        let figures = trial.cluster.figures(TROUBLED);
-        most = most.max(
-            figures
+        let stats = run.cluster.process_stats(FAULTY_BROKER);
+        max = max.max(
+            stats
                 .context("the broker ended for want of descriptors")?
                 .descriptors,
         );
         let before = held.len();
         held.retain(is_open);
         closed += before - held.len();
-        wait::pass(Duration::from_millis(50));
+        wait::sleep(Duration::from_millis(50));
     }
-    at_least("descriptors were taken", most as u64, LIMIT as u64 / 2)?;
+    at_least("descriptors were taken", max as u64, FD_LIMIT as u64 / 2)?;
     Ok(format!(
-        "{most} of {LIMIT} descriptors taken for {} s, {opened} connections, {closed} closed by the broker",
-        HELD.as_secs()
+        "{max} of {FD_LIMIT} descriptors taken for {} s, {opened} connections, {closed} closed by the broker",
+        HOLD_DURATION.as_secs()
     ))
 }
 

@@ -11,23 +11,23 @@ mod trial;
 
 use std::time::Duration;
 
-use super::Board;
+use super::Report;
 use crate::wait;
-use trial::{Trial, hosts};
+use trial::{FaultRun, three_brokers};
 
 /// How long nothing is done, to have something to compare with.
-const QUIET: Duration = Duration::from_secs(20);
+const BASELINE_DURATION: Duration = Duration::from_secs(20);
 
 /// All rows.
-pub fn show(board: &mut Board) {
-    board.row("quiet", || {
-        Trial::of(&mut hosts().start()?, |_| {
-            wait::pass(QUIET);
-            Ok(format!("nothing was done for {} s", QUIET.as_secs()))
+pub fn run_suite(report: &mut Report) {
+    report.check("quiet", || {
+        FaultRun::run(&mut three_brokers().start()?, |_| {
+            wait::sleep(BASELINE_DURATION);
+            Ok(format!("nothing was done for {} s", BASELINE_DURATION.as_secs()))
         })
     });
-    disks::rows(board);
-    descriptors::rows(board);
-    stops::rows(board);
-    mutants::rows(board);
+    disks::checks(report);
+    descriptors::checks(report);
+    stops::checks(report);
+    mutants::checks(report);
 }

@@ -1,32 +1,32 @@
 //! Planted faults that the table must show: records that are lost, and records that stand there twice.
 
-use super::stops::all_at_once;
+use super::stops::restart_all_brokers;
 use crate::cluster::Role;
-use crate::show::Board;
-use crate::show::mutants::{self, Judge, Mutant};
+use crate::show::Report;
+use crate::show::mutants::{self, Checker, Mutant};
 
 const MUTANTS: &[Mutant] = &[
     Mutant {
         name: "acknowledged_before_replicated",
-        judge: judged("Lost × "),
+        checker: checker("Lost × "),
     },
     Mutant {
         name: "duplicate_sequence_accepted",
-        judge: judged("Duplicate × "),
+        checker: checker("Duplicate × "),
     },
 ];
 
-const fn judged(says: &'static str) -> Judge {
-    Judge::Case {
-        show: "hosts",
+const fn checker(message: &'static str) -> Checker {
+    Checker::Scenario {
+        suite: "hosts",
         roles: &[Role::Broker],
         brokers: 3,
-        case: all_at_once,
-        says,
+        scenario: restart_all_brokers,
+        message,
     }
 }
 
 /// One row for each fault.
-pub fn rows(board: &mut Board) {
-    mutants::rows(board, MUTANTS);
+pub fn checks(report: &mut Report) {
+    mutants::checks(report, MUTANTS);
 }

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use crate::ask;
 use crate::oracle::{Partition, Read, Reader};
 use crate::raw::Connection;
-use crate::raw::batch::stored;
+use crate::raw::batch::decode_records;
 use crate::raw::requests::{FetchLimits, code};
 
 /// Little, since what stands in one answer with a damaged batch is not read.
@@ -19,27 +19,27 @@ const LIMITS: FetchLimits = FetchLimits {
 
 /// What was read, and where it could not go on.
 #[derive(Default)]
-pub struct Reading {
+pub struct ReadResult {
     /// The records.
     pub reads: Vec<Read>,
     /// Why the rest of a partition was not read.
-    pub stops: Vec<String>,
+    pub errors: Vec<String>,
 }
 
 /// Everything in a topic that its leaders give.
-pub fn read(bootstrap: &str, topic: &str, partitions: i32) -> Reading {
-    let mut reading = Reading::default();
+pub fn read(bootstrap: &str, topic: &str, partitions: i32) -> ReadResult {
+    let mut reading = ReadResult::default();
     for index in 0..partitions {
         let mut leader = match ask::leader(bootstrap, topic, index) {
             Ok(leader) => leader,
             // Each further one would be waited for as long.
             Err(error) => {
-                reading.stops.push(format!("{error:#}"));
+                reading.errors.push(format!("{error:#}"));
                 return reading;
             }
         };
         if let Err(error) = read_partition(&mut leader, topic, index, &mut reading.reads) {
-            reading.stops.push(format!("{topic}-{index}: {error:#}"));
+            reading.errors.push(format!("{topic}-{index}: {error:#}"));
         }
     }
     reading
@@ -56,7 +56,7 @@ fn read_partition(leader: &mut Connection, topic: &str, index: i32, reads: &mut 
             "offset {next} is answered with error {}",
             fetched.error
         );
-        let records = stored(&fetched.records)?;
+        let records = decode_records(&fetched.records)?;
         let new = records.into_iter().filter(|record| next <= record.offset);
         let before = reads.len();
         reads.extend(new.map(|record| Read {

@@ -4,35 +4,35 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
-use super::trial::{Trial, hosts};
+use super::trial::{FaultRun, three_brokers};
 use crate::cluster::Cluster;
-use crate::show::Board;
+use crate::show::Report;
 
 /// How often.
 const ROUNDS: u32 = 3;
 
 /// The row.
-pub fn rows(board: &mut Board) {
-    board.row("all brokers stop at once, and start", || {
-        all_at_once(&mut hosts().start()?)
+pub fn checks(report: &mut Report) {
+    report.check("all brokers stop at once, and start", || {
+        restart_all_brokers(&mut three_brokers().start()?)
     });
 }
 
 /// The trial.
-pub fn all_at_once(cluster: &mut Cluster) -> Result<String> {
-    Trial::of(cluster, |trial| {
+pub fn restart_all_brokers(cluster: &mut Cluster) -> Result<String> {
+    FaultRun::run(cluster, |run| {
         let mut longest = Duration::ZERO;
         for _ in 0..ROUNDS {
-            let (began, brokers) = (Instant::now(), trial.cluster.brokers());
-            brokers.iter().try_for_each(|id| trial.cluster.ask_to_end(*id))?;
+            let (started, brokers) = (Instant::now(), run.cluster.brokers());
+            brokers.iter().try_for_each(|id| run.cluster.send_sigterm(*id))?;
             for id in &brokers {
-                let status = trial.cluster.wait_for_end(*id)?;
+                let status = run.cluster.wait_for_exit(*id)?;
                 ensure!(status.success(), "broker {id} ended with {status}");
             }
-            longest = longest.max(began.elapsed());
-            brokers.iter().try_for_each(|id| trial.cluster.start(*id))?;
-            trial.whole()?;
-            trial.go_on(1_000)?;
+            longest = longest.max(started.elapsed());
+            brokers.iter().try_for_each(|id| run.cluster.start(*id))?;
+            run.wait_until_healthy()?;
+            run.wait_for_acks(1_000)?;
         }
         Ok(format!(
             "{ROUNDS} times, stopped within {} ms",

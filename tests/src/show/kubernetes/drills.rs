@@ -14,7 +14,7 @@ const OUTAGE: Duration = Duration::from_secs(30);
 
 /// The pods once they are ready; none may be one of before, nor have needed a second start.
 fn replaced(release: &Release, before: &[Pod]) -> Result<Vec<Pod>> {
-    let after = release.settled()?;
+    let after = release.wait_until_ready()?;
     for (before, after) in before.iter().zip(&after) {
         ensure!(
             before.uid != after.uid && after.restarts == 0,
@@ -27,8 +27,8 @@ fn replaced(release: &Release, before: &[Pod]) -> Result<Vec<Pod>> {
 /// Both StatefulSets at once.
 pub fn restart(release: &Release) -> Result<String> {
     under_load(release, "", |before| {
-        release.home.kubectl("rollout restart statefulset")?;
-        release.rolled()?;
+        release.namespace.kubectl("rollout restart statefulset")?;
+        release.wait_for_rollout()?;
         Ok(format!("{} pods replaced", replaced(release, before)?.len()))
     })
 }
@@ -36,11 +36,11 @@ pub fn restart(release: &Release) -> Result<String> {
 /// For every container.
 pub fn new_image(release: &Release) -> Result<String> {
     under_load(release, "", |before| {
-        let image = &release.site.next_image;
+        let image = &release.kube.next_image;
         release
-            .home
+            .namespace
             .kubectl(&format!("set image statefulset,deployment --all *={image}"))?;
-        release.rolled()?;
+        release.wait_for_rollout()?;
         ensure!(replaced(release, before)?.iter().all(|pod| pod.image == *image));
         Ok("all run it".into())
     })
@@ -48,28 +48,28 @@ pub fn new_image(release: &Release) -> Result<String> {
 
 /// The machine of the active controller.
 pub fn drain(release: &Release) -> Result<String> {
-    let machine = release.active()?.0.machine;
-    under_load(release, &machine, |before| {
-        let began = Instant::now();
+    let node = release.active()?.0.node;
+    under_load(release, &node, |before| {
+        let started = Instant::now();
         let drained = release
-            .home
-            .kubectl(&format!("drain {machine} --ignore-daemonsets --timeout=240s"));
-        let took = began.elapsed().as_secs_f64();
-        wait::pass(OUTAGE / 3);
-        release.home.kubectl(&format!("uncordon {machine}"))?;
+            .namespace
+            .kubectl(&format!("drain {node} --ignore-daemonsets --timeout=240s"));
+        let elapsed = started.elapsed().as_secs_f64();
+        wait::sleep(OUTAGE / 3);
+        release.namespace.kubectl(&format!("uncordon {node}"))?;
         drained?;
         let gone = before
             .iter()
-            .zip(release.settled()?)
+            .zip(release.wait_until_ready()?)
             .filter(|(before, after)| before.uid != after.uid);
-        Ok(format!("{} nodes left {machine} in {took:.1} s", gone.count()))
+        Ok(format!("{} nodes left {node} in {elapsed:.1} s", gone.count()))
     })
 }
 
 /// In order, but at one moment.
 pub fn all_deleted(release: &Release) -> Result<String> {
     under_load(release, "", |before| {
-        release.home.kubectl("delete pods --all --wait=false")?;
+        release.namespace.kubectl("delete pods --all --wait=false")?;
         Ok(format!("{} nodes replaced", replaced(release, before)?.len()))
     })
 }
@@ -80,14 +80,14 @@ pub fn active_killed(release: &Release) -> Result<String> {
         let mut times = Vec::new();
         for _ in 0..5 {
             let (active, others) = release.active()?;
-            let there = release.client_on(|machine| machine == active.machine)?;
+            let exec_prefix = release.client_on(|node| node == active.node)?;
             let line = format!(
-                "{there} kill {} {} {}",
-                release.home.0, others[0].address, others[1].address
+                "{exec_prefix} kill {} {} {}",
+                release.namespace.0, others[0].address, others[1].address
             );
             times.push(release.clients.kubectl(&line)?.parse::<u32>()?);
             release
-                .home
+                .namespace
                 .kubectl(&format!("delete pod {} --wait=false", active.name))?;
         }
         let goal = if times.iter().all(|time| *time <= 1_000) {
@@ -105,7 +105,7 @@ pub fn active_killed(release: &Release) -> Result<String> {
 pub fn addresses_changed(release: &Release) -> Result<String> {
     under_load(release, "", |before| {
         release
-            .home
+            .namespace
             .kubectl(&format!("delete {NODES} --grace-period=1 --wait=false"))?;
         let after = replaced(release, before)?;
         let kept = before
@@ -120,82 +120,86 @@ pub fn addresses_changed(release: &Release) -> Result<String> {
 /// Of the machine of the active controller.
 pub fn power_cut(release: &Release) -> Result<String> {
     let (power, (active, _)) = (Hook::named("POWER")?, release.active()?);
-    under_load(release, &active.machine, |_| {
-        power.run(&["off", &active.machine])?;
-        wait::pass(OUTAGE);
-        let answered = release.ask(&active, "livez");
-        power.run(&["on", &active.machine])?;
-        ensure!(answered.is_err(), "{} ran on", active.name);
-        Ok(format!("{} was off for {} s", active.machine, OUTAGE.as_secs()))
+    under_load(release, &active.node, |_| {
+        power.run(&["off", &active.node])?;
+        wait::sleep(OUTAGE);
+        let response = release.http_get(&active, "livez");
+        power.run(&["on", &active.node])?;
+        ensure!(response.is_err(), "{} ran on", active.name);
+        Ok(format!("{} was off for {} s", active.node, OUTAGE.as_secs()))
     })
 }
 
 /// While all nodes start.
-pub fn dns_silent(release: &Release) -> Result<String> {
+pub fn dns_outage(release: &Release) -> Result<String> {
     let dns = Hook::named("DNS")?;
     under_load(release, "", |before| {
         dns.run(&["off"])?;
         let meanwhile = cold_start(release);
         dns.run(&["on"])?;
-        let began = Instant::now();
+        let started = Instant::now();
         ensure!(!meanwhile?.iter().any(|pod| pod.is_ready), "names were resolved");
         replaced(release, before)?;
         Ok(format!(
             "no node ended; ready {:.1} s after the names",
-            began.elapsed().as_secs_f64()
+            started.elapsed().as_secs_f64()
         ))
     })
 }
 
 /// The pods, when new ones have run for the time of an outage.
 fn cold_start(release: &Release) -> Result<Vec<Pod>> {
-    release.home.kubectl(&format!("delete {NODES}"))?;
+    release.namespace.kubectl(&format!("delete {NODES}"))?;
     until("all run", || {
-        let all = pods(&release.home, NODES)?;
+        let all = pods(&release.namespace, NODES)?;
         ensure!(all.len() == 6);
-        all.iter().try_for_each(|pod| release.ask(pod, "livez").map(drop))
+        all.iter()
+            .try_for_each(|pod| release.http_get(pod, "livez").map(drop))
     })?;
-    wait::pass(OUTAGE);
-    pods(&release.home, NODES)
+    wait::sleep(OUTAGE);
+    pods(&release.namespace, NODES)
 }
 
 /// By the rule that renews them in time: they are to hold so long that less than a third is left.
 pub fn certificates_renewed(release: &Release) -> Result<String> {
-    let end = |pod: &Pod| {
-        let scrape = release.ask(pod, "metrics")?;
+    let expiry = |pod: &Pod| {
+        let scrape = release.http_get(pod, "metrics")?;
         let own = |line: &&str| line.starts_with("millrace_certificate_expiry") && line.contains("keystore");
-        let end = scrape.lines().find(own).and_then(|line| line.rsplit(' ').next());
-        anyhow::Ok(end.context("no certificate is shown")?.parse::<f64>()?)
+        let expiry = scrape.lines().find(own).and_then(|line| line.rsplit(' ').next());
+        anyhow::Ok(expiry.context("no certificate is shown")?.parse::<f64>()?)
     };
     under_load(release, "", |before| {
-        let ends = before.iter().map(end).collect::<Result<Vec<_>>>()?;
-        release.change("deployment/millrace-secrets", &[("args/2", "--valid=1200d")])?;
-        for (pod, old) in before.iter().zip(ends) {
+        let expiries = before.iter().map(expiry).collect::<Result<Vec<_>>>()?;
+        release.patch("deployment/millrace-secrets", &[("args/2", "--valid=1200d")])?;
+        for (pod, old) in before.iter().zip(expiries) {
             until(&format!("{} has a new one", pod.name), || {
-                (old < end(pod)?).then_some(()).context("not yet")
+                (old < expiry(pod)?).then_some(()).context("not yet")
             })?;
         }
-        ensure!(release.settled()? == before, "a node was started again");
+        ensure!(release.wait_until_ready()? == before, "a node was started again");
         Ok("all six show new ones, and none was started again".into())
     })
 }
 
 /// `millrace drill --pods`, as the manual has it.
-pub fn by_the_command(release: &Release) -> Result<String> {
-    let manifests = String::from_utf8(chart::kustomized(&chart::path("drills"))?)?;
-    let manifests = manifests.replace("namespace: millrace", &format!("namespace: {}", release.home.0));
+pub fn cli_drills(release: &Release) -> Result<String> {
+    let manifests = String::from_utf8(chart::kustomize(&chart::path("drills"))?)?;
+    let manifests = manifests.replace(
+        "namespace: millrace",
+        &format!("namespace: {}", release.namespace.0),
+    );
     let image = |line: &str| match line.split_once("image: localhost/") {
-        Some((before, _)) => format!("{before}image: {}\n", release.site.image),
+        Some((before, _)) => format!("{before}image: {}\n", release.kube.image),
         None => format!("{line}\n"),
     };
     let manifests: String = manifests.lines().map(image).collect();
-    release.home.give("apply -f -", &manifests)?;
+    release.namespace.kubectl_with_input("apply -f -", &manifests)?;
     release
-        .home
+        .namespace
         .kubectl("rollout status deployment/millrace-drill --timeout=120s")?;
-    let play = |drill: &str| {
+    let run_drill = |drill: &str| {
         let line = format!("exec deployment/millrace-drill -- millrace drill {drill} --pods --json");
-        let report: serde_json::Value = release.home.kubectl(&line)?.parse()?;
+        let report: serde_json::Value = release.namespace.kubectl(&line)?.parse()?;
         let (gap, step) = (&report["summary"]["gap"]["worst_ms"], &report["steps"][0]);
         Ok(format!(
             "{drill}: longest gap {gap} ms; {} {}",
@@ -210,7 +214,7 @@ pub fn by_the_command(release: &Release) -> Result<String> {
         "broker-term",
         "roll",
     ];
-    let played = drills.into_iter().map(play).collect::<Result<Vec<_>>>();
-    release.home.give("delete -f -", &manifests)?;
-    Ok(played?.join("\n"))
+    let results = drills.into_iter().map(run_drill).collect::<Result<Vec<_>>>();
+    release.namespace.kubectl_with_input("delete -f -", &manifests)?;
+    Ok(results?.join("\n"))
 }

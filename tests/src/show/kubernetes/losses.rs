@@ -5,26 +5,26 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 
 use super::release::Release;
-use super::site::{LIMIT, until};
-use super::trial::{Client, under_load};
+use super::site::{TIMEOUT, until};
+use super::trial::{PodClient, under_load};
 use crate::wait;
 
 /// Evicts all pods of a role with their volumes, each at the first moment at which Kubernetes lets it.
-fn in_a_row(release: &Release, role: &str) -> Result<String> {
+fn evict_in_turn(release: &Release, role: &str) -> Result<String> {
     let volume = |n| {
-        release.home.kubectl(&format!(
+        release.namespace.kubectl(&format!(
             "get pvc data-millrace-{role}-{n} -o jsonpath={{.metadata.uid}}"
         ))
     };
-    let (began, mut moments, mut before) = (Instant::now(), Vec::new(), Vec::new());
+    let (started, mut moments, mut before) = (Instant::now(), Vec::new(), Vec::new());
     for n in 0..3 {
         let pod = format!("millrace-{role}-{n}");
         before.push(volume(n)?);
         release
-            .home
+            .namespace
             .kubectl(&format!("delete pvc data-{pod} --wait=false"))?;
-        wait::until(&format!("{pod} may go"), LIMIT, || release.evict(&pod))?;
-        moments.push(began.elapsed().as_secs());
+        wait::until(&format!("{pod} may go"), TIMEOUT, || release.evict(&pod))?;
+        moments.push(started.elapsed().as_secs());
     }
     for (n, before) in before.iter().enumerate() {
         until("a new volume", || {
@@ -35,22 +35,22 @@ fn in_a_row(release: &Release, role: &str) -> Result<String> {
 }
 
 /// Three times round, on a twentieth of a processor each.
-pub fn controllers_in_a_row(release: &Release) -> Result<String> {
-    let give = |cpu| {
-        release.change(
+pub fn evict_controllers(release: &Release) -> Result<String> {
+    let set_cpu = |cpu| {
+        release.patch(
             "statefulset/millrace-controller",
             &[("resources/requests/cpu", "50m"), ("resources/limits/cpu", cpu)],
         )
     };
-    give("50m")?;
+    set_cpu("50m")?;
     let seen = under_load(release, "", |_| {
-        let rounds = (0..3).map(|_| in_a_row(release, "controller"));
+        let rounds = (0..3).map(|_| evict_in_turn(release, "controller"));
         Ok(format!(
             "at 50m: {}",
             rounds.collect::<Result<Vec<_>>>()?.join(", ")
         ))
     })?;
-    give("1")?;
+    set_cpu("1")?;
     Ok(seen)
 }
 
@@ -61,18 +61,18 @@ fn slow_brokers(release: &Release, probe: &str) -> Result<()> {
         ("resources/limits/cpu", "100m"),
         ("readinessProbe/httpGet/path", probe),
     ];
-    release.change("statefulset/millrace-broker", &changes)
+    release.patch("statefulset/millrace-broker", &changes)
 }
 
 fn fast_brokers(release: &Release) -> Result<()> {
-    release.change("statefulset/millrace-broker", &[("resources/limits/cpu", "4")])
+    release.patch("statefulset/millrace-broker", &[("resources/limits/cpu", "4")])
 }
 
 /// With something to copy.
-pub fn brokers_in_a_row(release: &Release) -> Result<String> {
-    let ballast = Client::start(release, "ballast", "")?;
+pub fn evict_brokers(release: &Release) -> Result<String> {
+    let ballast = PodClient::start(release, "ballast", "")?;
     slow_brokers(release, "/readyz")?;
-    let seen = under_load(release, "", |_| in_a_row(release, "broker"))?;
+    let seen = under_load(release, "", |_| evict_in_turn(release, "broker"))?;
     fast_brokers(release)?;
     Ok(format!("at 100m: {seen}\n{}", ballast.verdict()?))
 }
@@ -82,14 +82,14 @@ pub fn quorum_lost(release: &Release) -> Result<String> {
     under_load(release, "", |_| {
         let (active, others) = release.active()?;
         let (one, two) = (&active.name, &others[0].name);
-        release.home.kubectl(&format!(
+        release.namespace.kubectl(&format!(
             "delete pvc/data-{one} pvc/data-{two} pod/{one} pod/{two}"
         ))?;
         until("all controllers answer", || {
             release.millrace("controller recover")
         })?;
         ensure!(
-            release.ask(&others[1], "readyz").is_err(),
+            release.http_get(&others[1], "readyz").is_err(),
             "the quorum was not lost"
         );
         release.millrace("controller recover --execute")?;
@@ -102,17 +102,17 @@ pub fn quorum_lost(release: &Release) -> Result<String> {
 
 /// The drill for brokers must be one that can fail: with a probe that only asks whether they serve, it loses records.
 pub fn without_readiness(release: &Release) -> Result<String> {
-    let ballast = Client::start(release, "ballast", "")?;
+    let ballast = PodClient::start(release, "ballast", "")?;
     slow_brokers(release, "/servingz")?;
-    in_a_row(release, "broker")?;
-    release.rolled()?;
-    let said = release
+    evict_in_turn(release, "broker")?;
+    release.wait_for_rollout()?;
+    let output = release
         .millrace("status --check")
         .err()
         .context("no partition was lost")?;
-    ensure!(said.to_string().contains("without a leader"), "{said}");
+    ensure!(output.to_string().contains("without a leader"), "{output}");
     release.millrace("config set brokers unclean.leader.election.enable=true")?;
-    release.settled()?;
+    release.wait_until_ready()?;
     release.millrace("config set brokers --delete unclean.leader.election.enable")?;
     let verdict = ballast
         .verdict()

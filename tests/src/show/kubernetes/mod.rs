@@ -16,14 +16,14 @@ mod variants;
 use anyhow::Result;
 
 use self::release::Release;
-use self::site::Site;
-use super::Board;
+use self::site::KubeCluster;
+use super::Report;
 use crate::chart;
 
-type Row<On> = (&'static str, fn(&On) -> Result<String>);
+type Check<On> = (&'static str, fn(&On) -> Result<String>);
 
 /// On one release, one after the other.
-const DRILLS: &[Row<Release>] = &[
+const DRILLS: &[Check<Release>] = &[
     ("rollout restart", drills::restart),
     ("new image", drills::new_image),
     ("drain", drills::drain),
@@ -31,11 +31,11 @@ const DRILLS: &[Row<Release>] = &[
     ("active controller killed", drills::active_killed),
     ("addresses changed", drills::addresses_changed),
     ("power cut", drills::power_cut),
-    ("millrace drill", drills::by_the_command),
-    ("DNS silent", drills::dns_silent),
+    ("millrace drill", drills::cli_drills),
+    ("DNS silent", drills::dns_outage),
     ("certificates renewed", drills::certificates_renewed),
-    ("volumes of controllers", losses::controllers_in_a_row),
-    ("volumes of brokers", losses::brokers_in_a_row),
+    ("volumes of controllers", losses::evict_controllers),
+    ("volumes of brokers", losses::evict_brokers),
     ("way back: quorum", losses::quorum_lost),
     (
         "way back: partitions, without readiness",
@@ -44,51 +44,51 @@ const DRILLS: &[Row<Release>] = &[
 ];
 
 /// Each on a release of its own, by Helm.
-const VARIANTS: &[Row<Site>] = &[
+const VARIANTS: &[Check<KubeCluster>] = &[
     ("helm: laptop", variants::laptop),
     ("helm: NodePort", variants::node_port),
-    ("helm: given Secrets", variants::given_secrets),
+    ("helm: given Secrets", variants::existing_secrets),
 ];
 
 /// Measures every row.
-pub fn show(board: &mut Board) {
-    board.row("schemas", || {
-        let said = chart::examine("schemas", &chart::kustomized(&chart::path("plain"))?)?;
-        Ok(String::from_utf8(said)?)
+pub fn run_suite(report: &mut Report) {
+    report.check("schemas", || {
+        let output = chart::run_checker("schemas", &chart::kustomize(&chart::path("plain"))?)?;
+        Ok(String::from_utf8(output)?)
     });
-    let Some(site) = board.basis("image", Site::prepare) else {
+    let Some(kube) = report.setup("image", KubeCluster::prepare) else {
         return;
     };
-    if (board.wants("first record") || DRILLS.iter().any(|(what, _)| board.wants(what)))
-        && let Some(release) = board.basis("first record", || Release::by_the_manual(&site, 3))
+    if (report.is_selected("first record") || DRILLS.iter().any(|(what, _)| report.is_selected(what)))
+        && let Some(release) = report.setup("first record", || Release::install(&kube, 3))
     {
         for (what, drill) in DRILLS {
-            board.row(what, || drill(&release));
+            report.check(what, || drill(&release));
         }
     }
     for (what, variant) in VARIANTS {
-        board.row(what, || variant(&site));
+        report.check(what, || variant(&kube));
     }
 }
 
 /// The rows of `cargo show membership` that need Kubernetes, with five machines.
-pub fn membership(board: &mut Board) {
-    if !board.wants_some_of("kubernetes") {
+pub fn membership(report: &mut Report) {
+    if !report.selects_any("kubernetes") {
         return;
     }
-    let Some(site) = board.basis("kubernetes: image", Site::prepare) else {
+    let Some(kube) = report.setup("kubernetes: image", KubeCluster::prepare) else {
         return;
     };
-    if board.wants_some_of("kubernetes: kubectl")
-        && let Some(release) = board.basis("kubernetes: one controller", || Release::by_the_manual(&site, 1))
+    if report.selects_any("kubernetes: kubectl")
+        && let Some(release) = report.setup("kubernetes: one controller", || Release::install(&kube, 1))
     {
-        board.row("kubernetes: kubectl, controllers", || {
+        report.check("kubernetes: kubectl, controllers", || {
             scaling::controllers(&release)
         });
-        board.row("kubernetes: kubectl, brokers", || scaling::brokers(&release));
-        board.row("kubernetes: kubectl, too few brokers", || {
+        report.check("kubernetes: kubectl, brokers", || scaling::brokers(&release));
+        report.check("kubernetes: kubectl, too few brokers", || {
             scaling::too_few(&release)
         });
     }
-    board.row("kubernetes: helm", || variants::scaled(&site));
+    report.check("kubernetes: helm", || variants::scaled(&kube));
 }

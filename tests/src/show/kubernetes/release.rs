@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 use super::in_pod;
-use super::site::{Namespace, Site, is_kept, until};
+use super::site::{KubeCluster, Namespace, should_keep, until};
 use crate::{chart, watch};
 
 const NAME: &str = "millrace-show";
@@ -17,11 +17,11 @@ pub const NODES: &str = "pods -l apps.kubernetes.io/pod-index";
 /// Three brokers and their controllers.
 pub struct Release {
     /// Where they are.
-    pub home: Namespace,
+    pub namespace: Namespace,
     /// Where their clients are.
     pub clients: Namespace,
     /// The cluster around both.
-    pub site: Site,
+    pub kube: KubeCluster,
 }
 
 /// What Kubernetes says of a pod.
@@ -29,7 +29,7 @@ pub struct Release {
 pub struct Pod {
     pub name: String,
     pub uid: String,
-    pub machine: String,
+    pub node: String,
     pub address: String,
     pub image: String,
     pub is_ready: bool,
@@ -49,7 +49,7 @@ pub fn pods(namespace: &Namespace, what: &str) -> Result<Vec<Pod>> {
         Pod {
             name: text("/metadata/name"),
             uid: text("/metadata/uid"),
-            machine: text("/spec/nodeName"),
+            node: text("/spec/nodeName"),
             address: text("/status/podIP"),
             image: text("/spec/containers/0/image"),
             is_ready: text("/metadata/deletionTimestamp").is_empty()
@@ -68,17 +68,20 @@ pub fn pods(namespace: &Namespace, what: &str) -> Result<Vec<Pod>> {
 }
 
 /// The pods of the nodes, if they are as many as are wanted, and ready.
-pub fn all_ready(home: &Namespace) -> Result<Vec<Pod>> {
-    let wanted = home.kubectl("get statefulsets -o jsonpath={.items[*].spec.replicas}")?;
-    let wanted: usize = wanted.split(' ').map(str::parse::<usize>).sum::<Result<_, _>>()?;
-    let all = pods(home, NODES)?;
+pub fn all_ready(namespace: &Namespace) -> Result<Vec<Pod>> {
+    let expected = namespace.kubectl("get statefulsets -o jsonpath={.items[*].spec.replicas}")?;
+    let expected: usize = expected
+        .split(' ')
+        .map(str::parse::<usize>)
+        .sum::<Result<_, _>>()?;
+    let all = pods(namespace, NODES)?;
     let late: Vec<_> = all
         .iter()
         .filter(|pod| !pod.is_ready)
         .map(|pod| &pod.name)
         .collect();
     ensure!(
-        all.len() == wanted && late.is_empty(),
+        all.len() == expected && late.is_empty(),
         "of {} not {late:?}",
         all.len()
     );
@@ -86,33 +89,34 @@ pub fn all_ready(home: &Namespace) -> Result<Vec<Pod>> {
 }
 
 /// The manual's commands from an install to a record that is acknowledged.
-pub fn first_record(home: &Namespace) -> Result<()> {
-    home.kubectl("rollout status statefulset/millrace-broker --timeout=240s")?;
-    home.kubectl("exec millrace-broker-0 -- millrace topic create orders --partitions 12")?;
-    home.give("exec -i millrace-broker-0 -- millrace produce orders", "hello\n")
+pub fn first_record(namespace: &Namespace) -> Result<()> {
+    namespace.kubectl("rollout status statefulset/millrace-broker --timeout=240s")?;
+    namespace.kubectl("exec millrace-broker-0 -- millrace topic create orders --partitions 12")?;
+    namespace
+        .kubectl_with_input("exec -i millrace-broker-0 -- millrace produce orders", "hello\n")
         .map(drop)
 }
 
 impl Release {
     /// From nothing to the first acknowledged record.
-    pub fn by_the_manual(site: &Site, controllers: u32) -> Result<(Release, String)> {
-        let overlay = overlay(site, controllers)?;
-        let (clients, began) = (Namespace::create(&format!("{NAME}-clients"))?, Instant::now());
+    pub fn install(kube: &KubeCluster, controllers: u32) -> Result<(Release, String)> {
+        let overlay = overlay(kube, controllers)?;
+        let (clients, started) = (Namespace::create(&format!("{NAME}-clients"))?, Instant::now());
         let release = Release {
-            home: Namespace::create(NAME)?,
+            namespace: Namespace::create(NAME)?,
             clients,
-            site: site.clone(),
+            kube: kube.clone(),
         };
         release
-            .home
+            .namespace
             .kubectl(&format!("apply -k {}", overlay.path().display()))?;
-        first_record(&release.home)?;
-        let took = began.elapsed().as_secs_f64();
+        first_record(&release.namespace)?;
+        let elapsed = started.elapsed().as_secs_f64();
         release.start_clients()?;
         let racks = release.racks()?;
         Ok((
             release,
-            format!("acknowledged {took:.1} s after `kubectl create namespace`; racks {racks:?}"),
+            format!("acknowledged {elapsed:.1} s after `kubectl create namespace`; racks {racks:?}"),
         ))
     }
 
@@ -120,29 +124,34 @@ impl Release {
     fn racks(&self) -> Result<Vec<String>> {
         let status: Value = self.millrace("status --json")?.parse()?;
         let rack = |(id, pod): (usize, &Pod)| {
-            let machine = self.home.get(&format!("node {}", pod.machine))?;
+            let node = self.namespace.get(&format!("node {}", pod.node))?;
             let (rack, zone) = (
                 &status["brokers"][id]["rack"],
-                &machine["metadata"]["labels"]["topology.kubernetes.io/zone"],
+                &node["metadata"]["labels"]["topology.kubernetes.io/zone"],
             );
             ensure!(rack == zone, "broker {id} is in {zone}, and its rack is {rack}");
             Ok(rack.as_str().unwrap_or("none").to_owned())
         };
-        self.settled()?.iter().take(3).enumerate().map(rack).collect()
+        self.wait_until_ready()?
+            .iter()
+            .take(3)
+            .enumerate()
+            .map(rack)
+            .collect()
     }
 
     /// They run as the nodes' user and see the machine's processes, so that they can kill a node.
     fn start_clients(&self) -> Result<()> {
-        let mut data = self.home.get("secret millrace-admin")?["data"].take();
-        data["ca.crt"] = self.home.get("secret millrace-trust")?["data"]["ca.crt"].take();
+        let mut data = self.namespace.get("secret millrace-admin")?["data"].take();
+        data["ca.crt"] = self.namespace.get("secret millrace-trust")?["data"]["ca.crt"].take();
         let (metadata, labels) = (json!({ "name": "client" }), json!({ "app": "client" }));
         let pod = json!({
             "hostPID": true,
             "containers": [{
                 "name": "client",
-                "image": self.site.tools_image,
+                "image": self.kube.tools_image,
                 "command": ["show", in_pod::NAME, "stay"],
-                "volumeMounts": [{ "name": "login", "mountPath": in_pod::LOGIN }],
+                "volumeMounts": [{ "name": "login", "mountPath": in_pod::CREDENTIALS_DIR }],
             }],
             "volumes": [{ "name": "login", "secret": { "secretName": "client" } }],
         });
@@ -151,7 +160,7 @@ impl Release {
             json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": data }),
             json!({ "apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": metadata, "spec": spec }),
         ] {
-            self.clients.give("create -f -", object)?;
+            self.clients.kubectl_with_input("create -f -", object)?;
         }
         self.clients
             .kubectl("rollout status daemonset/client --timeout=240s")
@@ -163,7 +172,7 @@ impl Release {
         until("a client", || {
             let mut all = pods(&self.clients, "pods")?.into_iter();
             let chosen = all
-                .find(|pod| pod.is_ready && is_chosen(&pod.machine))
+                .find(|pod| pod.is_ready && is_chosen(&pod.node))
                 .context("none is ready there")?;
             Ok(format!("exec -i {} -- show {}", chosen.name, in_pod::NAME))
         })
@@ -171,31 +180,32 @@ impl Release {
 
     /// Runs `millrace` in a pod.
     pub fn millrace(&self, line: &str) -> Result<String> {
-        self.home.kubectl(&format!(
+        self.namespace.kubectl(&format!(
             "exec statefulset/millrace-controller -- millrace {line}"
         ))
     }
 
     /// Brokers, then controllers, once all are ready: to Kubernetes, which hears late of a machine that was away, and by their
     /// own word.
-    pub fn settled(&self) -> Result<Vec<Pod>> {
+    pub fn wait_until_ready(&self) -> Result<Vec<Pod>> {
         until("all pods are ready", || {
-            let all = all_ready(&self.home)?;
-            all.iter().try_for_each(|pod| self.ask(pod, "readyz").map(drop))?;
+            let all = all_ready(&self.namespace)?;
+            all.iter()
+                .try_for_each(|pod| self.http_get(pod, "readyz").map(drop))?;
             Ok(all)
         })
     }
 
     /// Waits until both StatefulSets have replaced what they are to.
-    pub fn rolled(&self) -> Result<()> {
-        self.home
+    pub fn wait_for_rollout(&self) -> Result<()> {
+        self.namespace
             .kubectl("rollout status statefulset --timeout=240s")
             .map(drop)
     }
 
     /// What a node answers by HTTP.
-    pub fn ask(&self, pod: &Pod, path: &str) -> Result<String> {
-        self.home.kubectl(&format!(
+    pub fn http_get(&self, pod: &Pod, path: &str) -> Result<String> {
+        self.namespace.kubectl(&format!(
             "get --request-timeout=5s --raw /api/v1/namespaces/{NAME}/pods/{}:9404/proxy/{path}",
             pod.name
         ))
@@ -203,9 +213,9 @@ impl Release {
 
     /// The active controller, and the others.
     pub fn active(&self) -> Result<(Pod, Vec<Pod>)> {
-        let mut controllers = self.settled()?.split_off(3);
+        let mut controllers = self.wait_until_ready()?.split_off(3);
         let is_active =
-            |pod: &Pod| anyhow::Ok(watch::value(&self.ask(pod, "metrics")?, in_pod::ACTIVE)? == 1.0);
+            |pod: &Pod| anyhow::Ok(watch::value(&self.http_get(pod, "metrics")?, in_pod::ACTIVE)? == 1.0);
         let at = until("an active controller", || {
             controllers
                 .iter()
@@ -219,38 +229,38 @@ impl Release {
     pub fn evict(&self, pod: &str) -> Result<()> {
         let eviction = json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": { "name": pod } });
         let line = format!("create --raw /api/v1/namespaces/{NAME}/pods/{pod}/eviction -f -");
-        self.home.give(&line, eviction).map(drop)
+        self.namespace.kubectl_with_input(&line, eviction).map(drop)
     }
 
     /// Replaces something of the main container of a workload.
-    pub fn change(&self, workload: &str, changes: &[(&str, &str)]) -> Result<()> {
+    pub fn patch(&self, workload: &str, changes: &[(&str, &str)]) -> Result<()> {
         let replace = |(path, value): &(&str, &str)| json!({ "op": "replace", "path": format!("/spec/template/spec/containers/0/{path}"), "value": value });
         let patch: Value = changes.iter().map(replace).collect();
-        self.home
+        self.namespace
             .kubectl(&format!("patch {workload} --type=json -p {patch}"))?;
-        self.rolled()
+        self.wait_for_rollout()
     }
 }
 
 impl Drop for Release {
     fn drop(&mut self) {
-        if !is_kept() {
+        if !should_keep() {
             // What is left of them binds nobody.
             let _ = self
-                .home
+                .namespace
                 .kubectl(&format!("delete clusterrole,clusterrolebinding {NAME}"));
         }
     }
 }
 
 /// The plain manifests with the show's image, and with names that take nothing from a Millrace that is there.
-fn overlay(site: &Site, controllers: u32) -> Result<tempfile::TempDir> {
-    let folder = tempfile::tempdir()?;
+fn overlay(kube: &KubeCluster, controllers: u32) -> Result<tempfile::TempDir> {
+    let dir = tempfile::tempdir()?;
     fs::write(
-        folder.path().join("plain.yaml"),
-        chart::kustomized(&chart::path("plain"))?,
+        dir.path().join("plain.yaml"),
+        chart::kustomize(&chart::path("plain"))?,
     )?;
-    let (repository, tag) = site.image.rsplit_once(':').context("a tag")?;
+    let (repository, tag) = kube.image.rsplit_once(':').context("a tag")?;
     let rename = json!([{ "op": "replace", "path": "/metadata/name", "value": NAME }]);
     let kustomization = json!({
         "resources": ["plain.yaml"],
@@ -259,9 +269,6 @@ fn overlay(site: &Site, controllers: u32) -> Result<tempfile::TempDir> {
         "images": [{ "name": "localhost/millrace", "newName": repository, "newTag": tag }],
         "patches": [{ "target": { "kind": "ClusterRole.*" }, "patch": rename.to_string() }],
     });
-    fs::write(
-        folder.path().join("kustomization.yaml"),
-        kustomization.to_string(),
-    )?;
-    Ok(folder)
+    fs::write(dir.path().join("kustomization.yaml"), kustomization.to_string())?;
+    Ok(dir)
 }

@@ -7,17 +7,17 @@ use serde_json::Value;
 
 use super::release::{Release, all_ready};
 use super::site::{Namespace, until};
-use super::trial::{Client, under_load};
+use super::trial::{PodClient, under_load};
 
 /// Waits until the pods are ready, and the cluster is well and has just so many voters and brokers.
-pub fn until_it_has(home: &Namespace, wanted: [usize; 2]) -> Result<()> {
-    until(&format!("{wanted:?} controllers and brokers"), || {
-        all_ready(home)?;
+pub fn wait_for_size(namespace: &Namespace, expected: [usize; 2]) -> Result<()> {
+    until(&format!("{expected:?} controllers and brokers"), || {
+        all_ready(namespace)?;
         let line = "exec millrace-controller-0 -- millrace status --check --json";
-        let status: Value = home.kubectl(line)?.parse()?;
+        let status: Value = namespace.kubectl(line)?.parse()?;
         let lists = [&status["quorum"]["controllers"], &status["brokers"]];
         ensure!(
-            lists.map(|list| list.as_array().map_or(0, Vec::len)) == wanted,
+            lists.map(|list| list.as_array().map_or(0, Vec::len)) == expected,
             "{status}"
         );
         Ok(())
@@ -26,19 +26,19 @@ pub fn until_it_has(home: &Namespace, wanted: [usize; 2]) -> Result<()> {
 
 /// How long it took, in words.
 fn scale(release: &Release, role: &str, replicas: usize) -> Result<String> {
-    let began = Instant::now();
-    release.home.kubectl(&format!(
+    let started = Instant::now();
+    release.namespace.kubectl(&format!(
         "scale statefulset millrace-{role} --replicas={replicas}"
     ))?;
-    until_it_has(
-        &release.home,
+    wait_for_size(
+        &release.namespace,
         if role == "broker" {
             [3, replicas]
         } else {
             [replicas, 3]
         },
     )?;
-    Ok(format!("{replicas} in {} s", began.elapsed().as_secs()))
+    Ok(format!("{replicas} in {} s", started.elapsed().as_secs()))
 }
 
 /// From one; every controller loses its volume once, and those that have gone come back on theirs.
@@ -50,9 +50,9 @@ pub fn controllers(release: &Release) -> Result<String> {
             for n in lost {
                 let pod = format!("millrace-controller-{n}");
                 release
-                    .home
+                    .namespace
                     .kubectl(&format!("delete pvc/data-{pod} pod/{pod}"))?;
-                until_it_has(&release.home, [replicas, 3])?;
+                wait_for_size(&release.namespace, [replicas, 3])?;
             }
         }
         Ok(format!("1, then {}; five volumes lost", steps.join(", ")))
@@ -62,7 +62,7 @@ pub fn controllers(release: &Release) -> Result<String> {
 /// With 300 partitions.
 pub fn brokers(release: &Release) -> Result<String> {
     scale(release, "controller", 3)?;
-    let client = Client::start(release, "wide", "")?;
+    let client = PodClient::start(release, "wide", "")?;
     let more = scale(release, "broker", 5)?;
     release.millrace("partition balance --execute")?;
     let seen: Value = release.millrace("partition balance --json")?.parse()?;
@@ -80,16 +80,16 @@ pub fn too_few(release: &Release) -> Result<String> {
     scale(release, "controller", 3)?;
     under_load(release, "", |_| {
         release
-            .home
+            .namespace
             .kubectl("scale statefulset millrace-broker --replicas=2")?;
-        let said = until("it says why", || {
-            let log = release.home.kubectl("logs millrace-broker-2 -c scale")?;
+        let output = until("it says why", || {
+            let log = release.namespace.kubectl("logs millrace-broker-2 -c scale")?;
             log.lines()
                 .find(|line| line.contains("refused"))
                 .map(str::to_owned)
                 .context(log)
         })?;
         release.millrace("status --check")?;
-        Ok(format!("{said}\nback to {}", scale(release, "broker", 3)?))
+        Ok(format!("{output}\nback to {}", scale(release, "broker", 3)?))
     })
 }

@@ -12,11 +12,11 @@ use crate::show::at_most;
 use crate::{chart, clients, wait};
 
 /// Nothing takes longer, unless it is broken.
-pub const LIMIT: Duration = Duration::from_secs(240);
+pub const TIMEOUT: Duration = Duration::from_secs(240);
 
 /// The images that its machines can start.
 #[derive(Clone)]
-pub struct Site {
+pub struct KubeCluster {
     /// Millrace.
     pub image: String,
     /// The same programs under another tag.
@@ -25,9 +25,9 @@ pub struct Site {
     pub tools_image: String,
 }
 
-impl Site {
+impl KubeCluster {
     /// Makes the images, and brings them to the machines.
-    pub fn prepare() -> Result<(Site, String)> {
+    pub fn prepare() -> Result<(KubeCluster, String)> {
         let publish = Hook::named("PUBLISH")?;
         let repository =
             std::env::var("MILLRACE_SHOW_REPOSITORY").unwrap_or_else(|_| "localhost/millrace".into());
@@ -49,13 +49,13 @@ impl Site {
             binary("millrace-broker")?,
             binary("millrace-controller")?,
         ];
-        let site = Site {
+        let kube = KubeCluster {
             tools_image: make("tools", &[std::env::current_exe()?])?,
             next_image: make("next", &programs)?,
             image: make("first", &programs)?,
         };
         let megabytes = at_most("MB", archive.path().metadata()?.len() as f64 / 1e6, &30.0)?;
-        Ok((site, format!("{megabytes:.1} MB compressed")))
+        Ok((kube, format!("{megabytes:.1} MB compressed")))
     }
 }
 
@@ -79,7 +79,7 @@ impl Hook {
 }
 
 /// Whether what was made stays, to be looked at.
-pub fn is_kept() -> bool {
+pub fn should_keep() -> bool {
     std::env::var_os("MILLRACE_TEST_KEEP").is_some()
 }
 
@@ -106,11 +106,11 @@ impl Namespace {
 
     /// What that prints.
     pub fn kubectl(&self, line: &str) -> Result<String> {
-        self.give(line, "")
+        self.kubectl_with_input(line, "")
     }
 
     /// The same with an input.
-    pub fn give(&self, line: &str, input: impl ToString) -> Result<String> {
+    pub fn kubectl_with_input(&self, line: &str, input: impl ToString) -> Result<String> {
         let output = clients::run(self.command(line)?, input.to_string().as_bytes())?;
         Ok(String::from_utf8(output)?.trim().to_owned())
     }
@@ -123,7 +123,7 @@ impl Namespace {
 
 impl Drop for Namespace {
     fn drop(&mut self) {
-        if !is_kept() {
+        if !should_keep() {
             // The next run says so if it is still there.
             let _ = self.kubectl(&format!("delete namespace {} --timeout=120s", self.0));
         }
@@ -131,8 +131,8 @@ impl Drop for Namespace {
 }
 
 /// Asks until there is an answer, at a pace at which `kubectl` leaves the processor to the cluster.
-pub fn until<T>(what: &str, mut question: impl FnMut() -> Result<T>) -> Result<T> {
-    wait::until(what, LIMIT, || {
-        question().inspect_err(|_| wait::pass(Duration::from_millis(400)))
+pub fn until<T>(what: &str, mut poll: impl FnMut() -> Result<T>) -> Result<T> {
+    wait::until(what, TIMEOUT, || {
+        poll().inspect_err(|_| wait::sleep(Duration::from_millis(400)))
     })
 }

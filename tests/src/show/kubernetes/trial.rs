@@ -7,47 +7,47 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 
-use super::in_pod::BEGUN;
+use super::in_pod::STARTED;
 use super::release::{Pod, Release};
 
 /// A client that has begun.
-pub struct Client {
+pub struct PodClient {
     process: Child,
-    says: BufReader<ChildStdout>,
+    stdout: BufReader<ChildStdout>,
 }
 
-impl Client {
+impl PodClient {
     /// Starts `load` or `ballast` on another machine than `not_on`.
-    pub fn start(release: &Release, kind: &str, not_on: &str) -> Result<Client> {
+    pub fn start(release: &Release, kind: &str, not_on: &str) -> Result<PodClient> {
         static TOPICS: AtomicUsize = AtomicUsize::new(0);
-        let (number, namespace) = (TOPICS.fetch_add(1, Ordering::Relaxed), &release.home.0);
-        let there = release.client_on(|machine| machine != not_on)?;
+        let (number, namespace) = (TOPICS.fetch_add(1, Ordering::Relaxed), &release.namespace.0);
+        let exec_prefix = release.client_on(|node| node != not_on)?;
         let mut command = release.clients.command(&format!(
-            "{there} {kind} millrace.{namespace}.svc:9092 {kind}-{number}"
+            "{exec_prefix} {kind} millrace.{namespace}.svc:9092 {kind}-{number}"
         ))?;
         let mut process = command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
             .spawn()?;
-        let says = BufReader::new(process.stdout.take().context("its output is piped")?);
-        let (mut client, mut line) = (Client { process, says }, String::new());
-        client.says.read_line(&mut line)?;
-        ensure!(line.trim() == BEGUN, "the client does not begin: {line}");
+        let stdout = BufReader::new(process.stdout.take().context("its output is piped")?);
+        let (mut client, mut line) = (PodClient { process, stdout }, String::new());
+        client.stdout.read_line(&mut line)?;
+        ensure!(line.trim() == STARTED, "the client does not begin: {line}");
         Ok(client)
     }
 
     /// Has it read everything back.
     pub fn verdict(mut self) -> Result<String> {
         drop(self.process.stdin.take());
-        let mut said = String::new();
-        self.says.read_to_string(&mut said)?;
-        ensure!(self.process.wait()?.success(), "the client: {said}");
-        Ok(said.trim().to_owned())
+        let mut output = String::new();
+        self.stdout.read_to_string(&mut output)?;
+        ensure!(self.process.wait()?.success(), "the client: {output}");
+        Ok(output.trim().to_owned())
     }
 }
 
-impl Drop for Client {
+impl Drop for PodClient {
     fn drop(&mut self) {
         // It has ended already, unless the drill failed.
         let _ = self.process.kill().and_then(|()| self.process.wait());
@@ -60,11 +60,14 @@ pub fn under_load(
     not_on: &str,
     drill: impl FnOnce(&[Pod]) -> Result<String>,
 ) -> Result<String> {
-    let before = release.settled()?;
-    let client = Client::start(release, "load", not_on)?;
-    let began = Instant::now();
+    let before = release.wait_until_ready()?;
+    let client = PodClient::start(release, "load", not_on)?;
+    let started = Instant::now();
     let seen = drill(&before)?;
-    release.settled()?;
-    let took = began.elapsed().as_secs();
-    Ok(format!("{seen}; all ready after {took} s\n{}", client.verdict()?))
+    release.wait_until_ready()?;
+    let elapsed = started.elapsed().as_secs();
+    Ok(format!(
+        "{seen}; all ready after {elapsed} s\n{}",
+        client.verdict()?
+    ))
 }

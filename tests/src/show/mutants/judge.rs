@@ -4,7 +4,7 @@ use std::process::{Command, Output};
 
 use anyhow::{Context, Result, bail, ensure};
 
-use super::{Judge, Mutant};
+use super::{Checker, Mutant};
 use crate::binaries::{mutants, workspace};
 use crate::cluster::{Cluster, Role};
 
@@ -12,25 +12,35 @@ use crate::cluster::{Cluster, Role};
 ///
 /// # Errors
 /// When it was not, or not for the reason that its judge should name, or when the judge does not hold without it.
-pub fn caught(mutant: &Mutant) -> Result<String> {
+pub fn check_caught(mutant: &Mutant) -> Result<String> {
     let name = mutant.name;
-    match &mutant.judge {
-        Judge::Seeds { most, held, broken } => in_seeds(name, (*most, held), broken),
-        Judge::Test {
+    match &mutant.checker {
+        Checker::Seeds {
+            max_seeds,
+            options,
+            invariant,
+        } => run_seeds(name, (*max_seeds, options), invariant),
+        Checker::Test {
             package,
             program,
             test,
-            says,
-        } => by_test(name, &format!("{package}-{program}"), test, says),
-        Judge::Case {
+            message,
+        } => run_test(name, &format!("{package}-{program}"), test, message),
+        Checker::Scenario {
             roles,
             brokers,
-            case,
-            says,
+            scenario: case,
+            message,
             ..
-        } => in_case(name, (roles, *brokers), *case, says),
+        } => run_scenario(name, (roles, *brokers), *case, message),
     }
-    .with_context(|| format!("{}: {}", mutant.judge.told(), mutant.judge.command(name)))
+    .with_context(|| {
+        format!(
+            "{}: {}",
+            mutant.checker.description(),
+            mutant.checker.command(name)
+        )
+    })
 }
 
 fn program(name: &str) -> Result<Command> {
@@ -44,24 +54,24 @@ fn text(output: &Output) -> String {
     String::from_utf8_lossy(&all).into_owned()
 }
 
-fn in_seeds(name: &str, (most, held): (u64, &str), broken: &str) -> Result<String> {
+fn run_seeds(name: &str, (max_seeds, options): (u64, &str), invariant: &str) -> Result<String> {
     let sim = |first: &str, more: &[&str]| -> Result<Output> {
         let mut command = program("sim")?;
         command.args([first, "--brief"]).args(more);
-        Ok(command.args(held.split_whitespace()).output()?)
+        Ok(command.args(options.split_whitespace()).output()?)
     };
     let with = sim(
         "1",
-        &["--seeds", &most.to_string(), "--fail-fast", "--mutant", name],
+        &["--seeds", &max_seeds.to_string(), "--fail-fast", "--mutant", name],
     )?;
-    let told = text(&with);
-    let line = told
+    let output = text(&with);
+    let line = output
         .lines()
         .find_map(|line| line.strip_prefix("seed ")?.split_once(" BROKEN: "));
-    let (seed, how) = line.with_context(|| format!("not caught in {most} seeds: {told}"))?;
+    let (seed, violation) = line.with_context(|| format!("not caught in {max_seeds} seeds: {output}"))?;
     ensure!(
-        how.starts_with(broken),
-        "seed {seed} breaks something else: {how}"
+        violation.starts_with(invariant),
+        "seed {seed} breaks something else: {violation}"
     );
     let without = sim(seed, &[])?;
     ensure!(
@@ -69,35 +79,35 @@ fn in_seeds(name: &str, (most, held): (u64, &str), broken: &str) -> Result<Strin
         "seed {seed} does not hold without the fault: {}",
         text(&without)
     );
-    Ok(format!("seed {seed}: {}", short(how)))
+    Ok(format!("seed {seed}: {}", short(violation)))
 }
 
-fn by_test(name: &str, file: &str, test: &str, says: &str) -> Result<String> {
+fn run_test(name: &str, file: &str, test: &str, message: &str) -> Result<String> {
     let run = |command: &mut Command| command.args([test, "--exact", "--test-threads=1"]).output();
     let without = run(&mut program(file)?)?;
-    let told = text(&without);
+    let output = text(&without);
     ensure!(
-        without.status.success() && told.contains("1 passed"),
-        "it does not hold without the fault: {told}"
+        without.status.success() && output.contains("1 passed"),
+        "it does not hold without the fault: {output}"
     );
     let with = run(program(file)?.env("MILLRACE_MUTANT", name))?;
-    let told = text(&with);
-    ensure!(!with.status.success(), "not caught: {told}");
-    let line = told.lines().find(|line| line.contains(says));
+    let output = text(&with);
+    ensure!(!with.status.success(), "not caught: {output}");
+    let line = output.lines().find(|line| line.contains(message));
     Ok(short(line.with_context(|| {
-        format!("it fails for another reason: {told}")
+        format!("it fails for another reason: {output}")
     })?))
 }
 
-fn in_case(
+fn run_scenario(
     name: &str,
     (roles, brokers): (&[Role], u32),
     case: fn(&mut Cluster) -> Result<String>,
-    says: &str,
+    message: &str,
 ) -> Result<String> {
-    let start = |planted: &[Role]| {
+    let start = |mutated: &[Role]| {
         let mut builder = Cluster::builder().brokers(brokers).binaries(mutants()?);
-        for role in planted {
+        for role in mutated {
             builder = builder.environment(*role, "MILLRACE_MUTANT", name);
         }
         // A cluster that does not even start catches nothing.
@@ -107,12 +117,12 @@ fn in_case(
     };
     case(&mut start(&[])?).context("it does not hold without the fault")?;
     match case(&mut start(roles)?) {
-        Ok(figure) => bail!("not caught: {figure}"),
+        Ok(summary) => bail!("not caught: {summary}"),
         Err(error) => {
-            let told = format!("{error:#}");
-            let line = told.lines().find(|line| line.contains(says));
+            let output = format!("{error:#}");
+            let line = output.lines().find(|line| line.contains(message));
             Ok(short(line.with_context(|| {
-                format!("it fails for another reason: {told}")
+                format!("it fails for another reason: {output}")
             })?))
         }
     }

@@ -5,27 +5,27 @@ mod judge;
 mod mutant;
 mod table;
 
-use crate::show::Board;
+use crate::show::Report;
 
-pub use judge::caught;
-pub use mutant::{Judge, Mutant};
+pub use judge::check_caught;
+pub use mutant::{Checker, Mutant};
 pub use table::ALL;
 
 /// One row for each fault of a table.
-pub fn rows(board: &mut Board, table: &[Mutant]) {
+pub fn checks(report: &mut Report, table: &[Mutant]) {
     for mutant in table {
-        board.row(&format!("mutant {}", mutant.name), || caught(mutant));
+        report.check(&format!("mutant {}", mutant.name), || check_caught(mutant));
     }
 }
 
 /// The table of the simulator's README.
-pub fn told() -> String {
-    let mut told = "| Bug | Judge | Needs | Command |\n|---|---|---|---|\n".to_owned();
-    for Mutant { name, judge } in ALL {
-        let (told_judge, needs, command) = (judge.told(), judge.needs(), judge.command(name));
-        told += &format!("| `{name}` | {told_judge} | {needs} | `{command}` |\n");
+pub fn markdown_table() -> String {
+    let mut table = "| Bug | Judge | Needs | Command |\n|---|---|---|---|\n".to_owned();
+    for Mutant { name, checker } in ALL {
+        let (description, needs, command) = (checker.description(), checker.needs(), checker.command(name));
+        table += &format!("| `{name}` | {description} | {needs} | `{command}` |\n");
     }
-    told
+    table
 }
 
 #[cfg(test)]
@@ -37,7 +37,11 @@ mod tests {
     fn the_readme_of_the_simulator_has_the_table() {
         let readme =
             std::fs::read_to_string(crate::binaries::workspace().join("tests/sim/README.md")).unwrap();
-        assert!(readme.contains(&told()), "it should read:\n{}", told());
+        assert!(
+            readme.contains(&markdown_table()),
+            "it should read:\n{}",
+            markdown_table()
+        );
     }
 
     #[test]

@@ -9,19 +9,19 @@ pub struct Mutant {
     /// What is planted.
     pub name: &'static str,
     /// Who must notice.
-    pub judge: Judge,
+    pub checker: Checker,
 }
 
 /// What notices a fault.
-pub enum Judge {
+pub enum Checker {
     /// The simulator, in one of the first seeds.
     Seeds {
         /// From seed 1 on, at most so many are run.
-        most: u64,
+        max_seeds: u64,
         /// What is held fixed, in words of `cargo sim`.
-        held: &'static str,
+        options: &'static str,
         /// The invariant that is broken, by the beginning of its name.
-        broken: &'static str,
+        invariant: &'static str,
     },
     /// A test, by program and full name.
     Test {
@@ -32,44 +32,46 @@ pub enum Judge {
         /// Its name.
         test: &'static str,
         /// What it says when it fails.
-        says: &'static str,
+        message: &'static str,
     },
     /// A case on one controller and brokers, as processes with real disks and sockets.
-    Case {
+    Scenario {
         /// What it is a row of.
-        show: &'static str,
+        suite: &'static str,
         /// The fault is in nodes of these roles.
         roles: &'static [Role],
         /// How many brokers.
         brokers: u32,
         /// The case.
-        case: fn(&mut Cluster) -> Result<String>,
+        scenario: fn(&mut Cluster) -> Result<String>,
         /// What it says when it fails.
-        says: &'static str,
+        message: &'static str,
     },
 }
 
-impl Judge {
+impl Checker {
     /// In a few words.
-    pub fn told(&self) -> String {
+    pub fn description(&self) -> String {
         match self {
-            Self::Seeds { broken, .. } => format!("core sim: {broken}"),
+            Self::Seeds { invariant, .. } => format!("core sim: {invariant}"),
             Self::Test { package, test, .. } => {
                 let name = test.rsplit("::").next().unwrap_or(test).replace('_', " ");
                 format!("test of {package}: {name}")
             }
-            Self::Case { .. } => "processes".to_owned(),
+            Self::Scenario { .. } => "processes".to_owned(),
         }
     }
 
     /// How a person runs it.
     pub fn command(&self, mutant: &str) -> String {
         match self {
-            Self::Seeds { most, held, .. } => {
-                let held = format!(" {held}");
+            Self::Seeds {
+                max_seeds, options, ..
+            } => {
+                let options = format!(" {options}");
                 format!(
-                    "cargo run --release -p sim --example sim --features mutants -- 1 --seeds {most} --mutant {mutant}{}",
-                    held.trim_end()
+                    "cargo run --release -p sim --example sim --features mutants -- 1 --seeds {max_seeds} --mutant {mutant}{}",
+                    options.trim_end()
                 )
             }
             Self::Test {
@@ -80,16 +82,16 @@ impl Judge {
             } => format!(
                 "MILLRACE_MUTANT={mutant} cargo test -p {package} --features mutants --test {program} -- {test}"
             ),
-            Self::Case { show, .. } => format!("cargo show {show} --only 'mutant {mutant}'"),
+            Self::Scenario { suite, .. } => format!("cargo show {suite} --only 'mutant {mutant}'"),
         }
     }
 
     /// What it takes.
     pub fn needs(&self) -> String {
         match self {
-            Self::Seeds { most, .. } => format!("up to {most} seeds"),
+            Self::Seeds { max_seeds, .. } => format!("up to {max_seeds} seeds"),
             Self::Test { .. } => "seconds".to_owned(),
-            Self::Case { .. } => "a minute".to_owned(),
+            Self::Scenario { .. } => "a minute".to_owned(),
         }
     }
 }

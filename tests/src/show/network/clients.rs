@@ -9,22 +9,22 @@ use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::message::Message;
 use rdkafka::producer::{FutureProducer, FutureRecord};
 
-use super::fleet::{Fleet, TRUSTSTORE, doors};
+use super::fleet::{NetworkedCluster, TRUSTSTORE, bootstrap_servers};
 use super::listeners;
-use super::programs::Program;
-use crate::access::Access;
+use super::programs::ClientProgram;
+use crate::access::ConnectionConfig;
 use crate::binaries::binary;
-use crate::show::Board;
+use crate::show::Report;
 use crate::{clients, kafka, told};
 
 const RECORDS: usize = 1_000;
-const PATIENCE: Duration = Duration::from_secs(60);
+const CONSUME_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// One round trip: what it saw.
-pub type Trip = fn(&Access, &str) -> Result<String>;
+pub type RoundTrip = fn(&ConnectionConfig, &str) -> Result<String>;
 
 /// By their names.
-pub const CLIENTS: &[(&str, Trip)] = &[
+pub const CLIENTS: &[(&str, RoundTrip)] = &[
     ("Java", java),
     ("kcat", kcat),
     ("rdkafka", rdkafka),
@@ -34,30 +34,31 @@ pub const CLIENTS: &[(&str, Trip)] = &[
     }),
     ("aiokafka", |access, topic| AIOKAFKA.run(access, topic, RECORDS)),
     ("franz-go", |access, topic| {
-        Program::Franz.run(access, topic, RECORDS)
+        ClientProgram::Franz.run(access, topic, RECORDS)
     }),
 ];
 
-const KAFKA_PYTHON: Program = Program::Python("with_kafka_python.py");
-const AIOKAFKA: Program = Program::Python("with_aiokafka.py");
+const KAFKA_PYTHON: ClientProgram = ClientProgram::Python("with_kafka_python.py");
+const AIOKAFKA: ClientProgram = ClientProgram::Python("with_aiokafka.py");
 
 /// Fetches what clients need, while there is a network to fetch it from. Who lacks something says so in its row.
 pub fn prepare() {
-    for program in [KAFKA_PYTHON, Program::Franz] {
+    for program in [KAFKA_PYTHON, ClientProgram::Franz] {
         let _ = program.prepare();
     }
 }
 
 /// Two rows for each client.
-pub fn rows(board: &mut Board, fleet: &Fleet<'_>) {
-    for (client, trip) in CLIENTS {
-        board.row(&format!("client {client}"), || {
-            let truststore = fleet.pki.client().join(TRUSTSTORE);
-            let access = Access::by_tls(&doors(listeners::GUESTS), &truststore);
-            trip(&access, &format!("of-{client}"))
+pub fn checks(report: &mut Report, cluster: &NetworkedCluster<'_>) {
+    for (client, round_trip) in CLIENTS {
+        report.check(&format!("client {client}"), || {
+            let truststore = cluster.pki.client().join(TRUSTSTORE);
+            let client_config =
+                ConnectionConfig::tls(&bootstrap_servers(listeners::NO_CLIENT_AUTH), &truststore);
+            round_trip(&client_config, &format!("of-{client}"))
         });
-        board.row(&format!("client {client} with a certificate"), || {
-            trip(&fleet.access, &format!("of-{client}-with-a-certificate"))
+        report.check(&format!("client {client} with a certificate"), || {
+            round_trip(&cluster.client_config, &format!("of-{client}-with-a-certificate"))
         });
     }
 }
@@ -80,9 +81,9 @@ fn compare(read: &[u8]) -> Result<String> {
     Ok(format!("{all} records equal"))
 }
 
-fn java(access: &Access, topic: &str) -> Result<String> {
+fn java(client_config: &ConnectionConfig, topic: &str) -> Result<String> {
     let run = |tool: &str, arguments: String, input: &str| {
-        let (mut command, _settings) = kafka::tool_by(access, tool)?;
+        let (mut command, _settings) = kafka::tool_with(client_config, tool)?;
         command.args(arguments.split(' '));
         clients::run(command, input.as_bytes())
     };
@@ -92,9 +93,9 @@ fn java(access: &Access, topic: &str) -> Result<String> {
     let group = format!("{topic}-readers");
     let consume = format!(
         "--topic {topic} --group {group} --from-beginning --max-messages {RECORDS} --timeout-ms {}",
-        PATIENCE.as_millis()
+        CONSUME_TIMEOUT.as_millis()
     );
-    let told = compare(&run("kafka-console-consumer", consume, "")?)?;
+    let summary = compare(&run("kafka-console-consumer", consume, "")?)?;
     let described = run("kafka-consumer-groups", format!("--describe --group {group}"), "")?;
     let described = String::from_utf8(described)?;
     // A partition without records may have been left before its place was known. The fourth column is how far the group has read.
@@ -106,13 +107,13 @@ fn java(access: &Access, topic: &str) -> Result<String> {
         read == RECORDS,
         "kafka-consumer-groups shows that {read} records of {RECORDS} were read:\n{described}"
     );
-    Ok(told)
+    Ok(summary)
 }
 
-fn kcat(access: &Access, topic: &str) -> Result<String> {
-    told::create(access, topic, 3)?;
+fn kcat(client_config: &ConnectionConfig, topic: &str) -> Result<String> {
+    told::create_topic(client_config, topic, 3)?;
     let run = |arguments: String, input: &str| {
-        let mut command = clients::kcat(access);
+        let mut command = clients::kcat(client_config);
         command.args(arguments.split(' '));
         clients::run(command, input.as_bytes())
     };
@@ -121,14 +122,14 @@ fn kcat(access: &Access, topic: &str) -> Result<String> {
     compare(&run(read, "")?)
 }
 
-fn millrace(access: &Access, topic: &str) -> Result<String> {
+fn millrace(client_config: &ConnectionConfig, topic: &str) -> Result<String> {
     let settings = tempfile::NamedTempFile::new()?;
-    std::fs::write(settings.path(), access.properties())?;
+    std::fs::write(settings.path(), client_config.properties())?;
     let run = |arguments: String, input: &str| {
         let mut command = Command::new(binary("millrace")?);
         command
             .args(arguments.split(' '))
-            .args(["--bootstrap", &access.bootstrap]);
+            .args(["--bootstrap", &client_config.bootstrap]);
         command.arg("--command-config").arg(settings.path());
         clients::run(command, input.as_bytes())
     };
@@ -143,9 +144,9 @@ fn millrace(access: &Access, topic: &str) -> Result<String> {
 }
 
 /// librdkafka as this project's tests have it, newer than kcat's.
-fn rdkafka(access: &Access, topic: &str) -> Result<String> {
-    told::create(access, topic, 3)?;
-    let producer: FutureProducer = access.config().set("acks", "all").create()?;
+fn rdkafka(client_config: &ConnectionConfig, topic: &str) -> Result<String> {
+    told::create_topic(client_config, topic, 3)?;
+    let producer: FutureProducer = client_config.rdkafka_config().set("acks", "all").create()?;
     let wrote = lines();
     let sent = wrote.lines().map(|line| {
         let record = FutureRecord::<(), str>::to(topic).payload(line);
@@ -158,11 +159,11 @@ fn rdkafka(access: &Access, topic: &str) -> Result<String> {
     for acknowledged in sent {
         runtime.block_on(acknowledged)?.map_err(|(error, _)| error)?;
     }
-    let mut member = access.config();
+    let mut member = client_config.rdkafka_config();
     member.set("group.id", format!("{topic}-readers"));
     let consumer: BaseConsumer = member.set("auto.offset.reset", "earliest").create()?;
     consumer.subscribe(&[topic])?;
-    let (mut read, mut count, until) = (Vec::new(), 0, Instant::now() + PATIENCE);
+    let (mut read, mut count, until) = (Vec::new(), 0, Instant::now() + CONSUME_TIMEOUT);
     while count < RECORDS && Instant::now() < until {
         if let Some(record) = consumer.poll(Duration::from_millis(100)) {
             read.extend_from_slice(record?.payload().unwrap_or_default());

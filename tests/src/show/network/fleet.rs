@@ -12,8 +12,8 @@ use super::lan::{self, Lan};
 use super::listeners;
 use super::pki::Pki;
 use super::secret::Secret;
-use crate::access::Access;
-use crate::cluster::node::{Program, is_alarm};
+use crate::access::ConnectionConfig;
+use crate::cluster::node::{Program, is_error_line};
 use crate::cluster::{NodeId, Role, broker, controller};
 use crate::process::Process;
 use crate::{kafka, told, wait};
@@ -37,33 +37,33 @@ pub const CONTROLLER_PORT: u16 = 9093;
 pub const KEYSTORE: &str = "keystore.pem";
 /// Whom it trusts.
 pub const TRUSTSTORE: &str = "truststore.pem";
-const SERVES_WITHIN: Duration = Duration::from_secs(90);
+const SERVING_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// What nodes and clients speak.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Protocol {
+pub enum SecurityMode {
     /// Plain text.
     Plain,
     /// TLS.
     Tls,
     /// TLS, and listeners that are set up wrongly beside those that are not.
-    TlsAndMistakes,
+    TlsMisconfigured,
 }
 
 /// The cluster. Dropping it kills all nodes.
-pub struct Fleet<'a> {
+pub struct NetworkedCluster<'a> {
     /// The network that it is in.
     pub lan: &'a Lan,
     /// The certificates of nodes and clients.
     pub pki: Pki,
     /// A client of the listener that brokers use as well.
-    pub access: Access,
-    nodes: BTreeMap<NodeId, Machine>,
-    folder: tempfile::TempDir,
+    pub client_config: ConnectionConfig,
+    nodes: BTreeMap<NodeId, NetworkedNode>,
+    dir: tempfile::TempDir,
 }
 
 /// One node.
-struct Machine {
+struct NetworkedNode {
     program: Program,
     properties: PathBuf,
     data: PathBuf,
@@ -73,7 +73,7 @@ struct Machine {
 }
 
 /// The name of the machine of a node.
-pub fn machine(id: NodeId) -> String {
+pub fn hostname(id: NodeId) -> String {
     match id.role() {
         Role::Controller => format!("controller-{id}"),
         Role::Broker => format!("broker-{id}"),
@@ -81,84 +81,89 @@ pub fn machine(id: NodeId) -> String {
 }
 
 /// The brokers, as clients are told, by a port of theirs.
-pub fn doors(port: u16) -> String {
-    let doors = (1..=3).map(|n| format!("{}:{port}", lan::name(&machine(broker(n)))));
-    doors.collect::<Vec<_>>().join(",")
+pub fn bootstrap_servers(port: u16) -> String {
+    let ports = (1..=3).map(|n| format!("{}:{port}", lan::fqdn(&hostname(broker(n)))));
+    ports.collect::<Vec<_>>().join(",")
 }
 
-impl<'a> Fleet<'a> {
+impl<'a> NetworkedCluster<'a> {
     /// Starts all nodes, and waits until they serve.
-    pub fn start(lan: &'a Lan, protocol: Protocol) -> Result<Fleet<'a>> {
-        let mut folder = tempfile::Builder::new().prefix("millrace-test-").tempdir()?;
-        folder.disable_cleanup(std::env::var_os("MILLRACE_TEST_KEEP").is_some());
-        let pki = Pki::create(folder.path().join("pki"))?;
-        let bootstrap = doors(listeners::SSL);
-        let access = match protocol {
-            Protocol::Plain => Access::from(&bootstrap),
-            Protocol::Tls | Protocol::TlsAndMistakes => {
+    pub fn start(lan: &'a Lan, mode: SecurityMode) -> Result<NetworkedCluster<'a>> {
+        let mut dir = tempfile::Builder::new().prefix("millrace-test-").tempdir()?;
+        dir.disable_cleanup(std::env::var_os("MILLRACE_TEST_KEEP").is_some());
+        let pki = Pki::create(dir.path().join("pki"))?;
+        let bootstrap = bootstrap_servers(listeners::SSL);
+        let client_config = match mode {
+            SecurityMode::Plain => ConnectionConfig::from(&bootstrap),
+            SecurityMode::Tls | SecurityMode::TlsMisconfigured => {
                 let files = pki.client();
-                Access::by_tls(&bootstrap, &files.join(TRUSTSTORE)).holding(&files.join(KEYSTORE))
+                ConnectionConfig::tls(&bootstrap, &files.join(TRUSTSTORE))
+                    .with_keystore(&files.join(KEYSTORE))
             }
         };
-        let mut fleet = Fleet {
+        let mut cluster = NetworkedCluster {
             lan,
             pki,
-            access,
+            client_config,
             nodes: BTreeMap::new(),
-            folder,
+            dir,
         };
         for id in (1..=3).map(controller).chain((1..=3).map(broker)) {
-            let machine = fleet.prepare(id, protocol)?;
-            fleet.nodes.insert(id, machine);
+            let machine = cluster.prepare(id, mode)?;
+            cluster.nodes.insert(id, machine);
         }
-        fleet.ids().into_iter().rev().try_for_each(|id| fleet.wake(id))?;
-        fleet.wait_until_serving()?;
-        Ok(fleet)
+        cluster
+            .ids()
+            .into_iter()
+            .rev()
+            .try_for_each(|id| cluster.start_node(id))?;
+        cluster.wait_until_serving()?;
+        Ok(cluster)
     }
 
-    fn prepare(&self, id: NodeId, protocol: Protocol) -> Result<Machine> {
-        let (name, program) = (machine(id), program(id)?);
-        let folder = self.folder.path().join(&name);
-        let (data, mut secret) = (folder.join("data"), Secret::mount(folder.join("tls"))?);
+    fn prepare(&self, id: NodeId, mode: SecurityMode) -> Result<NetworkedNode> {
+        let (name, program) = (hostname(id), program(id)?);
+        let dir = self.dir.path().join(&name);
+        let (data, mut secret) = (dir.join("data"), Secret::mount(dir.join("tls"))?);
         std::fs::create_dir_all(&data)?;
         let mut text = properties(id, &data);
         if matches!(program, Program::ApacheKafka(_)) {
-            let wanted = kafka::settings_beside(3).into_iter();
-            text.extend(wanted.map(|(key, value)| format!("{key}={value}\n")));
+            let extra = kafka::extra_settings(3).into_iter();
+            text.extend(extra.map(|(key, value)| format!("{key}={value}\n")));
         }
-        if protocol == Protocol::Plain {
+        if mode == SecurityMode::Plain {
             // A network of its own is what it may be trusted for.
             text += "controller.listener.trusted.network=true\n";
         } else {
-            let made = self.pki.node(&name);
-            hand_out(&made, &mut secret)?;
-            let lines = std::fs::read_to_string(made.join("tls.properties"))?;
-            text += &lines.replace(&shown(&made), &shown(&folder.join("tls")));
+            let created = self.pki.node(&name);
+            distribute_certificates(&created, &mut secret)?;
+            let lines = std::fs::read_to_string(created.join("tls.properties"))?;
+            text += &lines.replace(&display_path(&created), &display_path(&dir.join("tls")));
         }
-        text += &match (id.role(), protocol) {
+        text += &match (id.role(), mode) {
             (Role::Controller, _) => format!("listeners=CONTROLLER://:{CONTROLLER_PORT}\n"),
-            (Role::Broker, Protocol::Plain) => listeners::plain(),
-            (Role::Broker, Protocol::Tls) => listeners::protected(""),
-            (Role::Broker, Protocol::TlsAndMistakes) => {
-                listeners::with_mistakes(&folder, &self.pki.authority()?, &lan::name(&name))?
+            (Role::Broker, SecurityMode::Plain) => listeners::plain(),
+            (Role::Broker, SecurityMode::Tls) => listeners::tls(""),
+            (Role::Broker, SecurityMode::TlsMisconfigured) => {
+                listeners::misconfigured(&dir, &self.pki.ca()?, &lan::fqdn(&name))?
             }
         };
-        let properties = folder.join("server.properties");
+        let properties = dir.join("server.properties");
         std::fs::write(&properties, text)?;
-        Ok(Machine {
+        Ok(NetworkedNode {
             program,
             properties,
             data,
-            log: folder.join("log"),
+            log: dir.join("log"),
             secret,
             process: None,
         })
     }
 
     /// Gives every node the files that are made for it now, as Kubernetes does it with a secret that has changed.
-    pub fn hand_out(&mut self) -> Result<()> {
+    pub fn distribute_certificates(&mut self) -> Result<()> {
         for (id, node) in &mut self.nodes {
-            hand_out(&self.pki.node(&machine(*id)), &mut node.secret)?;
+            distribute_certificates(&self.pki.node(&hostname(*id)), &mut node.secret)?;
         }
         Ok(())
     }
@@ -169,25 +174,25 @@ impl<'a> Fleet<'a> {
     }
 
     /// Keeps a text for a client, as long as the cluster lives: where.
-    pub fn keep(&self, name: &str, text: &str) -> Result<PathBuf> {
-        let file = self.folder.path().join(name);
+    pub fn write_file(&self, name: &str, text: &str) -> Result<PathBuf> {
+        let file = self.dir.path().join(name);
         std::fs::write(&file, text)?;
         Ok(file)
     }
 
-    fn node(&self, id: NodeId) -> Result<&Machine> {
+    fn node(&self, id: NodeId) -> Result<&NetworkedNode> {
         self.nodes
             .get(&id)
             .with_context(|| format!("there is no node {id}"))
     }
 
-    fn node_mut(&mut self, id: NodeId) -> Result<&mut Machine> {
+    fn node_mut(&mut self, id: NodeId) -> Result<&mut NetworkedNode> {
         let found = self.nodes.get_mut(&id);
         found.with_context(|| format!("there is no node {id}"))
     }
 
     /// Starts a node that is down.
-    pub fn wake(&mut self, id: NodeId) -> Result<()> {
+    pub fn start_node(&mut self, id: NodeId) -> Result<()> {
         let node = self.node(id)?;
         let command = match &node.program {
             Program::Millrace(binary) => {
@@ -200,7 +205,7 @@ impl<'a> Fleet<'a> {
                 kafka::node_command(jars, &node.properties)
             }
         };
-        let mut command = self.lan.on(&machine(id), &command);
+        let mut command = self.lan.command_on(&hostname(id), &command);
         command.env("NO_COLOR", "1").env("RUST_BACKTRACE", "1");
         command.current_dir(node.data.parent().context("data lies in a folder")?);
         let process = Process::start(command, &node.log)?;
@@ -216,14 +221,14 @@ impl<'a> Fleet<'a> {
 
     /// Waits until brokers and clients find each other.
     pub fn wait_until_serving(&mut self) -> Result<()> {
-        let dead = wait::until("three brokers serve", SERVES_WITHIN, || {
+        let dead = wait::until("three brokers serve", SERVING_TIMEOUT, || {
             for (id, node) in &mut self.nodes {
-                if let Some(status) = node.process.as_mut().and_then(Process::ended) {
+                if let Some(status) = node.process.as_mut().and_then(Process::exit_status) {
                     // It will not come back: nothing is left to wait for.
-                    return Ok(Some(format!("node {id} ended: {status}\n{}", last_words(node))));
+                    return Ok(Some(format!("node {id} ended: {status}\n{}", log_tail(node))));
                 }
             }
-            let known = told::brokers(&self.access)?;
+            let known = told::brokers(&self.client_config)?;
             ensure!(known == [1, 2, 3], "clients are told of brokers {known:?}");
             Ok(None)
         })?;
@@ -233,13 +238,13 @@ impl<'a> Fleet<'a> {
 
     /// The controller that is active, as Kafka's own tool is told.
     pub fn active(&self) -> Result<NodeId> {
-        self.active_by(&self.access)
+        self.active_with(&self.client_config)
     }
 
     /// The same, asked by another client.
-    pub fn active_by(&self, access: &Access) -> Result<NodeId> {
-        let told = kafka::run_by(access, "kafka-metadata-quorum", &["describe", "--status"])?;
-        let leader = told.lines().find_map(|line| line.strip_prefix("LeaderId:"));
+    pub fn active_with(&self, client_config: &ConnectionConfig) -> Result<NodeId> {
+        let output = kafka::run_with(client_config, "kafka-metadata-quorum", &["describe", "--status"])?;
+        let leader = output.lines().find_map(|line| line.strip_prefix("LeaderId:"));
         Ok(NodeId(leader.context("no LeaderId")?.trim().parse()?))
     }
 
@@ -250,37 +255,42 @@ impl<'a> Fleet<'a> {
     }
 
     /// The processes as they are now: who was started again has another one.
-    pub fn processes(&self) -> Vec<Option<u32>> {
+    pub fn pids(&self) -> Vec<Option<u32>> {
         let processes = self.nodes.values().map(|node| node.process.as_ref());
         processes.map(|process| process.map(Process::id)).collect()
     }
 
     /// Fails if a node has logged an alarm.
-    pub fn without_alarms(&self) -> Result<()> {
+    pub fn expect_no_errors(&self) -> Result<()> {
         for (id, node) in &self.nodes {
             if matches!(node.program, Program::Millrace(_)) {
                 let log = self.log(*id)?;
-                let alarm = log.lines().find(|line| is_alarm(line));
-                ensure!(alarm.is_none(), "{}: {}", machine(*id), alarm.unwrap_or_default());
+                let error = log.lines().find(|line| is_error_line(line));
+                ensure!(
+                    error.is_none(),
+                    "{}: {}",
+                    hostname(*id),
+                    error.unwrap_or_default()
+                );
             }
         }
         Ok(())
     }
 }
 
-fn last_words(node: &Machine) -> String {
+fn log_tail(node: &NetworkedNode) -> String {
     let text = std::fs::read_to_string(&node.log).unwrap_or_default();
     let lines: Vec<&str> = text.lines().collect();
     lines[lines.len().saturating_sub(5)..].join("\n")
 }
 
-fn hand_out(made: &Path, secret: &mut Secret) -> Result<()> {
-    let read = |name: &str| std::fs::read_to_string(made.join(name));
+fn distribute_certificates(created: &Path, secret: &mut Secret) -> Result<()> {
+    let read = |name: &str| std::fs::read_to_string(created.join(name));
     let (own, trusted) = (read(KEYSTORE)?, read(TRUSTSTORE)?);
     secret.put(&[(KEYSTORE, &own), (TRUSTSTORE, &trusted)])
 }
 
-fn shown(path: &Path) -> String {
+fn display_path(path: &Path) -> String {
     path.display().to_string()
 }
 
@@ -300,7 +310,7 @@ fn program(id: NodeId) -> Result<Program> {
 /// told the name of its machine.
 fn properties(id: NodeId, data: &Path) -> String {
     let voters = (1..=3).map(controller).map(|id| {
-        let host = lan::name(&machine(id));
+        let host = lan::fqdn(&hostname(id));
         format!("{id}@{host}:{CONTROLLER_PORT}")
     });
     let (role, voters) = (id.role(), voters.collect::<Vec<_>>().join(","));

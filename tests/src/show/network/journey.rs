@@ -3,15 +3,15 @@
 
 use anyhow::{Result, ensure};
 
-use super::capture::{Capture, Seen};
-use super::fleet::{Fleet, Protocol};
+use super::capture::{Capture, CaptureResult};
+use super::fleet::{NetworkedCluster, SecurityMode};
 use super::lan::Lan;
 use super::loads::{Loads, TOPICS};
 use crate::cluster::NodeId;
 use crate::kafka;
-use crate::load::Plan;
+use crate::load::LoadConfig;
 use crate::load::write::payload;
-use crate::show::Board;
+use crate::show::Report;
 
 /// What an operator sets: it is refused or kept, and passes the cables either way.
 const PASSWORD: &str = "a-password-on-the-way";
@@ -19,65 +19,65 @@ const PASSWORD: &str = "a-password-on-the-way";
 const RECORD: usize = 100;
 
 /// The rows.
-pub fn rows(board: &mut Board, lan: &Lan) {
-    board.row("machines in plain text: all can be read", || {
-        let (seen, told) = travel(lan, Protocol::Plain)?;
+pub fn checks(report: &mut Report, lan: &Lan) {
+    report.check("machines in plain text: all can be read", || {
+        let (seen, summary) = run_failover(lan, SecurityMode::Plain)?;
         let readable = seen.readable().len();
         ensure!(
             readable == seen.texts.len(),
             "the search finds too little: {:?}",
             seen.texts
         );
-        Ok(format!("{}\n{told}", shown(&seen)))
+        Ok(format!("{}\n{summary}", summarize(&seen)))
     });
-    board.row("machines by TLS: nothing can be read", || {
-        let (seen, told) = travel(lan, Protocol::Tls)?;
+    report.check("machines by TLS: nothing can be read", || {
+        let (seen, summary) = run_failover(lan, SecurityMode::Tls)?;
         ensure!(seen.readable().is_empty(), "in clear text: {:?}", seen.texts);
-        Ok(format!("{}\n{told}", shown(&seen)))
+        Ok(format!("{}\n{summary}", summarize(&seen)))
     });
 }
 
 /// What was seen on the cables, and what clients say.
-fn travel(lan: &Lan, protocol: Protocol) -> Result<(Seen, String)> {
-    let mut fleet = Fleet::start(lan, protocol)?;
-    let plan = Plan::new("", "", 1);
+fn run_failover(lan: &Lan, protocol: SecurityMode) -> Result<(CaptureResult, String)> {
+    let mut cluster = NetworkedCluster::start(lan, protocol)?;
+    let plan = LoadConfig::new("", "", 1);
     let record = String::from_utf8(payload(plan.producer, RECORD, plan.payload_bytes))?;
     let capture = Capture::start(lan, &[TOPICS[0], TOPICS[1], &record, PASSWORD])?;
-    let loads = Loads::start(&fleet.access)?;
-    set_a_password(&fleet)?;
+    let loads = Loads::start(&cluster.client_config)?;
+    set_a_password(&cluster)?;
     let leader = NodeId(loads.leaders()?[0].unsigned_abs());
-    let active = fleet.active()?;
-    for fallen in [leader, active] {
-        fleet.kill(fallen)?;
-        loads.go_on()?;
+    let active = cluster.active()?;
+    for victim in [leader, active] {
+        cluster.kill(victim)?;
+        loads.wait_for_progress()?;
     }
-    let next = fleet.active()?;
+    let next = cluster.active()?;
     ensure!(
         next != active,
         "controller {active} is dead, and is shown as the active one"
     );
-    for fallen in [leader, active] {
-        fleet.wake(fallen)?;
+    for victim in [leader, active] {
+        cluster.start_node(victim)?;
     }
-    fleet.wait_until_serving()?;
+    cluster.wait_until_serving()?;
     loads.leaders()?;
-    loads.enough()?;
-    let told = loads.settle()?;
-    fleet.without_alarms()?;
-    let told = format!("fell: broker {leader}, controller {active} (then {next})\n{told}");
-    Ok((capture.finish()?, told))
+    loads.wait_for_min_records()?;
+    let summary = loads.finish()?;
+    cluster.expect_no_errors()?;
+    let summary = format!("fell: broker {leader}, controller {active} (then {next})\n{summary}");
+    Ok((capture.finish()?, summary))
 }
 
 /// As operators do for a keystore. Whether it is taken is no matter here.
-fn set_a_password(fleet: &Fleet<'_>) -> Result<()> {
-    let (mut command, _settings) = kafka::tool_by(&fleet.access, "kafka-configs")?;
+fn set_a_password(cluster: &NetworkedCluster<'_>) -> Result<()> {
+    let (mut command, _settings) = kafka::tool_with(&cluster.client_config, "kafka-configs")?;
     let setting = format!("listener.name.internal.ssl.keystore.password={PASSWORD}");
     command.args(["--alter", "--entity-type", "brokers", "--entity-name", "1"]);
     command.args(["--add-config", &setting]).output()?;
     Ok(())
 }
 
-fn shown(seen: &Seen) -> String {
+fn summarize(seen: &CaptureResult) -> String {
     let counts = seen.texts.iter().map(|(_, count)| count.to_string());
     let counts: Vec<String> = counts.collect();
     format!(

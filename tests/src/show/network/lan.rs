@@ -16,14 +16,14 @@ const SWITCH: &str = "switch";
 /// What stands after the name of each machine.
 const DOMAIN: &str = "millrace.test";
 /// Where `ip` keeps the namespaces that it has named.
-const NAMED: &str = "/run/netns";
+const NETNS_DIR: &str = "/run/netns";
 
 /// The machines. There is one network in an enclosure.
 pub struct Lan(());
 
 impl Lan {
     /// Lays cables between so many machines, and gives each a name that all of them can resolve.
-    pub fn lay(folder: &Path, machines: &[&str]) -> Result<Lan> {
+    pub fn create(dir: &Path, machines: &[&str]) -> Result<Lan> {
         // What `ip` writes there is seen in the enclosure alone.
         run("mount", ["-t", "tmpfs", "none", "/run"])?;
         ip(&["netns", "add", SWITCH])?;
@@ -34,10 +34,10 @@ impl Lan {
         for (number, machine) in (1..).zip(machines) {
             connect(number, machine)?;
             for address in addresses(number) {
-                writeln!(hosts, "{address} {} {machine}", name(machine))?;
+                writeln!(hosts, "{address} {} {machine}", fqdn(machine))?;
             }
         }
-        let file = folder.join("hosts");
+        let file = dir.join("hosts");
         std::fs::write(&file, hosts)?;
         run(
             "mount",
@@ -47,19 +47,19 @@ impl Lan {
     }
 
     /// The same command on a machine. The process keeps its id.
-    pub fn on(&self, machine: &str, command: &Command) -> Command {
-        let mut there = Command::new("ip");
-        there.args(["netns", "exec", machine, "unshare", "--uts", "sh", "-c"]);
-        there.args(["hostname \"$0\" && exec \"$@\"", machine]);
-        there.arg(command.get_program()).args(command.get_args());
-        there
+    pub fn command_on(&self, machine: &str, command: &Command) -> Command {
+        let mut remote = Command::new("ip");
+        remote.args(["netns", "exec", machine, "unshare", "--uts", "sh", "-c"]);
+        remote.args(["hostname \"$0\" && exec \"$@\"", machine]);
+        remote.arg(command.get_program()).args(command.get_args());
+        remote
     }
 
     /// Does something on a machine, in a thread of its own.
-    pub fn at<T: Send>(&self, machine: &str, what: impl FnOnce() -> Result<T> + Send) -> Result<T> {
+    pub fn run_on<T: Send>(&self, machine: &str, what: impl FnOnce() -> Result<T> + Send) -> Result<T> {
         std::thread::scope(|scope| {
-            let there = scope.spawn(|| enter(machine).and_then(|()| what()));
-            there
+            let remote = scope.spawn(|| enter(machine).and_then(|()| what()));
+            remote
                 .join()
                 .map_err(|_| anyhow!("what was done on {machine} panicked"))?
         })
@@ -71,13 +71,13 @@ impl Lan {
     }
 
     /// Does something where all that the machines say to each other passes.
-    pub fn at_the_switch<T: Send>(&self, what: impl FnOnce() -> Result<T> + Send) -> Result<T> {
-        self.at(SWITCH, what)
+    pub fn run_on_switch<T: Send>(&self, what: impl FnOnce() -> Result<T> + Send) -> Result<T> {
+        self.run_on(SWITCH, what)
     }
 }
 
 /// What others call a machine.
-pub fn name(machine: &str) -> String {
+pub fn fqdn(machine: &str) -> String {
     format!("{machine}.{DOMAIN}")
 }
 
@@ -113,7 +113,7 @@ fn connect(number: u8, machine: &str) -> Result<()> {
 
 fn enter(machine: &str) -> Result<()> {
     let space =
-        File::open(Path::new(NAMED).join(machine)).with_context(|| format!("no machine {machine}"))?;
+        File::open(Path::new(NETNS_DIR).join(machine)).with_context(|| format!("no machine {machine}"))?;
     Ok(move_into_link_name_space(
         space.as_fd(),
         Some(LinkNameSpaceType::Network),
@@ -128,7 +128,7 @@ fn run<A: AsRef<OsStr>>(program: &str, arguments: impl IntoIterator<Item = A>) -
     let mut command = Command::new(program);
     command.args(arguments);
     let output = command.output().with_context(|| program.to_owned())?;
-    let complaint = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{command:?}: {complaint}");
+    let error = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{command:?}: {error}");
     Ok(())
 }

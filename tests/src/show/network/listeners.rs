@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use crate::certificates::Authority;
+use crate::certificates::CertificateAuthority;
 
 /// Brokers among themselves, and clients with a certificate.
 pub const SSL: u16 = 9092;
 /// Clients without a certificate.
-pub const GUESTS: u16 = 9094;
+pub const NO_CLIENT_AUTH: u16 = 9094;
 /// It shows a certificate that has expired: soon after the start, for no node starts with one of the past.
 pub const EXPIRED: u16 = 9095;
 /// It shows a certificate for another host.
-pub const ELSEWHERE: u16 = 9096;
+pub const WRONG_HOST: u16 = 9096;
 /// Plain text.
 pub const PLAINTEXT: u16 = 9097;
 
@@ -29,33 +29,27 @@ pub fn plain() -> String {
 }
 
 /// Those of a broker that speaks TLS, and `further` ones.
-pub fn protected(further: &str) -> String {
+pub fn tls(extra: &str) -> String {
     format!(
-        "listeners=SSL://:{SSL},GUESTS://:{GUESTS}{further}\nlistener.name.guests.ssl.client.auth=none\n\
+        "listeners=SSL://:{SSL},GUESTS://:{NO_CLIENT_AUTH}{extra}\nlistener.name.guests.ssl.client.auth=none\n\
          listener.security.protocol.map=CONTROLLER:SSL,SSL:SSL,PLAINTEXT:PLAINTEXT,GUESTS:SSL,EXPIRED:SSL,ELSEWHERE:SSL\n"
     )
 }
 
 /// The same, and those that are wrong. Their certificates are kept in `folder`.
-pub fn with_mistakes(folder: &Path, authority: &Authority, host: &str) -> Result<String> {
-    let mut text = protected(&format!(
-        ",EXPIRED://:{EXPIRED},ELSEWHERE://:{ELSEWHERE},PLAINTEXT://:{PLAINTEXT}"
+pub fn misconfigured(dir: &Path, ca: &CertificateAuthority, host: &str) -> Result<String> {
+    let mut text = tls(&format!(
+        ",EXPIRED://:{EXPIRED},ELSEWHERE://:{WRONG_HOST},PLAINTEXT://:{PLAINTEXT}"
     ));
     let wrong = [
-        (
-            "expired",
-            authority.certify_for("a node", &[host], EXPIRES_AFTER)?,
-        ),
-        (
-            "elsewhere",
-            authority.certify("a node", &["elsewhere.millrace.test"])?,
-        ),
+        ("expired", ca.issue_valid_for("a node", &[host], EXPIRES_AFTER)?),
+        ("elsewhere", ca.issue("a node", &["elsewhere.millrace.test"])?),
     ];
-    for (listener, shown) in wrong {
-        let file = folder.join(format!("{listener}.pem"));
-        fs::write(&file, shown)?;
-        let place = file.display();
-        writeln!(text, "listener.name.{listener}.ssl.keystore.location={place}")?;
+    for (listener, pem) in wrong {
+        let file = dir.join(format!("{listener}.pem"));
+        fs::write(&file, pem)?;
+        let location = file.display();
+        writeln!(text, "listener.name.{listener}.ssl.keystore.location={location}")?;
         writeln!(text, "listener.name.{listener}.ssl.client.auth=none")?;
     }
     Ok(text)

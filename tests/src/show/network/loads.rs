@@ -5,107 +5,122 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
-use crate::access::Access;
+use crate::access::ConnectionConfig;
 use crate::load::java::JavaLoad;
-use crate::load::{Acknowledgements, Load, Plan, read_all};
+use crate::load::{Acknowledgements, Load, LoadConfig, read_all};
 use crate::oracle::Reader;
-use crate::show::hosts::account::Account;
-use crate::show::hosts::reading::Reading;
+use crate::show::hosts::account::RecordAudit;
+use crate::show::hosts::reading::ReadResult;
 use crate::{told, wait};
 
 /// One for each client, since the oracle must know every record.
 pub const TOPICS: [&str; 2] = ["payroll-by-librdkafka", "payroll-by-java"];
 const PARTITIONS: i32 = 6;
-const PATIENCE: Duration = Duration::from_secs(60);
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
 /// The fewest records acknowledged to a client under which a row proves anything.
 const RECORDS_MIN: usize = 5_000;
 
 /// The loads, while they run.
 pub struct Loads {
-    access: Access,
+    client_config: ConnectionConfig,
     load: Load,
     java: JavaLoad,
-    began: Instant,
+    started: Instant,
 }
 
 impl Loads {
     /// Makes the topics and begins to write.
-    pub fn start(access: &Access) -> Result<Loads> {
+    pub fn start(client_config: &ConnectionConfig) -> Result<Loads> {
         for topic in TOPICS {
-            told::create(access, topic, PARTITIONS)?;
+            told::create_topic(client_config, topic, PARTITIONS)?;
         }
-        let plan = Plan::new(&access.bootstrap, TOPICS[0], PARTITIONS).with_defaults();
+        let plan = LoadConfig::new(&client_config.bootstrap, TOPICS[0], PARTITIONS).with_defaults();
         let loads = Loads {
-            access: access.clone(),
-            load: Load::start(plan.by(access))?,
-            java: JavaLoad::start(access.clone(), TOPICS[1])?,
-            began: Instant::now(),
+            client_config: client_config.clone(),
+            load: Load::start(plan.with_connection(client_config))?,
+            java: JavaLoad::start(client_config.clone(), TOPICS[1])?,
+            started: Instant::now(),
         };
-        loads.go_on()?;
+        loads.wait_for_progress()?;
         Ok(loads)
     }
 
     /// Waits until every partition acknowledges to both clients anew.
-    pub fn go_on(&self) -> Result<()> {
+    pub fn wait_for_progress(&self) -> Result<()> {
         let (since, all) = (Instant::now(), PARTITIONS.unsigned_abs() as usize);
-        wait::until_equal("every partition acknowledges", PATIENCE, [all, all], || {
-            let (load, java) = (self.load.acknowledgements(), self.java.said().acknowledgements);
-            Ok([load.partitions_since(since), java.partitions_since(since)])
-        })
+        wait::until_equal(
+            "every partition acknowledges",
+            PROGRESS_TIMEOUT,
+            [all, all],
+            || {
+                let (load, java) = (self.load.acknowledgements(), self.java.report().acknowledgements);
+                Ok([load.partitions_since(since), java.partitions_since(since)])
+            },
+        )
     }
 
     /// Waits until enough was written to prove something.
-    pub fn enough(&self) -> Result<()> {
-        wait::until("enough records", PATIENCE, || {
-            let least = self.load.acknowledged().min(self.java.acknowledged());
-            ensure!(least >= RECORDS_MIN, "{least} of {RECORDS_MIN} acknowledged");
+    pub fn wait_for_min_records(&self) -> Result<()> {
+        wait::until("enough records", PROGRESS_TIMEOUT, || {
+            let min = self.load.acknowledged().min(self.java.acknowledged());
+            ensure!(min >= RECORDS_MIN, "{min} of {RECORDS_MIN} acknowledged");
             Ok(())
         })
     }
 
     /// The leaders of all partitions.
     pub fn leaders(&self) -> Result<Vec<i32>> {
-        let leaders = TOPICS.map(|topic| told::leaders(&self.access, topic, PATIENCE));
+        let leaders = TOPICS.map(|topic| told::leaders(&self.client_config, topic, PROGRESS_TIMEOUT));
         Ok(leaders.into_iter().collect::<Result<Vec<_>>>()?.concat())
     }
 
     /// Ends both, reads everything, and fails where a record is lost, doubled or was given up.
-    pub fn settle(self) -> Result<String> {
-        let (written, said, ended) = (self.load.end(), self.java.end(), Instant::now());
-        let account = |client, acknowledgements: &Acknowledgements, sends, given_up| Account {
+    pub fn finish(self) -> Result<String> {
+        let (written, java_report, ended) = (
+            self.load.finish_lenient(),
+            self.java.finish_lenient(),
+            Instant::now(),
+        );
+        let audit = |client, acknowledgements: &Acknowledgements, sends, failed| RecordAudit {
             client,
             acknowledged: acknowledgements.count(),
-            gap: acknowledgements.longest_gap(self.began, ended),
-            given_up,
+            gap: acknowledgements.longest_gap(self.started, ended),
+            failed,
             sends,
-            readings: Vec::new(),
+            read_results: Vec::new(),
         };
-        let sends = said.sends();
-        let mut accounts = [
-            account(
+        let sends = java_report.sends();
+        let mut audits = [
+            audit(
                 "librdkafka",
                 &written.acknowledgements,
                 written.sends,
                 written.errors,
             ),
-            account("Java", &said.acknowledgements, sends, said.errors),
+            audit("Java", &java_report.acknowledgements, sends, java_report.errors),
         ];
-        for (topic, account) in TOPICS.into_iter().zip(&mut accounts) {
-            let read = read_all(self.access.clone(), topic, PARTITIONS, Reader(1), PATIENCE);
-            let reading = read.map(|reads| Reading {
+        for (topic, audit) in TOPICS.into_iter().zip(&mut audits) {
+            let read = read_all(
+                self.client_config.clone(),
+                topic,
+                PARTITIONS,
+                Reader(1),
+                PROGRESS_TIMEOUT,
+            );
+            let reading = read.map(|reads| ReadResult {
                 reads,
-                stops: Vec::new(),
+                errors: Vec::new(),
             });
-            account.settle(
+            audit.verify(
                 "read back",
-                reading.unwrap_or_else(|error| Reading {
+                reading.unwrap_or_else(|error| ReadResult {
                     reads: Vec::new(),
-                    stops: vec![format!("{error:#}")],
+                    errors: vec![format!("{error:#}")],
                 }),
             );
         }
-        let told = format!("{}\n{}", accounts[0], accounts[1]);
-        ensure!(accounts.iter().all(Account::is_clean), "{told}");
-        Ok(told)
+        let summary = format!("{}\n{}", audits[0], audits[1]);
+        ensure!(audits.iter().all(RecordAudit::is_clean), "{summary}");
+        Ok(summary)
     }
 }

@@ -16,38 +16,38 @@ mod secret;
 
 use anyhow::Result;
 
-use super::Board;
+use super::Report;
 use crate::binaries;
-use fleet::{CLIENT, Fleet, MACHINES, Protocol};
+use fleet::{CLIENT, MACHINES, NetworkedCluster, SecurityMode};
 use lan::Lan;
 
 /// All rows.
-pub fn show(board: &mut Board) {
-    let lan = match laid(board) {
+pub fn run_suite(report: &mut Report) {
+    let lan = match create_lan(report) {
         Ok(lan) => lan,
-        Err(error) => return board.row("", || Err(error)),
+        Err(error) => return report.check("", || Err(error)),
     };
-    journey::rows(board, &lan);
-    renewal::rows(board, &lan);
-    if !(board.wants_some_of("client") || board.wants_some_of("refused")) {
+    journey::checks(report, &lan);
+    renewal::checks(report, &lan);
+    if !(report.selects_any("client") || report.selects_any("refused")) {
         return;
     }
-    match Fleet::start(&lan, Protocol::TlsAndMistakes) {
-        Ok(fleet) => {
-            clients::rows(board, &fleet);
-            refused::rows(board, &fleet);
+    match NetworkedCluster::start(&lan, SecurityMode::TlsMisconfigured) {
+        Ok(cluster) => {
+            clients::checks(report, &cluster);
+            refused::checks(report, &cluster);
         }
-        Err(error) => board.row("client", || Err(error)),
+        Err(error) => report.check("client", || Err(error)),
     }
 }
 
 /// The machines; from now on this process is on the clients' one, where nothing can be fetched any more.
-fn laid(board: &Board) -> Result<Lan> {
+fn create_lan(report: &Report) -> Result<Lan> {
     binaries::binary("millrace")?;
-    if board.wants_some_of("client") {
+    if report.selects_any("client") {
         clients::prepare();
     }
-    let lan = Lan::lay(&std::env::temp_dir(), &MACHINES)?;
+    let lan = Lan::create(&std::env::temp_dir(), &MACHINES)?;
     lan.enter(CLIENT)?;
     Ok(lan)
 }

@@ -7,7 +7,7 @@ use anyhow::Result;
 
 use super::lan;
 use crate::binaries::binary;
-use crate::certificates::Authority;
+use crate::certificates::CertificateAuthority;
 use crate::clients;
 
 /// The client that has a certificate.
@@ -19,7 +19,7 @@ pub struct Pki(PathBuf);
 impl Pki {
     /// Certificates for all machines of a fleet, and for a client.
     pub fn create(dir: PathBuf) -> Result<Pki> {
-        let named = |pattern: &str| format!("{pattern}={}", lan::name(pattern));
+        let named = |pattern: &str| format!("{pattern}={}", lan::fqdn(pattern));
         let pki = Pki(dir);
         let nodes = [named("controller-{101..103}"), named("broker-{1..3}")];
         pki.run("create", &[&nodes[0], &nodes[1], "--client", CLIENT])?;
@@ -51,17 +51,17 @@ impl Pki {
     }
 
     /// What signs now.
-    pub fn authority(&self) -> Result<Authority> {
+    pub fn ca(&self) -> Result<CertificateAuthority> {
         self.read("authority.pem")
     }
 
     /// What will sign next, while an exchange is under way.
-    pub fn next_authority(&self) -> Result<Authority> {
+    pub fn next_ca(&self) -> Result<CertificateAuthority> {
         self.read("next.pem")
     }
 
-    fn read(&self, name: &str) -> Result<Authority> {
+    fn read(&self, name: &str) -> Result<CertificateAuthority> {
         let file = Path::new("authority").join(name);
-        Authority::read(&std::fs::read_to_string(self.0.join(file))?)
+        CertificateAuthority::from_pem(&std::fs::read_to_string(self.0.join(file))?)
     }
 }

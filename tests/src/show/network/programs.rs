@@ -6,49 +6,49 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::access::Access;
+use crate::access::ConnectionConfig;
 use crate::binaries::workspace;
 use crate::kafka::cache;
 
 /// A client program.
 #[derive(Clone, Copy, Debug)]
-pub enum Program {
+pub enum ClientProgram {
     /// Of Python: the name of its file.
     Python(&'static str),
     /// franz-go.
     Franz,
 }
 
-impl Program {
+impl ClientProgram {
     /// Fetches and builds what it needs.
     pub fn prepare(self) -> Result<()> {
         match self {
-            Program::Python(_) => python().map(drop),
-            Program::Franz => franz().map(drop),
+            ClientProgram::Python(_) => python().map(drop),
+            ClientProgram::Franz => franz().map(drop),
         }
     }
 
     /// What runs it: a topic is created, written and read back.
-    pub fn command(self, access: &Access, topic: &str, records: usize) -> Result<Command> {
+    pub fn command(self, client_config: &ConnectionConfig, topic: &str, records: usize) -> Result<Command> {
         let mut command = match self {
-            Program::Python(file) => {
+            ClientProgram::Python(file) => {
                 let mut command = Command::new(python()?);
                 command.arg(clients().join("python").join(file));
                 command
             }
-            Program::Franz => Command::new(franz()?),
+            ClientProgram::Franz => Command::new(franz()?),
         };
-        command.args(access.flags());
-        command.args([&access.bootstrap, topic, &records.to_string()]);
+        command.args(client_config.flags());
+        command.args([&client_config.bootstrap, topic, &records.to_string()]);
         Ok(command)
     }
 
     /// Runs it. What it says at the end.
-    pub fn run(self, access: &Access, topic: &str, records: usize) -> Result<String> {
-        let output = self.command(access, topic, records)?.output()?;
+    pub fn run(self, client_config: &ConnectionConfig, topic: &str, records: usize) -> Result<String> {
+        let output = self.command(client_config, topic, records)?.output()?;
         if !output.status.success() {
-            let complaint = String::from_utf8_lossy(&output.stderr);
-            bail!("{}", complaint.lines().last().unwrap_or("it says nothing"));
+            let error = String::from_utf8_lossy(&output.stderr);
+            bail!("{}", error.lines().last().unwrap_or("it says nothing"));
         }
         Ok(String::from_utf8(output.stdout)?.trim().to_owned())
     }
@@ -60,23 +60,23 @@ fn clients() -> PathBuf {
 
 /// Python with the libraries of `requirements.txt`.
 fn python() -> Result<PathBuf> {
-    let (folder, wanted) = (
+    let (dir, expected) = (
         cache()?.join("clients"),
         clients().join("python/requirements.txt"),
     );
-    let (python, installed) = (folder.join("bin/python3"), folder.join("requirements.txt"));
-    let text = std::fs::read(&wanted)?;
+    let (python, installed) = (dir.join("bin/python3"), dir.join("requirements.txt"));
+    let text = std::fs::read(&expected)?;
     if std::fs::read(&installed).is_ok_and(|installed| installed == text) {
         return Ok(python);
     }
     let mut make = Command::new("python3");
     run(
-        make.args(["-m", "venv", "--clear"]).arg(&folder),
+        make.args(["-m", "venv", "--clear"]).arg(&dir),
         "python3 with venv",
     )?;
     let mut install = Command::new(&python);
     run(
-        install.args(["-m", "pip", "install", "-q", "-r"]).arg(&wanted),
+        install.args(["-m", "pip", "install", "-q", "-r"]).arg(&expected),
         "pip",
     )?;
     std::fs::write(installed, text)?;
@@ -96,7 +96,7 @@ fn run(command: &mut Command, needed: &str) -> Result<()> {
     let output = command
         .output()
         .with_context(|| format!("{needed} is needed, and is not here"))?;
-    let complaint = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{needed}: {}", complaint.trim());
+    let error = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{needed}: {}", error.trim());
     Ok(())
 }

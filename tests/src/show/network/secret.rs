@@ -11,20 +11,20 @@ const CURRENT: &str = "..data";
 
 /// The folder.
 pub struct Secret {
-    folder: PathBuf,
+    dir: PathBuf,
     versions: u32,
 }
 
 impl Secret {
     /// An empty one.
-    pub fn mount(folder: PathBuf) -> Result<Secret> {
-        fs::create_dir_all(&folder)?;
-        Ok(Secret { folder, versions: 0 })
+    pub fn mount(dir: PathBuf) -> Result<Secret> {
+        fs::create_dir_all(&dir)?;
+        Ok(Secret { dir, versions: 0 })
     }
 
     /// Where a file of it is.
     pub fn file(&self, name: &str) -> PathBuf {
-        self.folder.join(name)
+        self.dir.join(name)
     }
 
     /// Replaces all files by these.
@@ -32,9 +32,9 @@ impl Secret {
         let before = fs::read_link(self.file(CURRENT)).ok();
         self.versions += 1;
         let version = PathBuf::from(format!("..version-{}", self.versions));
-        fs::create_dir(self.folder.join(&version))?;
+        fs::create_dir(self.dir.join(&version))?;
         for (name, text) in files {
-            fs::write(self.folder.join(&version).join(name), text)?;
+            fs::write(self.dir.join(&version).join(name), text)?;
         }
         let next = self.file("..data_next");
         symlink(&version, &next)?;
@@ -45,7 +45,7 @@ impl Secret {
             }
         }
         if let Some(before) = before {
-            fs::remove_dir_all(self.folder.join(before))?;
+            fs::remove_dir_all(self.dir.join(before))?;
         }
         Ok(())
     }
@@ -57,13 +57,13 @@ mod tests {
 
     #[test]
     fn a_path_shows_the_newest_version_and_no_other_stays() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut secret = Secret::mount(folder.path().join("tls")).unwrap();
+        let dir = tempfile::tempdir().unwrap();
+        let mut secret = Secret::mount(dir.path().join("tls")).unwrap();
         secret.put(&[("key", "one"), ("authority", "a")]).unwrap();
         let link = fs::read_link(secret.file("key")).unwrap();
         secret.put(&[("key", "two"), ("authority", "b")]).unwrap();
         assert_eq!(fs::read_to_string(secret.file("key")).unwrap(), "two");
         assert_eq!(fs::read_link(secret.file("key")).unwrap(), link);
-        assert_eq!(fs::read_dir(&secret.folder).unwrap().count(), 4);
+        assert_eq!(fs::read_dir(&secret.dir).unwrap().count(), 4);
     }
 }

@@ -11,7 +11,7 @@ use crate::binaries::workspace;
 use crate::cluster::ports;
 use crate::process::Process;
 use crate::raw::requests::NewTopic;
-use crate::show::Board;
+use crate::show::Report;
 use crate::{ask, clients, wait};
 
 /// The whole of `.ci/run`, with nothing built before.
@@ -21,29 +21,29 @@ const CI_MAX: Duration = Duration::from_secs(18 * 60);
 const PROGRAMS_MAX: u64 = 30_000_000;
 
 /// One row each.
-pub fn rows(board: &mut Board) {
-    if !board.wants_some_of("clean") {
+pub fn checks(report: &mut Report) {
+    if !report.selects_any("clean") {
         return;
     }
-    let folder = match clone() {
-        Ok(folder) => folder,
-        Err(error) => return board.row("clean clone", || Err(error)),
+    let dir = match clone() {
+        Ok(dir) => dir,
+        Err(error) => return report.check("clean clone", || Err(error)),
     };
-    board.row("clean ci", || continuous_integration(folder.path(), CI_MAX));
-    board.row("clean up", || build_and_serve(folder.path()));
-    board.row("clean package", || packed(folder.path()));
-    board.row("clean install", || installed(folder.path()));
+    report.check("clean ci", || continuous_integration(dir.path(), CI_MAX));
+    report.check("clean up", || build_and_serve(dir.path()));
+    report.check("clean package", || check_package(dir.path()));
+    report.check("clean install", || check_install(dir.path()));
 }
 
 /// A clone of what is committed, in a folder of its own.
 pub fn clone() -> Result<tempfile::TempDir> {
-    let folder = tempfile::tempdir()?;
+    let dir = tempfile::tempdir()?;
     let mut git = Command::new("git");
     git.args(["clone", "-q", "--no-hardlinks"])
         .arg(workspace())
-        .arg(folder.path());
+        .arg(dir.path());
     ensure!(git.status()?.success(), "git clone failed");
-    Ok(folder)
+    Ok(dir)
 }
 
 /// Without what Cargo tells the programs that it runs, so that the clone is built as from a shell.
@@ -58,7 +58,7 @@ fn in_clone(program: &str, clone: &Path) -> Command {
 
 /// Runs `.ci/run` in a clone, with nothing built before.
 pub fn continuous_integration(clone: &Path, limit: Duration) -> Result<String> {
-    let began = Instant::now();
+    let started = Instant::now();
     let mut command = in_clone(".ci/run", clone);
     // A target folder of its own: nothing may be built before.
     let output = command
@@ -76,13 +76,13 @@ pub fn continuous_integration(clone: &Path, limit: Duration) -> Result<String> {
         output.status,
         String::from_utf8_lossy(&output.stderr)
     );
-    let took = began.elapsed();
-    ensure!(took <= limit, "{} s\n{}", took.as_secs(), stages.join("\n"));
-    Ok(format!("{} s\n{}", took.as_secs(), stages.join("\n")))
+    let elapsed = started.elapsed();
+    ensure!(elapsed <= limit, "{} s\n{}", elapsed.as_secs(), stages.join("\n"));
+    Ok(format!("{} s\n{}", elapsed.as_secs(), stages.join("\n")))
 }
 
 /// Runs the tests of these names in a clone, with what was built there: the names of those that passed.
-pub fn passed(clone: &Path, names: &[&str]) -> Result<BTreeSet<String>> {
+pub fn passed_tests(clone: &Path, names: &[&str]) -> Result<BTreeSet<String>> {
     let output = in_clone("cargo", clone)
         .args(["test", "--workspace", "--no-fail-fast", "--"])
         .args(names)
@@ -102,40 +102,40 @@ pub fn passed(clone: &Path, names: &[&str]) -> Result<BTreeSet<String>> {
 }
 
 fn build_and_serve(clone: &Path) -> Result<String> {
-    let began = Instant::now();
+    let started = Instant::now();
     let built = in_clone("cargo", clone)
         .args(["build", "--release", "--quiet"])
         .status()?;
     ensure!(built.success(), "cargo build --release failed");
-    let built = began.elapsed().as_secs();
-    let used = used("target/release/millrace", clone)?;
+    let built = started.elapsed().as_secs();
+    let used = smoke_test("target/release/millrace", clone)?;
     Ok(format!("built in {built} s, {used}"))
 }
 
 /// What `deploy/package/make` packs is the whole product, without the checkout.
-fn packed(clone: &Path) -> Result<String> {
+fn check_package(clone: &Path) -> Result<String> {
     let elsewhere = tempfile::tempdir()?;
-    let folder = elsewhere.path();
-    let made = in_clone("deploy/package/make", clone).arg(folder).output()?;
-    let said = String::from_utf8_lossy(&made.stdout).into_owned();
+    let dir = elsewhere.path();
+    let created = in_clone("deploy/package/make", clone).arg(dir).output()?;
+    let output = String::from_utf8_lossy(&created.stdout).into_owned();
     ensure!(
-        made.status.success(),
-        "{said}{}",
-        String::from_utf8_lossy(&made.stderr)
+        created.status.success(),
+        "{output}{}",
+        String::from_utf8_lossy(&created.stderr)
     );
-    let archive = said.lines().find(|line| line.ends_with(".tar.gz"));
-    let mut unpack = in_clone("tar", folder);
+    let archive = output.lines().find(|line| line.ends_with(".tar.gz"));
+    let mut unpack = in_clone("tar", dir);
     unpack.args(["--strip-components=1", "-xzf", archive.context("no archive")?]);
     ensure!(unpack.status()?.success(), "the archive is broken");
-    let programs = std::fs::read_dir(folder.join("bin"))?.map(|program| Ok(program?.metadata()?.len()));
+    let programs = std::fs::read_dir(dir.join("bin"))?.map(|program| Ok(program?.metadata()?.len()));
     let bytes = programs.sum::<Result<u64>>()?;
     ensure!(bytes <= PROGRAMS_MAX, "the programs take {bytes} bytes");
-    let used = used("bin/millrace", folder)?;
+    let used = smoke_test("bin/millrace", dir)?;
     Ok(format!("programs of {} MB, {used}", bytes / 1_000_000))
 }
 
 /// `cargo install` without the name of a package.
-fn installed(clone: &Path) -> Result<String> {
+fn check_install(clone: &Path) -> Result<String> {
     let elsewhere = tempfile::tempdir()?;
     let mut install = in_clone("cargo", elsewhere.path());
     // What the clone has built is not built again.
@@ -143,24 +143,24 @@ fn installed(clone: &Path) -> Result<String> {
     install.args(["install", "--quiet", "--locked", "--root", ".", "--git"]);
     let address = format!("file://{}", clone.display());
     ensure!(install.arg(address).status()?.success(), "cargo install failed");
-    used("bin/millrace", elsewhere.path())
+    smoke_test("bin/millrace", elsewhere.path())
 }
 
 /// Serves Kafka clients with `millrace up`, and has the same data after a restart.
-fn used(program: &str, folder: &Path) -> Result<String> {
-    let port = ports::row(6)?;
+fn smoke_test(program: &str, dir: &Path) -> Result<String> {
+    let port = ports::consecutive(6)?;
     let up = |log: &str| {
-        let mut command = in_clone(program, folder);
+        let mut command = in_clone(program, dir);
         command
             .args(["up", "--port", &port.to_string()])
             .env("NO_COLOR", "1");
-        Process::start(command, &folder.join(log))
+        Process::start(command, &dir.join(log))
     };
-    let began = Instant::now();
+    let started = Instant::now();
     let mut process = up("first.log")?;
-    let bootstrap = announced(&folder.join("first.log"), &mut process)?;
-    let serving = began.elapsed().as_millis();
-    ask::create(&bootstrap, NewTopic::new("hello", 1, 3))?;
+    let bootstrap = wait_for_bootstrap(&dir.join("first.log"), &mut process)?;
+    let serving = started.elapsed().as_millis();
+    ask::create_topic(&bootstrap, NewTopic::new("hello", 1, 3))?;
     clients::kcat_produce(&bootstrap, "hello", "none", b"one\ntwo\n")?;
     ensure!(
         clients::kcat_consume(&bootstrap, "hello", 0, 2)? == b"one\ntwo\n",
@@ -169,8 +169,8 @@ fn used(program: &str, folder: &Path) -> Result<String> {
     let status = process.interrupt(Duration::from_secs(40))?;
     ensure!(status.success(), "after Ctrl-C it ended with {status}");
     let mut again = up("second.log")?;
-    let bootstrap = announced(&folder.join("second.log"), &mut again)?;
-    ask::everything_in_sync(&bootstrap, "hello", Duration::from_secs(30))?;
+    let bootstrap = wait_for_bootstrap(&dir.join("second.log"), &mut again)?;
+    ask::wait_for_full_isr(&bootstrap, "hello", Duration::from_secs(30))?;
     ensure!(
         clients::kcat_consume(&bootstrap, "hello", 0, 2)? == b"one\ntwo\n",
         "the data is gone"
@@ -185,9 +185,9 @@ fn used(program: &str, folder: &Path) -> Result<String> {
 }
 
 /// The bootstrap address that `millrace up` prints once everything serves.
-fn announced(log: &Path, process: &mut Process) -> Result<String> {
+fn wait_for_bootstrap(log: &Path, process: &mut Process) -> Result<String> {
     wait::until("the bootstrap address", Duration::from_secs(60), || {
-        if let Some(status) = process.ended() {
+        if let Some(status) = process.exit_status() {
             anyhow::bail!("it ended: {status}\n{}", std::fs::read_to_string(log)?);
         }
         let text = std::fs::read_to_string(log)?;

@@ -7,9 +7,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 
 use crate::cluster::{Cluster, broker};
-use crate::load::{Load, Plan};
+use crate::load::{Load, LoadConfig};
 use crate::raw::requests::NewTopic;
-use crate::show::{Board, at_least};
+use crate::show::{Report, at_least};
 use crate::{ask, clients, dump, kafka};
 
 const TOPIC: &str = "segments";
@@ -21,7 +21,7 @@ const LOAD_RECORDS: usize = 20_000;
 const SEGMENT_BYTES: u32 = 1 << 20;
 
 /// Words that the tool uses when something is wrong with a file.
-const COMPLAINTS: &[&str] = &[
+const ERROR_MARKERS: &[&str] = &[
     "Found ",
     "mismatch",
     "isvalid: false",
@@ -32,15 +32,15 @@ const COMPLAINTS: &[&str] = &[
 ];
 
 /// One row each.
-pub fn rows(board: &mut Board) {
-    board.row("dump ours by Kafka's tool", ours);
-    board.row("dump Kafka's by ours", theirs);
+pub fn checks(report: &mut Report) {
+    report.check("dump ours by Kafka's tool", ours);
+    report.check("dump Kafka's by ours", theirs);
 }
 
 /// Fills a topic with every codec and an idempotent load, stops the cluster in order, and gives the topic's folder.
-fn written(cluster: &mut Cluster) -> Result<PathBuf> {
+fn write_segments(cluster: &mut Cluster) -> Result<PathBuf> {
     let bootstrap = cluster.bootstrap();
-    ask::create(
+    ask::create_topic(
         &bootstrap,
         NewTopic::new(TOPIC, 1, 1).with("segment.bytes", &SEGMENT_BYTES.to_string()),
     )?;
@@ -50,47 +50,39 @@ fn written(cluster: &mut Cluster) -> Result<PathBuf> {
             .collect();
         clients::kcat_produce(&bootstrap, TOPIC, codec, lines.as_bytes())?;
     }
-    let load = Load::start(Plan {
+    let load = Load::start(LoadConfig {
         records_per_second: 5_000,
-        ..Plan::new(&bootstrap, TOPIC, 1)
+        ..LoadConfig::new(&bootstrap, TOPIC, 1)
     })?;
     load.wait_for_more(LOAD_RECORDS, Duration::from_secs(120))?;
     load.finish()?;
-    let folder = cluster.data(broker(1))?.join(format!("{TOPIC}-0"));
-    cluster.term(broker(1))?;
-    Ok(folder)
+    let dir = cluster.data_dir(broker(1))?.join(format!("{TOPIC}-0"));
+    cluster.terminate(broker(1))?;
+    Ok(dir)
 }
 
-fn files(folder: &Path, extension: &str) -> Result<Vec<PathBuf>> {
-    let entries = std::fs::read_dir(folder)?.map(|entry| Ok(entry?.path()));
+fn files(dir: &Path, extension: &str) -> Result<Vec<PathBuf>> {
+    let entries = std::fs::read_dir(dir)?.map(|entry| Ok(entry?.path()));
     let mut paths = entries.collect::<Result<Vec<_>>>()?;
     paths.retain(|path| path.extension().is_some_and(|found| found == extension));
     paths.sort();
     Ok(paths)
 }
 
-fn by_the_tool(file: &Path, contents: &str) -> Result<String> {
+fn kafka_dump_log(file: &Path, contents: &str) -> Result<String> {
     let name = file.to_str().context("a path in UTF-8")?;
     kafka::run("kafka-dump-log", &["--deep-iteration", contents, "--files", name])
 }
 
 fn ours() -> Result<String> {
     let mut cluster = Cluster::builder().start()?;
-    let folder = written(&mut cluster)?;
+    let dir = write_segments(&mut cluster)?;
     let (mut segments, mut records) = (0_u64, 0_u64);
     for kind in ["log", "index", "timeindex", "snapshot"] {
-        for file in files(&folder, kind)? {
-            let text = by_the_tool(&file, "--skip-record-metadata")?;
-            let complaint = COMPLAINTS
-                .iter()
-                .copied()
-                .find(|complaint| text.contains(complaint));
-            ensure!(
-                complaint.is_none(),
-                "{}: {}",
-                file.display(),
-                excerpt(&text, complaint)
-            );
+        for file in files(&dir, kind)? {
+            let text = kafka_dump_log(&file, "--skip-record-metadata")?;
+            let error = ERROR_MARKERS.iter().copied().find(|error| text.contains(error));
+            ensure!(error.is_none(), "{}: {}", file.display(), excerpt(&text, error));
             if kind == "log" {
                 segments += 1;
                 let counts = text.lines().filter_map(|line| line.split("count: ").nth(1));
@@ -107,24 +99,24 @@ fn ours() -> Result<String> {
     ))
 }
 
-fn excerpt(text: &str, complaint: Option<&str>) -> String {
+fn excerpt(text: &str, error: Option<&str>) -> String {
     let line = text
         .lines()
-        .find(|line| complaint.is_some_and(|complaint| line.contains(complaint)));
+        .find(|line| error.is_some_and(|error| line.contains(error)));
     line.unwrap_or_default().chars().take(300).collect()
 }
 
 fn theirs() -> Result<String> {
     let mut cluster = Cluster::builder().apache_kafka().start()?;
-    let folder = written(&mut cluster)?;
+    let dir = write_segments(&mut cluster)?;
     let (mut segments, mut lines) = (0_u64, 0_u64);
-    for file in files(&folder, "log")? {
-        let wanted = by_the_tool(&file, "--print-data-log")?;
-        let wanted = wanted
+    for file in files(&dir, "log")? {
+        let expected = kafka_dump_log(&file, "--print-data-log")?;
+        let expected = expected
             .lines()
             .filter(|line| !line.starts_with("Dumping ") && !line.starts_with("Log starting"));
-        let got = dump::dump(&file)?;
-        for pair in zip_longest(wanted, got.lines()) {
+        let actual = dump::dump(&file)?;
+        for pair in zip_longest(expected, actual.lines()) {
             ensure!(
                 pair.0 == pair.1,
                 "{}:\n{:?}\n{:?}",

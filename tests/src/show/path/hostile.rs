@@ -3,7 +3,7 @@
 
 use crate::cases::frames;
 use crate::cluster::Cluster;
-use crate::show::Board;
+use crate::show::Report;
 
 /// How many silent connections a broker must bear.
 const SILENT: usize = 2_000;
@@ -12,22 +12,22 @@ const SILENT: usize = 2_000;
 const GROWTH_BYTES_MAX: u64 = 24 << 20;
 
 /// One row each.
-pub fn rows(board: &mut Board) {
-    if !board.wants_some_of("hostile") {
+pub fn checks(report: &mut Report) {
+    if !report.selects_any("hostile") {
         return;
     }
     let cluster = match Cluster::builder().start() {
         Ok(cluster) => cluster,
-        Err(error) => return board.row("hostile", || Err(error)),
+        Err(error) => return report.check("hostile", || Err(error)),
     };
     let id = cluster.brokers()[0];
     // The first connections make a process grow by what it keeps for all later ones.
-    let before = frames::bad_lengths(&cluster).and_then(|_| cluster.figures(id));
-    board.row("hostile lengths", || frames::bad_lengths(&cluster));
-    board.row("hostile bodies", || frames::absurd_lengths(&cluster));
-    board.row("hostile silence", || frames::idle_connections(&cluster, SILENT));
-    board.row("hostile memory", || {
-        let (before, after) = (before?.resident_bytes, cluster.figures(id)?.resident_bytes);
+    let before = frames::bad_lengths(&cluster).and_then(|_| cluster.process_stats(id));
+    report.check("hostile lengths", || frames::bad_lengths(&cluster));
+    report.check("hostile bodies", || frames::absurd_lengths(&cluster));
+    report.check("hostile silence", || frames::idle_connections(&cluster, SILENT));
+    report.check("hostile memory", || {
+        let (before, after) = (before?.resident_bytes, cluster.process_stats(id)?.resident_bytes);
         let grown = after.saturating_sub(before);
         anyhow::ensure!(
             grown < GROWTH_BYTES_MAX,
@@ -37,5 +37,5 @@ pub fn rows(board: &mut Board) {
         );
         Ok(format!("{} MiB before, {} MiB after", before >> 20, after >> 20))
     });
-    board.row("hostile logs", || super::cases::judged(cluster));
+    report.check("hostile logs", || super::cases::check_logs(cluster));
 }

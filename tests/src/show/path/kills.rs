@@ -7,18 +7,18 @@ use anyhow::{Context, Result, ensure};
 
 use crate::cluster::{Cluster, NodeId, broker};
 use crate::quorum::active;
-use crate::show::{Board, at_least};
-use crate::siege::{Blow, Siege};
+use crate::show::{Report, at_least};
+use crate::siege::{FaultTiming, VerifiedLoad};
 use crate::wait;
 
 /// How long nothing is done, to know what is usual.
-const QUIET: Duration = Duration::from_secs(15);
+const BASELINE_DURATION: Duration = Duration::from_secs(15);
 
 /// A killed broker's partitions are written again within this.
 const BROKER_GAP_MAX: Duration = Duration::from_secs(3);
 
 /// What a row about controllers may add to the quiet maximum.
-const CONTROLLER_GAP_OVER_QUIET: Duration = Duration::from_millis(100);
+const CONTROLLER_GAP_OVER_BASELINE: Duration = Duration::from_millis(100);
 
 /// The next metadata commit after SIGKILL of the active controller.
 const COMMIT_AFTER_KILL_MAX: Duration = Duration::from_millis(1500);
@@ -27,7 +27,7 @@ const COMMIT_AFTER_KILL_MAX: Duration = Duration::from_millis(1500);
 const COMMIT_AFTER_TERM_MAX: Duration = Duration::from_millis(500);
 
 /// The fewest records acknowledged under which a row proves anything.
-const ROW_RECORDS_MIN: u64 = 2_000;
+const CHECK_RECORDS_MIN: u64 = 2_000;
 
 /// At the pace of the load, this takes longer than a session timeout.
 const RECORDS_OF_A_SESSION_TIMEOUT: usize = 30_000;
@@ -36,53 +36,55 @@ const RECORDS_OF_A_SESSION_TIMEOUT: usize = 30_000;
 const ALL_RECORDS_MIN: u64 = 60_000;
 
 /// Rows of the script, and of the cut.
-pub fn rows(board: &mut Board) {
-    if board.wants_some_of("kill") {
-        script(board);
+pub fn checks(report: &mut Report) {
+    if report.selects_any("kill") {
+        script(report);
     }
-    board.row("cut one controller off", cut);
+    report.check("cut one controller off", isolate_active);
 }
 
-fn script(board: &mut Board) {
+fn script(report: &mut Report) {
     let cluster = Cluster::builder().controllers(3).brokers(3).start();
-    let mut siege = match cluster.and_then(|cluster| Siege::lay(cluster, QUIET)) {
-        Ok(siege) => siege,
-        Err(error) => return board.row("kill", || Err(error)),
+    let mut load = match cluster.and_then(|cluster| VerifiedLoad::start(cluster, BASELINE_DURATION)) {
+        Ok(load) => load,
+        Err(error) => return report.check("kill", || Err(error)),
     };
-    for id in siege.cluster.brokers() {
-        board.row(&format!("kill broker {id}, restart"), || {
-            kill_broker(&mut siege, id)
+    for id in load.cluster.brokers() {
+        report.check(&format!("kill broker {id}, restart"), || {
+            kill_broker(&mut load, id)
         });
     }
-    board.row("kill the active controller", || kill_active(&mut siege));
-    board.row("kill the next active controller", || kill_active(&mut siege));
-    board.row("kill SIGTERM the active controller", || term_active(&mut siege));
-    board.row("kill all controllers, restart", || {
-        let all = siege.cluster.controllers();
-        let blow = siege.blow(|siege| kill_and_restart(siege, &all))?;
-        ensure_controller_gap(&siege, blow)?;
-        figure(&siege, blow)
+    report.check("kill the active controller", || kill_active(&mut load));
+    report.check("kill the next active controller", || kill_active(&mut load));
+    report.check("kill SIGTERM the active controller", || {
+        terminate_active(&mut load)
     });
-    board.row("kill all six, restart", || {
-        let all = [siege.cluster.controllers(), siege.cluster.brokers()].concat();
-        let blow = siege.blow(|siege| kill_and_restart(siege, &all))?;
-        figure(&siege, blow)
+    report.check("kill all controllers, restart", || {
+        let all = load.cluster.controllers();
+        let timing = load.inject(|load| kill_and_restart(load, &all))?;
+        ensure_controller_gap(&load, timing)?;
+        summarize(&load, timing)
     });
-    board.row("kill and wipe a broker, restart", || {
+    report.check("kill all six, restart", || {
+        let all = [load.cluster.controllers(), load.cluster.brokers()].concat();
+        let timing = load.inject(|load| kill_and_restart(load, &all))?;
+        summarize(&load, timing)
+    });
+    report.check("kill and wipe a broker, restart", || {
         // A stream younger than the session timeout (9 s) that breaks is not taken for a crash: the brokers have just
         // come back, and it may be the controller that lost them.
-        siege.go_on(RECORDS_OF_A_SESSION_TIMEOUT)?;
-        let blow = siege.blow(|siege| {
-            siege.cluster.kill(broker(2))?;
-            siege.cluster.wipe(broker(2))?;
-            siege.go_on(2_000)?;
-            siege.cluster.start(broker(2))
+        load.wait_for_acks(RECORDS_OF_A_SESSION_TIMEOUT)?;
+        let timing = load.inject(|load| {
+            load.cluster.kill(broker(2))?;
+            load.cluster.wipe(broker(2))?;
+            load.wait_for_acks(2_000)?;
+            load.cluster.start(broker(2))
         })?;
-        ensure_gap(blow.gap, BROKER_GAP_MAX)?;
-        figure(&siege, blow)
+        ensure_gap(timing.gap, BROKER_GAP_MAX)?;
+        summarize(&load, timing)
     });
-    board.row("kill oracle", || {
-        let verdict = siege.lift()?;
+    report.check("kill oracle", || {
+        let verdict = load.finish()?;
         ensure!(verdict.is_valid(), "{verdict}");
         at_least(
             "records acknowledged",
@@ -93,53 +95,57 @@ fn script(board: &mut Board) {
     });
 }
 
-fn figure(siege: &Siege, blow: Blow) -> Result<String> {
-    at_least("records acknowledged", blow.acknowledged as u64, ROW_RECORDS_MIN)?;
-    let (gap, quiet) = (blow.gap.as_millis(), siege.quiet.as_millis());
+fn summarize(load: &VerifiedLoad, timing: FaultTiming) -> Result<String> {
+    at_least(
+        "records acknowledged",
+        timing.acknowledged as u64,
+        CHECK_RECORDS_MIN,
+    )?;
+    let (gap, baseline) = (timing.gap.as_millis(), load.baseline_gap.as_millis());
     Ok(format!(
-        "{} acknowledged, longest gap {gap} ms, quiet {quiet} ms",
-        blow.acknowledged
+        "{} acknowledged, longest gap {gap} ms, quiet {baseline} ms",
+        timing.acknowledged
     ))
 }
 
-fn ensure_gap(gap: Duration, most: Duration) -> Result<()> {
+fn ensure_gap(gap: Duration, max: Duration) -> Result<()> {
     ensure!(
-        gap <= most,
+        gap <= max,
         "longest gap {} ms, at most {} ms",
         gap.as_millis(),
-        most.as_millis()
+        max.as_millis()
     );
     Ok(())
 }
 
-fn ensure_controller_gap(siege: &Siege, blow: Blow) -> Result<()> {
-    ensure_gap(blow.gap, siege.quiet + CONTROLLER_GAP_OVER_QUIET)
+fn ensure_controller_gap(load: &VerifiedLoad, timing: FaultTiming) -> Result<()> {
+    ensure_gap(timing.gap, load.baseline_gap + CONTROLLER_GAP_OVER_BASELINE)
 }
 
-fn kill_and_restart(siege: &mut Siege, ids: &[NodeId]) -> Result<()> {
-    siege.cluster.kill_all(ids)?;
-    ids.iter().try_for_each(|id| siege.cluster.start(*id))
+fn kill_and_restart(load: &mut VerifiedLoad, ids: &[NodeId]) -> Result<()> {
+    load.cluster.kill_all(ids)?;
+    ids.iter().try_for_each(|id| load.cluster.start(*id))
 }
 
-fn kill_broker(siege: &mut Siege, id: NodeId) -> Result<String> {
-    let blow = siege.blow(|siege| {
-        siege.cluster.kill(id)?;
-        siege.go_on(4_000)?;
-        siege.cluster.start(id)
+fn kill_broker(load: &mut VerifiedLoad, id: NodeId) -> Result<String> {
+    let timing = load.inject(|load| {
+        load.cluster.kill(id)?;
+        load.wait_for_acks(4_000)?;
+        load.cluster.start(id)
     })?;
-    ensure_gap(blow.gap, BROKER_GAP_MAX)?;
-    figure(siege, blow)
+    ensure_gap(timing.gap, BROKER_GAP_MAX)?;
+    summarize(load, timing)
 }
 
-fn kill_active(siege: &mut Siege) -> Result<String> {
-    let id = active(&siege.cluster)?;
+fn kill_active(load: &mut VerifiedLoad) -> Result<String> {
+    let id = active(&load.cluster)?;
     let mut commit = None;
-    let blow = siege.blow(|siege| {
+    let timing = load.inject(|load| {
         let since = Instant::now();
-        siege.cluster.kill(id)?;
-        commit = Some(siege.next_commit(since)?);
-        siege.go_on(2_000)?;
-        siege.cluster.start(id)
+        load.cluster.kill(id)?;
+        commit = Some(load.time_to_next_commit(since)?);
+        load.wait_for_acks(2_000)?;
+        load.cluster.start(id)
     })?;
     let commit = commit.context("a commit")?;
     ensure!(
@@ -147,23 +153,23 @@ fn kill_active(siege: &mut Siege) -> Result<String> {
         "the next commit came after {} ms",
         commit.as_millis()
     );
-    ensure_controller_gap(siege, blow)?;
+    ensure_controller_gap(load, timing)?;
     Ok(format!(
         "commit after {} ms; {}",
         commit.as_millis(),
-        figure(siege, blow)?
+        summarize(load, timing)?
     ))
 }
 
-fn term_active(siege: &mut Siege) -> Result<String> {
-    let id = active(&siege.cluster)?;
+fn terminate_active(load: &mut VerifiedLoad) -> Result<String> {
+    let id = active(&load.cluster)?;
     let mut commit = None;
-    let blow = siege.blow(|siege| {
+    let timing = load.inject(|load| {
         let since = Instant::now();
-        siege.cluster.ask_to_end(id)?;
-        commit = Some(siege.next_commit(since)?);
-        siege.cluster.wait_for_end(id)?;
-        siege.cluster.start(id)
+        load.cluster.send_sigterm(id)?;
+        commit = Some(load.time_to_next_commit(since)?);
+        load.cluster.wait_for_exit(id)?;
+        load.cluster.start(id)
     })?;
     let commit = commit.context("a commit")?;
     ensure!(
@@ -171,39 +177,43 @@ fn term_active(siege: &mut Siege) -> Result<String> {
         "the next commit came after {} ms",
         commit.as_millis()
     );
-    ensure_controller_gap(siege, blow)?;
+    ensure_controller_gap(load, timing)?;
     Ok(format!(
         "commit after {} ms; {}",
         commit.as_millis(),
-        figure(siege, blow)?
+        summarize(load, timing)?
     ))
 }
 
 /// One controller, the active one, is cut off from the others, and healed.
-fn cut() -> Result<String> {
-    let cluster = Cluster::builder().controllers(3).brokers(3).cuttable().start()?;
-    let mut siege = Siege::lay(cluster, QUIET)?;
-    let old = active(&siege.cluster)?;
+fn isolate_active() -> Result<String> {
+    let cluster = Cluster::builder()
+        .controllers(3)
+        .brokers(3)
+        .partitionable()
+        .start()?;
+    let mut load = VerifiedLoad::start(cluster, BASELINE_DURATION)?;
+    let old = active(&load.cluster)?;
     let mut commit = None;
-    let blow = siege.blow(|siege| {
-        let others = siege.cluster.controllers();
+    let timing = load.inject(|load| {
+        let others = load.cluster.controllers();
         let since = Instant::now();
-        siege.cluster.isolate(old, &others);
-        commit = Some(siege.next_commit(since)?);
-        siege.go_on(4_000)?;
-        siege.cluster.heal(old, &others);
-        let cluster = &siege.cluster;
+        load.cluster.isolate(old, &others);
+        commit = Some(load.time_to_next_commit(since)?);
+        load.wait_for_acks(4_000)?;
+        load.cluster.heal(old, &others);
+        let cluster = &load.cluster;
         wait::until("the healed one agrees", Duration::from_secs(20), || {
-            crate::cases::quorum::settled(cluster, Duration::ZERO)
+            crate::cases::quorum::wait_for_convergence(cluster, Duration::ZERO)
         })
     })?;
-    ensure_controller_gap(&siege, blow)?;
-    let figure = figure(&siege, blow)?;
-    let verdict = siege.lift()?;
+    ensure_controller_gap(&load, timing)?;
+    let summary = summarize(&load, timing)?;
+    let verdict = load.finish()?;
     ensure!(verdict.is_valid(), "{verdict}");
     let commit = commit.context("a commit")?;
     Ok(format!(
-        "commit after {} ms; {figure}; {verdict}",
+        "commit after {} ms; {summary}; {verdict}",
         commit.as_millis()
     ))
 }

@@ -11,19 +11,19 @@ pub mod mutants;
 mod store;
 mod tools;
 
-pub(super) use cases::judged;
+pub(super) use cases::check_logs;
 
-use super::Board;
+use super::Report;
 
 /// All rows, the quick ones first.
-pub fn show(board: &mut Board) {
-    clean::rows(board);
-    tools::rows(board);
-    conformance::rows(board);
-    dump::rows(board);
-    hostile::rows(board);
-    cases::rows(board);
-    kills::rows(board);
-    store::rows(board);
-    mutants::rows(board);
+pub fn run_suite(report: &mut Report) {
+    clean::checks(report);
+    tools::checks(report);
+    conformance::checks(report);
+    dump::checks(report);
+    hostile::checks(report);
+    cases::checks(report);
+    kills::checks(report);
+    store::checks(report);
+    mutants::checks(report);
 }

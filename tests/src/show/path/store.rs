@@ -10,12 +10,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 
 use crate::binaries::workspace;
-use crate::cases::quorum::settled;
+use crate::cases::quorum::wait_for_convergence;
 use crate::cluster::{Cluster, controller};
 use crate::quorum::{active, status};
 use crate::raw::Connection;
 use crate::raw::requests::{NewTopic, code};
-use crate::show::{Board, at_least};
+use crate::show::{Report, at_least};
 use crate::wait;
 
 /// How often the only controller is killed while it writes.
@@ -25,10 +25,10 @@ const KILLS: u32 = 200;
 const DAMAGES: u32 = 100;
 
 /// One row each.
-pub fn rows(board: &mut Board) {
-    board.row("store suite", suite);
-    board.row("store kill -9", kills);
-    board.row("store damaged tails", damages);
+pub fn checks(report: &mut Report) {
+    report.check("store suite", suite);
+    report.check("store kill -9", kills);
+    report.check("store damaged tails", corrupted_tails);
 }
 
 /// Runs tests of the workspace and gives the number of those that passed.
@@ -40,10 +40,10 @@ pub fn cargo_tests(arguments: &[&str]) -> Result<u64> {
         .args(arguments);
     let output = command.output()?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    let complaints = String::from_utf8_lossy(&output.stderr).into_owned();
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
     ensure!(
         output.status.success(),
-        "cargo test {arguments:?}:\n{text}{complaints}"
+        "cargo test {arguments:?}:\n{text}{stderr}"
     );
     let passed = text
         .lines()
@@ -56,49 +56,51 @@ pub fn cargo_tests(arguments: &[&str]) -> Result<u64> {
 fn suite() -> Result<String> {
     let suites = at_least("suites", cargo_tests(&["--lib", "librarys_suite"])?, 2)?;
     let all = ["--lib", "--test", "controller", "quorum"];
-    let laws = at_least("tests", cargo_tests(&all)?, 24)?;
+    let tests = at_least("tests", cargo_tests(&all)?, 24)?;
     Ok(format!(
-        "openraft's suite on {suites} stores, {laws} tests of store and quorum"
+        "openraft's suite on {suites} stores, {tests} tests of store and quorum"
     ))
 }
 
 /// Numbers that differ from round to round, the same in every run.
-fn drawn(round: u32, most: u64) -> u64 {
+fn pseudo_random(round: u32, max: u64) -> u64 {
     let mixed = (u64::from(round) + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    (mixed ^ (mixed >> 29)) % most
+    (mixed ^ (mixed >> 29)) % max
 }
 
 /// Creates topics as fast as it goes until told to stop, and gives the names of those acknowledged.
-fn create_until(over: &AtomicBool, address: &str, round: u32) -> Vec<String> {
-    let mut made = Vec::new();
+fn create_until(stop: &AtomicBool, address: &str, round: u32) -> Vec<String> {
+    let mut created = Vec::new();
     let Ok(mut connection) = Connection::open(address) else {
-        return made;
+        return created;
     };
-    let _ = connection.answers_within(Duration::from_secs(2));
-    while !over.load(Ordering::Relaxed) {
-        let name = format!("store-{round}-{}", made.len());
+    let _ = connection.set_timeout(Duration::from_secs(2));
+    while !stop.load(Ordering::Relaxed) {
+        let name = format!("store-{round}-{}", created.len());
         match connection.create_topics(&[NewTopic::new(&name, 1, 1)]) {
-            Ok(answer) if answer.first().is_some_and(|(_, error, _)| *error == code::NONE) => made.push(name),
+            Ok(response) if response.first().is_some_and(|(_, error, _)| *error == code::NONE) => {
+                created.push(name)
+            }
             _ => break,
         }
     }
-    made
+    created
 }
 
 /// Fails unless the controllers know every one of `names`.
 fn all_exist(address: &str, names: &[String]) -> Result<()> {
     for some in names.chunks(100) {
-        let wanted: Vec<NewTopic> = some.iter().map(|name| NewTopic::new(name, 1, 1)).collect();
-        let answers = wait::until("the controller answers", Duration::from_secs(30), || {
+        let topics: Vec<NewTopic> = some.iter().map(|name| NewTopic::new(name, 1, 1)).collect();
+        let responses = wait::until("the controller answers", Duration::from_secs(30), || {
             let mut connection = Connection::open(address)?;
-            let answers = connection.create_topics(&wanted)?;
-            let known = answers
+            let responses = connection.create_topics(&topics)?;
+            let known = responses
                 .iter()
                 .all(|(_, error, _)| [code::NONE, code::TOPIC_ALREADY_EXISTS].contains(error));
-            ensure!(known && answers.len() == wanted.len(), "{answers:?}");
-            Ok(answers)
+            ensure!(known && responses.len() == topics.len(), "{responses:?}");
+            Ok(responses)
         })?;
-        let lost: Vec<_> = answers
+        let lost: Vec<_> = responses
             .iter()
             .filter(|(_, error, _)| *error == code::NONE)
             .collect();
@@ -112,19 +114,19 @@ fn kills() -> Result<String> {
     let address = cluster.bootstrap();
     let mut acknowledged = Vec::new();
     for round in 0..KILLS {
-        let over = Arc::new(AtomicBool::new(false));
-        let (ended, at) = (Arc::clone(&over), address.clone());
+        let stop = Arc::new(AtomicBool::new(false));
+        let (ended, at) = (Arc::clone(&stop), address.clone());
         let writer = std::thread::spawn(move || create_until(&ended, &at, round));
-        wait::pass(Duration::from_millis(50 + drawn(round, 350)));
+        wait::sleep(Duration::from_millis(50 + pseudo_random(round, 350)));
         cluster.kill(controller(1))?;
-        over.store(true, Ordering::Relaxed);
-        let made = writer
+        stop.store(true, Ordering::Relaxed);
+        let created = writer
             .join()
             .map_err(|_| anyhow::anyhow!("the writer panicked"))?;
         cluster.start(controller(1))?;
         active(&cluster)?;
-        all_exist(&address, &made)?;
-        acknowledged.extend(made);
+        all_exist(&address, &created)?;
+        acknowledged.extend(created);
     }
     all_exist(&address, &acknowledged)?;
     at_least("topics acknowledged", acknowledged.len() as u64, u64::from(KILLS))?;
@@ -135,14 +137,14 @@ fn kills() -> Result<String> {
 }
 
 /// The file of the store that was written last.
-fn newest(folder: &Path) -> Result<PathBuf> {
+fn newest(dir: &Path) -> Result<PathBuf> {
     let mut found: Vec<(std::time::SystemTime, PathBuf)> = Vec::new();
-    let mut folders = vec![folder.to_path_buf()];
-    while let Some(folder) = folders.pop() {
-        for entry in std::fs::read_dir(folder)? {
+    let mut dirs = vec![dir.to_path_buf()];
+    while let Some(dir) = dirs.pop() {
+        for entry in std::fs::read_dir(dir)? {
             let entry = entry?;
             match entry.file_type()?.is_dir() {
-                true => folders.push(entry.path()),
+                true => dirs.push(entry.path()),
                 false if entry.file_name() == "db" => {
                     found.push((entry.metadata()?.modified()?, entry.path()))
                 }
@@ -158,13 +160,13 @@ fn newest(folder: &Path) -> Result<PathBuf> {
 }
 
 /// Truncates, zeroes or overwrites up to 9 KB at the end of what the file holds.
-fn damage(file: &Path, round: u32) -> Result<&'static str> {
+fn corrupt_tail(file: &Path, round: u32) -> Result<&'static str> {
     let mut bytes = std::fs::read(file)?;
     let end = bytes
         .iter()
         .rposition(|byte| *byte != 0)
         .map_or(0, |last| last + 1);
-    let from = end.saturating_sub(1 + usize::try_from(drawn(round, 9 << 10))?);
+    let from = end.saturating_sub(1 + usize::try_from(pseudo_random(round, 9 << 10))?);
     let kind = match round % 3 {
         0 => {
             bytes.truncate(from);
@@ -178,7 +180,7 @@ fn damage(file: &Path, round: u32) -> Result<&'static str> {
             bytes[from..end]
                 .iter_mut()
                 .zip(0_u32..)
-                .for_each(|(byte, n)| *byte ^= (drawn(n, 255) + 1) as u8);
+                .for_each(|(byte, n)| *byte ^= (pseudo_random(n, 255) + 1) as u8);
             "garbage"
         }
     };
@@ -188,27 +190,28 @@ fn damage(file: &Path, round: u32) -> Result<&'static str> {
 
 /// A controller with two healthy ones beside it: whatever its tail looks like, it comes back with everything, or
 /// refuses to start and says so.
-fn damages() -> Result<String> {
+fn corrupted_tails() -> Result<String> {
     let mut cluster = Cluster::builder().controllers(3).brokers(1).start()?;
     cluster.expect_in_logs("damaged");
     let address = cluster.bootstrap();
-    let began = Instant::now();
+    let started = Instant::now();
     let (mut healed, mut all) = (0_u32, Vec::new());
     for round in 0..DAMAGES {
-        let over = AtomicBool::new(false);
+        let stop = AtomicBool::new(false);
         let names = std::thread::scope(|scope| {
-            let writer = scope.spawn(|| create_until(&over, &address, 10_000 + round));
-            wait::pass(Duration::from_millis(100));
-            over.store(true, Ordering::Relaxed);
+            let writer = scope.spawn(|| create_until(&stop, &address, 10_000 + round));
+            wait::sleep(Duration::from_millis(100));
+            stop.store(true, Ordering::Relaxed);
             writer.join().map_err(|_| anyhow::anyhow!("the writer panicked"))
         })?;
-        settled(&cluster, Duration::from_secs(20))?;
+        wait_for_convergence(&cluster, Duration::from_secs(20))?;
         let id = controller(1 + round % 3);
         cluster.kill(id)?;
         let before = status(&cluster.address(active(&cluster)?)?)?.committed_end;
-        let kind = damage(&newest(&cluster.data(id)?)?, round)?;
+        let kind = corrupt_tail(&newest(&cluster.data_dir(id)?)?, round)?;
         cluster.start(id)?;
-        settled(&cluster, Duration::from_secs(30)).with_context(|| format!("round {round}, {kind}"))?;
+        wait_for_convergence(&cluster, Duration::from_secs(30))
+            .with_context(|| format!("round {round}, {kind}"))?;
         // One that is settled may still be a few no-ops behind.
         wait::until("it has everything again", Duration::from_secs(30), || {
             let after = status(&cluster.address(id)?)?.applied_end;
@@ -223,7 +226,7 @@ fn damages() -> Result<String> {
     }
     all_exist(&address, &all)?;
     at_least("changes acknowledged", all.len() as u64, u64::from(DAMAGES))?;
-    let minutes = began.elapsed().as_secs_f64() / 60.0;
+    let minutes = started.elapsed().as_secs_f64() / 60.0;
     Ok(format!(
         "{healed} damages, {} changes acknowledged, none lost, {minutes:.1} minutes",
         all.len()

@@ -8,10 +8,10 @@ use anyhow::{Context, Result, ensure};
 use rdkafka::message::Message;
 
 use crate::cluster::Cluster;
-use crate::load::each_record;
-use crate::load::perf::Ledger;
+use crate::load::for_each_record;
+use crate::load::perf::PayloadVerifier;
 use crate::raw::requests::{FetchLimits, NewTopic};
-use crate::show::Board;
+use crate::show::Report;
 use crate::{ask, clients, kafka};
 
 const TOPIC: &str = "orders";
@@ -21,28 +21,28 @@ const RECORD_BYTES: usize = 1024;
 const CODECS: [(&str, u8); 5] = [("none", 0), ("gzip", 1), ("snappy", 2), ("lz4", 3), ("zstd", 4)];
 
 /// One row each.
-pub fn rows(board: &mut Board) {
-    if !board.wants_some_of("tool") {
+pub fn checks(report: &mut Report) {
+    if !report.selects_any("tool") {
         return;
     }
     let cluster = match Cluster::builder().controllers(3).brokers(3).start() {
         Ok(cluster) => cluster,
-        Err(error) => return board.row("tool", || Err(error)),
+        Err(error) => return report.check("tool", || Err(error)),
     };
     let bootstrap = cluster.bootstrap();
-    board.row("tool kafka-topics", || create_and_describe(&bootstrap));
-    board.row("tool kafka-producer-perf-test", || produce(&bootstrap));
-    board.row("tool kafka-console-consumer", || read_with_java(&bootstrap));
-    board.row("tool librdkafka", || read_with_librdkafka(&bootstrap));
-    board.row("tool kcat", || each_codec(&bootstrap));
+    report.check("tool kafka-topics", || create_and_describe(&bootstrap));
+    report.check("tool kafka-producer-perf-test", || produce(&bootstrap));
+    report.check("tool kafka-console-consumer", || read_with_java(&bootstrap));
+    report.check("tool librdkafka", || read_with_librdkafka(&bootstrap));
+    report.check("tool kcat", || each_codec(&bootstrap));
     let compared = ["get-offsets", "broker-api-versions", "cluster"];
     if compared
         .iter()
-        .any(|name| board.wants(&format!("tool kafka-{name}")))
+        .any(|name| report.is_selected(&format!("tool kafka-{name}")))
     {
-        beside_apache_kafka(board, &bootstrap);
+        compare_with_kafka(report, &bootstrap);
     }
-    board.row("tool logs", || super::cases::judged(cluster));
+    report.check("tool logs", || super::cases::check_logs(cluster));
 }
 
 fn create_and_describe(bootstrap: &str) -> Result<String> {
@@ -50,24 +50,24 @@ fn create_and_describe(bootstrap: &str) -> Result<String> {
     let mut create = vec!["--create", "--topic", TOPIC, "--partitions", &partitions];
     create.extend(["--replication-factor", "3", "--config", "min.insync.replicas=2"]);
     kafka::run("kafka-topics", &[&server[..], &create].concat())?;
-    ask::everything_in_sync(bootstrap, TOPIC, Duration::from_secs(30))?;
-    let shown = kafka::run(
+    ask::wait_for_full_isr(bootstrap, TOPIC, Duration::from_secs(30))?;
+    let output = kafka::run(
         "kafka-topics",
         &[&server[..], &["--describe", "--topic", TOPIC]].concat(),
     )?;
-    let head = shown.lines().next().unwrap_or_default();
+    let head = output.lines().next().unwrap_or_default();
     for part in [
         "PartitionCount: 12",
         "ReplicationFactor: 3",
         "min.insync.replicas=2",
     ] {
-        ensure!(head.contains(part), "no {part} in:\n{shown}");
+        ensure!(head.contains(part), "no {part} in:\n{output}");
     }
-    let rows: Vec<&str> = shown
+    let rows: Vec<&str> = output
         .lines()
         .filter(|line| line.contains("Partition: "))
         .collect();
-    ensure!(rows.len() == 12, "{} partitions in:\n{shown}", rows.len());
+    ensure!(rows.len() == 12, "{} partitions in:\n{output}", rows.len());
     let mut leaders = Vec::new();
     for row in rows {
         let field = |name: &str| {
@@ -109,8 +109,8 @@ fn produce(bootstrap: &str) -> Result<String> {
 }
 
 fn read_with_java(bootstrap: &str) -> Result<String> {
-    let began = Instant::now();
-    let mut ledger = Ledger::of(RECORDS, RECORD_BYTES);
+    let started = Instant::now();
+    let mut verifier = PayloadVerifier::new(RECORDS, RECORD_BYTES);
     for partition in 0..PARTITIONS {
         let (_, _, end) = ask::leader(bootstrap, TOPIC, partition)?.list_offset(TOPIC, partition, -1)?;
         if end == 0 {
@@ -135,7 +135,7 @@ fn read_with_java(bootstrap: &str) -> Result<String> {
         let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
         let output = BufReader::new(child.stdout.take().context("its output is piped")?);
         for line in output.split(b'\n') {
-            ledger.read(partition, &line?)?;
+            verifier.read(partition, &line?)?;
         }
         ensure!(
             child.wait()?.success(),
@@ -144,24 +144,24 @@ fn read_with_java(bootstrap: &str) -> Result<String> {
     }
     Ok(format!(
         "{} records, each byte as sent, {} s",
-        ledger.close()?,
-        began.elapsed().as_secs()
+        verifier.finish()?,
+        started.elapsed().as_secs()
     ))
 }
 
 fn read_with_librdkafka(bootstrap: &str) -> Result<String> {
-    let began = Instant::now();
-    let mut ledger = Ledger::of(RECORDS, RECORD_BYTES);
-    each_record(
+    let started = Instant::now();
+    let mut verifier = PayloadVerifier::new(RECORDS, RECORD_BYTES);
+    for_each_record(
         bootstrap,
         (TOPIC, PARTITIONS),
         Duration::from_secs(300),
-        |message| ledger.read(message.partition(), message.payload().unwrap_or_default()),
+        |message| verifier.read(message.partition(), message.payload().unwrap_or_default()),
     )?;
     Ok(format!(
         "{} records, each byte as sent, {} s",
-        ledger.close()?,
-        began.elapsed().as_secs()
+        verifier.finish()?,
+        started.elapsed().as_secs()
     ))
 }
 
@@ -169,7 +169,7 @@ fn each_codec(bootstrap: &str) -> Result<String> {
     let mut stored = Vec::new();
     for (codec, number) in CODECS {
         let topic = format!("codec-{codec}");
-        ask::create(
+        ask::create_topic(
             bootstrap,
             NewTopic::new(&topic, 1, 3).with("min.insync.replicas", "2"),
         )?;
@@ -200,19 +200,19 @@ fn each_codec(bootstrap: &str) -> Result<String> {
     ))
 }
 
-fn beside_apache_kafka(board: &mut Board, ours: &str) {
+fn compare_with_kafka(report: &mut Report, ours: &str) {
     let started = Cluster::builder().apache_kafka().start();
     let theirs = match &started {
         Ok(kafka) => kafka.bootstrap(),
-        Err(error) => return board.row("tool Apache Kafka", || anyhow::bail!("{error:#}")),
+        Err(error) => return report.check("tool Apache Kafka", || anyhow::bail!("{error:#}")),
     };
-    board.row("tool kafka-get-offsets", || {
+    report.check("tool kafka-get-offsets", || {
         let lines: String = (0..123).map(|n| format!("line {n}\n")).collect();
         for bootstrap in [ours, &theirs] {
-            ask::create(bootstrap, NewTopic::new("offsets", 1, 1))?;
+            ask::create_topic(bootstrap, NewTopic::new("offsets", 1, 1))?;
             clients::kcat_produce(bootstrap, "offsets", "none", lines.as_bytes())?;
         }
-        let ask = |bootstrap: &str, time: &str| {
+        let query = |bootstrap: &str, time: &str| {
             kafka::run(
                 "kafka-get-offsets",
                 &[
@@ -226,20 +226,20 @@ fn beside_apache_kafka(board: &mut Board, ours: &str) {
             )
         };
         for time in ["latest", "earliest", "max-timestamp"] {
-            let (one, other) = (ask(ours, time)?, ask(&theirs, time)?);
+            let (one, other) = (query(ours, time)?, query(&theirs, time)?);
             ensure!(
                 one == other || time == "max-timestamp",
                 "{time}: {one} instead of {other}"
             );
             ensure!(one.starts_with("offsets:0:"), "{time}: {one}");
         }
-        Ok(ask(ours, "latest")?.trim().to_owned())
+        Ok(query(ours, "latest")?.trim().to_owned())
     });
-    board.row("tool kafka-broker-api-versions", || api_versions(ours, &theirs));
-    board.row("tool kafka-cluster", || {
-        let ask =
+    report.check("tool kafka-broker-api-versions", || api_versions(ours, &theirs));
+    report.check("tool kafka-cluster", || {
+        let query =
             |bootstrap: &str| kafka::run("kafka-cluster", &["cluster-id", "--bootstrap-server", bootstrap]);
-        let (one, other) = (ask(ours)?, ask(&theirs)?);
+        let (one, other) = (query(ours)?, query(&theirs)?);
         let form = |text: &str| {
             text.trim()
                 .rsplit_once(' ')
@@ -251,8 +251,8 @@ fn beside_apache_kafka(board: &mut Board, ours: &str) {
 }
 
 fn api_versions(ours: &str, theirs: &str) -> Result<String> {
-    let ask = |bootstrap: &str| kafka::run("kafka-broker-api-versions", &["--bootstrap-server", bootstrap]);
-    let (one, other) = (ask(ours)?, ask(theirs)?);
+    let query = |bootstrap: &str| kafka::run("kafka-broker-api-versions", &["--bootstrap-server", bootstrap]);
+    let (one, other) = (query(ours)?, query(theirs)?);
     let api_lines = |text: &str| -> Vec<String> {
         let lines = text
             .lines()

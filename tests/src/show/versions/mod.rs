@@ -11,8 +11,8 @@ use sim::corpus;
 use sim::hunt::{SearchConfig, search_seeds};
 use sim::plan::{Constraints, FaultKind};
 
-use super::sim::{line_of, no_failure};
-use super::{Board, at_least, mutants};
+use super::sim::{expect_no_failure, test_output_line};
+use super::{Report, at_least, mutants};
 use crate::cases::versions::{dry_runs, explained, leaders, levels, past, store};
 use crate::cases::{configs, elections, quorum};
 use crate::cluster::Cluster;
@@ -26,23 +26,23 @@ const MUTANTS: [&str; 3] = [
 ];
 
 /// Measures every row.
-pub fn show(board: &mut Board) {
-    tools::rows(board);
-    board.row("probes", probes);
-    board.row("upgrade drill, BC-132", || {
-        let folder = std::env::var_os("MILLRACE_SHOW_RELEASED");
+pub fn run_suite(report: &mut Report) {
+    tools::checks(report);
+    report.check("probes", probes);
+    report.check("upgrade drill, BC-132", || {
+        let dir = std::env::var_os("MILLRACE_SHOW_RELEASED");
         levels::drill(Path::new(
-            &folder.context("MILLRACE_SHOW_RELEASED is needed: see tests/README.md")?,
+            &dir.context("MILLRACE_SHOW_RELEASED is needed: see tests/README.md")?,
         ))
     });
-    board.row("explain", explained::situations);
-    board.row("history", past::who_changed_what);
-    board.row("dry runs", dry_runs::effects);
-    board.row("scale 100,000", scale::hundred_thousand);
-    board.row("scale 1,000,000", scale::million);
-    cases(board);
-    board.row("sim with all faults", || seeds(300, None, 5));
-    board.row("sim upgrades and unclean elections", || {
+    report.check("explain", explained::situations);
+    report.check("history", past::changes_are_attributed);
+    report.check("dry runs", dry_runs::effects);
+    report.check("scale 100,000", scale::hundred_thousand);
+    report.check("scale 1,000,000", scale::million);
+    scenarios(report);
+    report.check("sim with all faults", || seeds(300, None, 5));
+    report.check("sim upgrades and unclean elections", || {
         seeds(
             100,
             Some(vec![
@@ -54,14 +54,14 @@ pub fn show(board: &mut Board) {
         )
     });
     for mutant in mutants::ALL.iter().filter(|it| MUTANTS.contains(&it.name)) {
-        mutants::rows(board, std::slice::from_ref(mutant));
+        mutants::checks(report, std::slice::from_ref(mutant));
     }
 }
 
 fn probes() -> Result<String> {
     let cluster = conformance::cluster()?.start()?;
     let counts = conformance::check(&cluster.bootstrap(), &PROBES)?;
-    let told = format!(
+    let output = format!(
         "{} the same, {} accepted\n{}",
         counts.same,
         counts.accepted,
@@ -69,41 +69,41 @@ fn probes() -> Result<String> {
     );
     ensure!(
         50 <= counts.same && counts.differs + counts.not_served == 0,
-        "{told}"
+        "{output}"
     );
-    Ok(told)
+    Ok(output)
 }
 
-fn cases(board: &mut Board) {
+fn scenarios(report: &mut Report) {
     let nodes = || Cluster::builder().controllers(3).brokers(3);
-    board.row("BC-014", leaders::last_replica_standing);
-    board.row("BC-016, 019, 133, 138, 159", || {
-        line_of("--test it transcripts", " 1 passed")
+    report.check("BC-014", leaders::last_replica_standing);
+    report.check("BC-016, 019, 133, 138, 159", || {
+        test_output_line("--test it transcripts", " 1 passed")
     });
-    board.row("BC-018", leaders::best_log);
-    board.row("BC-022", || leaders::two_at_once(20));
-    board.row("BC-025", || elections::unclean_at_run_time(&mut nodes().start()?));
-    board.row("BC-026", || store::snapshots_deleted(2_000));
-    board.row("BC-027", || {
-        quorum::isolated_leader(&mut nodes().cuttable().start()?, Duration::from_secs(20))
+    report.check("BC-018", leaders::best_log);
+    report.check("BC-022", || leaders::two_brokers_killed(20));
+    report.check("BC-025", || elections::unclean_at_run_time(&mut nodes().start()?));
+    report.check("BC-026", || store::snapshots_deleted(2_000));
+    report.check("BC-027", || {
+        quorum::isolated_leader(&mut nodes().partitionable().start()?, Duration::from_secs(20))
     });
-    board.row("BC-032", store::huge_requests);
-    board.row("BC-034", || {
+    report.check("BC-032", store::huge_requests);
+    report.check("BC-034", || {
         let builder = nodes().set("metadata.log.max.record.bytes.between.snapshots", 200_000);
         configs::busy_configs(&mut builder.start()?, 40, 12)
     });
-    board.row("BC-035, 038", || store::restarts_from_snapshots(10));
-    board.row("BC-041", || {
-        line_of("--test it a_record_of_a_newer_release", " 1 passed")
+    report.check("BC-035, 038", || store::restarts_from_snapshots(10));
+    report.check("BC-041", || {
+        test_output_line("--test it a_record_of_a_newer_release", " 1 passed")
     });
-    board.row("BC-042, 137", store::written_by_a_newer_release);
-    board.row("BC-053", dry_runs::file_and_cluster_by_turns);
-    board.row("BC-133 on processes", levels::finalised_and_lowered);
-    board.row("BC-161", || store::store_stays_small(50_000, 5_000));
+    report.check("BC-042, 137", store::written_by_a_newer_release);
+    report.check("BC-053", dry_runs::static_and_dynamic_config);
+    report.check("BC-133 on processes", levels::upgrade_and_downgrade);
+    report.check("BC-161", || store::store_stays_small(50_000, 5_000));
 }
 
 /// So many seeds with these faults, in which each rare branch must be reached at least so often.
-fn seeds(count: u64, only: Option<Vec<FaultKind>>, least: u64) -> Result<String> {
+fn seeds(count: u64, only: Option<Vec<FaultKind>>, min: u64) -> Result<String> {
     let limits = Constraints {
         only,
         ..Constraints::default()
@@ -115,12 +115,12 @@ fn seeds(count: u64, only: Option<Vec<FaultKind>>, least: u64) -> Result<String>
         jobs: 2,
         limits,
     });
-    no_failure(&found)?;
+    expect_no_failure(&found)?;
     let reached = corpus::VERSION_MARKS.iter().map(|mark| {
         Ok(format!(
             "{} {}",
             mark.name(),
-            at_least(mark.name(), found.coverage.count(*mark), least)?
+            at_least(mark.name(), found.coverage.count(*mark), min)?
         ))
     });
     Ok(format!(

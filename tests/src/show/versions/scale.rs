@@ -18,25 +18,25 @@ use crate::quorum::{active, status};
 use crate::show::{at_least, at_most};
 use crate::{wait, watch};
 
-const WITHIN: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 const TOPIC_PARTITIONS: i32 = 5_000;
 /// Twenty times as often as a broker does it, to see every pause.
-const BEAT_EVERY: Duration = Duration::from_millis(100);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 /// An answer is late when a broker's next heartbeat is due.
 const LATE_MS: u64 = 2_000;
 
 #[derive(Default)]
-struct StandIn {
+struct FakeBroker {
     wants_fence: AtomicBool,
-    serves: AtomicBool,
-    beats: AtomicU64,
+    unfenced: AtomicBool,
+    heartbeats: AtomicU64,
     slowest_ms: AtomicU64,
 }
 
-impl StandIn {
+impl FakeBroker {
     /// With whichever controller is active.
-    async fn live(self: Arc<Self>, broker: i32, controllers: Vec<String>) {
-        let mut attempts = tokio::time::interval(BEAT_EVERY);
+    async fn run(self: Arc<Self>, broker: i32, controllers: Vec<String>) {
+        let mut attempts = tokio::time::interval(HEARTBEAT_INTERVAL);
         for address in controllers.iter().cycle() {
             attempts.tick().await;
             drop(self.session(broker, address).await);
@@ -44,43 +44,44 @@ impl StandIn {
     }
 
     async fn session(&self, broker: i32, address: &str) -> Result<()> {
-        let (mut says, outbound) = futures::channel::mpsc::channel(4);
-        let mut hears = SessionClient::connect(format!("http://{address}"))
+        let (mut outbound_tx, outbound) = futures::channel::mpsc::channel(4);
+        let mut inbound = SessionClient::connect(format!("http://{address}"))
             .await?
             .open(outbound)
             .await?
             .into_inner();
-        let mut ask = async |said| {
-            says.send(v1::BrokerSays { says: Some(said) }).await?;
-            hears.message().await?.and_then(|it| it.says).context("the end")
+        let mut call = async |request| {
+            outbound_tx.send(v1::BrokerSays { says: Some(request) }).await?;
+            inbound.message().await?.and_then(|it| it.says).context("the end")
         };
-        let controller_says::Says::Registered(v1::Registered { epoch }) = ask(registration(broker)).await?
+        let controller_says::Says::Registered(v1::Registered { epoch }) = call(registration(broker)).await?
         else {
             bail!("it is not active");
         };
-        let mut ticks = tokio::time::interval(BEAT_EVERY);
+        let mut ticks = tokio::time::interval(HEARTBEAT_INTERVAL);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let (want_fence, asked) = (self.wants_fence.load(Relaxed), Instant::now());
-            let beat = v1::Heartbeat {
+            let (want_fence, sent_at) = (self.wants_fence.load(Relaxed), Instant::now());
+            let heartbeat = v1::Heartbeat {
                 broker,
                 epoch,
                 applied_end: i64::MAX,
                 want_fence,
                 ..Default::default()
             };
-            let controller_says::Says::Heartbeat(answer) = ask(broker_says::Says::Heartbeat(beat)).await?
+            let controller_says::Says::Heartbeat(response) =
+                call(broker_says::Says::Heartbeat(heartbeat)).await?
             else {
                 bail!("it is not active any more");
             };
             // The one that asks for the fence waits for its elections, which are measured by themselves.
             if !want_fence {
                 self.slowest_ms
-                    .fetch_max(asked.elapsed().as_millis().try_into()?, Relaxed);
+                    .fetch_max(sent_at.elapsed().as_millis().try_into()?, Relaxed);
             }
-            self.beats.fetch_add(1, Relaxed);
-            self.serves.store(!answer.is_fenced, Relaxed);
+            self.heartbeats.fetch_add(1, Relaxed);
+            self.unfenced.store(!response.is_fenced, Relaxed);
         }
     }
 }
@@ -109,16 +110,16 @@ fn registration(broker: i32) -> broker_says::Says {
     })
 }
 
-struct Large {
+struct LargeCluster {
     runtime: Runtime,
     cluster: Cluster,
-    brokers: [Arc<StandIn>; 3],
-    told: Vec<String>,
+    brokers: [Arc<FakeBroker>; 3],
+    results: Vec<String>,
 }
 
-impl Large {
+impl LargeCluster {
     /// Three brokers, and three replicas of each partition.
-    fn of(controllers: u32, partitions: i32) -> Result<Large> {
+    fn start(controllers: u32, partitions: i32) -> Result<LargeCluster> {
         let cluster = Cluster::builder().controllers(controllers).brokers(0).start()?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
@@ -126,12 +127,12 @@ impl Large {
             .build()?;
         let addresses = cluster.controllers().into_iter().map(|id| cluster.address(id));
         let addresses = addresses.collect::<Result<Vec<_>>>()?;
-        let brokers = [(); 3].map(|()| Arc::<StandIn>::default());
+        let brokers = [(); 3].map(|()| Arc::<FakeBroker>::default());
         for (id, broker) in (1..).zip(&brokers) {
-            runtime.spawn(broker.clone().live(id, addresses.clone()));
-            wait::until_equal("it serves", WITHIN, true, || Ok(broker.serves.load(Relaxed)))?;
+            runtime.spawn(broker.clone().run(id, addresses.clone()));
+            wait::until_equal("it serves", TIMEOUT, true, || Ok(broker.unfenced.load(Relaxed)))?;
         }
-        let (began, address) = (Instant::now(), cluster.address(active(&cluster)?)?);
+        let (started, address) = (Instant::now(), cluster.address(active(&cluster)?)?);
         let mut admin = runtime.block_on(AdminClient::connect(format!("http://{address}")))?;
         for n in 0..partitions / TOPIC_PARTITIONS {
             let topic = v1::NewTopic {
@@ -146,21 +147,21 @@ impl Large {
                 ..Default::default()
             };
             let reply = runtime.block_on(admin.create_topics(request))?.into_inner();
-            let is_made =
+            let is_created =
                 |it: &v1::NewTopicResult| matches!(it.result, Some(v1::new_topic_result::Result::Made(_)));
-            ensure!(reply.topics.iter().any(is_made), "{reply:?}");
+            ensure!(reply.topics.iter().any(is_created), "{reply:?}");
         }
-        let told = vec![format!("created in {:.1} s", began.elapsed().as_secs_f64())];
-        Ok(Large {
+        let results = vec![format!("created in {:.1} s", started.elapsed().as_secs_f64())];
+        Ok(LargeCluster {
             runtime,
             cluster,
             brokers,
-            told,
+            results,
         })
     }
 
     fn metric(&self, name: &str) -> Result<u64> {
-        let scrape = watch::scrape(&self.cluster.watched_at(active(&self.cluster)?)?)?;
+        let scrape = watch::scrape(&self.cluster.metrics_address(active(&self.cluster)?)?)?;
         Ok(
             watch::value(&scrape.body, &format!("kafka_controller_kafkacontroller_{name}"))?
                 .to_string()
@@ -170,14 +171,14 @@ impl Large {
 
     /// The answer that it is fenced comes when all elections are committed.
     fn fence(&mut self) -> Result<f64> {
-        let began = Instant::now();
+        let started = Instant::now();
         self.brokers[0].wants_fence.store(true, Relaxed);
-        wait::until_equal("it is fenced", WITHIN, false, || {
-            Ok(self.brokers[0].serves.load(Relaxed))
+        wait::until_equal("it is fenced", TIMEOUT, false, || {
+            Ok(self.brokers[0].unfenced.load(Relaxed))
         })?;
-        let seconds = began.elapsed().as_secs_f64();
+        let seconds = started.elapsed().as_secs_f64();
         // Gauges are counted now and then.
-        let elected = wait::until("the gauges", WITHIN, || {
+        let elected = wait::until("the gauges", TIMEOUT, || {
             at_least(
                 "new leaders",
                 self.metric("preferredreplicaimbalancecount")?,
@@ -189,7 +190,7 @@ impl Large {
             self.metric("offlinepartitionscount")?,
             &0,
         )?;
-        self.told.push(format!("{elected} elected in {seconds:.2} s"));
+        self.results.push(format!("{elected} elected in {seconds:.2} s"));
         Ok(seconds)
     }
 
@@ -202,8 +203,8 @@ impl Large {
             status(&cluster.address(active(cluster)?)?)?.committed_end,
         );
         let is_alone = cluster.controllers().len() == 1;
-        let until_it_serves = || {
-            wait::until("it serves", WITHIN, || {
+        let wait_until_serving = || {
+            wait::until("it serves", TIMEOUT, || {
                 let now = status(&address)?;
                 ensure!(end <= now.applied_end && (now.active || !is_alone), "{now:?}");
                 Ok(())
@@ -211,62 +212,63 @@ impl Large {
         };
         cluster.configure(id, &[(INTERVAL, "3000")])?;
         cluster.restart(id)?;
-        until_it_serves()?;
+        wait_until_serving()?;
         let older = snapshots(cluster, id)?.pop();
-        wait::until_equal("a snapshot", WITHIN, true, || {
+        wait::until_equal("a snapshot", TIMEOUT, true, || {
             Ok(older < snapshots(cluster, id)?.pop())
         })?;
         cluster.kill(id)?;
         cluster.configure(id, &[(INTERVAL, "")])?;
-        let began = Instant::now();
+        let started = Instant::now();
         cluster.start(id)?;
-        until_it_serves()?;
-        let seconds = began.elapsed().as_secs_f64();
-        self.told.push(format!(
+        wait_until_serving()?;
+        let seconds = started.elapsed().as_secs_f64();
+        self.results.push(format!(
             "controller {id} serves after {seconds:.2} s in {} MiB",
-            self.cluster.figures(id)?.resident_bytes >> 20
+            self.cluster.process_stats(id)?.resident_bytes >> 20
         ));
         Ok(seconds)
     }
 
     /// Gives what was measured, and fails with it where a figure is above its goal.
-    fn end(mut self, goals: &[(&str, f64, f64)]) -> Result<String> {
-        let beats: u64 = self.brokers.iter().map(|it| it.beats.load(Relaxed)).sum();
+    fn finish(mut self, goals: &[(&str, f64, f64)]) -> Result<String> {
+        let heartbeats: u64 = self.brokers.iter().map(|it| it.heartbeats.load(Relaxed)).sum();
         let slowest = self
             .brokers
             .iter()
             .map(|it| it.slowest_ms.load(Relaxed))
             .max()
             .unwrap_or(0);
-        self.told
-            .push(format!("the slowest of {beats} heartbeats took {slowest} ms"));
-        let told = self.told.join("; ");
+        self.results.push(format!(
+            "the slowest of {heartbeats} heartbeats took {slowest} ms"
+        ));
+        let results = self.results.join("; ");
         self.runtime.shutdown_background();
-        at_most("milliseconds of a heartbeat", slowest, &LATE_MS).context(told.clone())?;
-        for (what, figure, goal) in goals {
-            at_most(what, *figure, goal).context(told.clone())?;
+        at_most("milliseconds of a heartbeat", slowest, &LATE_MS).context(results.clone())?;
+        for (what, summary, goal) in goals {
+            at_most(what, *summary, goal).context(results.clone())?;
         }
-        Ok(told)
+        Ok(results)
     }
 }
 
 pub(super) fn hundred_thousand() -> Result<String> {
-    let mut large = Large::of(3, 100_000)?;
+    let mut large = LargeCluster::start(3, 100_000)?;
     let mut goals = vec![("seconds until all are elected", large.fence()?, 2.0)];
     for id in large.cluster.controllers() {
         goals.push(("seconds until it serves", large.restart_from_a_snapshot(id)?, 1.0));
     }
     at_most("fenced brokers", large.metric("fencedbrokercount")?, &1)?;
-    large.end(&goals)
+    large.finish(&goals)
 }
 
 pub(super) fn million() -> Result<String> {
-    let mut large = Large::of(1, 1_000_000)?;
+    let mut large = LargeCluster::start(1, 1_000_000)?;
     let id = active(&large.cluster)?;
     let seconds = large.restart_from_a_snapshot(id)?;
-    let mib = u32::try_from(large.cluster.figures(id)?.resident_bytes >> 20)?;
+    let mib = u32::try_from(large.cluster.process_stats(id)?.resident_bytes >> 20)?;
     at_most("fenced brokers", large.metric("fencedbrokercount")?, &0)?;
-    large.end(&[
+    large.finish(&[
         ("seconds until it serves", seconds, 8.0),
         ("MiB", mib.into(), 2048.0),
     ])

@@ -6,14 +6,14 @@
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::cluster::{Builder, Cluster, broker};
-use crate::show::Board;
+use crate::cluster::{Cluster, ClusterBuilder, broker};
+use crate::show::Report;
 use crate::{ask, binaries, kafka, wait};
 
-const WITHIN: std::time::Duration = std::time::Duration::from_secs(60);
+const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
 
-pub(super) fn rows(board: &mut Board) {
-    board.row("tools, BC-158", table);
+pub(super) fn checks(report: &mut Report) {
+    report.check("tools, BC-158", table);
 }
 
 fn table() -> Result<String> {
@@ -29,12 +29,12 @@ fn table() -> Result<String> {
             .set("auto.leader.rebalance.enable", false)
     };
     let (ours, theirs) = std::thread::scope(|scope| {
-        let ours = scope.spawn(|| play(nodes(), &script));
-        let theirs = play(nodes().apache_kafka(), &script);
+        let ours = scope.spawn(|| run_script(nodes(), &script));
+        let theirs = run_script(nodes().apache_kafka(), &script);
         anyhow::Ok((ours.join().ok().context("it panicked")??, theirs?))
     })?;
     let mut lines = Vec::new();
-    for ((line, here), there) in script.iter().zip(&ours).zip(&theirs) {
+    for ((line, ours_output), theirs_output) in script.iter().zip(&ours).zip(&theirs) {
         lines.push((*line).to_owned());
         let mark = |line: &String, others: &[String], who: &str| {
             if others.contains(line) {
@@ -43,28 +43,29 @@ fn table() -> Result<String> {
                 format!("  {who}: {line}")
             }
         };
-        lines.extend(there.iter().map(|line| mark(line, here, "kafka")));
+        lines.extend(theirs_output.iter().map(|line| mark(line, ours_output, "kafka")));
         lines.extend(
-            here.iter()
-                .filter(|line| !there.contains(line))
-                .map(|line| mark(line, there, "millrace")),
+            ours_output
+                .iter()
+                .filter(|line| !theirs_output.contains(line))
+                .map(|line| mark(line, theirs_output, "millrace")),
         );
     }
-    let told = lines.join("\n") + "\n";
+    let output = lines.join("\n") + "\n";
     if std::env::var("MILLRACE_TRANSCRIPTS").is_ok_and(|it| it == "write") {
-        std::fs::write(file, &told)?;
+        std::fs::write(file, &output)?;
         bail!("it was written: read it");
     }
     let first = expected
         .lines()
-        .zip(told.lines())
-        .find(|(expected, told)| expected != told);
-    ensure!(told == expected, "{first:#?} in\n{told}");
+        .zip(output.lines())
+        .find(|(expected, output)| expected != output);
+    ensure!(output == expected, "{first:#?} in\n{output}");
     let commands = script.iter().filter(|line| line.starts_with('$')).count();
     let differ = ours
         .iter()
         .zip(&theirs)
-        .filter(|(here, there)| here != there)
+        .filter(|(ours_output, theirs_output)| ours_output != theirs_output)
         .count();
     Ok(format!(
         "{commands} commands print what the table says; in {differ} it lists a difference"
@@ -72,10 +73,10 @@ fn table() -> Result<String> {
 }
 
 /// What each line of the script prints.
-fn play(builder: Builder, script: &[&str]) -> Result<Vec<Vec<String>>> {
+fn run_script(builder: ClusterBuilder, script: &[&str]) -> Result<Vec<Vec<String>>> {
     let mut cluster = builder.start()?;
     let one = |line: &&str| match line.split(' ').collect::<Vec<_>>().as_slice() {
-        ["$", tool, arguments @ ..] => said(&cluster, tool, arguments),
+        ["$", tool, arguments @ ..] => tool_output(&cluster, tool, arguments),
         ["!", what @ ..] => act(&mut cluster, what).map(|()| Vec::new()),
         _ => Ok(Vec::new()),
     };
@@ -84,14 +85,14 @@ fn play(builder: Builder, script: &[&str]) -> Result<Vec<Vec<String>>> {
 
 fn act(cluster: &mut Cluster, what: &[&str]) -> Result<()> {
     match what {
-        ["stop", id] => cluster.term(broker(id.parse()?)).map(drop),
+        ["stop", id] => cluster.terminate(broker(id.parse()?)).map(drop),
         ["start", id] => {
             cluster.start(broker(id.parse()?))?;
             cluster.wait_until_serving()
         }
-        ["until", topic, "is", "in", "sync"] => ask::everything_in_sync(&cluster.bootstrap(), topic, WITHIN),
+        ["until", topic, "is", "in", "sync"] => ask::wait_for_full_isr(&cluster.bootstrap(), topic, TIMEOUT),
         ["until", topic, "is", "led", "by", id] => {
-            wait::until_equal("the leader", WITHIN, id.parse()?, || {
+            wait::until_equal("the leader", TIMEOUT, id.parse()?, || {
                 Ok(ask::partitions(&cluster.address(broker(1))?, topic)?
                     .remove(0)
                     .leader)
@@ -101,7 +102,7 @@ fn act(cluster: &mut Cluster, what: &[&str]) -> Result<()> {
     }
 }
 
-fn said(cluster: &Cluster, tool: &str, arguments: &[&str]) -> Result<Vec<String>> {
+fn tool_output(cluster: &Cluster, tool: &str, arguments: &[&str]) -> Result<Vec<String>> {
     let mut command = kafka::tool(tool)?;
     let output = command
         .args(["--bootstrap-server", &cluster.address(broker(1))?])
@@ -116,12 +117,12 @@ fn said(cluster: &Cluster, tool: &str, arguments: &[&str]) -> Result<Vec<String>
             && !line.starts_with("\t...")
     });
     Ok(std::iter::once(output.status.to_string())
-        .chain(lines.map(without_chance))
+        .chain(lines.map(normalize))
         .collect())
 }
 
 /// Without ids and offsets, and without the words of a refusal: those are each one's own.
-fn without_chance(line: &str) -> String {
+fn normalize(line: &str) -> String {
     let behind_its_name = line
         .find("errors.")
         .and_then(|at| Some(at + line[at..].find(':')?));

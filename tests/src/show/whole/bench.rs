@@ -9,10 +9,10 @@ use serde_json::Value;
 
 use crate::binaries::binary;
 use crate::kafka;
-use crate::show::{Board, at_least};
+use crate::show::{Report, at_least};
 
 /// The loads in plain text, as `--cell` takes them.
-const CELLS: [&str; 12] = [
+const SCENARIOS: [&str; 12] = [
     "rf1-100b-full",
     "rf1-100b-half",
     "rf1-1k-full",
@@ -31,48 +31,52 @@ const CELLS: [&str; 12] = [
 const MINUTES_MAX: u64 = 75;
 
 /// One row a cell, from one run of the command; and one for the run.
-pub fn rows(board: &mut Board) {
-    if !board.wants_some_of("bench") {
+pub fn checks(report: &mut Report) {
+    if !report.selects_any("bench") {
         return;
     }
-    let wanted: Vec<&str> = CELLS
+    let selected: Vec<&str> = SCENARIOS
         .into_iter()
-        .filter(|cell| board.wants(&format!("bench {cell}")))
+        .filter(|cell| report.is_selected(&format!("bench {cell}")))
         .collect();
     let mut compared = None;
-    board.row("bench compare", || {
-        let began = Instant::now();
-        let (all, shown) = compare(&wanted)?;
-        let minutes = began.elapsed().as_secs() / 60;
+    report.check("bench compare", || {
+        let started = Instant::now();
+        let (all, output) = compare(&selected)?;
+        let minutes = started.elapsed().as_secs() / 60;
         ensure!(
             minutes < MINUTES_MAX,
             "{minutes} minutes, {MINUTES_MAX} are allowed"
         );
         let summary = all["summary"].as_array().context("a summary")?;
         let lines: Vec<&str> = summary.iter().filter_map(Value::as_str).collect();
-        let figure = format!("{minutes} minutes, {} cells\n{}", wanted.len(), lines.join("\n"));
+        let measurement = format!(
+            "{minutes} minutes, {} cells\n{}",
+            selected.len(),
+            lines.join("\n")
+        );
         compared = Some(all);
-        Ok(format!("{figure}\n{shown}"))
+        Ok(format!("{measurement}\n{output}"))
     });
-    for cell in wanted {
+    for cell in selected {
         let all = compared.as_ref();
-        board.row(&format!("bench {cell}"), || {
-            judged(all.context("nothing was compared")?, cell)
+        report.check(&format!("bench {cell}"), || {
+            check_scenario(all.context("nothing was compared")?, cell)
         });
     }
 }
 
 fn compare(cells: &[&str]) -> Result<(Value, String)> {
-    let folder = tempfile::tempdir()?;
+    let dir = tempfile::tempdir()?;
     let mut command = Command::new(binary("millrace")?);
     command.args(["bench", "compare", "--json", "--cell", &cells.join(",")]);
     command
         .arg("--dir")
-        .arg(folder.path())
+        .arg(dir.path())
         .env("KAFKA_LIB", kafka::jars()?);
     let output = command.stderr(Stdio::piped()).output()?;
-    let complaints = String::from_utf8_lossy(&output.stderr).into_owned();
-    ensure!(output.status.success(), "{}\n{complaints}", output.status);
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    ensure!(output.status.success(), "{}\n{stderr}", output.status);
     let all: Value = serde_json::from_slice(&output.stdout).context("what the command prints")?;
     let starts = all["starts"].as_array().context("starts")?;
     let lines = starts.iter().map(|start| {
@@ -87,33 +91,33 @@ fn compare(cells: &[&str]) -> Result<(Value, String)> {
 }
 
 /// The figures of a cell: three times of each system, of enough records.
-fn judged(all: &Value, cell: &str) -> Result<String> {
+fn check_scenario(all: &Value, cell: &str) -> Result<String> {
     let cells = all["cells"].as_array().context("cells")?;
     let outcome = cells
         .iter()
         .find(|one| one["cell"] == cell)
         .context("the cell is missing")?;
-    let figures = outcome["figures"].as_array().context("figures")?;
+    let stats = outcome["figures"].as_array().context("figures")?;
     let mut lines = Vec::new();
-    for figure in figures {
+    for summary in stats {
         let values = |system: &str| -> Vec<f64> {
-            let all = figure[system].as_array().into_iter().flatten();
+            let all = summary[system].as_array().into_iter().flatten();
             all.filter_map(Value::as_f64).collect()
         };
         let (theirs, ours) = (values("kafka"), values("millrace"));
         ensure!(
             theirs.len() == 3 && ours.len() == 3,
-            "{figure}: not measured three times on both"
+            "{summary}: not measured three times on both"
         );
-        let name = figure["figure"].as_str().unwrap_or_default();
+        let name = summary["figure"].as_str().unwrap_or_default();
         if name == "records/s acknowledged" {
-            let least = theirs
+            let min = theirs
                 .iter()
                 .chain(&ours)
-                .fold(f64::MAX, |least, value| least.min(*value));
-            at_least("records/s", least as u64, 900_u64)?;
+                .fold(f64::MAX, |min, value| min.min(*value));
+            at_least("records/s", min as u64, 900_u64)?;
         }
-        let ratio = figure["times_better"].as_f64();
+        let ratio = summary["times_better"].as_f64();
         if let Some(ratio) = ratio {
             lines.push(format!(
                 "{name}: {ratio:.2} times better ({ours:.2?} instead of {theirs:.2?})"

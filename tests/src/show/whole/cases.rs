@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::bail;
 
-use crate::show::Board;
+use crate::show::Report;
 use crate::show::path::clean;
 
 /// The whole of `.ci/run`, with nothing built before.
@@ -47,29 +47,27 @@ const CASES: &[(&str, &str)] = &[
 ];
 
 /// One row for `.ci/run`, and one a case.
-pub fn rows(board: &mut Board) {
-    if !board.wants_some_of("clean ci") && !board.wants_some_of("case") {
+pub fn checks(report: &mut Report) {
+    if !report.selects_any("clean ci") && !report.selects_any("case") {
         return;
     }
-    let folder = match clean::clone() {
-        Ok(folder) => folder,
-        Err(error) => return board.row("clean ci: the clone", || Err(error)),
+    let dir = match clean::clone() {
+        Ok(dir) => dir,
+        Err(error) => return report.check("clean ci: the clone", || Err(error)),
     };
-    board.row("clean ci", || {
-        clean::continuous_integration(folder.path(), CI_MAX)
-    });
-    let wanted: Vec<_> = CASES
+    report.check("clean ci", || clean::continuous_integration(dir.path(), CI_MAX));
+    let selected: Vec<_> = CASES
         .iter()
         .map(|(case, test)| (format!("case {case}"), *test))
-        .filter(|(row, _)| board.wants(row))
+        .filter(|(row, _)| report.is_selected(row))
         .collect();
-    if wanted.is_empty() {
+    if selected.is_empty() {
         return;
     }
-    let names: Vec<&str> = wanted.iter().map(|(_, test)| *test).collect();
-    let passed = clean::passed(folder.path(), &names);
-    for (row, test) in wanted {
-        board.row(&row, || match &passed {
+    let names: Vec<&str> = selected.iter().map(|(_, test)| *test).collect();
+    let passed = clean::passed_tests(dir.path(), &names);
+    for (row, test) in selected {
+        report.check(&row, || match &passed {
             Ok(passed) if passed.contains(test) => Ok(test.to_owned()),
             Ok(_) => bail!("no test {test} was run"),
             Err(error) => bail!("{error:#}"),

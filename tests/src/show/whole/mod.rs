@@ -8,16 +8,16 @@ mod roll;
 mod scale;
 mod tools;
 
-use super::{Board, path};
+use super::{Report, path};
 
 /// All rows.
-pub fn show(board: &mut Board) {
-    groups::rows(board);
-    mutants::rows(board);
-    roll::rows(board);
-    scale::rows(board);
-    tools::rows(board);
-    path::conformance::rows(board);
-    cases::rows(board);
-    bench::rows(board);
+pub fn run_suite(report: &mut Report) {
+    groups::checks(report);
+    mutants::checks(report);
+    roll::checks(report);
+    scale::checks(report);
+    tools::checks(report);
+    path::conformance::checks(report);
+    cases::checks(report);
+    bench::checks(report);
 }

@@ -2,22 +2,22 @@
 
 use super::groups;
 use crate::cluster::Role;
-use crate::members::Kind;
-use crate::show::Board;
-use crate::show::mutants::{self, Judge, Mutant};
+use crate::members::ConsumerKind;
+use crate::show::Report;
+use crate::show::mutants::{self, Checker, Mutant};
 
 const MUTANTS: &[Mutant] = &[Mutant {
     name: "offsets_not_loaded",
-    judge: Judge::Case {
-        show: "whole",
+    checker: Checker::Scenario {
+        suite: "whole",
         roles: &[Role::Broker],
         brokers: 3,
-        case: |cluster| groups::siege(cluster, Kind::Kcat),
-        says: "is committed",
+        scenario: |cluster| groups::consume_under_faults(cluster, ConsumerKind::Kcat),
+        message: "is committed",
     },
 }];
 
 /// One row for each fault.
-pub fn rows(board: &mut Board) {
-    mutants::rows(board, MUTANTS);
+pub fn checks(report: &mut Report) {
+    mutants::checks(report, MUTANTS);
 }

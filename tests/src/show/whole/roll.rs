@@ -8,37 +8,37 @@ use crate::ask;
 use crate::cluster::{Cluster, NodeId};
 use crate::load::java::JavaLoad;
 use crate::raw::requests::NewTopic;
-use crate::show::{Board, at_least};
-use crate::siege::{PARTITIONS, Siege};
+use crate::show::{Report, at_least};
+use crate::siege::{PARTITIONS, VerifiedLoad};
 
 /// How long nothing is done, to know what is usual.
-const QUIET: Duration = Duration::from_secs(12);
+const BASELINE_DURATION: Duration = Duration::from_secs(12);
 /// What a step may add to the longest gap of the quiet time.
-const GATE: Duration = Duration::from_millis(500);
+const EXTRA_GAP_MAX: Duration = Duration::from_millis(500);
 /// What it should add at most.
-const GOAL: Duration = Duration::from_millis(100);
+const EXTRA_GAP_GOAL: Duration = Duration::from_millis(100);
 /// From SIGTERM to the end of the process.
-const END_MAX: Duration = Duration::from_secs(5);
+const SHUTDOWN_MAX: Duration = Duration::from_secs(5);
 /// The fewest records acknowledged to either client in one step.
 const STEP_RECORDS_MIN: u64 = 1_000;
-const PATIENCE: Duration = Duration::from_secs(60);
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
 /// The topic of the Java client; the oracle must know every record of the other one.
 const JAVA_TOPIC: &str = "roll-java";
 
 /// One row for each node, and one for what the clients saw.
-pub fn rows(board: &mut Board) {
-    if !board.wants_some_of("roll") {
+pub fn checks(report: &mut Report) {
+    if !report.selects_any("roll") {
         return;
     }
-    let mut roll = match Roll::begin() {
+    let mut roll = match RollingRestart::start() {
         Ok(roll) => roll,
-        Err(error) => return board.row("roll", || Err(error)),
+        Err(error) => return report.check("roll", || Err(error)),
     };
-    let nodes = [roll.siege.cluster.brokers(), roll.siege.cluster.controllers()].concat();
+    let nodes = [roll.load.cluster.brokers(), roll.load.cluster.controllers()].concat();
     for id in nodes {
-        board.row(&format!("roll SIGTERM {}, restart", name(id)), || roll.step(id));
+        report.check(&format!("roll SIGTERM {}, restart", name(id)), || roll.step(id));
     }
-    board.row("roll errors and lost records", || roll.end());
+    report.check("roll errors and lost records", || roll.finish());
 }
 
 fn name(id: NodeId) -> String {
@@ -49,53 +49,53 @@ fn name(id: NodeId) -> String {
     }
 }
 
-struct Roll {
-    siege: Siege,
+struct RollingRestart {
+    load: VerifiedLoad,
     java: JavaLoad,
     /// The longest gap of the Java client while nothing was done.
-    java_quiet: Duration,
+    java_baseline: Duration,
 }
 
-impl Roll {
-    fn begin() -> Result<Roll> {
+impl RollingRestart {
+    fn start() -> Result<RollingRestart> {
         let cluster = Cluster::builder().controllers(3).brokers(3).start()?;
         let bootstrap = cluster.bootstrap();
-        let mut siege = Siege::lay_with_defaults(cluster)?;
+        let mut load = VerifiedLoad::start_with_defaults(cluster)?;
         let topic = NewTopic::new(JAVA_TOPIC, PARTITIONS, 3).with("min.insync.replicas", "2");
-        ask::create(&bootstrap, topic)?;
+        ask::create_topic(&bootstrap, topic)?;
         let java = JavaLoad::start(&bootstrap, JAVA_TOPIC)?;
-        java.wait_for_more(5_000, PATIENCE)?;
+        java.wait_for_more(5_000, PROGRESS_TIMEOUT)?;
         let from = Instant::now();
-        siege.keep_quiet(QUIET);
-        let java_quiet = java.said().acknowledgements.longest_gap(from, Instant::now());
-        Ok(Roll {
-            siege,
+        load.measure_baseline(BASELINE_DURATION);
+        let java_baseline = java.report().acknowledgements.longest_gap(from, Instant::now());
+        Ok(RollingRestart {
+            load,
             java,
-            java_quiet,
+            java_baseline,
         })
     }
 
     fn step(&mut self, id: NodeId) -> Result<String> {
         let from = Instant::now();
-        let mut ended_after = None;
-        let blow = self.siege.blow(|siege| {
-            siege.cluster.ask_to_end(id)?;
-            let status = siege.cluster.wait_for_end(id)?;
-            ended_after = Some(from.elapsed());
+        let mut shutdown_time = None;
+        let timing = self.load.inject(|load| {
+            load.cluster.send_sigterm(id)?;
+            let status = load.cluster.wait_for_exit(id)?;
+            shutdown_time = Some(from.elapsed());
             ensure!(status.success(), "it ended with {status}");
-            siege.go_on(1_000)?;
-            siege.cluster.start(id)
+            load.wait_for_acks(1_000)?;
+            load.cluster.start(id)
         })?;
-        ask::everything_in_sync(&self.siege.cluster.bootstrap(), JAVA_TOPIC, PATIENCE)?;
-        self.java.wait_for_more(1_000, PATIENCE)?;
-        let said = self.java.said();
-        let java_gap = said.acknowledgements.longest_gap(from, Instant::now());
-        let java_acknowledged = said.acknowledgements.count_between(from, Instant::now());
-        let ended_after = ended_after.context("its end")?;
+        ask::wait_for_full_isr(&self.load.cluster.bootstrap(), JAVA_TOPIC, PROGRESS_TIMEOUT)?;
+        self.java.wait_for_more(1_000, PROGRESS_TIMEOUT)?;
+        let java_report = self.java.report();
+        let java_gap = java_report.acknowledgements.longest_gap(from, Instant::now());
+        let java_acknowledged = java_report.acknowledgements.count_between(from, Instant::now());
+        let shutdown_time = shutdown_time.context("its end")?;
 
         at_least(
             "records acknowledged to librdkafka",
-            blow.acknowledged as u64,
+            timing.acknowledged as u64,
             STEP_RECORDS_MIN,
         )?;
         at_least(
@@ -103,37 +103,46 @@ impl Roll {
             java_acknowledged as u64,
             STEP_RECORDS_MIN,
         )?;
-        let figure = format!(
+        let summary = format!(
             "ended after {} ms; longest gap: librdkafka {} ms (quiet {}), Java {} ms (quiet {}); goal quiet + {}: {}",
-            ended_after.as_millis(),
-            blow.gap.as_millis(),
-            self.siege.quiet.as_millis(),
+            shutdown_time.as_millis(),
+            timing.gap.as_millis(),
+            self.load.baseline_gap.as_millis(),
             java_gap.as_millis(),
-            self.java_quiet.as_millis(),
-            GOAL.as_millis(),
-            if blow.gap <= self.siege.quiet + GOAL && java_gap <= self.java_quiet + GOAL {
+            self.java_baseline.as_millis(),
+            EXTRA_GAP_GOAL.as_millis(),
+            if timing.gap <= self.load.baseline_gap + EXTRA_GAP_GOAL
+                && java_gap <= self.java_baseline + EXTRA_GAP_GOAL
+            {
                 "met"
             } else {
                 "missed"
             }
         );
         ensure!(
-            said.errors.is_empty(),
-            "the Java client saw {:?}; {figure}",
-            said.errors
+            java_report.errors.is_empty(),
+            "the Java client saw {:?}; {summary}",
+            java_report.errors
         );
-        ensure!(blow.gap <= self.siege.quiet + GATE, "librdkafka; {figure}");
-        ensure!(java_gap <= self.java_quiet + GATE, "Java; {figure}");
-        ensure!(ended_after <= END_MAX, "too slow; {figure}");
-        Ok(figure)
+        ensure!(
+            timing.gap <= self.load.baseline_gap + EXTRA_GAP_MAX,
+            "librdkafka; {summary}"
+        );
+        ensure!(java_gap <= self.java_baseline + EXTRA_GAP_MAX, "Java; {summary}");
+        ensure!(shutdown_time <= SHUTDOWN_MAX, "too slow; {summary}");
+        Ok(summary)
     }
 
-    fn end(self) -> Result<String> {
-        let said = self.java.finish()?;
-        ensure!(said.errors.is_empty(), "the Java client saw {:?}", said.errors);
-        let verdict = self.siege.lift()?;
+    fn finish(self) -> Result<String> {
+        let java_report = self.java.finish()?;
+        ensure!(
+            java_report.errors.is_empty(),
+            "the Java client saw {:?}",
+            java_report.errors
+        );
+        let verdict = self.load.finish()?;
         ensure!(verdict.is_valid(), "{verdict}");
-        let java = said.acknowledgements.count();
+        let java = java_report.acknowledgements.count();
         Ok(format!(
             "{verdict}; no error surfaced by either client, {java} acknowledged to the Java client"
         ))

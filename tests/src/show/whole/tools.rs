@@ -1,6 +1,6 @@
 //! Kafka's tools for administrators: the same script against Millrace and against Apache Kafka, and the same answers.
 //!
-//! What may differ is taken out before the answers are compared, by [`plain`] and beside each script: ids, addresses,
+//! What may differ is taken out before the answers are compared, by [`normalize`] and beside each script: ids, addresses,
 //! paths and times. Nothing else may.
 
 use std::collections::BTreeMap;
@@ -10,11 +10,11 @@ use anyhow::{Context, Result, ensure};
 
 use crate::cluster::{Cluster, broker};
 use crate::raw::requests::NewTopic;
-use crate::show::Board;
+use crate::show::Report;
 use crate::{ask, clients, kafka, wait};
 
 /// How soon what was asked for shows.
-const WITHIN: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A script: what it saw, one line each.
 type Script = fn(&mut Cluster) -> Result<Vec<String>>;
@@ -33,8 +33,8 @@ const SCRIPTS: &[(&str, Script, usize)] = &[
 ];
 
 /// One row each.
-pub fn rows(board: &mut Board) {
-    if !SCRIPTS.iter().any(|(name, ..)| board.wants(name)) {
+pub fn checks(report: &mut Report) {
+    if !SCRIPTS.iter().any(|(name, ..)| report.is_selected(name)) {
         return;
     }
     let started = || -> Result<(Cluster, Cluster)> {
@@ -43,17 +43,12 @@ pub fn rows(board: &mut Board) {
     };
     let (mut ours, mut theirs) = match started() {
         Ok(clusters) => clusters,
-        Err(error) => return board.row("tool", || Err(error)),
+        Err(error) => return report.check("tool", || Err(error)),
     };
-    for (name, script, least) in SCRIPTS {
-        board.row(name, || {
+    for (name, script, min) in SCRIPTS {
+        report.check(name, || {
             let (one, other) = (script(&mut ours)?, script(&mut theirs)?);
-            ensure!(
-                *least <= one.len(),
-                "only {} lines:\n{}",
-                one.len(),
-                one.join("\n")
-            );
+            ensure!(*min <= one.len(), "only {} lines:\n{}", one.len(), one.join("\n"));
             ensure!(
                 one == other,
                 "Millrace:\n{}\nApache Kafka:\n{}",
@@ -69,11 +64,11 @@ pub fn rows(board: &mut Board) {
 fn run(cluster: &Cluster, tool: &str, arguments: &[&str]) -> Result<Vec<String>> {
     let bootstrap = cluster.bootstrap();
     let all = [&["--bootstrap-server", bootstrap.as_str()][..], arguments].concat();
-    let (succeeded, printed) = kafka::attempt(tool, &all)?;
+    let (succeeded, printed) = kafka::try_run(tool, &all)?;
     let mut lines: Vec<String> = match succeeded {
         true => printed
             .lines()
-            .map(plain)
+            .map(normalize)
             .filter(|line| !line.is_empty())
             .collect(),
         false => Vec::new(),
@@ -83,7 +78,7 @@ fn run(cluster: &Cluster, tool: &str, arguments: &[&str]) -> Result<Vec<String>>
 }
 
 /// A line with one blank between its words and the overrides of a description in order.
-fn plain(line: &str) -> String {
+fn normalize(line: &str) -> String {
     let words: Vec<&str> = line.split_whitespace().collect();
     words.join(" ")
 }
@@ -94,7 +89,7 @@ fn sorted(mut lines: Vec<String>) -> Vec<String> {
 }
 
 fn topic_configs(cluster: &mut Cluster) -> Result<Vec<String>> {
-    ask::create(&cluster.bootstrap(), NewTopic::new("configured", 1, 1))?;
+    ask::create_topic(&cluster.bootstrap(), NewTopic::new("configured", 1, 1))?;
     let of_topic = |arguments: &[&str]| {
         let all = [
             &["--entity-type", "topics", "--entity-name", "configured"][..],
@@ -180,7 +175,7 @@ fn default_configs(cluster: &mut Cluster) -> Result<Vec<String>> {
 }
 
 fn more_partitions(cluster: &mut Cluster) -> Result<Vec<String>> {
-    ask::create(&cluster.bootstrap(), NewTopic::new("grown", 2, 2))?;
+    ask::create_topic(&cluster.bootstrap(), NewTopic::new("grown", 2, 2))?;
     let mut seen = Vec::new();
     let steps: [&[&str]; 4] = [
         &["--partitions", "5"],
@@ -197,7 +192,7 @@ fn more_partitions(cluster: &mut Cluster) -> Result<Vec<String>> {
         let all = [&["--alter", "--topic", "grown"][..], step].concat();
         seen.extend(run(cluster, "kafka-topics", &all)?);
     }
-    ask::everything_in_sync(&cluster.bootstrap(), "grown", WITHIN)?;
+    ask::wait_for_full_isr(&cluster.bootstrap(), "grown", TIMEOUT)?;
     let partitions = ask::partitions(&cluster.bootstrap(), "grown")?;
     let last = partitions.last().context("a partition")?;
     seen.push(format!(
@@ -210,7 +205,7 @@ fn more_partitions(cluster: &mut Cluster) -> Result<Vec<String>> {
 
 fn preferred_leaders(cluster: &mut Cluster) -> Result<Vec<String>> {
     let (bootstrap, topic) = (cluster.bootstrap(), "led");
-    ask::create(&bootstrap, NewTopic::new(topic, 1, 2).on(&[(0, &[2, 1])]))?;
+    ask::create_topic(&bootstrap, NewTopic::new(topic, 1, 2).assigned(&[(0, &[2, 1])]))?;
     let elect = |cluster: &Cluster| {
         let arguments = [
             "--election-type",
@@ -225,16 +220,16 @@ fn preferred_leaders(cluster: &mut Cluster) -> Result<Vec<String>> {
     let mut seen = elect(cluster)?;
     cluster.kill(broker(2))?;
     let first = cluster.address(broker(1))?;
-    wait::until_equal("broker 1 leads", WITHIN, 1, || {
+    wait::until_equal("broker 1 leads", TIMEOUT, 1, || {
         Ok(ask::partitions(&first, topic)?[0].leader)
     })?;
     cluster.start(broker(2))?;
     cluster.wait_until_serving()?;
-    ask::everything_in_sync(&bootstrap, topic, WITHIN)?;
+    ask::wait_for_full_isr(&bootstrap, topic, TIMEOUT)?;
     let leader = ask::partitions(&first, topic)?[0].leader;
     seen.push(format!("led by {leader} once all are in sync"));
     seen.extend(elect(cluster)?);
-    wait::until_equal("broker 2 leads", WITHIN, 2, || {
+    wait::until_equal("broker 2 leads", TIMEOUT, 2, || {
         Ok(ask::partitions(&first, topic)?[0].leader)
     })?;
     Ok(seen)
@@ -263,23 +258,23 @@ fn quorum_status(cluster: &mut Cluster) -> Result<Vec<String>> {
 
 fn quorum_replication(cluster: &mut Cluster) -> Result<Vec<String>> {
     // Everybody has heard of the newest record at some moment.
-    wait::until("every follower at the end of the log", WITHIN, || {
+    wait::until("every follower at the end of the log", TIMEOUT, || {
         let lines = run(cluster, "kafka-metadata-quorum", &["describe", "--replication"])?;
         let rows: Vec<Vec<&str>> = lines.iter().map(|line| line.split(' ').collect()).collect();
-        let shown = rows.iter().map(|row| match row.as_slice() {
+        let output = rows.iter().map(|row| match row.as_slice() {
             [id, _, _, lag, _, _, status] if id.parse::<i32>().is_ok() => format!("{id} {lag} {status}"),
             other => other.join(" "),
         });
-        let shown: Vec<String> = shown.collect();
-        let observers = shown.iter().filter(|line| line.ends_with(" 0 Observer")).count();
-        ensure!(observers == 2, "{shown:?}");
-        Ok(sorted(shown))
+        let output: Vec<String> = output.collect();
+        let observers = output.iter().filter(|line| line.ends_with(" 0 Observer")).count();
+        ensure!(observers == 2, "{output:?}");
+        Ok(sorted(output))
     })
 }
 
 fn log_dirs(cluster: &mut Cluster) -> Result<Vec<String>> {
     let (bootstrap, topic) = (cluster.bootstrap(), "sized");
-    ask::create(&bootstrap, NewTopic::new(topic, 1, 2).on(&[(0, &[1, 2])]))?;
+    ask::create_topic(&bootstrap, NewTopic::new(topic, 1, 2).assigned(&[(0, &[1, 2])]))?;
     clients::kcat_produce(&bootstrap, topic, "none", b"one\ntwo\nthree\n")?;
     let sizes = || -> Result<Vec<String>> {
         let lines = run(cluster, "kafka-log-dirs", &["--describe", "--topic-list", topic])?;
@@ -287,9 +282,9 @@ fn log_dirs(cluster: &mut Cluster) -> Result<Vec<String>> {
             .iter()
             .find(|line| line.starts_with('{'))
             .context("no JSON")?;
-        let told: serde_json::Value = serde_json::from_str(json)?;
+        let output: serde_json::Value = serde_json::from_str(json)?;
         let mut seen = BTreeMap::new();
-        for broker in told["brokers"].as_array().context("brokers")? {
+        for broker in output["brokers"].as_array().context("brokers")? {
             for dir in broker["logDirs"].as_array().context("logDirs")? {
                 for partition in dir["partitions"].as_array().context("partitions")? {
                     seen.insert(
@@ -301,38 +296,41 @@ fn log_dirs(cluster: &mut Cluster) -> Result<Vec<String>> {
         }
         let rest = lines.into_iter().filter(|line| !line.starts_with('{'));
         Ok(rest
-            .chain(seen.into_iter().map(|(broker, told)| format!("{broker}: {told}")))
+            .chain(
+                seen.into_iter()
+                    .map(|(broker, output)| format!("{broker}: {output}")),
+            )
             .collect())
     };
     // The follower comes a little later.
-    wait::until("both replicas of one size", WITHIN, || {
+    wait::until("both replicas of one size", TIMEOUT, || {
         let seen = sizes()?;
-        let told: Vec<&str> = seen
+        let output: Vec<&str> = seen
             .iter()
             .filter_map(|line| line.split_once(": null "))
             .map(|pair| pair.1)
             .collect();
-        ensure!(told.len() == 2 && told[0] == told[1], "{seen:?}");
+        ensure!(output.len() == 2 && output[0] == output[1], "{seen:?}");
         Ok(seen)
     })
 }
 
 fn delete_records(cluster: &mut Cluster) -> Result<Vec<String>> {
     let (bootstrap, topic) = (cluster.bootstrap(), "shortened");
-    ask::create(&bootstrap, NewTopic::new(topic, 1, 2))?;
+    ask::create_topic(&bootstrap, NewTopic::new(topic, 1, 2))?;
     let lines: String = (0..100).map(|n| format!("line {n}\n")).collect();
     clients::kcat_produce(&bootstrap, topic, "none", lines.as_bytes())?;
-    let file = cluster.folder().join("offsets.json");
+    let file = cluster.dir().join("offsets.json");
     let mut seen = Vec::new();
     for before in [40, 20, 1000] {
-        let wanted = format!(
+        let expected = format!(
             r#"{{"partitions":[{{"topic":"{topic}","partition":0,"offset":{before}}}],"version":1}}"#
         );
-        std::fs::write(&file, wanted)?;
+        std::fs::write(&file, expected)?;
         let path = file.to_str().context("a path in UTF-8")?;
-        let told = run(cluster, "kafka-delete-records", &["--offset-json-file", path])?;
+        let output = run(cluster, "kafka-delete-records", &["--offset-json-file", path])?;
         // The last line names the file.
-        seen.extend(told.into_iter().filter(|line| !line.contains("offsets.json")));
+        seen.extend(output.into_iter().filter(|line| !line.contains("offsets.json")));
     }
     let (_, _, earliest) = ask::leader(&bootstrap, topic, 0)?.list_offset(topic, 0, -2)?;
     seen.push(format!("begins at {earliest}"));
