@@ -4,19 +4,19 @@
 
 use broker_core::coordinator::CoordinatorUnavailable;
 use broker_core::fetch::FetchRefusal;
+use broker_core::fetch_session::SessionRefusal;
 use broker_core::group;
 use broker_core::produce::{ProduceRefusal, WaitOutcome};
 use broker_core::replica::DeleteRecordsRefusal;
-use broker_core::session::SessionRefusal;
 use broker_core::shard::WriteError;
 use broker_core::transaction::{self, TransactionVersion};
 use millrace_proto::v1::{Refusal, RefusalKind};
 use partition_log::{AppendError, AppendRefusal, InvalidRecord, LogFault, ReadError, RecordError};
 use wire::ErrorCode;
 
-use crate::controllers::admin::ForwardError as Unforwarded;
+use crate::controller_client::forwarding::ForwardError as Unforwarded;
 use crate::storage::event::DeletionFailure;
-use crate::storage::hosted::PartitionUnavailable;
+use crate::storage::partition_handle::PartitionUnavailable;
 
 /// A partition is not served by this broker: a client looks for its leader again, or waits for the disk of this one.
 pub fn code_for_unavailable(reason: PartitionUnavailable) -> ErrorCode {

@@ -5,22 +5,22 @@
 #![deny(clippy::unwrap_used)]
 
 mod cleaner;
-mod clients;
-mod controllers;
+mod connections;
+mod controller_client;
 mod convert;
 mod coordinator;
+mod critical_task;
 mod errors;
-mod essential;
-mod few;
 mod handlers;
 pub mod log_level;
+mod log_mover;
 mod metrics;
-mod mover;
 mod net;
 mod node;
-mod pause;
 mod quotas;
 mod replication;
 pub mod run;
+mod sleep;
+mod small_future_set;
 mod storage;
 mod transactions;

@@ -18,18 +18,18 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use host::Clock;
 use ids::{BrokerId, MetadataOffset, Moment, Term};
-use metadata::dump::{SnapshotHeader, snapshot_records};
-use metadata::finalising::is_downgrade;
+use metadata::feature_update::is_downgrade;
 use metadata::image::Image;
 use metadata::record::Record;
 use metadata::replay::ReplayOutcome;
+use metadata::snapshot::{SnapshotHeader, snapshot_records};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
 
-use crate::announce;
 use crate::history::History;
 use crate::inbox::{CommandOrigin, CommandResult, DriverInput};
+use crate::log_changes;
 use crate::metrics::ControllerMetrics;
 use crate::published::PublishedMetadata;
 use crate::quorum::{Committed, ProposalFuture, RaftNode, SnapshotContents};
@@ -361,7 +361,7 @@ impl DriverTask {
                 records.record(self.clock.now(), published.batch.records.len() as f64);
                 if self.active.borrow().is_some() {
                     self.metrics.record_delta(&published.delta);
-                    announce::log_delta(&self.published.image(), &published.delta);
+                    log_changes::log_delta(&self.published.image(), &published.delta);
                 }
                 let (before, after) = (self.published.image(), &publication.image);
                 if is_downgrade(&before, after) {

@@ -14,7 +14,7 @@ use ids::{MetadataOffset, Moment, Term};
 use metadata::batch::Provenance;
 use tokio::sync::{mpsc, oneshot, watch};
 
-use crate::space::DiskSpace;
+use crate::disk_space::DiskSpace;
 
 /// Commands that may wait. A broker has few at a time; beyond this the callers wait at the door.
 const QUEUE_CAPACITY: usize = 4_096;

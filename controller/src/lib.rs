@@ -6,28 +6,28 @@
 //! Never here: a decision about the cluster, Kafka's wire protocol, anything of the broker.
 #![deny(clippy::unwrap_used)]
 
-mod announce;
-mod claims;
-pub mod directory;
+mod caller_identity;
+mod credentials;
+pub mod disk_space;
 pub mod driver;
+pub mod duplicate_id;
 mod election;
 mod frames;
 pub mod history;
 pub mod inbox;
-mod initial;
+mod initial_credentials;
+mod log_changes;
 mod meta_properties;
+pub mod metadata_dir;
 pub mod metrics;
 #[cfg(feature = "mutants")]
 pub mod mutants;
 pub mod node;
-mod opening;
-mod pieces;
-mod protection;
 pub mod published;
 pub mod quorum;
 pub mod run;
-pub mod second_process;
+mod security;
 pub mod services;
 pub mod settings;
-pub mod space;
-mod users;
+mod snapshot_chunks;
+mod startup_recovery;

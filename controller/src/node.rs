@@ -25,21 +25,21 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tonic::transport::Server;
 
-use crate::directory::{MetadataDir, MetadataDirError};
+use crate::credentials::NodeCredentials;
+use crate::disk_space::{DiskSpace, monitor};
 use crate::driver::{DriverOutputs, DriverTask, image_from_snapshot};
+use crate::duplicate_id::{DuplicateController, external_address, find_duplicate, watch_for_duplicate};
 use crate::history::History;
 use crate::inbox::{CommandQueue, DriverInput};
-use crate::initial::InitialCredentials;
+use crate::initial_credentials::InitialCredentials;
+use crate::metadata_dir::{MetadataDir, MetadataDirError};
 use crate::metrics::{ControllerHealth, ControllerMetrics, register_gauges};
-use crate::opening::{DirectoryContents, LOG_DIR, RecoveryError, StartupRecovery};
-use crate::protection::Security;
 use crate::published::PublishedMetadata;
 use crate::quorum::{self, Committed, RaftNode, SnapshotContents, StoreOpenError};
-use crate::second_process::{DuplicateController, external_address, find_duplicate, watch_for_duplicate};
+use crate::security::Security;
 use crate::services::{self, ControllerAcceptor, ServiceContext};
 use crate::settings;
-use crate::space::{DiskSpace, monitor};
-use crate::users::NodeCredentials;
+use crate::startup_recovery::{DirectoryContents, LOG_DIR, RecoveryError, StartupRecovery};
 
 /// How long a leader that stops waits for another to take over.
 const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_millis(250);

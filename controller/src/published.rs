@@ -11,8 +11,8 @@ use bytes::Bytes;
 use controller_core::feed::{Feed, FeedItem, FeedLimits, Subscription};
 use ids::MetadataOffset;
 use metadata::batch::MetadataBatch;
-use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
+use metadata::snapshot::SnapshotHeader;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 

@@ -6,7 +6,7 @@
 use std::sync::mpsc::channel;
 
 use bytes::Bytes;
-use controller::quorum::drill::{CrashTestStore, PendingWrite};
+use controller::quorum::crash_test_store::{CrashTestStore, PendingWrite};
 use controller::quorum::mem_backend::MemMedium;
 use host::OsDisk;
 

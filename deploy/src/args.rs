@@ -23,7 +23,7 @@ use crate::commands::topic::TopicCommand;
 use crate::commands::transaction::TransactionCommand;
 use crate::commands::up::args::UpArgs;
 
-pub use crate::commands::segment::LogCommand;
+pub use crate::commands::log_dump::LogCommand;
 
 /// Millrace: a Kafka-compatible event-streaming platform. This is its operator's command.
 #[derive(Debug, Parser)]
@@ -218,7 +218,7 @@ mod tests {
             panic!("list is list")
         };
         assert_eq!(
-            crate::typed::flatten_lists(&at.bootstrap)
+            crate::parse::flatten_lists(&at.bootstrap)
                 .iter()
                 .map(ToString::to_string)
                 .collect::<Vec<_>>(),

@@ -8,9 +8,9 @@ use clap::CommandFactory as _;
 use crate::args::{Cli, Command, LogCommand};
 use crate::commands::{
     acl, bench, broker, certificates, config, consume, controller, drill, explain, features, group, keys,
-    kubernetes, metadata, partition, produce, ready, segment, status, topic, transaction, up,
+    kubernetes, log_dump, metadata, partition, produce, ready, status, topic, transaction, up,
 };
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::{self, Style, TrackedStdout, eprint};
 
 /// Carries a command line out, and tells what went wrong.
@@ -76,7 +76,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Kubernetes { command } => kubernetes::run(command).await,
         Command::Log {
             command: LogCommand::Dump(args),
-        } => segment::run(args, style),
+        } => log_dump::run(args, style),
         Command::Status(args) => status::run(args, style).await,
         Command::Ready { node } => ready::run(node, style).await,
         Command::Bench(args) => bench::run(args, style).await,

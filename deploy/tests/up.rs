@@ -30,7 +30,7 @@ impl Fixture {
     fn for_nodes(nodes: u16) -> Self {
         // Linked, not copied: a copy could still be open for writing in a process that another test just forked.
         let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-        let stubs = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stand_ins");
+        let stubs = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stubs");
         for name in ["millrace-broker", "millrace-controller"] {
             std::os::unix::fs::symlink(stubs.join(name), dir.path().join(name)).unwrap();
         }

@@ -1,10 +1,10 @@
 //! What an administrator asks for acts while the cluster runs.
 
-use tests::cases::{access, configs, deletions, elections};
 use tests::cluster::Cluster;
 use tests::raw::Connection;
 use tests::raw::requests::{NewTopic, code};
-use tests::{ask, wait};
+use tests::scenarios::{acls, configs, deletions, elections};
+use tests::{queries, wait};
 
 #[test]
 fn configurations_act_while_the_cluster_runs() {
@@ -17,14 +17,14 @@ fn configurations_act_while_the_cluster_runs() {
 fn a_topic_gets_more_partitions_and_keeps_those_it_has() {
     let cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
     let mut connection = Connection::open(&bootstrap).unwrap();
     assert_eq!(connection.create_partitions("orders", 3).unwrap(), code::NONE);
     wait::until_equal("three partitions", std::time::Duration::from_secs(10), 3, || {
-        Ok(ask::partitions(&bootstrap, "orders")?.len())
+        Ok(queries::partitions(&bootstrap, "orders")?.len())
     })
     .unwrap();
-    ask::leader(&bootstrap, "orders", 2).unwrap();
+    queries::leader(&bootstrap, "orders", 2).unwrap();
     assert_eq!(
         connection.create_partitions("orders", 3).unwrap(),
         code::INVALID_PARTITIONS
@@ -85,6 +85,6 @@ fn rules_and_quotas_are_kept_as_they_were_given() {
         .set("super.users", "User:ANONYMOUS")
         .start()
         .unwrap();
-    access::too_many_acls(&cluster).unwrap();
-    access::default_quota_entities(&mut cluster).unwrap();
+    acls::too_many_acls(&cluster).unwrap();
+    acls::default_quota_entities(&mut cluster).unwrap();
 }

@@ -4,10 +4,10 @@ use std::io::Write as _;
 use std::process::{Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
-use tests::ask;
 use tests::binaries::binary;
 use tests::clients;
 use tests::cluster::{Cluster, NodeId};
+use tests::queries;
 use tests::raw::requests::NewTopic;
 
 fn millrace(bootstrap: &str, arguments: &[&str], input: &[u8]) -> Output {
@@ -43,7 +43,7 @@ fn sorted(text: &str) -> Vec<&str> {
 fn what_is_produced_is_consumed_with_each_codec_and_stands_on_disk() {
     let cluster = Cluster::builder().brokers(3).start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create_topic(&bootstrap, NewTopic::new("orders", 4, 3)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("orders", 4, 3)).unwrap();
     let lines: String = (0..20_000)
         .map(|n| format!("line {n} {}\n", "x".repeat(n % 90)))
         .collect();
@@ -114,7 +114,7 @@ fn a_group_commits_nothing_that_its_reader_did_not_take_in() {
     let builder = Cluster::builder().set("offsets.topic.replication.factor", 1);
     let cluster = builder.start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create_topic(&bootstrap, NewTopic::new("pages", 1, 1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("pages", 1, 1)).unwrap();
     let lines: String = (0..20_000).map(|n| format!("{n:0100}\n")).collect();
     expect_success(millrace(&bootstrap, &["produce", "pages"], lines.as_bytes()));
 
@@ -173,7 +173,7 @@ fn leader(cluster: &Cluster, topic: &str, partition: usize) -> (NodeId, serde_js
 fn keys_go_where_other_clients_send_them_and_come_back_in_order() {
     let cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create_topic(&bootstrap, NewTopic::new("keyed", 6, 1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("keyed", 6, 1)).unwrap();
     let lines: String = (0..600).map(|n| format!("key-{}:value {n}\n", n % 20)).collect();
 
     expect_success(millrace(
@@ -217,7 +217,7 @@ fn keys_go_where_other_clients_send_them_and_come_back_in_order() {
 fn kcat_reads_what_the_command_writes_and_the_other_way_round() {
     let cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create_topic(&bootstrap, NewTopic::new("both", 1, 1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("both", 1, 1)).unwrap();
     let lines: String = (0..1000).map(|n| format!("line {n}\n")).collect();
 
     expect_success(millrace(
@@ -249,7 +249,7 @@ fn kcat_reads_what_the_command_writes_and_the_other_way_round() {
 fn scripts_are_told_by_the_exit_code() {
     let cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create_topic(&bootstrap, NewTopic::new("empty", 1, 1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("empty", 1, 1)).unwrap();
 
     let missing = millrace(&bootstrap, &["produce", "nowhere"], b"x\n");
     assert_eq!(missing.status.code(), Some(1));

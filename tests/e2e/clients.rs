@@ -2,12 +2,12 @@
 
 use tests::cluster::Cluster;
 use tests::raw::requests::NewTopic;
-use tests::{ask, clients, kafka};
+use tests::{clients, kafka, queries};
 
 #[test]
 fn kcat_reads_what_kcat_wrote() {
     let cluster = Cluster::builder().start().unwrap();
-    ask::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
 
     clients::kcat_produce(&cluster.bootstrap(), "orders", "none", b"one\ntwo\nthree\n").unwrap();
 
@@ -20,7 +20,7 @@ fn kcat_reads_what_kcat_wrote() {
 fn what_kcat_writes_by_tls_java_reads_and_the_other_way_round() {
     let builder = Cluster::builder().set("offsets.topic.replication.factor", 1);
     let cluster = builder.tls().start().unwrap();
-    ask::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
     let client_config = cluster.tls_config();
 
     clients::kcat_produce(client_config.clone(), "orders", "none", b"one\ntwo\n").unwrap();

@@ -1,6 +1,6 @@
 //! Compacted topics, and the cleaner that makes them so.
 
-use tests::cases::compaction::{cleaner, topics};
+use tests::scenarios::compaction::{cleaner, topics};
 
 #[test]
 fn the_newest_value_of_each_key_stays_on_every_replica() {

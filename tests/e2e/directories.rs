@@ -13,7 +13,7 @@ use tests::cluster::{Cluster, broker};
 use tests::raw::Connection;
 use tests::raw::batch::{Batch, decode_records};
 use tests::raw::requests::{FetchLimits, NewTopic};
-use tests::{ask, kafka, wait, watch};
+use tests::{http_probe, kafka, queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Long before a session lapses or a shutdown is given up: the controller must know what to do.
@@ -34,7 +34,7 @@ fn orders() -> NewTopic {
 fn produce(bootstrap: &str, index: i32) {
     let batch = Batch::new(&[b"one record"]).bytes();
     wait::until("it is acknowledged", TIMEOUT, || {
-        let produced = ask::leader(bootstrap, "orders", index)?.produce("orders", index, -1, &batch)?;
+        let produced = queries::leader(bootstrap, "orders", index)?.produce("orders", index, -1, &batch)?;
         anyhow::ensure!(produced.error == 0, "{produced:?}");
         Ok(())
     })
@@ -45,7 +45,7 @@ fn produce(bootstrap: &str, index: i32) {
 fn assert_readable(bootstrap: &str, index: i32, records: usize) {
     // A new leader may learn a moment later how far its records are committed.
     wait::until_equal("everything is readable", TIMEOUT, records, || {
-        let mut leader = ask::leader(bootstrap, "orders", index)?;
+        let mut leader = queries::leader(bootstrap, "orders", index)?;
         let fetched = leader.fetch("orders", index, 0, FetchLimits::default())?;
         anyhow::ensure!(fetched.error == 0, "orders-{index}: error {}", fetched.error);
         Ok(decode_records(&fetched.records)?.len())
@@ -64,7 +64,7 @@ fn partitions_in(directory: &Path) -> BTreeSet<i32> {
 
 /// `orders` on a cluster of three brokers, with records in every partition.
 fn create_and_fill(bootstrap: &str) {
-    ask::create_topic(bootstrap, orders()).unwrap();
+    queries::create_topic(bootstrap, orders()).unwrap();
     for _ in 0..RECORDS {
         (0..PARTITIONS).for_each(|index| produce(bootstrap, index));
     }
@@ -92,7 +92,7 @@ fn a_directory_that_fails_while_a_broker_runs_costs_it_what_lay_there_and_nothin
 
     let lost = &held[1];
     wait::until("others lead what lay there", PROMPT_TIMEOUT, || {
-        for partition in ask::partitions(&bootstrap, "orders")? {
+        for partition in queries::partitions(&bootstrap, "orders")? {
             let is_lost = lost.contains(&partition.index);
             let is_kept = partition.leader == 1 && partition.isr == [1, 2, 3];
             let is_elsewhere = [2, 3].contains(&partition.leader) && partition.isr == [2, 3];
@@ -118,11 +118,11 @@ fn a_directory_that_fails_while_a_broker_runs_costs_it_what_lay_there_and_nothin
     assert!(output.contains(&offline), "{output}");
 
     // What is new goes where it can be kept.
-    ask::create_topic(&bootstrap, NewTopic::new("later", 4, 3)).unwrap();
-    let scrape = watch::scrape(&cluster.metrics_address(broker(1)).unwrap())
+    queries::create_topic(&bootstrap, NewTopic::new("later", 4, 3)).unwrap();
+    let scrape = http_probe::scrape(&cluster.metrics_address(broker(1)).unwrap())
         .unwrap()
         .body;
-    let offline = watch::value(&scrape, "kafka_server_replicamanager_offlinereplicacount").unwrap();
+    let offline = http_probe::value(&scrape, "kafka_server_replicamanager_offlinereplicacount").unwrap();
     assert!((offline - 2.0).abs() < 0.5, "{offline} replicas are offline");
 }
 
@@ -147,7 +147,7 @@ fn a_broker_whose_every_directory_fails_ends_and_what_it_led_moves_at_once() {
     assert_eq!(status.code(), Some(1));
     let others = cluster.address(broker(2)).unwrap();
     wait::until("others lead everything", PROMPT_TIMEOUT, || {
-        for partition in ask::partitions(&others, "orders")? {
+        for partition in queries::partitions(&others, "orders")? {
             let is_elsewhere = [2, 3].contains(&partition.leader) && partition.isr == [2, 3];
             anyhow::ensure!(is_elsewhere, "{partition:?}");
         }
@@ -185,7 +185,7 @@ fn a_broker_back_with_an_empty_directory_leads_nothing_that_lay_there() {
     cluster.wait_until_serving().unwrap();
     let alone = cluster.address(broker(1)).unwrap();
     let leaders = |bootstrap: &str| -> anyhow::Result<BTreeSet<(i32, i32)>> {
-        let partitions = ask::partitions(bootstrap, "orders")?.into_iter();
+        let partitions = queries::partitions(bootstrap, "orders")?.into_iter();
         Ok(partitions.map(|it| (it.index, it.leader)).collect())
     };
     let expected = (0..PARTITIONS).map(|index| (index, if lost.contains(&index) { -1 } else { 1 }));
@@ -212,7 +212,7 @@ fn a_broker_back_with_an_empty_directory_leads_nothing_that_lay_there() {
     }
     cluster.start(broker(1)).unwrap();
     cluster.wait_until_serving().unwrap();
-    ask::wait_for_full_isr(&bootstrap, "orders", TIMEOUT).unwrap();
+    queries::wait_for_full_isr(&bootstrap, "orders", TIMEOUT).unwrap();
     for index in 0..PARTITIONS {
         assert_readable(&bootstrap, index, RECORDS);
     }
@@ -225,7 +225,7 @@ fn a_broker_back_with_an_empty_directory_leads_nothing_that_lay_there() {
 fn a_log_that_was_moved_to_another_directory_is_served_and_told() {
     let mut cluster = Cluster::builder().directories(2).start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create_topic(&bootstrap, NewTopic::new("orders", 2, 1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("orders", 2, 1)).unwrap();
     produce(&bootstrap, 0);
     cluster.terminate(broker(1)).unwrap();
     let directories = cluster.directories(broker(1)).unwrap();
@@ -300,7 +300,7 @@ fn a_log_is_moved_to_another_directory_while_it_is_written() {
         .unwrap();
     let bootstrap = cluster.bootstrap();
     let topic = NewTopic::new("orders", 1, 2).assigned(&[(0, &[1, 2])]);
-    ask::create_topic(&bootstrap, topic.with("file.delete.delay.ms", "0")).unwrap();
+    queries::create_topic(&bootstrap, topic.with("file.delete.delay.ms", "0")).unwrap();
     (0..RECORDS).for_each(|_| produce(&bootstrap, 0));
     let directories = cluster.directories(broker(1)).unwrap();
     let from = usize::from(!partitions_in(&directories[0]).contains(&0));
@@ -320,7 +320,7 @@ fn a_log_is_moved_to_another_directory_while_it_is_written() {
     .unwrap();
     assert!(listed.contains(r#""isFuture":true"#), "{listed}");
     cluster.restart(broker(1)).unwrap();
-    ask::wait_for_full_isr(&bootstrap, "orders", TIMEOUT).unwrap();
+    queries::wait_for_full_isr(&bootstrap, "orders", TIMEOUT).unwrap();
     assert_eq!(partitions_in(to), BTreeSet::new());
     rate("1000000");
     let moved = (vec![], vec!["orders-0".to_owned()]);
@@ -338,7 +338,7 @@ fn a_log_is_moved_to_another_directory_while_it_is_written() {
         .unwrap()
         .elect_leader(0, "orders", 0)
         .unwrap();
-    let leader = || Ok(ask::partitions(&bootstrap, "orders")?.remove(0).leader);
+    let leader = || Ok(queries::partitions(&bootstrap, "orders")?.remove(0).leader);
     wait::until_equal("its broker leads", TIMEOUT, 1, leader).unwrap();
     produce(&bootstrap, 0);
     assert_readable(&bootstrap, 0, RECORDS + 2);

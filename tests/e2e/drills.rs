@@ -1,6 +1,6 @@
 //! `millrace drill`, and hosts that are lost or only seem so. How long it takes is for `cargo show drills`.
 
-use tests::cases::drills;
+use tests::scenarios::drills;
 
 #[test]
 fn a_lost_host_is_played_on_millrace_up_and_compared_with_a_baseline() {

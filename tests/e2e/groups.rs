@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use tests::cases::{expiry, groups};
 use tests::cluster::Cluster;
+use tests::consumers::{ConsumerKind, ConsumerProcess, Subscription};
 use tests::load::{Load, LoadConfig};
-use tests::members::{ConsumerKind, ConsumerProcess, Subscription};
 use tests::raw::requests::NewTopic;
-use tests::{ask, wait};
+use tests::scenarios::{groups, offset_expiry};
+use tests::{queries, wait};
 
 fn minimal_cluster() -> Cluster {
     let builder = Cluster::builder().set("offsets.topic.replication.factor", 1);
@@ -21,7 +21,7 @@ fn minimal_cluster() -> Cluster {
 fn a_member_reads_everything_and_its_successor_goes_on_where_it_committed() {
     let cluster = minimal_cluster();
     let (bootstrap, dir) = (cluster.bootstrap(), tempfile::tempdir().unwrap());
-    ask::create_topic(&bootstrap, NewTopic::new("orders", 2, 1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("orders", 2, 1)).unwrap();
     let load = Load::start(LoadConfig::new(&bootstrap, "orders", 2)).unwrap();
     load.wait_for_more(100, Duration::from_secs(20)).unwrap();
     let sent = load.finish().unwrap().sends.len();
@@ -41,7 +41,7 @@ fn a_member_reads_everything_and_its_successor_goes_on_where_it_committed() {
     })
     .unwrap();
     wait::until("all is committed", limit, || {
-        let (_, address) = ask::coordinator(&bootstrap, "readers")?;
+        let (_, address) = queries::coordinator(&bootstrap, "readers")?;
         let committed = tests::raw::Connection::open(&address)?.committed("readers", "orders", 2)?;
         let sum: i64 = committed.iter().map(|one| one.offset).sum();
         anyhow::ensure!(sum == i64::try_from(sent)?, "{committed:?} of {sent}");
@@ -79,10 +79,10 @@ fn a_commit_comes_back_as_clients_expect_it() {
 
 #[test]
 fn offsets_do_not_expire_while_they_may_be_in_use() {
-    expiry::retained_while_in_use().unwrap();
+    offset_expiry::retained_while_in_use().unwrap();
 }
 
 #[test]
 fn offsets_and_groups_expire_by_the_times_in_the_log() {
-    expiry::expires_by_log_timestamps().unwrap();
+    offset_expiry::expires_by_log_timestamps().unwrap();
 }

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use tests::ask;
 use tests::cluster::{Cluster, broker};
 use tests::load::{Load, LoadConfig, TailReader, read_all};
 use tests::oracle::{History, Reader, check};
+use tests::queries;
 use tests::raw::requests::NewTopic;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -14,7 +14,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 fn a_killed_broker_loses_and_repeats_nothing() {
     let mut cluster = Cluster::builder().controllers(3).brokers(3).start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create_topic(
+    queries::create_topic(
         &bootstrap,
         NewTopic::new("orders", 6, 3).with("min.insync.replicas", "2"),
     )
@@ -26,7 +26,7 @@ fn a_killed_broker_loses_and_repeats_nothing() {
     cluster.kill(broker(2)).unwrap();
     load.wait_for_more(6_000, TIMEOUT).unwrap();
     cluster.start(broker(2)).unwrap();
-    ask::wait_for_full_isr(&bootstrap, "orders", TIMEOUT).unwrap();
+    queries::wait_for_full_isr(&bootstrap, "orders", TIMEOUT).unwrap();
     load.wait_for_more(1_000, TIMEOUT).unwrap();
 
     let written = load.finish().unwrap();
@@ -47,7 +47,7 @@ fn a_killed_broker_loses_and_repeats_nothing() {
 fn a_cluster_that_was_killed_whole_comes_back_with_everything() {
     let mut cluster = Cluster::builder().controllers(3).brokers(3).start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create_topic(
+    queries::create_topic(
         &bootstrap,
         NewTopic::new("orders", 6, 3).with("min.insync.replicas", "2"),
     )
@@ -64,7 +64,7 @@ fn a_cluster_that_was_killed_whole_comes_back_with_everything() {
     let everything = [cluster.controllers(), cluster.brokers()].concat();
     cluster.kill_all(&everything).unwrap();
     cluster.start_all().unwrap();
-    ask::wait_for_full_isr(&bootstrap, "orders", TIMEOUT).unwrap();
+    queries::wait_for_full_isr(&bootstrap, "orders", TIMEOUT).unwrap();
     load.wait_for_more(2_000, TIMEOUT).unwrap();
 
     let written = load.finish().unwrap();

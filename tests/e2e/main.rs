@@ -1,10 +1,12 @@
 //! Short claims about running clusters, each a test that starts what it needs. Long ones are `cargo show path`.
 
-mod access;
+mod acls;
 mod admin;
+mod append_fairness;
 mod certificates;
 mod chart;
 mod cli;
+mod cli_usage;
 mod clients;
 mod compaction;
 mod config;
@@ -14,18 +16,16 @@ mod examples;
 mod groups;
 mod image;
 mod kills;
-mod logins;
 mod membership;
 mod metrics;
+mod offsets;
 mod pods;
-mod positions;
 mod racks;
 mod readiness;
-mod rules;
+mod restarts;
+mod sasl;
 mod transactions;
-mod turns;
 mod up;
-mod upkeep;
-mod using;
+mod validation;
 mod versions;
 mod volumes;

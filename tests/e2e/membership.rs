@@ -1,7 +1,7 @@
 //! Nodes come and go; `cargo show membership` plays the same at full size.
 
-use tests::cases::{moves, voters};
 use tests::conformance;
+use tests::scenarios::{reassignment, voters};
 
 #[test]
 fn a_quorum_grows_and_shrinks_and_loses_every_disk_unnoticed() {
@@ -33,33 +33,33 @@ fn static_voters_move_over_without_a_stop() {
 
 #[test]
 fn brokers_are_added_balanced_and_drained_unnoticed() {
-    moves::scale_out_and_in(30).unwrap();
+    reassignment::scale_out_and_in(30).unwrap();
 }
 
 #[test]
 fn kafkas_tool_moves_replicas_under_either_throttle() {
-    moves::with_kafka_tool().unwrap();
+    reassignment::with_kafka_tool().unwrap();
 }
 
 #[test]
 fn a_drain_that_is_interrupted_is_given_up_or_finished() {
-    moves::drain_interrupted().unwrap();
+    reassignment::drain_interrupted().unwrap();
 }
 
 #[test]
 fn a_broker_that_is_gone_is_drained() {
-    moves::drain_dead_broker().unwrap();
+    reassignment::drain_dead_broker().unwrap();
 }
 
 #[test]
 fn a_group_keeps_its_place_when_its_coordinator_is_drained() {
-    moves::drain_coordinator().unwrap();
+    reassignment::drain_coordinator().unwrap();
 }
 
 /// BC-044.
 #[test]
 fn a_duplicate_id_costs_the_healthy_broker_nothing() {
-    moves::duplicate_id().unwrap();
+    reassignment::duplicate_id().unwrap();
 }
 
 #[test]

@@ -7,14 +7,14 @@ use anyhow::{Result, ensure};
 use tests::binaries::binary;
 use tests::cluster::{Cluster, NodeId, broker, controller};
 use tests::raw::requests::NewTopic;
-use tests::{ask, chart, clients, wait, watch};
+use tests::{chart, clients, http_probe, queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn scrape_all(cluster: &Cluster, nodes: &[NodeId]) -> Result<String> {
     nodes
         .iter()
-        .map(|id| Ok(watch::scrape(&cluster.metrics_address(*id)?)?.body))
+        .map(|id| Ok(http_probe::scrape(&cluster.metrics_address(*id)?)?.body))
         .collect()
 }
 
@@ -40,7 +40,7 @@ fn partitions_that_lack_a_replica_are_counted_while_they_do_and_no_longer() {
         .set("min.insync.replicas", 2)
         .start()
         .unwrap();
-    ask::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 230, 2)).unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 230, 2)).unwrap();
     wait::until_equal("its logs are shown", TIMEOUT, 201, || {
         Ok(values(&scrape_all(&cluster, &[broker(1)])?, "kafka_log_log_size").len())
     })
@@ -85,7 +85,7 @@ const ABOVE_ZERO: &[&str] = &[
 #[test]
 fn what_dashboards_and_alerts_ask_for_has_figures() {
     let cluster = Cluster::builder().controllers(3).tls().start().unwrap();
-    ask::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 100, 1)).unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 100, 1)).unwrap();
     clients::kcat_produce(&cluster.bootstrap(), "orders", "none", b"one\n").unwrap();
     let scrape = wait::until("all have figures", TIMEOUT, || {
         let scrape = scrape_all(&cluster, &[cluster.controllers(), cluster.brokers()].concat())?;
@@ -106,7 +106,7 @@ fn what_dashboards_and_alerts_ask_for_has_figures() {
     let marks = values(&scrape, "kafka_server_raftmetrics_high_watermark");
     assert!((0..3).all(|at| marks[at] <= ends[at]), "{marks:?} {ends:?}");
     assert_eq!(values(&scrape, "kafka_server_raft_metrics_log_end_offset"), ends);
-    assert!(0.0 < watch::value(&scrape, r#"kafka_log_log_size{topic="orders",partition="0"}"#).unwrap());
+    assert!(0.0 < http_probe::value(&scrape, r#"kafka_log_log_size{topic="orders",partition="0"}"#).unwrap());
     for file in ["alerts.yaml", "dashboard.yaml"] {
         let text = std::fs::read_to_string(chart::path("chart/monitoring").join(file)).unwrap();
         let names = text
@@ -140,12 +140,12 @@ fn every_alert_names_a_command_that_exists() {
 fn an_unclean_election_is_counted_once_and_the_log_names_its_partition() {
     let mut cluster = Cluster::builder().start().unwrap();
     let (bootstrap, only) = (cluster.bootstrap(), controller(1));
-    ask::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
     cluster.terminate(broker(1)).unwrap();
     cluster.wipe(broker(1)).unwrap();
     cluster.start_all().unwrap();
     let counted = |cluster: &Cluster| {
-        watch::ready(&cluster.metrics_address(only)?)?;
+        http_probe::ready(&cluster.metrics_address(only)?)?;
         Ok(sum(
             &scrape_all(cluster, &[only])?,
             "kafka_controller_controllerstats_uncleanleaderelections_total",

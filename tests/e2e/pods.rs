@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use tests::cases::{names, rolls};
 use tests::cluster::{Cluster, broker};
 use tests::raw::Connection;
 use tests::raw::batch::Batch;
 use tests::raw::requests::{NewTopic, code};
-use tests::{ask, wait};
+use tests::scenarios::{dns, rolling_restart};
+use tests::{queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -15,7 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 #[test]
 fn a_broker_comes_back_before_its_old_session_has_lapsed() {
     let long = Cluster::builder().set("broker.session.timeout.ms", 600_000);
-    rolls::quick_restart(&mut long.brokers(2).start().unwrap(), broker(1), TIMEOUT).unwrap();
+    rolling_restart::quick_restart(&mut long.brokers(2).start().unwrap(), broker(1), TIMEOUT).unwrap();
 }
 
 /// BC-048.
@@ -27,7 +27,7 @@ fn nodes_are_found_at_their_new_addresses() {
         .use_hostnames()
         .start()
         .unwrap();
-    names::new_addresses(&mut cluster, TIMEOUT).unwrap();
+    dns::new_addresses(&mut cluster, TIMEOUT).unwrap();
 }
 
 /// BC-049.
@@ -38,7 +38,7 @@ fn nodes_wait_for_names_that_come_late() {
         .use_hostnames()
         .prepare()
         .unwrap();
-    names::delayed_dns(&mut cluster, Duration::from_secs(3), TIMEOUT).unwrap();
+    dns::delayed_dns(&mut cluster, Duration::from_secs(3), TIMEOUT).unwrap();
 }
 
 /// BC-055.
@@ -46,13 +46,13 @@ fn nodes_wait_for_names_that_come_late() {
 fn a_client_that_is_sent_to_the_wrong_broker_hears_that_it_does_not_lead() {
     let mut cluster = Cluster::builder().brokers(2).start().unwrap();
     let first = cluster.address(broker(1)).unwrap();
-    ask::create_topic(&first, NewTopic::new("orders", 1, 1).assigned(&[(0, &[2])])).unwrap();
+    queries::create_topic(&first, NewTopic::new("orders", 1, 1).assigned(&[(0, &[2])])).unwrap();
     cluster.terminate(broker(2)).unwrap();
     let same = format!("MILLRACE_CONF_ADVERTISED_LISTENERS=PLAINTEXT://{first}");
     cluster.set_launcher(broker(2), &["env", &same]).unwrap();
     cluster.start(broker(2)).unwrap();
     wait::until_equal("the leader's address", TIMEOUT, first.clone(), || {
-        ask::leader_address(&first, "orders", 0)
+        queries::leader_address(&first, "orders", 0)
     })
     .unwrap();
 

@@ -1,6 +1,6 @@
 //! Consumers that name their rack.
 
-use tests::cases::racks::{self, RackClient};
+use tests::scenarios::racks::{self, RackClient};
 
 #[test]
 fn the_leader_names_a_replica_in_the_rack_which_serves_at_once() {

@@ -9,14 +9,14 @@ use tests::cluster::{Cluster, NodeId, broker, controller};
 use tests::load::{Load, LoadConfig, read_all};
 use tests::oracle::{History, Reader, check};
 use tests::raw::requests::NewTopic;
-use tests::{ask, clients, quorum, wait, watch};
+use tests::{clients, http_probe, queries, quorum, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(90);
 
 fn wait_until_ready(cluster: &Cluster, id: NodeId) {
     let metrics_address = cluster.metrics_address(id).unwrap();
     wait::until(&format!("{id} is ready"), TIMEOUT, || {
-        watch::ready(&metrics_address)
+        http_probe::ready(&metrics_address)
     })
     .unwrap();
 }
@@ -31,7 +31,7 @@ fn replace_disk(cluster: &mut Cluster, id: NodeId) {
 fn a_broker_on_an_empty_disk_serves_but_is_not_ready_before_it_is_in_sync() {
     let mut cluster = Cluster::builder().brokers(3).partitionable().start().unwrap();
     let others = [broker(1), broker(2)];
-    ask::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 2, 3)).unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 2, 3)).unwrap();
     clients::kcat_produce(&cluster.bootstrap(), "orders", "none", b"one\n").unwrap();
     cluster.isolate(broker(3), &others);
     replace_disk(&mut cluster, broker(3));
@@ -39,7 +39,8 @@ fn a_broker_on_an_empty_disk_serves_but_is_not_ready_before_it_is_in_sync() {
 
     let metrics_address = cluster.metrics_address(broker(3)).unwrap();
     let reason = "not in the ISR of orders-0, orders-1\n".to_owned();
-    let probed = |path| watch::get(&metrics_address, path).map(|response| (response.status, response.body));
+    let probed =
+        |path| http_probe::get(&metrics_address, path).map(|response| (response.status, response.body));
     wait::until_equal("its answer", TIMEOUT, (503, reason.clone()), || probed("/readyz")).unwrap();
     assert_eq!(probed("/servingz").unwrap().0, 200);
     let asked = || {
@@ -54,8 +55,9 @@ fn a_broker_on_an_empty_disk_serves_but_is_not_ready_before_it_is_in_sync() {
     };
     assert_eq!(asked(), (3, reason));
     let rendered = || {
-        let scrape = watch::scrape(&metrics_address).unwrap().body;
-        ["millrace_ready", "millrace_replicas_out_of_sync"].map(|name| watch::value(&scrape, name).unwrap())
+        let scrape = http_probe::scrape(&metrics_address).unwrap().body;
+        ["millrace_ready", "millrace_replicas_out_of_sync"]
+            .map(|name| http_probe::value(&scrape, name).unwrap())
     };
     assert_eq!(rendered(), [0.0, 2.0]);
     others.iter().for_each(|id| wait_until_ready(&cluster, *id));
@@ -75,7 +77,7 @@ fn a_controller_is_not_ready_on_what_its_own_disk_says() {
     cluster.kill_all(&all).unwrap();
     cluster.start(follower).unwrap();
     wait::until("its log is open", TIMEOUT, || {
-        let response = watch::get(&cluster.metrics_address(follower)?, "/readyz")?;
+        let response = http_probe::get(&cluster.metrics_address(follower)?, "/readyz")?;
         assert_eq!(response.status, 503);
         ensure!(!response.body.starts_with("starting"));
         Ok(())
@@ -88,7 +90,7 @@ fn every_disk_may_go_as_soon_as_the_node_before_is_ready() {
     let three = Cluster::builder().controllers(3).brokers(3);
     let mut cluster = three.set("min.insync.replicas", 2).start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create_topic(&bootstrap, NewTopic::new("orders", 6, 3)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("orders", 6, 3)).unwrap();
     let load = Load::start(LoadConfig::new(&bootstrap, "orders", 6)).unwrap();
     load.wait_for_more(1_000, TIMEOUT).unwrap();
     let all = [cluster.controllers(), cluster.brokers()].concat();
@@ -155,7 +157,7 @@ fn a_quorum_that_lost_two_disks_of_three_goes_on_with_the_third_when_it_is_told_
     let quiet = Cluster::builder().set("metadata.max.idle.interval.ms", 0);
     let mut cluster = quiet.controllers(3).start().unwrap();
     let (bootstrap, lost) = (cluster.bootstrap(), [controller(1), controller(3)]);
-    ask::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
     clients::kcat_produce(&bootstrap, "orders", "none", b"one\n").unwrap();
     wait_until_rejected(&cluster, "a majority still has its data");
     wait_until_caught_up(&cluster, 2);
@@ -178,7 +180,7 @@ fn a_quorum_that_lost_two_disks_of_three_goes_on_with_the_third_when_it_is_told_
         .iter()
         .for_each(|id| wait_until_ready(&cluster, *id));
     cluster.kill(controller(2)).unwrap();
-    ask::create_topic(&bootstrap, NewTopic::new("after", 1, 1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("after", 1, 1)).unwrap();
     assert_eq!(
         clients::kcat_consume(&bootstrap, "orders", 0, 1).unwrap(),
         b"one\n"
@@ -191,10 +193,10 @@ fn a_broker_that_has_seen_more_than_the_survivor_is_not_ready_until_it_gives_tha
     cluster.expect_in_logs("metadata.lineage");
     let (bootstrap, lost) = (cluster.bootstrap(), [controller(1), controller(3)]);
     let write = |line: &[u8]| clients::kcat_produce(&bootstrap, "orders", "none", line).unwrap();
-    ask::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
     wait_until_caught_up(&cluster, 2);
     cluster.terminate(controller(2)).unwrap();
-    ask::create_topic(&bootstrap, NewTopic::new("forgotten", 1, 1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("forgotten", 1, 1)).unwrap();
     write(b"one\n");
     cluster.kill_all(&lost).unwrap();
     lost.iter().for_each(|id| cluster.wipe(*id).unwrap());
@@ -202,7 +204,7 @@ fn a_broker_that_has_seen_more_than_the_survivor_is_not_ready_until_it_gives_tha
     wait::until("all answer", TIMEOUT, || recover(&cluster, &["--execute"])).unwrap();
 
     wait::until("it says what to do", TIMEOUT, || {
-        let output = watch::get(&cluster.metrics_address(broker(1))?, "/readyz")?.body;
+        let output = http_probe::get(&cluster.metrics_address(broker(1))?, "/readyz")?.body;
         ensure!(output.contains("remove the file metadata.lineage"), "{output}");
         Ok(())
     })

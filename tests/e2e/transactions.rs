@@ -1,7 +1,7 @@
 //! Transactions, and what `read_committed` sees of them. Stock clients under kills are `cargo show exactly-once`.
 
-use tests::cases::transactions::{
-    coordinator, epochs, hanging, keys, metrics, offsets, peers, reading, rights,
+use tests::scenarios::transactions::{
+    acls, coordinator, epochs, hanging, keys, metrics, offsets, peers, reading,
 };
 
 #[test]
@@ -76,7 +76,7 @@ fn bc_166_offsets_are_cleaned_up_to_an_open_transaction() {
 
 #[test]
 fn each_request_needs_its_own_right() {
-    rights::each_request_needs_its_acl().unwrap();
+    acls::each_request_needs_its_acl().unwrap();
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Feature levels, careful elections, the history and explanations. The drill from an older release is `cargo show versions`.
 
-use tests::cases::versions::{dry_runs, explained, leaders, levels, past, store};
+use tests::scenarios::versions::{dry_runs, explained, history, leaders, levels, store};
 
 #[test]
 fn a_level_is_tried_finalised_used_and_lowered() {
@@ -24,12 +24,12 @@ fn bc_022_two_brokers_die_at_once() {
 
 #[test]
 fn the_history_tells_who_changed_what() {
-    past::changes_are_attributed().unwrap();
+    history::changes_are_attributed().unwrap();
 }
 
 #[test]
 fn a_history_need_not_be_kept() {
-    past::history_disabled().unwrap();
+    history::history_disabled().unwrap();
 }
 
 #[test]

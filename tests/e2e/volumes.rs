@@ -12,7 +12,7 @@ use tests::cluster::{Cluster, NodeId, broker};
 use tests::raw::Connection;
 use tests::raw::batch::Batch;
 use tests::raw::requests::NewTopic;
-use tests::{ask, clients, wait};
+use tests::{clients, queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// Where a batch holds its length, and where its format.
@@ -24,7 +24,7 @@ const MAGIC_AT: usize = 16;
 fn a_volume_may_hold_what_is_no_log() {
     let mut cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
-    ask::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
+    queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
     clients::kcat_produce(&bootstrap, "orders", "none", b"one\n").unwrap();
     cluster.terminate(broker(1)).unwrap();
     let data = cluster.data_dir(broker(1)).unwrap();
@@ -51,7 +51,7 @@ fn a_volume_may_hold_what_is_no_log() {
 #[test]
 fn a_volume_of_somebody_else_is_left_as_it_is() {
     let mut cluster = Cluster::builder().brokers(2).start().unwrap();
-    ask::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 2, 2)).unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 2, 2)).unwrap();
     for id in cluster.brokers() {
         cluster.terminate(id).unwrap();
     }
@@ -135,11 +135,11 @@ fn a_torn_tail_goes_and_comes_back_where_others_have_it() {
     let mut cluster = Cluster::builder().brokers(3).start().unwrap();
     let bootstrap = cluster.bootstrap();
     for (topic, replicas) in [("copied", &[1, 2, 3][..]), ("alone", &[3]), ("whole", &[3])] {
-        ask::create_topic(&bootstrap, NewTopic::new(topic, 1, 1).assigned(&[(0, replicas)])).unwrap();
+        queries::create_topic(&bootstrap, NewTopic::new(topic, 1, 1).assigned(&[(0, replicas)])).unwrap();
     }
     let batch = Batch::new(&[b"one record"]).bytes();
     for topic in ["copied", "alone", "whole"] {
-        let mut leader = ask::leader(&bootstrap, topic, 0).unwrap();
+        let mut leader = queries::leader(&bootstrap, topic, 0).unwrap();
         for _ in 0..12 {
             assert_eq!(leader.produce(topic, 0, -1, &batch).unwrap().error, 0);
         }
@@ -166,13 +166,13 @@ fn a_torn_tail_goes_and_comes_back_where_others_have_it() {
         left -= 3;
         cluster.start(broker(3)).unwrap();
         cluster.wait_until_serving().unwrap();
-        ask::wait_for_full_isr(&bootstrap, "copied", TIMEOUT).unwrap();
+        queries::wait_for_full_isr(&bootstrap, "copied", TIMEOUT).unwrap();
         wait::until_equal("the tail is back", TIMEOUT, true, || {
             Ok(fs::read(segment("copied"))? == whole)
         })
         .unwrap();
         let end_of = |topic: &str| {
-            let mut leader: Connection = ask::leader(&bootstrap, topic, 0).unwrap();
+            let mut leader: Connection = queries::leader(&bootstrap, topic, 0).unwrap();
             leader.list_offset(topic, 0, -1).unwrap().2
         };
         assert_eq!(end_of("alone"), left, "{what}");

@@ -21,11 +21,11 @@
 
 use std::process::ExitCode;
 
-use tests::enclosure;
-use tests::show::{
-    Report, access, compaction, drills, exactly_once, hosts, kubernetes, membership, mutants, network, path,
-    sim, versions, whole,
+use tests::acceptance::{
+    Report, application, compaction, data_path, drills, exactly_once, host_faults, kubernetes, membership,
+    mutants, security, sim, tls_cluster, versions,
 };
+use tests::namespace;
 
 fn main() -> ExitCode {
     let mut args = std::env::args().skip(1);
@@ -48,23 +48,23 @@ fn main() -> ExitCode {
     let mut report = Report::new(only);
     let mounts = matches!(name.as_str(), "hosts" | "network")
         || name == "drills" && report.is_selected(drills::ON_PROCESSES);
-    if mounts && !enclosure::is_inside() {
+    if mounts && !namespace::is_inside() {
         return run_in_namespace(&name);
     }
     match (name.as_str(), mutant) {
-        ("path", None) => path::run_suite(&mut report),
-        ("whole", None) => whole::run_suite(&mut report),
-        ("access", None) => access::run_suite(&mut report),
+        ("path", None) => data_path::run_suite(&mut report),
+        ("whole", None) => application::run_suite(&mut report),
+        ("access", None) => security::run_suite(&mut report),
         ("compaction", None) => compaction::run_suite(&mut report),
         ("drills", None) => drills::run_suite(&mut report, minutes),
         ("exactly-once", None) => exactly_once::run_suite(&mut report),
-        ("hosts", None) => hosts::run_suite(&mut report),
+        ("hosts", None) => host_faults::run_suite(&mut report),
         ("kubernetes", None) => kubernetes::run_suite(&mut report),
         ("membership", None) => membership::run_suite(&mut report),
-        ("network", None) => network::run_suite(&mut report),
+        ("network", None) => tls_cluster::run_suite(&mut report),
         ("versions", None) => versions::run_suite(&mut report),
         ("mutants", None) => mutants::checks(&mut report, mutants::ALL),
-        ("path", Some(mutant)) => path::mutants::check_one(&mut report, &mutant),
+        ("path", Some(mutant)) => data_path::mutants::check_one(&mut report, &mutant),
         ("sim", None) => sim::run_suite(&mut report, minutes),
         _ => return usage(),
     }
@@ -77,7 +77,7 @@ fn main() -> ExitCode {
 
 /// Runs the same command where what it mounts ends with it.
 fn run_in_namespace(name: &str) -> ExitCode {
-    match enclosure::run() {
+    match namespace::run() {
         Ok(Some(status)) if status.success() => ExitCode::SUCCESS,
         Ok(_) => ExitCode::FAILURE,
         Err(error) => {

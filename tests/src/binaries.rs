@@ -32,7 +32,7 @@ const MUTANT_TARGETS: &[&str] = &[
     "--example=sim",
     "--test=it",
     "--test=power_loss",
-    "--test=laws",
+    "--test=properties",
     "--test=turmoil",
 ];
 

@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::access::ConnectionConfig;
+use crate::client_config::ConnectionConfig;
 
 /// Runs a client with `input`, and gives what it printed; an unsuccessful end is an error that shows its complaints.
 pub fn run(mut command: Command, input: &[u8]) -> Result<Vec<u8>> {

@@ -9,8 +9,8 @@ use std::process::{Command, Output};
 
 use anyhow::{Context, Result, ensure};
 
-use crate::access::ConnectionConfig;
 use crate::binaries::workspace;
+use crate::client_config::ConnectionConfig;
 
 /// The release that `tests/kafka/pom.xml` names.
 pub const RELEASE: &str = "4.4.0";

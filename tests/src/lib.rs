@@ -4,30 +4,30 @@
 //! contain logic of the cluster, and nothing that ships may depend on it.
 #![deny(clippy::unwrap_used)]
 
-pub mod access;
-pub mod ask;
+pub mod acceptance;
 pub mod binaries;
-pub mod cases;
 pub mod certificates;
 pub mod chart;
+pub mod client_config;
 pub mod clients;
 pub mod cluster;
 pub mod conformance;
 pub mod connect;
+pub mod consumers;
 pub mod disk;
 pub mod dump;
-pub mod enclosure;
-pub mod issuer;
+pub mod http_probe;
 pub mod kafka;
+pub mod librdkafka_metadata;
 pub mod load;
-pub mod members;
+pub mod namespace;
+pub mod oauth_server;
 pub mod process;
+pub mod queries;
 pub mod quorum;
 pub mod raw;
-pub mod show;
-pub mod siege;
-pub mod told;
+pub mod scenarios;
+pub mod verified_load;
 pub mod wait;
-pub mod watch;
 
 pub use sim::oracle;

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use ids::{MetadataOffset, Term};
-use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
 use metadata::record::Record;
+use metadata::snapshot::SnapshotHeader;
 use millrace_proto::v1::follow_event::Event;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::{FollowRequest, StatusReply, StatusRequest};

@@ -4,7 +4,7 @@
 //! violation, so that a rule can never quietly stop looking. A rule only reads text: it must never build,
 //! run or change what it judges.
 
-mod circles;
+mod cycles;
 mod imports;
 mod lengths;
 mod links;
@@ -47,7 +47,7 @@ fn an_import_outside_the_table_is_caught() {
 
 #[test]
 fn files_of_a_crate_import_each_other_in_no_circle() {
-    assert_no_violations(circles::import_cycles(&Tree::load_workspace()));
+    assert_no_violations(cycles::import_cycles(&Tree::load_workspace()));
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn a_circle_is_caught_however_the_import_is_written() {
         "use super::b::*;\npub struct A(Vec<B>);\n",
     ] {
         let tree = Tree::from_files(&[root, ("broker/log/src/a.rs", a), b]);
-        assert_eq!(circles::import_cycles(&tree).len(), 1, "{a}");
+        assert_eq!(cycles::import_cycles(&tree).len(), 1, "{a}");
     }
     let above_its_parts = [
         ("deploy/src/main.rs", "mod up;\nfn main() { up::run() }\n"),
@@ -77,7 +77,7 @@ fn a_circle_is_caught_however_the_import_is_written() {
         ),
     ];
     assert_eq!(
-        circles::import_cycles(&Tree::from_files(&above_its_parts)).len(),
+        cycles::import_cycles(&Tree::from_files(&above_its_parts)).len(),
         1
     );
 }
@@ -95,7 +95,7 @@ fn a_circle_of_rooms_is_caught() {
             "use crate::topics::b::B;\npub struct C(B);\n",
         ),
     ]);
-    assert_eq!(circles::import_cycles(&tree).len(), 1);
+    assert_eq!(cycles::import_cycles(&tree).len(), 1);
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn files_that_only_hand_names_on_or_test_make_no_circle() {
         ),
         ("broker/log/src/b.rs", "use crate::A;\npub struct B(A);\n"),
     ]);
-    assert_eq!(circles::import_cycles(&tree), Vec::<String>::new());
+    assert_eq!(cycles::import_cycles(&tree), Vec::<String>::new());
 }
 
 #[test]

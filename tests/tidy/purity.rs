@@ -60,9 +60,9 @@ const IMPURE: &[&str] = &[
 /// Kafka's quotas are numbers with a fraction: these files carry them and hold them against bounds. Nothing is computed there that
 /// nodes could compute differently.
 const FLOATS_ALLOWED: &[&str] = &[
-    "proto/metadata/src/access/quota.rs",
+    "proto/metadata/src/security/quota.rs",
     "proto/metadata/src/codec/messages.rs",
-    "controller/core/src/access/alter_client_quotas.rs",
+    "controller/core/src/security/alter_client_quotas.rs",
 ];
 
 /// Files and clocks under each name that reaches them.

@@ -6,30 +6,30 @@
 //! wire types and error codes, the log's types, gRPC types. Time enters as [`time::Moment`], chance as an argument.
 #![deny(clippy::unwrap_used)]
 
+pub mod alter_partition;
 pub mod coordinator;
 pub mod fetch;
-pub mod fetcher;
-pub mod follow;
+pub mod fetch_session;
 pub mod group;
-pub mod hints;
-pub mod lanes;
+pub mod leader_hint;
 pub mod lifecycle;
+pub mod log_ownership;
 pub mod log_reports;
-pub mod login;
+pub mod metadata_loader;
 pub mod mutants;
-pub mod names;
 pub mod offsets;
 pub mod pipeline;
 pub mod produce;
 pub mod producer_ids;
-pub mod proposals;
 pub mod quota;
 pub mod readiness;
 pub mod replica;
-pub mod session;
+pub mod replica_changes;
+pub mod replica_fetcher;
+pub mod replication_quota;
+pub mod sasl;
 pub mod shard;
 #[cfg(test)]
 mod testing;
-pub mod throttle;
 pub mod transaction;
 pub mod witness;

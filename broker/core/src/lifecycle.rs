@@ -7,10 +7,10 @@
 //! At any time one question at most is open: a registration or a heartbeat (R1.13). The session with the active
 //! controller comes and goes beneath; losing it changes nothing but where the next question is asked.
 
-mod clean_stop;
+mod clean_shutdown;
+mod controller_probe;
 mod effect;
 mod event;
-mod search;
 mod session;
 #[cfg(test)]
 mod tests;
@@ -22,11 +22,11 @@ use std::time::Duration;
 use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment};
 use metadata::image::{Broker, Image};
 
-pub use self::clean_stop::CleanShutdownMarker;
+pub use self::clean_shutdown::CleanShutdownMarker;
+use self::controller_probe::ControllerProbe;
+pub use self::controller_probe::ProbeOutcome;
 pub use self::effect::{Effect, Fencing, StopCause};
 pub use self::event::{BrokerHeartbeat, DesiredState, Event, HeartbeatResult, LifecycleRefusal};
-use self::search::ControllerProbe;
-pub use self::search::ProbeOutcome;
 use self::session::{CompletedRequest, ControllerSession};
 
 /// While catching up, heartbeats ask often whether it is enough (R1.10).

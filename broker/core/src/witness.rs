@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use ids::{BrokerEpoch, BrokerId, Moment};
 use metadata::image::Image;
-use metadata::testimony::{FailureKind, Suspicion, WitnessReport};
+use metadata::witness_report::{FailureKind, Suspicion, WitnessReport};
 
 /// So many brokers are watched on either side, by number and round the ends: a cluster of five knows itself whole.
 const NEIGHBOURS: usize = 2;

@@ -1,4 +1,4 @@
-//! Each planted defect breaks the law that guards against it, so the checks in `laws.rs` can fail. Runs with
+//! Each planted defect breaks the law that guards against it, so the checks in `properties.rs` can fail. Runs with
 //! `--features mutants`; each test owns the one mutant that is selected meanwhile.
 #![cfg(feature = "mutants")]
 

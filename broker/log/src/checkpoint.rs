@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use crate::epochs::EpochEntry;
+use crate::leader_epoch_cache::EpochEntry;
 use crate::types::TopicPartition;
 use ids::{IncarnationId, LeaderEpoch, Offset, TopicId};
 

@@ -12,7 +12,7 @@ use wire::codec::Codec;
 
 use crate::files::parse_file_name;
 use crate::log::record_timestamp;
-use crate::producers::increment_sequence;
+use crate::producer_state::increment_sequence;
 use crate::segment::{BatchScanner, ReadAhead, ScanError};
 
 /// How much is told.

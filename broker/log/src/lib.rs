@@ -11,7 +11,7 @@
 //! - `recovery/`: opening a log, whatever the last process left;
 //! - `log/`: appending, rolling, cutting, deleting, moving and syncing; reading without the owner;
 //! - `cleaner/`: compaction, away from the owner;
-//! - `producers/`: who wrote what, and the transactions that are open or were aborted;
+//! - `producer_state/`: who wrote what, and the transactions that are open or were aborted;
 //! - `segment/`: the files of one segment;
 //! - `epochs`, `checkpoint`, `files`, `config`, `errors`, `types`: what all of them speak of.
 //!
@@ -24,17 +24,17 @@ mod cleaner;
 mod config;
 mod dir;
 pub mod dump;
-mod epochs;
 mod errors;
 mod files;
-mod glance;
-mod joints;
+mod leader_epoch_cache;
 mod log;
 #[cfg(feature = "mutants")]
 pub mod mutants;
-mod producers;
+mod producer_state;
 mod recovery;
+mod roll_markers;
 mod segment;
+mod summary;
 mod types;
 
 pub use checkpoint::CleanShutdown;
@@ -44,12 +44,11 @@ pub use cleaner::{
 };
 pub use config::{CleanupPolicy, CompactionConfig, LogConfig, StoredCompression, TimestampKind};
 pub use dir::{DirIdentity, DirOwner, LogDir, LogDirError, PartitionDir};
-pub use epochs::{EpochEnd, EpochEntry, LeaderEpochCache};
 pub use errors::{
     AppendError, AppendRefusal, CleaningError, InvalidRecord, LogFault, ReadError, RecordError,
 };
 pub use files::LogHost;
-pub use glance::LogSummary;
+pub use leader_epoch_cache::{EpochEnd, EpochEntry, LeaderEpochCache};
 pub use log::{
     AbortedTransaction, ActiveProducer, AppendInfo, AppendOrigin, AppendOutcome, CleanableRange,
     CleaningReason, CompletedCopy, CopyProgress, DeletedSegment, DeletionReason, FileSlice, FirstBatch,
@@ -57,6 +56,7 @@ pub use log::{
     ReplacedFiles, RetentionLimits, SyncAction, SyncJob, SyncReceipt, TimestampedOffset, Writeback,
     check_payload,
 };
-pub use producers::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
+pub use producer_state::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
 pub use recovery::{OpenOptions, OpenReport, TruncatedTail};
+pub use summary::LogSummary;
 pub use types::{CoordinatorEpoch, ProducerEpoch, TopicPartition};

@@ -1,10 +1,10 @@
 //! What compressed batches cost: memory follows the blocks of their codec, and not what they hold.
 
-#[path = "../../wire/tests/protocol/ledger.rs"]
-mod ledger;
+#[path = "../../wire/tests/protocol/counting_allocator.rs"]
+mod counting_allocator;
 mod support;
 
-use ledger::measure_peak;
+use counting_allocator::measure_peak;
 use partition_log::{AppendRefusal, LogConfig, StoredCompression};
 use support::*;
 use wire::batch::{Batch, BatchBuilder};

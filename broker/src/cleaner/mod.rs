@@ -7,9 +7,9 @@
 //! ```
 //! Must not: decide what stays of a log, [`partition_log::CleaningPass`] does; or hold a lane up.
 
-mod pace;
+mod pass;
 mod queue;
-mod round;
+mod throttler;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,10 +20,10 @@ use metadata::record::ConfigResource;
 use parking_lot::Mutex;
 use tracing::{error, info};
 
-use self::pace::Throttler;
+use self::pass::CleaningOutcome;
 use self::queue::CleanerQueue;
-use self::round::CleaningOutcome;
-use crate::essential;
+use self::throttler::Throttler;
+use crate::critical_task;
 use crate::node::Node;
 use crate::storage::event::LaneHandle;
 
@@ -60,7 +60,7 @@ pub async fn run(node: Arc<Node>, lanes: Vec<LaneHandle>) {
     loop {
         while started < settings.threads {
             let (cleaner, index) = (Arc::clone(&cleaner.0), started);
-            match essential::spawn_thread(format!("cleaner-{index}"), "log cleaner", move || {
+            match critical_task::spawn_thread(format!("cleaner-{index}"), "log cleaner", move || {
                 cleaner.run_worker(index)
             }) {
                 Ok(()) => started += 1,
@@ -101,7 +101,7 @@ impl LogCleaner {
                 self.throttler.pause(settings.backoff.max(BACKOFF_MIN));
                 continue;
             };
-            let outcome = round::clean(&self.node, &due, &settings, |bytes, cancel_token| {
+            let outcome = pass::clean(&self.node, &due, &settings, |bytes, cancel_token| {
                 self.throttler.maybe_throttle(index, bytes, cancel_token)
             });
             let made_progress = matches!(outcome, CleaningOutcome::Cleaned);

@@ -11,11 +11,11 @@ use partition_log::{CleaningError, LogFault, TopicPartition};
 use tokio::sync::oneshot;
 use tracing::{error, info};
 
-use super::round::{CleaningOutcome, LogToClean};
+use super::pass::{CleaningOutcome, LogToClean};
 use crate::node::Node;
 use crate::storage::cleaning::UncleanableLog;
 use crate::storage::event::{Event, LaneHandle};
-use crate::storage::hosted::PartitionHandle;
+use crate::storage::partition_handle::PartitionHandle;
 
 /// Bounds of the pause before a log is tried again; it doubles with each failure.
 const RETRY_BACKOFF_RANGE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(600));

@@ -13,7 +13,7 @@ use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::image::Image;
 use tokio::sync::oneshot;
 
-use crate::storage::hosted::PartitionHandle;
+use crate::storage::partition_handle::PartitionHandle;
 
 /// What the shards of one kind on this broker answer, and whether that is all of them.
 #[derive(Debug, Default)]

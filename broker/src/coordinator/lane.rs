@@ -22,11 +22,11 @@ use wire::codec::Codec;
 
 use super::event::{CoordinatorHandle, CoordinatorServices, Event, ShardListing};
 use super::load::{self, LoadOptions};
+use super::runtime::CoordinatorRuntime;
 use super::settings;
-use super::slot::CoordinatorRuntime;
-use crate::essential;
+use crate::critical_task;
 use crate::metrics::BrokerMetrics;
-use crate::storage::hosted::PartitionHandle;
+use crate::storage::partition_handle::PartitionHandle;
 
 /// Longest pause between two looks at the time.
 const TICK: Duration = Duration::from_millis(500);
@@ -56,7 +56,7 @@ pub fn start(
         next_reply: 0,
     };
     let runtime = Handle::current();
-    essential::spawn_thread(format!("coordinator-{index}"), "coordinator", move || {
+    critical_task::spawn_thread(format!("coordinator-{index}"), "coordinator", move || {
         // What waits is left to tasks of the runtime.
         let _guard = runtime.enter();
         lane.run(&events)

@@ -19,7 +19,7 @@ use wire::batch::{Batch, Batches, EndTxnMarker};
 use super::codec;
 use super::event::{CoordinatorHandle, CoordinatorReport};
 use crate::convert;
-use crate::storage::hosted::PartitionHandle;
+use crate::storage::partition_handle::PartitionHandle;
 
 /// What a compressed batch may unfold to. Only this coordinator and its like write here.
 const BATCH_BYTES_MAX: usize = 256 << 20;

@@ -16,9 +16,9 @@ mod codec;
 mod event;
 mod lane;
 mod load;
+pub mod metadata_listener;
+mod runtime;
 mod settings;
-mod slot;
-pub mod watch;
 mod writes;
 
 use std::sync::Arc;

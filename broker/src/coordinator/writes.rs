@@ -11,8 +11,8 @@ use partition_log::{AppendError, AppendInfo, AppendRefusal};
 
 use super::event::{CoordinatorHandle, CoordinatorReport};
 use super::load;
-use crate::storage::hosted::PartitionHandle;
-use crate::storage::ticket::{AppendState, DelayedProduce};
+use crate::storage::delayed_produce::{AppendState, DelayedProduce};
+use crate::storage::partition_handle::PartitionHandle;
 
 /// One append of a lane.
 pub struct PendingAppend {

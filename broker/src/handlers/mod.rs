@@ -16,20 +16,20 @@
 //! What every room may use stands beside this file: `call` and `answer` (around a request), `rights` (what a client may do),
 //! `partitions`, `topic_names`, `operations`. What one room shares is a file in it. Must not: decide what an API answers.
 
-mod access;
-pub mod answer;
-mod asked;
-pub mod call;
+mod authorization_cache;
+mod authorize;
+mod authorized_operations;
 mod cluster;
 mod configs;
+pub mod context;
+mod decode;
 mod groups;
-pub mod login;
-mod operations;
 mod partitions;
-mod put_off;
+mod pipelined_errors;
 mod records;
-mod remembered;
-mod rights;
+pub mod response;
+pub mod sasl;
+mod security;
 pub mod session;
 mod topic_names;
 mod topics;
@@ -43,24 +43,24 @@ use wire::messages::{
 };
 use wire::{ApiKey, ApiVersion, Reader, RequestHeader};
 
-use self::access::{
-    alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens, delete_acls,
-    describe_acls, describe_client_quotas, describe_user_scram_credentials,
-};
-use self::answer::{HandlerResult, HandlerState, respond};
-use self::asked::RawRequest;
-use self::call::{ConnectionContext, RequestContext};
 use self::cluster::{
     alter_replica_log_dirs, api_versions, describe_cluster, describe_log_dirs, describe_quorum,
     unregister_broker, update_features, voters,
 };
 use self::configs::{alter_configs, describe_configs, incremental_alter_configs, list_config_resources};
+use self::context::{ConnectionContext, RequestContext};
+use self::decode::RawRequest;
 use self::groups::{
     delete_groups, describe_groups, find_coordinator, heartbeat, join_group, leave_group, list_groups,
     offset_commit, offset_delete, offset_fetch, sync_group, txn_offset_commit,
 };
-use self::login::{sasl_authenticate, sasl_handshake};
 use self::records::{delete_records, fetch, list_offsets, offset_for_leader_epoch, produce};
+use self::response::{HandlerResult, HandlerState, respond};
+use self::sasl::{sasl_authenticate, sasl_handshake};
+use self::security::{
+    alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens, delete_acls,
+    describe_acls, describe_client_quotas, describe_user_scram_credentials,
+};
 use self::topics::{
     alter_partition_reassignments, create_partitions, create_topics, delete_topics,
     describe_topic_partitions, elect_leaders, list_partition_reassignments, metadata,

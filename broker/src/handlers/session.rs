@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use broker_core::login::SaslSession;
+use broker_core::sasl::SaslSession;
 use tls::Peer;
 
 /// What holds from one login to the next.

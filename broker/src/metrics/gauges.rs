@@ -12,7 +12,7 @@ use tokio::runtime::{Handle, RuntimeMetrics};
 use super::idle::IdleRatio;
 use super::partitions::{self, IsrStatus};
 use crate::node::Node;
-use crate::storage::hosted::PartitionHandle;
+use crate::storage::partition_handle::PartitionHandle;
 
 const LAST_APPLIED: &str = "kafka_server_brokermetadatametrics_last_applied_record_offset";
 /// By so much a transaction is over the longest timeout when no coordinator can be thought to end it (T-11).

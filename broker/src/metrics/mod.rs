@@ -6,26 +6,26 @@
 //! ```
 //! Must not: be asked for a decision.
 
+mod authentication;
 mod cleaner;
-mod counts;
+mod counters;
 mod gauges;
+mod health;
 mod idle;
-mod logins;
 mod partitions;
+mod produce_stages;
+mod purgatory;
 mod requests;
-mod stage_clock;
 #[cfg(test)]
 mod tests;
 mod traffic;
 mod transactions;
-mod waiting;
-mod watched;
 
-pub use counts::BrokerMetrics;
+pub use authentication::{AuthCounters, AuthenticationMetrics};
+pub use counters::BrokerMetrics;
 pub use gauges::register_gauges;
-pub use logins::{AuthCounters, AuthenticationMetrics};
+pub use health::{BrokerMonitor, Health, HealthStatus};
+pub use produce_stages::AppendTimings;
+pub use purgatory::GaugeGuard;
 pub use requests::{RequestTimings, Requester, SentResponse};
-pub use stage_clock::AppendTimings;
 pub use traffic::TopicMetrics;
-pub use waiting::GaugeGuard;
-pub use watched::{BrokerMonitor, Health, HealthStatus};

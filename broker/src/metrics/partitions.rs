@@ -7,7 +7,7 @@ use std::sync::Arc;
 use broker_core::replica::{ReplicaAssignment, ServingState};
 use observe::Collected;
 
-use crate::storage::hosted::PartitionHandle;
+use crate::storage::partition_handle::PartitionHandle;
 
 /// Partitions that are shown by name.
 const LABELED_PARTITIONS_MAX: usize = 200;

@@ -15,7 +15,7 @@ use ids::Moment;
 use observe::{Collected, LatencyHistogram, LatencyHistogramVec, Metrics};
 use wire::{ApiKey, ApiVersion, ErrorCode, ErrorCounts};
 
-use super::stage_clock::{AppendTimings, ProduceStageMetrics, ProduceTimings};
+use super::produce_stages::{AppendTimings, ProduceStageMetrics, ProduceTimings};
 
 /// Versions that are told apart; no API has more.
 const VERSIONS: usize = 32;

@@ -1,14 +1,14 @@
 //! Sockets: listening, reading frames, sending answers. Must not know what a request means, or who serves it.
 
-pub mod admission;
-pub mod inbox;
-pub mod outbox;
+pub mod connection_limits;
+pub mod memory_pool;
 mod page_cache;
-mod patience;
+pub mod reader;
 pub mod response;
-pub mod room;
-mod sealed;
-mod sealing;
 pub mod socket;
 #[cfg(test)]
 mod testing;
+mod tls_stream;
+mod tls_writer;
+mod write_timeout;
+pub mod writer;

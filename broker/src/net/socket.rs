@@ -9,7 +9,7 @@ use net::Stream;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
-use super::sealed::TlsConnection;
+use super::tls_stream::TlsConnection;
 
 /// A connection.
 #[derive(Debug)]

@@ -5,7 +5,7 @@ use net::Stream;
 use tls::Tls;
 use tokio::net::{TcpListener, TcpStream};
 
-use super::sealed::TlsConnection;
+use super::tls_stream::TlsConnection;
 
 /// Both ends of a connection.
 pub async fn tls_pair(version: TlsVersion) -> (TlsConnection, TlsConnection) {

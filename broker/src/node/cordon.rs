@@ -3,7 +3,7 @@
 use ids::DirectoryId;
 use metadata::config::cordoned_indexes;
 use metadata::image::Image;
-use metadata::moves::CORDONED_LOG_DIRS;
+use metadata::reassignment_keys::CORDONED_LOG_DIRS;
 use metadata::record::ConfigResource;
 
 use super::Node;

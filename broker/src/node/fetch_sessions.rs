@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use broker_core::session::{
+use broker_core::fetch_session::{
     FetchContext, FetchSessionCache, PartitionKey, PartitionReadResult, ResponseInclusion,
     SessionFetchRequest, SessionId, SessionRefusal, TopicKey,
 };

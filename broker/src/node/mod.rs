@@ -2,9 +2,9 @@
 //!
 //! Must not: decide. It holds the parts together and knows their way to each other.
 
-mod arrivals;
+mod auto_create;
+mod connection_quotas;
 mod cordon;
-mod creations;
 mod fetch_sessions;
 pub mod identity;
 mod producer_ids;
@@ -15,35 +15,35 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use broker_core::lanes::{self, StrayReason};
 use broker_core::quota::QuotaWindows;
-use broker_core::throttle::ReplicationQuota;
+use broker_core::replica_changes::{self, StrayReason};
+use broker_core::replication_quota::ReplicationQuota;
 use host::{Clock, Entropy};
 use ids::{BrokerEpoch, BrokerId, MetadataOffset, Moment};
 use metadata::config::{BrokerSettings, NodeConfig};
 use metadata::image::Image;
-use metadata::moves;
+use metadata::reassignment_keys;
 use metadata::record::Endpoint;
 use net::NodeSecurity;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::{debug, error, warn};
 
-use self::creations::AutoTopicCreations;
+use self::auto_create::AutoTopicCreations;
 use self::fetch_sessions::FetchSessions;
 use self::producer_ids::ProducerIdPool;
 use self::stop::StopSignal;
-use crate::controllers::ControllerClient;
-use crate::controllers::admin::{self, ControllerRequest, ForwardError};
+use crate::controller_client::ControllerClient;
+use crate::controller_client::forwarding::{self, ControllerRequest, ForwardError};
 use crate::coordinator::Coordinators;
 use crate::metrics::{BrokerMetrics, Health};
-use crate::net::admission::ConnectionCounts;
-use crate::net::room::MemoryPool;
+use crate::net::connection_limits::ConnectionCounts;
+use crate::net::memory_pool::MemoryPool;
 use crate::quotas::QuotaManager;
 use crate::storage::cleaning::UncleanableLogs;
 use crate::storage::dirs::{LogDirs, LogLoading};
-use crate::storage::hosted::PartitionRegistry;
 use crate::storage::moves::LogMoves;
+use crate::storage::partition_handle::PartitionRegistry;
 use crate::transactions::peers::PeerClients;
 
 /// Before the registration is answered.
@@ -252,8 +252,8 @@ impl Node {
     /// Takes over the throttles of an image.
     pub fn update_throttles(&self, image: &Image) {
         for (throttle, keys) in [
-            (&self.leader_throttle, moves::LEADER),
-            (&self.follower_throttle, moves::FOLLOWER),
+            (&self.leader_throttle, reassignment_keys::LEADER),
+            (&self.follower_throttle, reassignment_keys::FOLLOWER),
         ] {
             throttle
                 .lock()
@@ -304,7 +304,7 @@ impl Node {
         command: C,
         timeout_ms: i32,
     ) -> Result<C::Reply, ForwardError> {
-        admin::forward(&self.controllers, command, millis(timeout_ms)).await
+        forwarding::forward(&self.controllers, command, millis(timeout_ms)).await
     }
 
     /// As [`Self::forward`], for requests that name no time of their own (R5.42).
@@ -315,7 +315,7 @@ impl Node {
         &self,
         command: C,
     ) -> Result<C::Reply, ForwardError> {
-        admin::forward(&self.controllers, command, FORWARD_TIMEOUT).await
+        forwarding::forward(&self.controllers, command, FORWARD_TIMEOUT).await
     }
 
     /// A name for one request that no other has.
@@ -332,7 +332,7 @@ impl Node {
     pub fn rename_stray_logs(&self, image: &Image) {
         for partition in self.dirs.partitions_on_disk() {
             let index = ids::PartitionIndex(partition.partition);
-            let Some(stray) = lanes::stray_reason(image, &partition.topic, index, self.id) else {
+            let Some(stray) = replica_changes::stray_reason(image, &partition.topic, index, self.id) else {
                 continue;
             };
             match (self.dirs.rename_as_stray(&partition), stray) {

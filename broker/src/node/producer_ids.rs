@@ -12,8 +12,8 @@ use millrace_proto::v1;
 use parking_lot::Mutex;
 use tracing::warn;
 
-use crate::controllers::ControllerClient;
-use crate::controllers::admin;
+use crate::controller_client::ControllerClient;
+use crate::controller_client::forwarding;
 
 /// How long one question may take.
 const ALLOCATE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -77,7 +77,7 @@ impl ProducerIdPool {
             broker: broker.0,
             broker_epoch: epoch.0,
         };
-        let response = admin::forward(&self.controllers, command, ALLOCATE_TIMEOUT).await;
+        let response = forwarding::forward(&self.controllers, command, ALLOCATE_TIMEOUT).await;
         let now = self.now();
         match response {
             Ok(reply) => match reply.refusal {

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use broker_core::quota::QuotaBucket;
 use ids::MetadataOffset;
-use metadata::access::{EntityName, QuotaEntity, QuotaKey, Rate};
 use metadata::image::Image;
+use metadata::security::{EntityName, QuotaEntity, QuotaKey, Rate};
 use wire::ApiKey;
 
 use super::meter::{ActiveQuotas, Quota, QuotaMeter};

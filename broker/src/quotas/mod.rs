@@ -4,8 +4,8 @@
 //! client is to wait), [`arrivals`] (new connections). How long somebody waits is decided by [`broker_core::quota`]. Must not:
 //! wait, or know a handler.
 
-mod arrivals;
 mod client;
+mod connection_rate;
 mod meter;
 #[cfg(test)]
 mod tests;
@@ -16,11 +16,11 @@ use std::sync::Arc;
 use broker_core::quota::{QuotaBucket, QuotaRate, QuotaWindows};
 use host::Clock;
 use ids::Moment;
-use metadata::access::{QuotaEntity, QuotaKey, Rate};
+use metadata::security::{QuotaEntity, QuotaKey, Rate};
 use parking_lot::Mutex;
 
-pub use self::arrivals::ConnectionRateLimits;
 pub use self::client::{ClientQuotas, is_exempt};
+pub use self::connection_rate::ConnectionRateLimits;
 pub use self::meter::QuotaMeter;
 
 /// How many accounts there are before it is looked for those that nobody needs any more. Clients may make up names.

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use host::{SimClock, WallMs};
 use ids::MetadataOffset;
-use metadata::access::EntityName::{self, Default as Everybody, Named};
 use metadata::image::Image;
+use metadata::security::EntityName::{self, Default as Everybody, Named};
 
 use super::*;
 

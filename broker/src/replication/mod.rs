@@ -2,12 +2,12 @@
 //!
 //! Must not: decide. [`broker_core::fetcher`], [`broker_core::witness`] and [`broker_core::proposals`] do.
 
-pub mod fetchers;
-pub mod isr;
-mod leader;
-pub mod link;
-mod order;
+pub mod alter_partition;
+pub mod broker_client;
+mod fetcher;
+mod fetcher_command;
+pub mod fetcher_pool;
 mod request;
 pub mod witness;
 
-pub use order::FetcherCommand;
+pub use fetcher_command::FetcherCommand;

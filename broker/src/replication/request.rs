@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::fetcher::{PartitionError, SessionDelta};
-use broker_core::session::SessionId;
+use broker_core::fetch_session::SessionId;
+use broker_core::replica_fetcher::{PartitionError, SessionDelta};
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, TopicId};
 use partition_log::TopicPartition;
 use wire::messages::fetch::{

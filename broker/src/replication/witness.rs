@@ -11,13 +11,13 @@ use broker_core::witness::{Effect, Event, Neighbour, Witness};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use metadata::image::Image;
-use metadata::testimony::{FailureKind, WitnessReport};
+use metadata::witness_report::{FailureKind, WitnessReport};
 use wire::ApiVersion;
 use wire::messages::ApiVersionsRequest;
 
-use super::link::{BrokerAddress, BrokerClient};
+use super::broker_client::{BrokerAddress, BrokerClient};
 use crate::node::Node;
-use crate::pause;
+use crate::sleep;
 
 /// After so long another connection is tried: one that has lost packets is slow to find out that the way is open again.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -35,7 +35,7 @@ pub async fn run(node: Arc<Node>, report: impl Fn(Vec<WitnessReport>, bool)) {
                 clients.extend(Option::map(client, |client| (neighbour, client)));
                 event
             }
-            () = pause::sleep_or_pending(due) => Event::Tick,
+            () = sleep::sleep_or_pending(due) => Event::Tick,
             () = node.wait_for_next_image(image.next_offset), if due.is_none() => Event::Tick,
         };
         let newest = Arc::clone(&node.published.load().image);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::sync::mpsc::UnboundedSender;
 
-use crate::controllers::told::LifecycleInput;
+use crate::controller_client::events::LifecycleInput;
 use crate::storage::dirs::LogDirs;
 
 /// How often a full disk is asked whether it has room again.

@@ -8,10 +8,10 @@
 
 mod addresses;
 mod checkpoints;
-mod ending;
+mod exit;
 mod full_disks;
-mod protection;
 mod running;
+mod security;
 mod start;
 
 use std::sync::Arc;
@@ -24,10 +24,10 @@ use partition_log::{DirOwner, LogHost};
 use tracing::{info, warn};
 
 use self::addresses::{advertised_endpoints, bind, bind_metrics, local_hostname};
-use self::protection::{Security, warn_if_brokers_anonymous};
 use self::running::RunningBroker;
-use crate::clients::credentials;
-use crate::controllers::{ControllerClient, cluster};
+use self::security::{Security, warn_if_brokers_anonymous};
+use crate::connections::credentials;
+use crate::controller_client::{ControllerClient, cluster_id};
 use crate::coordinator::Coordinators;
 use crate::metrics::{BrokerMonitor, register_gauges};
 use crate::node::{Node, NodeParts};
@@ -134,7 +134,7 @@ async fn run_broker(
         Some(id) => id,
         // An empty disk takes the controllers' word.
         None => tokio::select! {
-            id = cluster::fetch_cluster_id(&controllers, &*clock) => id,
+            id = cluster_id::fetch_cluster_id(&controllers, &*clock) => id,
             () = signals.wait_for_stop() => return ExitReason::Stopped,
         },
     };

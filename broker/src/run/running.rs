@@ -15,20 +15,20 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
 use tracing::{error, info, warn};
 
-use super::ending;
-use super::protection::Security;
+use super::exit;
+use super::security::Security;
 use super::start;
-use crate::clients::accept;
-use crate::clients::desk::SaslAuthenticator;
-use crate::clients::entrance::ClientListener;
-use crate::controllers::session::LifecycleStatus;
-use crate::controllers::told::LifecycleInput;
+use crate::connections::accept;
+use crate::connections::authenticator::SaslAuthenticator;
+use crate::connections::listener::ClientListener;
+use crate::controller_client::events::LifecycleInput;
+use crate::controller_client::lifecycle::LifecycleStatus;
 use crate::metrics::HealthStatus;
 use crate::node::Node;
 use crate::node::stop::StopReason;
 use crate::storage::dirs::LogLoading;
 use crate::storage::event::{Event, LaneHandle};
-use crate::{coordinator, essential, replication};
+use crate::{coordinator, critical_task, replication};
 
 /// How long the last answers may take to leave: what waits for others was answered when leaderships moved.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
@@ -76,17 +76,17 @@ impl RunningBroker {
         start::witness_task(&node, &lifecycle_tx);
         let housekeeping = start::housekeeping(&node, &lanes, removals);
         start::log_dir_watcher(&node, &lanes, &lifecycle_tx);
-        essential::spawn(
+        critical_task::spawn(
             "in-sync proposals",
-            replication::isr::run(Arc::clone(&node), submitted),
+            replication::alter_partition::run(Arc::clone(&node), submitted),
         );
-        essential::spawn(
+        critical_task::spawn(
             "leadership of coordinators",
-            coordinator::watch::run(Arc::clone(&node)),
+            coordinator::metadata_listener::run(Arc::clone(&node)),
         );
-        essential::spawn(
+        critical_task::spawn(
             "fetchers",
-            replication::fetchers::run(Arc::clone(&node), commands),
+            replication::fetcher_pool::run(Arc::clone(&node), commands),
         );
         Ok(RunningBroker {
             node,
@@ -244,7 +244,7 @@ impl RunningBroker {
             .as_millis();
         let closing_ms = now.since(started).as_millis();
         info!(?cause, took_ms, closing_ms, "stopped");
-        ending::exit_reason(cause)
+        exit::exit_reason(cause)
     }
 
     /// The stop is as clean as any other (R1.16), but what this broker leads may have no leader for a while.

@@ -6,8 +6,8 @@ use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::follow::MetadataLoader;
 use broker_core::lifecycle::{BrokerLifecycle, LifecycleConfig};
+use broker_core::metadata_loader::MetadataLoader;
 use broker_core::replica::IsrProposal;
 use ids::{IncarnationId, Uuid};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
@@ -16,17 +16,17 @@ use tokio::task::JoinHandle;
 use tracing::{error, warn};
 
 use super::{checkpoints, full_disks};
-use crate::controllers::follow::MetadataStream;
-use crate::controllers::session::{LifecycleManager, LifecycleStatus};
-use crate::controllers::told::LifecycleInput;
+use crate::controller_client::events::LifecycleInput;
+use crate::controller_client::lifecycle::{LifecycleManager, LifecycleStatus};
+use crate::controller_client::metadata_loader::MetadataStream;
 use crate::node::Node;
 use crate::replication::{FetcherCommand, witness};
 use crate::storage::event::{Event, LaneHandle};
 use crate::storage::lane;
-use crate::storage::lookout::StallWatchdog;
 use crate::storage::shared::{LaneContext, PendingDeletion};
+use crate::storage::stall_watchdog::StallWatchdog;
 use crate::storage::sync::SyncThreads;
-use crate::{cleaner, essential, mover};
+use crate::{cleaner, critical_task, log_mover};
 
 /// The most lanes. More threads than that wait for each other at the disk.
 const LANES_MAX: usize = 8;
@@ -93,7 +93,7 @@ pub fn session(
     let lifecycle = BrokerLifecycle::new(timing, node.now());
     let session = LifecycleManager::new(Arc::clone(node), lifecycle, incarnation, status);
     session.forward_inputs(lifecycle_tx);
-    essential::spawn("session", session.run());
+    critical_task::spawn("session", session.run());
     incarnation
 }
 
@@ -114,7 +114,7 @@ pub fn metadata_loader(
     };
     let loader = MetadataLoader::new(Some(node.known_cluster_id()), count, idle, node.now())
         .with_incarnation(node.id, incarnation);
-    essential::spawn(
+    critical_task::spawn(
         "metadata",
         MetadataStream::new(Arc::clone(node), loader, lanes.to_vec(), lifecycle_tx.clone()).run(),
     );
@@ -131,7 +131,7 @@ pub fn witness_task(node: &Arc<Node>, lifecycle_tx: &UnboundedSender<LifecycleIn
         }))
     };
     if node.settings.is_witness {
-        essential::spawn("witness", witness::run(Arc::clone(node), report));
+        critical_task::spawn("witness", witness::run(Arc::clone(node), report));
     }
 }
 
@@ -150,8 +150,8 @@ pub fn housekeeping(
         tokio::spawn(high_watermarks),
         tokio::spawn(recovery),
         tokio::spawn(cleaner::run(Arc::clone(node), lanes.clone())),
-        tokio::spawn(mover::run(Arc::clone(node))),
-        tokio::spawn(mover::assigning::run(Arc::clone(node))),
+        tokio::spawn(log_mover::run(Arc::clone(node))),
+        tokio::spawn(log_mover::directory_assignment::run(Arc::clone(node))),
         tokio::spawn(checkpoints::run_retention(
             lanes,
             Arc::clone(&dirs),

@@ -8,7 +8,7 @@ use partition_log::{LogFault, SyncJob, SyncReceipt};
 use tracing::info;
 
 use super::dirs::CheckpointOffsets;
-use super::owned::LocalPartition;
+use super::partition::LocalPartition;
 use super::shared::LaneContext;
 
 /// Logs whose files are open at a time. A log that is written to has a handful.

@@ -2,16 +2,16 @@
 //!
 //! Must not: know what a lane does with a log.
 
-mod belonging;
+mod assignment;
+mod checkpoint_offsets;
 mod checkpoints;
-mod copies;
 mod directory;
+mod duplicates;
+mod exhaustion;
+mod exhaustion_state;
+mod future_logs;
+mod identity;
 mod logs;
-mod marks;
-mod moving;
-mod place;
-mod room;
-mod shortage;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 
-use broker_core::names::LogOwners;
+use broker_core::log_ownership::LogOwners;
 use host::Clock;
 use ids::{DirectoryId, Moment, PartitionId};
 use parking_lot::Mutex;
@@ -27,13 +27,13 @@ use partition_log::{DirOwner, LogDir, LogDirError, LogFault, LogHost, TopicParti
 use tokio::sync::Notify;
 use tracing::{debug, error};
 
-pub use self::belonging::{LockedDirs, LogDirsError, lock, read_cluster_id};
+pub use self::checkpoint_offsets::CheckpointOffsets;
+use self::checkpoint_offsets::Truncations;
 pub use self::checkpoints::LogLoading;
 use self::directory::FutureLogs;
 pub use self::directory::{DirIndex, DiskSpace, LogDirStatus};
-pub use self::marks::CheckpointOffsets;
-use self::marks::Truncations;
-use self::room::ExhaustionState;
+use self::exhaustion_state::ExhaustionState;
+pub use self::identity::{LockedDirs, LogDirsError, lock, read_cluster_id};
 use super::recovery::RecoveryProgress;
 
 struct OpenDir {
@@ -114,7 +114,7 @@ impl LogDirs {
                 log_dir: Mutex::new(log_dir),
             });
         }
-        let locations = copies::unique_locations(&host, &paths, found, clock.wall())
+        let locations = duplicates::unique_locations(&host, &paths, found, clock.wall())
             .map_err(LogDirsError::DuplicatePartitions)?;
         // All of them can be used: from here on something is changed.
         for dir in &dirs {

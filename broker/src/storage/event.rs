@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender};
 use std::sync::{Arc, OnceLock, Weak};
 
-use broker_core::lanes::ReplicaChange;
 use broker_core::offsets::LogStart;
 use broker_core::produce::{Acks, WaitOutcome, WaiterId};
 use broker_core::replica::{AlterPartitionResult, DeleteRecordsRefusal, FollowerFetch};
+use broker_core::replica_changes::ReplicaChange;
 use ids::{BrokerId, LeaderEpoch, PartitionId};
 use metadata::image::Image;
 use parking_lot::Mutex;
@@ -20,10 +20,10 @@ use tokio::sync::oneshot;
 use wire::batch::Batch;
 
 use super::cleaning::{CleanableRanges, CleaningStep};
+use super::delayed_produce::DelayedProduce;
 use super::dirs::{CheckpointOffsets, DirIndex};
-use super::follower::FetchedData;
+use super::fetched_data::FetchedData;
 use super::moves::FinishMove;
-use super::ticket::DelayedProduce;
 
 /// Something for a lane to do.
 pub enum Event {

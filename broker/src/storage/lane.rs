@@ -9,21 +9,21 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
-use broker_core::lanes::ReplicaChange;
 use broker_core::replica::ReplicaAssignment;
+use broker_core::replica_changes::ReplicaChange;
 use ids::{Moment, PartitionId};
 use metadata::image::Image;
 use parking_lot::Mutex;
 use wire::batch::Batch;
 
 use super::closing;
+use super::delayed_produce::{AppendState, DelayedProduce};
 use super::event::{AppendOptions, Event, InlineLane, LaneHandle};
-use super::follower::FetchedData;
-use super::owned::{AppendCost, LocalPartition, OpenFailure};
+use super::fetched_data::FetchedData;
+use super::partition::{AppendCost, LocalPartition, OpenFailure};
 use super::shared::{LaneContext, LogConfigs};
-use super::ticket::{AppendState, DelayedProduce};
-use super::told::Waiters;
-use crate::essential;
+use super::waiter::Waiters;
+use crate::critical_task;
 
 /// Longest pause between two looks at the time.
 const TICK: Duration = Duration::from_millis(500);
@@ -60,7 +60,7 @@ pub fn start(count: usize, shared: &Arc<LaneContext>) -> std::io::Result<Vec<Lan
             let inline: Arc<Mutex<dyn InlineLane>> = lane.clone();
             handle.attach(Arc::downgrade(&inline));
             shared.metrics.lanes.add_thread();
-            essential::spawn_thread(format!("lane-{index}"), "lane", move || run(&lane, &events))?;
+            critical_task::spawn_thread(format!("lane-{index}"), "lane", move || run(&lane, &events))?;
             Ok(handle)
         })
         .collect()
@@ -109,10 +109,10 @@ impl InlineLane for Lane {
     fn try_handle_inline(&mut self, event: Event) -> Option<Event> {
         let start = self.shared.clock.now();
         match self.cost(&event) {
-            AppendCost::InMemory => essential::call("lane", || self.handle_event(event)),
+            AppendCost::InMemory => critical_task::call("lane", || self.handle_event(event)),
             AppendCost::SingleWrite if self.inline_allowed_at <= start => {
                 let (watchdog, index) = (Arc::clone(&self.shared.watchdog), self.index);
-                watchdog.watch(index, || essential::call("lane", || self.handle_event(event)))
+                watchdog.watch(index, || critical_task::call("lane", || self.handle_event(event)))
             }
             AppendCost::SingleWrite | AppendCost::Blocking => return Some(event),
         };

@@ -16,22 +16,22 @@
 
 pub mod cleaning;
 mod closing;
+pub mod delayed_fetch;
+pub mod delayed_produce;
 pub mod dirs;
 pub mod event;
-pub mod follower;
-pub mod hosted;
+pub mod fetched_data;
 pub mod lane;
-pub mod lookout;
 pub mod moves;
-mod owned;
+mod partition;
+pub mod partition_handle;
 pub mod recovery;
 mod settings;
 pub mod shared;
+pub mod stall_watchdog;
 pub mod sync;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
 mod tests;
-pub mod ticket;
-mod told;
-pub mod waiting_fetches;
+mod waiter;

@@ -19,9 +19,9 @@ use partition_log::LogConfig;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::dirs::{DirIndex, LogDirs};
-use super::hosted::PartitionRegistry;
-use super::lookout::StallWatchdog;
+use super::partition_handle::PartitionRegistry;
 use super::settings;
+use super::stall_watchdog::StallWatchdog;
 use super::sync::SyncThreads;
 use crate::metrics::BrokerMetrics;
 use crate::replication::FetcherCommand;

@@ -11,7 +11,7 @@ use partition_log::{LogFault, SyncJob, SyncReceipt, Writeback};
 
 use super::dirs::DirIndex;
 use super::event::{Event, LaneHandle};
-use crate::essential;
+use crate::critical_task;
 use crate::metrics::BrokerMetrics;
 
 /// A log to be synced, and whom to tell.
@@ -50,7 +50,7 @@ impl SyncThreads {
         let senders = (0..dirs).map(|index| {
             let (sender, jobs) = std::sync::mpsc::channel();
             let (metrics, queued) = (Arc::clone(metrics), Arc::clone(&queued));
-            essential::spawn_thread(format!("sync-{index}"), "sync", move || {
+            critical_task::spawn_thread(format!("sync-{index}"), "sync", move || {
                 run(&jobs, &metrics, &queued);
             })?;
             std::io::Result::Ok(sender)

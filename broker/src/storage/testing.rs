@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use broker_core::fetcher::{LocalLog, LogWriteOutcome};
-use broker_core::lanes::ReplicaChange;
 use broker_core::lifecycle::CleanShutdownMarker;
 use broker_core::offsets::{HighWatermark, LogStart};
 use broker_core::replica::{MinIsr, ReplicaAssignment, ServingState};
+use broker_core::replica_changes::ReplicaChange;
+use broker_core::replica_fetcher::{LocalLog, LogWriteOutcome};
 use bytes::Bytes;
 use host::{Disk, SeededEntropy, SimClock, SimDisk, WallMs};
 use ids::{
@@ -28,11 +28,11 @@ use wire::codec::Codec;
 
 use super::dirs::{CheckpointOffsets, DirIndex, LogDirs};
 use super::event::{Event, LaneHandle};
-use super::follower::{FetchedData, FollowerOp};
-use super::hosted::PartitionRegistry;
+use super::fetched_data::{FetchedData, FollowerOp};
 use super::lane;
-use super::lookout::StallWatchdog;
+use super::partition_handle::PartitionRegistry;
 use super::shared::LaneContext;
+use super::stall_watchdog::StallWatchdog;
 use super::sync::SyncThreads;
 use crate::metrics::BrokerMetrics;
 

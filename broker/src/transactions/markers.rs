@@ -18,14 +18,14 @@ use partition_log::AppendOrigin;
 use tracing::warn;
 use wire::ErrorCode;
 
-use super::questions::{PartitionErrors, WriteMarkers};
+use super::requests::{PartitionErrors, WriteMarkers};
 use crate::convert;
 use crate::coordinator::CoordinatorHandle;
 use crate::errors;
 use crate::node::Node;
-use crate::replication::link::BrokerAddress;
+use crate::replication::broker_client::BrokerAddress;
+use crate::storage::delayed_produce::{AppendState, DelayedProduce};
 use crate::storage::event::{AppendOptions, Event};
-use crate::storage::ticket::{AppendState, DelayedProduce};
 
 /// How long a marker waits for the replicas. Whoever sent it sends it again.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);

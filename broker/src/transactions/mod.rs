@@ -9,5 +9,5 @@
 
 pub mod markers;
 pub mod peers;
-mod questions;
+mod requests;
 pub mod verify;

@@ -18,8 +18,8 @@ use tracing::debug;
 use wire::ApiVersion;
 use wire::messages::ApiVersionsRequest;
 
-use super::questions::{PartitionErrors, PeerRequest, Verification, WriteMarkers};
-use crate::replication::link::{BrokerAddress, BrokerClient};
+use super::requests::{PartitionErrors, PeerRequest, Verification, WriteMarkers};
+use crate::replication::broker_client::{BrokerAddress, BrokerClient};
 
 /// Connections to one broker for one kind of question.
 const CONNECTIONS_MAX: usize = 8;

@@ -20,13 +20,13 @@ use tokio::sync::oneshot;
 use wire::ErrorCode;
 
 use super::peers::PeerError;
-use super::questions::{PartitionErrors, Verification};
+use super::requests::{PartitionErrors, Verification};
 use crate::convert;
 use crate::errors;
 use crate::node::Node;
-use crate::replication::link::BrokerAddress;
+use crate::replication::broker_client::BrokerAddress;
 use crate::storage::event::Event;
-use crate::storage::hosted::PartitionHandle;
+use crate::storage::partition_handle::PartitionHandle;
 
 /// How long another broker may take, beside the time for which it holds a request: twice what its own write may.
 const VERIFICATION_TIMEOUT: Duration = Duration::from_secs(10);

@@ -6,7 +6,7 @@ use crate::emit::{emit_struct, versions_text};
 use crate::names;
 use crate::schema::{Message, RecordKind};
 
-/// `internal.rs`: all kinds.
+/// `internal_topics.rs`: all kinds.
 pub fn records(kinds: &[RecordKind]) -> String {
     let mut out = String::new();
     for kind in kinds {

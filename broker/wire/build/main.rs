@@ -32,7 +32,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     fs::write(Path::new(&output).join("api_keys.rs"), emit::api_keys(&apis))?;
     let record_texts = read_all(&Path::new(&package).join("records"))?;
     fs::write(
-        Path::new(&output).join("internal.rs"),
+        Path::new(&output).join("internal_topics.rs"),
         emit_records::records(&parse_records(&record_texts)?),
     )?;
     fs::write(

@@ -33,7 +33,7 @@ mod error;
 mod error_counts;
 pub mod frame;
 mod header;
-pub mod internal;
+pub mod internal_topics;
 mod message;
 mod reader;
 mod records;

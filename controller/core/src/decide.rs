@@ -1,15 +1,15 @@
 //! From a command to a decision, by the subject that it belongs to. This file alone knows them all.
 
-use crate::access::{alter_client_quotas, alter_user_scram_credentials, create_acls, delete_acls};
 use crate::brokers::{assignment, fencing, heartbeat, producer_ids, registration, unregistration};
 use crate::command::Command;
 use crate::configs::alter_configs;
 use crate::decision::{Decision, DecisionContext};
 use crate::features::{gate, update_features};
-use crate::leaders::{alter_partition, best_log, elect_leaders, preferred};
+use crate::leaders::{alter_partition, elect_leaders, preferred, unclean_election};
 use crate::liveness::BrokerLiveness;
 use crate::reassignment;
 use crate::refusal::Refusal;
+use crate::security::{alter_client_quotas, alter_user_scram_credentials, create_acls, delete_acls};
 use crate::topics::{create_partitions, create_topics, delete_topics};
 
 /// Decides one command.
@@ -53,10 +53,12 @@ fn dispatch(
         Command::AlterUserScramCredentials(command) => alter_user_scram_credentials::alter(context, command),
         Command::AlterPartitionReassignments(command) => reassignment::alter(context, command),
         Command::UpdateFeatures(command) => update_features::update(context, command),
-        Command::ElectUncleanLeaders(partitions) => {
-            Ok(best_log::elect(context, &liveness.log_reports, partitions))
-        }
-        Command::PreviewElection(name) => best_log::preview(context, &liveness.log_reports, name),
+        Command::ElectUncleanLeaders(partitions) => Ok(unclean_election::elect(
+            context,
+            &liveness.log_reports,
+            partitions,
+        )),
+        Command::PreviewElection(name) => unclean_election::preview(context, &liveness.log_reports, name),
         Command::UnregisterBroker(broker) => unregistration::unregister(context, *broker),
     }
 }

@@ -1,12 +1,12 @@
 //! What a decision is, and what it may see. Deciding only reads: twice on one state gives the same.
 
 use ids::{BrokerEpoch, BrokerId, Moment};
-use metadata::access::{AuthContext, CLUSTER_NAME, Operation, ResourceType};
 use metadata::image::{Broker, Image};
 use metadata::record::Record;
+use metadata::security::{AuthContext, CLUSTER_NAME, Operation, ResourceType};
 
 use crate::command::Reply;
-use crate::mutations::{MutationQuota, QuotaUsage};
+use crate::mutation_quota::{MutationQuota, QuotaUsage};
 use crate::refusal::Refusal;
 use crate::requester::Requester;
 use crate::settings::Settings;

@@ -16,25 +16,25 @@
 //! [`time::Moment`], entropy as part of a command, and everything that happened is returned.
 #![deny(clippy::unwrap_used)]
 
-mod chance;
 pub mod command;
 pub mod decision;
 mod directories;
+pub mod election_config;
 pub mod mutants;
-pub mod mutations;
+pub mod mutation_quota;
 pub mod refusal;
 pub mod requester;
-pub mod rules;
+mod rng;
 pub mod settings;
 pub mod time;
 
-pub mod access;
 pub mod brokers;
 pub mod configs;
 pub mod features;
 pub mod leaders;
 pub mod liveness;
 pub mod reassignment;
+pub mod security;
 pub mod topics;
 pub mod voters;
 

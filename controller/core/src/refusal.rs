@@ -7,9 +7,9 @@ use ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, PartitionEpoch, PartitionId,
     PartitionIndex, TopicId,
 };
-use metadata::access::Operation;
 use metadata::feature::{RequiredLevel, format_level};
 use metadata::image::Image;
+use metadata::security::Operation;
 
 /// A partition as people know it: the name of its topic, and its number.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::access::{Authorizer, ScramCredential, ScramMechanism};
 use metadata::config::{ControllerSettings, NodeConfig, TopicDefaults};
+use metadata::security::{Authorizer, ScramCredential, ScramMechanism};
 
 /// The settings of a controller, as far as decisions depend on them.
 #[derive(Clone, Debug)]

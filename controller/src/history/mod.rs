@@ -3,10 +3,10 @@
 //! Must not: hold up the driver, or matter to anything else. It is written on a thread of its own and hardly synced; what is lost
 //! of it shows as a gap, and on a disk that fills it is the first thing to go.
 
-mod keeper;
 mod segment;
 #[cfg(test)]
 mod tests;
+mod writer;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,13 +15,13 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use bytes::Bytes;
 use host::{Clock, Disk};
 use metadata::config::HistorySettings;
-use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
+use metadata::snapshot::SnapshotHeader;
 use tokio::sync::{oneshot, watch};
 
-use crate::space::DiskSpace;
-use keeper::HistoryWriter;
+use crate::disk_space::DiskSpace;
 pub use segment::SegmentReader;
+use writer::HistoryWriter;
 
 /// What may wait for the disk; more is dropped.
 const QUEUE_CAPACITY: usize = 4_096;

@@ -13,7 +13,7 @@ use millrace_proto::v1::FollowEvent;
 use millrace_proto::v1::follow_event::Event;
 
 use crate::frames::{FrameReader, FrameWriter};
-use crate::pieces::snapshot_chunks;
+use crate::snapshot_chunks::snapshot_chunks;
 
 const MAGIC: &[u8] = b"MRHIST01";
 

@@ -12,8 +12,8 @@ use metadata::record::{ConfigResource, Record};
 use millrace_proto::v1::follow_event::Event;
 use tokio::sync::watch;
 
-use super::keeper::HistoryWriter;
-use crate::space::DiskSpace;
+use super::writer::HistoryWriter;
+use crate::disk_space::DiskSpace;
 
 const UNLIMITED: HistorySettings = HistorySettings {
     bytes_max: None,

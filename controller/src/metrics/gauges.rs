@@ -5,10 +5,10 @@ use std::sync::{Arc, Weak};
 use metadata::image::{Broker, Image, Partition};
 use observe::{Collected, Metrics};
 
-use super::counted::ControllerMetrics;
+use super::counters::ControllerMetrics;
 use super::raft;
+use crate::disk_space::DiskSpace;
 use crate::services::ServiceContext;
-use crate::space::DiskSpace;
 
 /// Of all partitions of the cluster.
 #[derive(Default)]

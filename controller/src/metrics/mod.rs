@@ -3,14 +3,14 @@
 //! Must not: be asked for a decision, or keep the driver waiting: what can be found out of the published state is found
 //! out when somebody looks.
 
-mod counted;
+mod counters;
 mod gauges;
+mod health;
 mod raft;
-mod recent;
 #[cfg(test)]
 mod tests;
-mod watched;
+mod window;
 
-pub use counted::ControllerMetrics;
+pub use counters::ControllerMetrics;
 pub use gauges::register_gauges;
-pub use watched::ControllerHealth;
+pub use health::ControllerHealth;

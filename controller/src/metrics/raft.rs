@@ -5,7 +5,7 @@ use metadata::batch::MetadataBatch;
 use metadata::image::Image;
 use observe::{Collected, Metrics};
 
-use super::counted::ControllerMetrics;
+use super::counters::ControllerMetrics;
 use crate::quorum::{RaftNode, RaftRole};
 use crate::services::ServiceContext;
 

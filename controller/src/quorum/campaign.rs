@@ -14,8 +14,8 @@ use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::storage::RaftLogStorage;
 
-use super::doubt::{LastLogId, PeerLogState, RollbackCheck, WaitPhase};
-use super::member::RaftNode;
+use super::raft_node::RaftNode;
+use super::rollback_check::{LastLogId, PeerLogState, RollbackCheck, WaitPhase};
 use super::types::{LogId, Peer, RaftMetrics, raft_id};
 
 /// Controllers that were started together have all answered so long after the first majority did.

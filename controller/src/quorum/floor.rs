@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use host::{Disk, File, OpenMode};
 
-use super::trouble::classify_io_error;
+use super::corruption::classify_io_error;
 use super::types::{Vote, corrupt_data};
 
 /// Slots stand a disk block apart: one torn write never touches both.

@@ -9,7 +9,7 @@ use openraft::ServerState;
 use openraft::async_runtime::{Instant, WatchReceiver};
 use openraft::type_config::TypeConfigExt;
 
-use super::member::RaftNode;
+use super::raft_node::RaftNode;
 use super::types::{StoredMembership, TypeConfig};
 
 /// A follower that has not had everything for so long is behind. Leaders speak several times a second.

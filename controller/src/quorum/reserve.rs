@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use host::{Disk, OpenMode};
 
-use super::trouble::is_disk_full;
+use super::corruption::is_disk_full;
 
 /// Where it lies in the metadata directory.
 const NAME: &str = "metadata.reserve";

@@ -20,14 +20,14 @@ use std::sync::Arc;
 use bytes::{BufMut, Bytes, BytesMut};
 use host::{Disk, File, OpenMode};
 
+use super::corruption::classify_io_error;
 use super::log_backend::{
     COMMITTED, LoadedLog, LogBackend, LogContents, MetaKey, PURGED, VOTE, WriteBatch, check_contiguous,
 };
 use super::reserve::DiskReserve;
-use super::sled_folder::{self, SEGMENT_BYTES, call_sled};
-use super::trouble::classify_io_error;
+use super::rewrite_files::rewrite_dir;
+use super::sled_dir::{self, SEGMENT_BYTES, call_sled};
 use super::types::corrupt_data;
-use super::written_again::rewrite_dir;
 
 const VALUE_BYTES_MAX: usize = 16 * 1024;
 const FRAME_HEADER_BYTES: usize = 8;
@@ -65,7 +65,7 @@ impl SledBackend {
     /// # Errors
     /// `InvalidData` if the store is damaged; the disk's otherwise.
     pub fn open(disk: &Arc<dyn Disk>, dir: &Path, reserve: DiskReserve) -> io::Result<SledBackend> {
-        sled_folder::recover_swap(disk.as_ref(), dir)?;
+        sled_dir::recover_swap(disk.as_ref(), dir)?;
         if disk.exists(dir)? {
             rewrite_dir(disk.as_ref(), dir).map_err(classify_io_error)?;
         }
@@ -77,7 +77,7 @@ impl SledBackend {
         dir: &Path,
         reserve: DiskReserve,
     ) -> io::Result<SledBackend> {
-        let (db, tree) = reserve.release_if_full(|| sled_folder::open(disk.as_ref(), dir))?;
+        let (db, tree) = reserve.release_if_full(|| sled_dir::open(disk.as_ref(), dir))?;
         let open = |name: &str| {
             disk.open(&dir.join(name), OpenMode::Write)
                 .map_err(classify_io_error)
@@ -87,7 +87,7 @@ impl SledBackend {
         // Sled syncs it never.
         open("conf")?.sync_all()?;
         disk.sync_dir(dir)?;
-        sled_folder::sync_parent(disk.as_ref(), dir)?;
+        sled_dir::sync_parent(disk.as_ref(), dir)?;
         let mut backend = SledBackend {
             tree,
             db,
@@ -105,7 +105,7 @@ impl SledBackend {
 
     /// A new store beside this one, with these contents, durably.
     fn build_replacement(&self, contents: &LogContents) -> io::Result<SledBackend> {
-        let dir = sled_folder::next_dir(&self.dir);
+        let dir = sled_dir::next_dir(&self.dir);
         if self.disk.exists(&dir)? {
             self.disk.remove_dir_all(&dir)?;
         }
@@ -276,11 +276,11 @@ impl LogBackend for SledBackend {
     fn rebuild(&mut self, contents: &LogContents) -> io::Result<()> {
         let reserve = self.reserve.clone();
         let mut next = reserve.release_if_full(|| self.build_replacement(contents))?;
-        sled_folder::swap(self.disk.as_ref(), &self.dir)?;
+        sled_dir::swap(self.disk.as_ref(), &self.dir)?;
         next.dir.clone_from(&self.dir);
-        sled_folder::close(std::mem::replace(self, next));
+        sled_dir::close(std::mem::replace(self, next));
         // What is left of the old one is cleared away by the next start at the latest.
-        if let Err(fault) = sled_folder::recover_swap(self.disk.as_ref(), &self.dir) {
+        if let Err(fault) = sled_dir::recover_swap(self.disk.as_ref(), &self.dir) {
             tracing::debug!(%fault, "a store that was replaced is still there");
         }
         Ok(())

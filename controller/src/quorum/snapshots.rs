@@ -14,9 +14,9 @@ use std::time::Duration;
 use bytes::{BufMut, Bytes, BytesMut};
 use host::{Disk, EntryKind, OpenMode};
 
-use super::trouble::{classify_io_error, is_disk_full, operator_hint};
+use super::corruption::{classify_io_error, is_disk_full, operator_hint};
+use super::rewrite_files::rewrite_file;
 use super::types::{SnapshotMeta, corrupt_data, decode_snapshot_meta, encode_snapshot_meta};
-use super::written_again::rewrite_file;
 use crate::frames::{FrameReader, FrameWriter};
 
 const MAGIC: &[u8; 8] = b"MRSNAP01";

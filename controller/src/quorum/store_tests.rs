@@ -11,12 +11,12 @@ use openraft::EntryPayload;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use proptest::prelude::*;
 
-use super::drill::CrashTestStore;
+use super::crash_test_store::CrashTestStore;
 use super::log_backend::{COMMITTED, LoadedLog, LogBackend, LogContents, PURGED, VOTE, WriteBatch};
+use super::log_store::{LogStore, StoreOpenError};
 use super::mem_backend::MemMedium;
 use super::reserve::DiskReserve;
 use super::sled_backend::SledBackend;
-use super::store::{LogStore, StoreOpenError};
 use super::types::{CommittedLeader, Entry, LogId, Proposal};
 
 fn payloads(count: u8) -> Vec<Bytes> {

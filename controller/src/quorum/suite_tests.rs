@@ -9,12 +9,12 @@ use tempfile::TempDir;
 use tokio::sync::mpsc;
 
 use super::log_backend::LogBackend;
-use super::machine::{Committed, StateMachine};
+use super::log_store::LogStore;
 use super::mem_backend::MemMedium;
 use super::reserve::DiskReserve;
 use super::sled_backend::SledBackend;
 use super::snapshots::{BlockingMode, SnapshotContents, SnapshotStore};
-use super::store::LogStore;
+use super::state_machine::{Committed, StateMachine};
 use super::types::TypeConfig;
 
 struct Builder<F>(F);

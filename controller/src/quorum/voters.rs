@@ -6,20 +6,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use controller_core::refusal::Refusal;
-use controller_core::voters::seats::{
+use controller_core::voters::members::{
     DesiredRole, MemberRole, MembershipView, ProbedController, QuorumMember, QuorumMembers,
 };
-use controller_core::voters::steps::{self, ReconcileStep};
-use controller_core::voters::wishes::VoterRequest;
+use controller_core::voters::reconcile::{self, ReconcileStep};
+use controller_core::voters::requests::VoterRequest;
 use futures::StreamExt;
 use ids::ControllerId;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::Precondition;
 use openraft::{ChangeMembers, EntryPayload};
 
-use super::member::RaftNode;
-use super::probing::{ProbeResult, locate_all};
-use super::seating::{self, decode_members, encode_membership};
+use super::encoding::{self, decode_members, encode_membership};
+use super::probe::{ProbeResult, locate_all};
+use super::raft_node::RaftNode;
 use super::types::{LogId, raft_id};
 
 const RECONCILE_INTERVAL: Duration = Duration::from_millis(200);
@@ -62,7 +62,7 @@ impl RaftNode {
         let (view, membership_log_id) = self.membership_view()?;
         let view = MembershipView { probed, ..view };
         logger.log_excluded(&view);
-        let ReconcileStep::SetMember(id, member) = steps::next_step(&view)? else {
+        let ReconcileStep::SetMember(id, member) = reconcile::next_step(&view)? else {
             self.transfer_leadership(WRITE_TIMEOUT).await;
             return None;
         };
@@ -158,7 +158,7 @@ impl RaftNode {
         let written = match (before.get(&id), member) {
             (Some(current), Some(member)) if *current == member => return Ok(()),
             (Some(current), Some(member)) if current.role == member.role => {
-                let change = ChangeMembers::SetNodes([seating::encode_member((&id, &member))].into());
+                let change = ChangeMembers::SetNodes([encoding::encode_member((&id, &member))].into());
                 self.raft.change_membership_if(change, true, unchanged).await
             }
             #[cfg(feature = "mutants")]

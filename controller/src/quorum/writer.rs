@@ -13,9 +13,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
+use super::corruption::{is_transient, operator_hint};
 use super::floor::{FloorFile, StoreFloor};
 use super::log_backend::{COMMITTED, LogBackend, LogContents, MetaKey, PURGED, VOTE, WriteBatch};
-use super::trouble::{is_transient, operator_hint};
 use super::types::{LogId, Vote, encode_log_id, encode_vote};
 
 /// A merged batch stops growing here; what is queued behind goes into the next one.

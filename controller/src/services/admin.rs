@@ -15,13 +15,13 @@ use millrace_proto::v1::RefusalKind;
 use tonic::{Request, Response, Status};
 
 use super::caller::{broker_origin, client_origin};
+use super::context::ServiceContext;
+use super::convert::{config_alteration, directories, more_partitions, new_topic, proposal, topic_ref};
 use super::denials;
-use super::desk::ServiceContext;
 use super::refusal::{malformed, new_refusal};
-use super::requests::{config_alteration, directories, more_partitions, new_topic, proposal, topic_ref};
-use crate::claims::CallerIdentity;
-use crate::directory::random_u128;
+use crate::caller_identity::CallerIdentity;
 use crate::inbox::{CommandOrigin, CommandResult};
+use crate::metadata_dir::random_u128;
 
 /// Takes commands.
 #[doc(alias = "ControllerApis")]

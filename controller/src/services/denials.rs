@@ -5,7 +5,7 @@
 use controller_core::command::Reply;
 use controller_core::refusal::Refusal;
 use controller_core::requester::Requester;
-use metadata::access::{CLUSTER_NAME, Operation, ResourceType};
+use metadata::security::{CLUSTER_NAME, Operation, ResourceType};
 use observe::{Denial, DenialLog};
 
 /// Notes every denial in what came of a command.

@@ -5,19 +5,19 @@ use std::time::Duration;
 
 use controller_core::feed::FeedItem;
 use ids::{MetadataOffset, Term};
-use metadata::dump::SnapshotHeader;
 use metadata::image::Image;
+use metadata::snapshot::SnapshotHeader;
 use millrace_proto::v1;
 use millrace_proto::v1::follow_event::Event;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 
-use super::desk::ServiceContext;
+use super::context::ServiceContext;
 use super::lineage;
-use crate::claims::CallerIdentity;
-use crate::pieces::snapshot_chunks;
+use crate::caller_identity::CallerIdentity;
 use crate::quorum::MemberStatus;
+use crate::snapshot_chunks::snapshot_chunks;
 
 const EVENT_QUEUE_CAPACITY: usize = 16;
 
@@ -312,8 +312,8 @@ mod tests {
     use tokio::sync::watch;
 
     use super::*;
+    use crate::disk_space::DiskSpace;
     use crate::services::testing::test_context;
-    use crate::space::DiskSpace;
 
     const TEST_TIMEOUT: Duration = Duration::from_secs(60);
     const ITERATIONS: u32 = 20_000;

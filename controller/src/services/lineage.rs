@@ -2,10 +2,10 @@
 //! word: it would put aside the logs of every topic that is not known here.
 
 use ids::{BrokerId, MetadataOffset, Term};
-use metadata::dump::SnapshotHeader;
+use metadata::snapshot::SnapshotHeader;
 use millrace_proto::v1;
 
-use super::desk::ServiceContext;
+use super::context::ServiceContext;
 
 /// Why a broker must not follow this cluster, if it must not. Returns once this controller can tell. It stays with what it
 /// said: a log that was too short grows, and is still not the one that was followed. That ends when the broker

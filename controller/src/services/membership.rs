@@ -2,7 +2,7 @@
 
 use controller_core::command::{AlterPartitionReassignments, Command, Reassignment, Reply};
 use controller_core::refusal::Refusal;
-use controller_core::voters::wishes::{VoterChange, VoterRequest};
+use controller_core::voters::requests::{VoterChange, VoterRequest};
 use ids::{BrokerId, ControllerId};
 use millrace_proto::v1;
 

@@ -2,20 +2,20 @@
 //!
 //! Protobuf types end here: requests become commands, replies become messages. Must not decide.
 
-mod access;
+mod acceptor;
 mod admin;
 mod caller;
-mod callers;
+mod context;
+mod convert;
 mod denials;
-mod desk;
+mod features;
 mod follow;
-mod levels;
 mod lineage;
 mod membership;
 mod observers;
-mod preview;
+mod preview_election;
 mod refusal;
-mod requests;
+mod security;
 mod session;
 #[cfg(test)]
 pub mod testing;
@@ -27,8 +27,8 @@ use millrace_proto::v1::admin_server::AdminServer;
 use millrace_proto::v1::metadata_server::MetadataServer;
 use millrace_proto::v1::session_server::SessionServer;
 
-pub use callers::{ControllerAcceptor, accept_connections};
-pub use desk::ServiceContext;
+pub use acceptor::{ControllerAcceptor, accept_connections};
+pub use context::ServiceContext;
 pub use observers::Observers;
 
 /// Largest message taken or sent: a batch is at most 4 MiB.

@@ -5,7 +5,7 @@ use millrace_proto::convert::MalformedField;
 use millrace_proto::v1;
 use millrace_proto::v1::RefusalKind as Kind;
 
-use super::desk::ServiceContext;
+use super::context::ServiceContext;
 
 impl ServiceContext {
     /// The message for a refusal; one that sends the caller elsewhere says where.

@@ -22,10 +22,10 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::caller::broker_origin;
-use super::desk::ServiceContext;
+use super::context::ServiceContext;
 use super::lineage;
 use super::refusal::{malformed, new_refusal};
-use crate::claims::CallerIdentity;
+use crate::caller_identity::CallerIdentity;
 
 /// Answers that may wait for a broker that reads slowly.
 const RESPONSE_QUEUE_CAPACITY: usize = 16;

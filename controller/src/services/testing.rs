@@ -12,11 +12,11 @@ use observe::{DenialLog, Metrics};
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
-use super::desk::ServiceContext;
+use super::context::ServiceContext;
+use crate::disk_space::DiskSpace;
 use crate::inbox::CommandQueue;
 use crate::published::PublishedMetadata;
 use crate::quorum::{PeerRegistry, QuorumConfig, RaftNode, RaftStorage, RaftTiming, StorageLayout};
-use crate::space::DiskSpace;
 
 /// The desk of a controller that leads itself.
 pub async fn test_context(

@@ -12,8 +12,8 @@ use metadata::feature;
 use metadata::record::{Endpoint, SecurityProtocol};
 
 use crate::history::{NodeIndex, Observation};
+use crate::node_host::World;
 use crate::process::sleep;
-use crate::site::World;
 use crate::streams;
 
 /// Commands of one burst.

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use controller_core::voters::wishes::VoterChange;
+use controller_core::voters::requests::VoterChange;
 use host::{Entropy, SeededEntropy};
 use turmoil::Sim;
 
 use crate::history::{NodeIndex, Observation};
-use crate::site::{NodeCommand, World, name};
+use crate::node_host::{NodeCommand, World, name};
 use crate::streams;
 
 /// The kinds, as `TURMOIL_ONLY` names them.

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use turmoil::Sim;
 
-use crate::chance;
+use crate::determinism;
+use crate::node_host::{Topology, World, name};
 use crate::simulation::{build_sim, step};
-use crate::site::{Topology, World, name};
 
 /// One founder, whose configuration never names anybody else, so many that join by themselves, and an observer.
 fn growing<'a>(seed: u64, joining: usize) -> (Arc<World>, Sim<'a>) {
-    chance::set_seed(seed);
+    determinism::set_seed(seed);
     let topology = Topology {
         initial_voters: 1,
         updates_bootstrap_servers: false,

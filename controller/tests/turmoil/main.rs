@@ -7,17 +7,17 @@
 //! `TURMOIL_STORY=1` prints everything that was seen. A law that breaks fails the run and prints the command that repeats it.
 #![allow(clippy::print_stdout, reason = "it reports to a terminal")]
 
-mod chance;
 mod clients;
+mod determinism;
 mod faults;
 mod growth;
 mod history;
 mod invariants;
 mod net;
+mod node_host;
 mod process;
 mod simulation;
-mod site;
-mod steady;
+mod stable_leader;
 mod streams;
 
 use std::process::{Command, Stdio};

@@ -6,16 +6,16 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use controller::disk_space::DiskSpace;
 use controller::driver::{DriverOutputs, DriverTask, image_from_snapshot};
 use controller::inbox::CommandQueue;
 use controller::metrics::ControllerMetrics;
 use controller::published::PublishedMetadata;
 use controller::quorum::{Committed, PeerRegistry, RaftNode, RaftStorage, server};
-use controller::space::DiskSpace;
 use controller_core::driver::Driver;
 use controller_core::driver::event::LogPosition;
 use controller_core::settings::Settings;
-use controller_core::voters::wishes::{VoterChange, VoterRequest};
+use controller_core::voters::requests::{VoterChange, VoterRequest};
 use host::{Clock, Entropy, SeededEntropy, WallMs};
 use ids::{ControllerId, Moment};
 use metadata::config::{ControllerSettings, NodeConfig};
@@ -28,7 +28,7 @@ use tokio::time::Instant;
 use crate::history::{NodeIndex, Observation};
 use crate::invariants::digest;
 use crate::net::{dial, incoming};
-use crate::site::{Host, NodeCommand, TIMING, World, id};
+use crate::node_host::{Host, NodeCommand, TIMING, World, id};
 use crate::{clients, streams};
 
 /// How long an operating system takes to start a process anew.

@@ -12,8 +12,8 @@ use turmoil::{Builder, Sim};
 use crate::faults::FaultInjector;
 use crate::history::{History, Observation};
 use crate::invariants::{Replayed, violations};
-use crate::site::{Topology, World, name};
-use crate::{chance, process, streams};
+use crate::node_host::{Topology, World, name};
+use crate::{determinism, process, streams};
 
 /// How long it may take to work again afterwards: a wiped disk may have to be learned first.
 const HEALING_TIMEOUT: Duration = Duration::from_secs(30);
@@ -101,7 +101,7 @@ impl fmt::Display for Report {
 pub fn run(seed: u64, fault_duration: Duration, only: &[String]) -> Report {
     let only = only.to_vec();
     let running = std::thread::spawn(move || {
-        chance::set_seed(streams::seed_for(seed, streams::MACHINE, 0));
+        determinism::set_seed(streams::seed_for(seed, streams::MACHINE, 0));
         simulate(seed, fault_duration, &only)
     });
     running.join().unwrap_or_else(|_| Report {

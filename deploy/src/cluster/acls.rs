@@ -2,15 +2,15 @@
 //!
 //! What must never be in it: what a rule means for somebody.
 
-use metadata::access::{Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType};
+use metadata::security::{Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType};
 use wire::ErrorCode;
 use wire::messages::create_acls::AclCreation;
 use wire::messages::delete_acls::DeleteAclsFilter;
 use wire::messages::{CreateAclsRequest, DeleteAclsRequest, DescribeAclsRequest};
 
 use super::client::Client;
-use super::refusal::{check_error, check_write_error};
-use crate::outcome::CliError;
+use super::errors::{check_error, check_write_error};
+use crate::error::CliError;
 
 /// "Any" as a type, an operation or a permission, and as a way to compare names.
 const ANY: i8 = 1;

@@ -14,11 +14,11 @@ use tokio::time::timeout;
 use wire::messages::ApiVersionsRequest;
 use wire::{ApiKey, ApiVersion, CorrelationId, Part, Request, frame};
 
-use super::access::ConnectionConfig;
-use super::login::{self, AuthStep};
+use super::connection_config::ConnectionConfig;
+use super::sasl_client::{self, AuthStep};
 use crate::address::Address;
-use crate::outcome::{ClientError, wait_hint};
-use crate::terminal::waiting::WaitReporter;
+use crate::error::{ClientError, wait_hint};
+use crate::terminal::progress::WaitReporter;
 
 /// How long a broker may take to accept a connection and to say what it serves.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -154,14 +154,17 @@ impl Client {
             return Ok(());
         };
         let response = self
-            .round_trip(login::HANDSHAKE_VERSION, &login::handshake_request(&sasl))
+            .round_trip(
+                sasl_client::HANDSHAKE_VERSION,
+                &sasl_client::handshake_request(&sasl),
+            )
             .await?;
-        let mut auth = login::start(&sasl, &response)
+        let mut auth = sasl_client::start(&sasl, &response)
             .await
             .map_err(ConnectError::AuthFailed)?;
         let lifetime = loop {
             let response = self
-                .round_trip(login::AUTHENTICATE_VERSION, &auth.next_request)
+                .round_trip(sasl_client::AUTHENTICATE_VERSION, &auth.next_request)
                 .await?;
             match auth.on_response(&response).map_err(ConnectError::AuthFailed)? {
                 AuthStep::Continue(next) => auth = next,

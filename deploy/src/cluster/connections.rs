@@ -11,11 +11,11 @@ use wire::messages::MetadataRequest;
 use wire::messages::metadata::{MetadataRequestTopic, MetadataResponse, MetadataResponseTopic};
 use wire::{ApiVersion, ErrorCode, Request};
 
-use super::access::ConnectionConfig;
 use super::client::Client;
-use super::refusal::check_error;
+use super::connection_config::ConnectionConfig;
+use super::errors::check_error;
 use crate::address::Address;
-use crate::outcome::{CliError, ClientError};
+use crate::error::{CliError, ClientError};
 
 /// How long one broker is waited for alone, with a question that every broker can answer.
 const HEDGE_DELAY: Duration = Duration::from_millis(500);

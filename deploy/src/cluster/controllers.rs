@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 use tonic::transport::{Channel, Uri};
 use tower::service_fn;
 
-use super::access::ConnectionConfig;
+use super::connection_config::ConnectionConfig;
 use crate::address::Address;
 
 /// How long a controller may take to say how it is.

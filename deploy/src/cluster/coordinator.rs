@@ -7,12 +7,12 @@ use wire::messages::FindCoordinatorRequest;
 use wire::messages::find_coordinator::Coordinator;
 use wire::{ApiVersion, ErrorCode, Request};
 
-use super::again::{RETRY_BACKOFF, Retry};
 use super::client::Client;
-use super::refusal::check_error;
-use super::{Cluster, shortage};
+use super::errors::check_error;
+use super::retry::{RETRY_BACKOFF, Retry};
+use super::{Cluster, unavailable};
 use crate::address::Address;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::escape_control;
 
 /// How long a coordinator is waited for: its partition may be moving, or its topic being made.
@@ -114,7 +114,9 @@ pub async fn diagnose(cluster: &mut Cluster, key: CoordinatorKey<'_>, code: Erro
         .map_or(0, |topic| topic.partitions.len());
     let reason = match i32::try_from(count) {
         _ if metadata.is_none() => None,
-        Ok(count) if 0 < count => shortage::diagnose(cluster, state_topic, partition_for(name, count)).await,
+        Ok(count) if 0 < count => {
+            unavailable::diagnose(cluster, state_topic, partition_for(name, count)).await
+        }
         _ => Some(missing_topic_hint.to_owned()),
     };
     let reason = reason.unwrap_or_else(|| "`millrace status` shows whether brokers are missing".to_owned());

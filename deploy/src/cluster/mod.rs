@@ -5,25 +5,25 @@
 //! needs the right broker: `scratch`, `shortage`, `sizes`, `offsets`, `producer_id`, `coordinator`, `committed`, `transactions`. `controllers` goes
 //! past the brokers, and so do `quorum` and `past`, the metadata with its history; `voters` goes either way.
 
-pub mod access;
 pub mod acls;
-pub mod again;
-pub mod ask;
 pub mod client;
-pub mod committed;
+pub mod connection_config;
 mod connections;
 pub mod controllers;
 pub mod coordinator;
-pub mod login;
+pub mod describe;
+pub mod errors;
+pub mod group_offsets;
+pub mod metadata_history;
 pub mod offsets;
-pub mod past;
 pub mod producer_id;
 pub mod quorum;
-pub mod refusal;
-pub mod scratch;
-pub mod shortage;
+pub mod retry;
+pub mod sasl_client;
 pub mod sizes;
+pub mod temp_topic;
 pub mod transactions;
+pub mod unavailable;
 pub mod voters;
 
 pub use connections::{Cluster, TopicLeaders};

@@ -8,13 +8,13 @@ use futures::future::join_all;
 use wire::messages::ListOffsetsRequest;
 use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
 
-use super::again::{RETRY_BACKOFF, Retry};
 use super::client::Client;
-use super::refusal::check_error;
-use super::shortage::no_leader_message;
+use super::errors::check_error;
+use super::retry::{RETRY_BACKOFF, Retry};
+use super::unavailable::no_leader_message;
 use super::{Cluster, TopicLeaders};
-use crate::outcome::CliError;
-use crate::typed::parse_timestamp;
+use crate::error::CliError;
+use crate::parse::parse_timestamp;
 
 /// How long leaders are waited for at most: an election takes less.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(15);

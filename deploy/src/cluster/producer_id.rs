@@ -6,9 +6,9 @@ use wire::ErrorCode;
 use wire::messages::InitProducerIdRequest;
 
 use super::Cluster;
-use super::again::{RETRY_BACKOFF, Retry};
-use super::refusal::check_error;
-use crate::outcome::CliError;
+use super::errors::check_error;
+use super::retry::{RETRY_BACKOFF, Retry};
+use crate::error::CliError;
 
 /// How long a new cluster may take until it has ids to give.
 const INIT_TIMEOUT: Duration = Duration::from_secs(30);

@@ -1,15 +1,15 @@
 //! The controllers of a cluster, found and asked how they are, for what only they can tell.
 
 use ids::ControllerId;
-use metadata::finalising::ControllerFeatures;
+use metadata::feature_update::ControllerFeatures;
 use millrace_proto::convert::controller_features;
 use millrace_proto::v1::{StatusReply, VoterStatus};
 
-use super::access::ConnectionConfig;
 use super::client::Client;
-use super::{ask, controllers};
+use super::connection_config::ConnectionConfig;
+use super::{controllers, describe};
 use crate::address::Address;
-use crate::outcome::CliError;
+use crate::error::CliError;
 
 /// Those that answered.
 #[derive(Debug)]
@@ -79,7 +79,7 @@ impl Quorum {
 
 async fn controllers_from_broker(conn_config: &ConnectionConfig) -> Result<Vec<Address>, CliError> {
     let mut client = Client::connect(conn_config).await?;
-    let brokers = ask::describe_cluster(&mut client).await?.brokers;
-    let found = ask::controller_addresses(&mut client, &brokers).await?;
+    let brokers = describe::describe_cluster(&mut client).await?.brokers;
+    let found = describe::controller_addresses(&mut client, &brokers).await?;
     found.ok_or_else(|| CliError::Failed("the broker does not say where the controllers are".to_owned()))
 }

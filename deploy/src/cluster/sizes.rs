@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use wire::messages::DescribeLogDirsRequest;
 use wire::messages::describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsPartition};
 
-use super::ask::TopicView;
 use super::connections::Cluster;
-use super::refusal::check_error;
-use crate::outcome::CliError;
+use super::describe::TopicView;
+use super::errors::check_error;
+use crate::error::CliError;
 
 /// Bytes by topic, all replicas together.
 #[derive(Debug, Default)]

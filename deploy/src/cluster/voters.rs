@@ -10,13 +10,13 @@ use wire::messages::add_raft_voter::Listener;
 use wire::messages::describe_quorum::{Node, RequestPartitionData, RequestTopicData, ResponsePartitionData};
 use wire::messages::{AddRaftVoterRequest, DescribeQuorumRequest, RemoveRaftVoterRequest};
 
-use super::access::ConnectionConfig;
-use super::again::Retry;
-use super::ask::CHANGE_TIMEOUT_MS;
 use super::client::Client;
+use super::connection_config::ConnectionConfig;
 use super::controllers;
-use super::refusal::check_error;
-use crate::outcome::CliError;
+use super::describe::CHANGE_TIMEOUT_MS;
+use super::errors::check_error;
+use super::retry::Retry;
+use crate::error::CliError;
 
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);
 

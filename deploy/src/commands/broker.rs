@@ -5,13 +5,13 @@ use serde_json::json;
 
 use super::options::BootstrapArgs;
 use crate::cluster::client::Client;
-use crate::moves::mover::ThrottleArgs;
-use crate::moves::picture::ClusterState;
-use crate::moves::{drain, proposal};
-use crate::outcome::CliError;
+use crate::error::CliError;
+use crate::parse::{CommaList, flatten_lists};
+use crate::reassignment::cluster_state::ClusterState;
+use crate::reassignment::executor::ThrottleArgs;
+use crate::reassignment::{drain, proposal};
 use crate::terminal::table::{format_ids, pluralize};
 use crate::terminal::{Style, print, print_json};
-use crate::typed::{CommaList, flatten_lists};
 
 /// What to do with brokers.
 #[derive(Debug, Subcommand)]

@@ -9,13 +9,13 @@ use millrace_proto::v1::{RecoverReply, RecoverRequest, VoterChange};
 
 use super::options::{BootstrapArgs, load_client_config};
 use crate::address::Address;
-use crate::cluster::again::{RETRY_BACKOFF, Retry};
 use crate::cluster::client::Client;
+use crate::cluster::retry::{RETRY_BACKOFF, Retry};
 use crate::cluster::{controllers, voters};
-use crate::outcome::{CliError, MAY_STILL_APPLY};
+use crate::error::{CliError, MAY_STILL_APPLY};
+use crate::parse::{CommaList, flatten_lists, parse_duration};
 use crate::terminal::table::format_ids;
 use crate::terminal::{Style, print, print_json};
-use crate::typed::{CommaList, flatten_lists, parse_duration};
 
 /// It asks all the others before it answers.
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);

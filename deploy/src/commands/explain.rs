@@ -11,11 +11,11 @@ use serde::Serialize;
 
 use super::group::describe_group;
 use super::options::{ControllerArgs, parse_partition};
-use crate::cluster::past::{HistoryDepth, MetadataHistory};
+use crate::cluster::errors::check_error;
+use crate::cluster::metadata_history::{HistoryDepth, MetadataHistory};
 use crate::cluster::quorum::Quorum;
-use crate::cluster::refusal::check_error;
 use crate::cluster::{Cluster, coordinator};
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::origin::OriginView;
 use crate::terminal::table::pluralize;
 use crate::terminal::{Style, escape_control, print, print_json};

@@ -9,10 +9,10 @@ use sasl::SaslClient;
 use tls::Tls;
 
 use crate::address::Address;
-use crate::cluster::access::ConnectionConfig;
+use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::quorum::Quorum;
-use crate::outcome::CliError;
-use crate::typed::{CommaList, flatten_lists};
+use crate::error::CliError;
+use crate::parse::{CommaList, flatten_lists};
 
 /// Where brokers are unless somebody says it.
 const DEFAULT_BOOTSTRAP: (&str, u16) = ("127.0.0.1", 9092);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use net::http::{self, StatusCode};
 
 use crate::address::Address;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::{Style, print, print_json};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

@@ -2,7 +2,7 @@
 
 use observe::Signals;
 
-use crate::outcome::CliError;
+use crate::error::CliError;
 
 /// What tells a command to stop.
 #[derive(Debug)]

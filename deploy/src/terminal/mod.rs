@@ -4,12 +4,12 @@
 //! written is dropped, and remembered: whoever has more to do asks [`check_stdout`] whether anybody still listens, and so
 //! does the end of every command. A command that others depend on waits for no reader either, see [`set_non_blocking`].
 
+mod escape;
 pub mod interrupt;
 pub mod origin;
-mod quoted;
+pub mod progress;
 pub mod table;
 pub mod times;
-pub mod waiting;
 
 use std::io::{self, ErrorKind, IsTerminal as _, Write};
 use std::sync::OnceLock;
@@ -17,9 +17,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Serialize;
 
-use crate::outcome::CliError;
+use crate::error::CliError;
 
-pub use quoted::{escape_control, shell_quote};
+pub use escape::{escape_control, shell_quote};
 
 /// How an answer is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

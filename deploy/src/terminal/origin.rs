@@ -3,7 +3,7 @@
 use metadata::history::Origin;
 use serde::Serialize;
 
-use super::quoted::escape_control;
+use super::escape::escape_control;
 use super::times::format_time;
 
 /// An origin, as it is told.

@@ -36,7 +36,7 @@ mod tests {
     fn a_moment_is_shown_as_it_is_typed() {
         assert_eq!(format_time(86_400_999), "1970-01-02T00:00:00Z");
         assert_eq!(
-            crate::typed::parse_timestamp(&format_time(86_400_000)),
+            crate::parse::parse_timestamp(&format_time(86_400_000)),
             Ok(86_400_000)
         );
         assert_eq!(format_time(i64::MAX), "9223372036854775807 ms after 1970");

@@ -1,13 +1,13 @@
 //! What is told of a new topic, and to whom.
 
-use metadata::access::{Acl, Operation, PatternType, Permission, ResourceType};
 use metadata::record::Record;
+use metadata::security::{Acl, Operation, PatternType, Permission, ResourceType};
 use wire::ErrorCode;
 use wire::messages::CreateTopicsRequest;
 use wire::messages::create_topics::CreatableTopic;
 
 use crate::frames::create_topic;
-use crate::protected::{TLS_LISTENER, TestCa};
+use crate::tls::{TLS_LISTENER, TestCa};
 
 fn allow_acl(user: &str, operation: Operation) -> Record {
     Record::AclAdded(Acl {

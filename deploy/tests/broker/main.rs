@@ -1,15 +1,15 @@
 //! The broker as a process, with a controller that stands in for the quorum: what goes over its sockets.
 
-mod beginning;
+mod acls;
+mod acls_table;
+mod acls_transactions;
 mod created;
 mod fake_controller;
 mod frames;
 mod harness;
-mod logins;
 mod metrics;
-mod protected;
 mod quotas;
-mod rights;
-mod rights_table;
-mod rights_transactions;
-mod stays;
+mod resilience;
+mod sasl;
+mod startup;
+mod tls;

@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-use metadata::access::{EntityName, QuotaEntity, QuotaKey, Rate};
 use metadata::record::{ConfigResource, Record};
+use metadata::security::{EntityName, QuotaEntity, QuotaKey, Rate};
 use wire::ErrorCode;
 use wire::messages::fetch::{FetchPartition, FetchTopic};
 use wire::messages::{ApiVersionsRequest, FetchRequest, FetchResponse, MetadataRequest, ProduceRequest};

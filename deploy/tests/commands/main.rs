@@ -1,10 +1,10 @@
 //! The command against a broker made up here: what is asked, what is shown, and how it ends.
 
-mod access;
-mod made_up;
+mod errors;
+mod fake_broker;
 mod over_tls;
 mod records;
-mod refusals;
+mod security;
 mod waiting;
 
 use std::process::{Output, Stdio};
@@ -16,7 +16,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 use wire::ApiKey;
 
-use made_up::FakeBroker;
+use fake_broker::FakeBroker;
 
 fn out(output: &Output) -> String {
     String::from_utf8(output.stdout.clone()).unwrap()

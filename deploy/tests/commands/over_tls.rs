@@ -13,7 +13,7 @@ use tokio::process::Command;
 use wire::ApiKey;
 use x509_parser::time::ASN1Time;
 
-use crate::made_up::FakeBroker;
+use crate::fake_broker::FakeBroker;
 use crate::{err, json, out};
 
 const APIS: &[ApiKey] = &[

@@ -6,7 +6,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStderr, ChildStdout, Command};
 use wire::ApiKey;
 
-use crate::made_up::FakeBroker;
+use crate::fake_broker::FakeBroker;
 use crate::{err, out};
 
 /// A command that goes on, and the lines of its answer and of its complaints.

@@ -7,8 +7,8 @@
 
 mod cluster;
 mod identity;
-mod logins;
 mod logs;
 mod metrics;
+mod sasl;
 mod start;
 mod support;

@@ -12,7 +12,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use rustix::fs::FallocateFlags;
 
-use crate::{DirEntry, Disk, EntryKind, File, LockGuard, OpenMode, WallMs, linked_dir, lock_file};
+use crate::{DirEntry, Disk, EntryKind, File, LockGuard, OpenMode, WallMs, lock_file, symlinked_dir};
 
 /// The file system of the operating system.
 #[derive(Clone, Copy, Debug, Default)]
@@ -147,7 +147,7 @@ impl Disk for OsDisk {
 
     fn remove_dir_all(&self, path: &Path) -> io::Result<()> {
         match fs::symlink_metadata(path)?.is_symlink() {
-            true => linked_dir::remove(path),
+            true => symlinked_dir::remove(path),
             false => fs::remove_dir_all(path),
         }
     }

@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
 
-use crate::access::SecurityImage;
-use crate::dump::SnapshotHeader;
 use crate::image::{Broker, Image, Partition, Topic};
 use crate::record::ConfigResource;
+use crate::security::SecurityImage;
+use crate::snapshot::SnapshotHeader;
 use ids::{BrokerId, PartitionId, ProducerId, TopicId};
 
 pub use crate::replay::ChangedKeys;

@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
-use crate::access::SecurityImage;
-use crate::lookup::PartitionLookup;
 pub use crate::partition::{LogEndPosition, LogReport, Partition};
+use crate::partition_index::PartitionLookup;
 use crate::record::{ConfigResource, Endpoint, LevelRange};
+use crate::security::SecurityImage;
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, PartitionIndex,
     ProducerId, Term, TopicId,
@@ -162,8 +162,11 @@ impl Image {
     /// Whether its override says `*`, which needs no word of the broker.
     #[must_use]
     pub fn is_cordoned_dynamically(&self, broker: BrokerId) -> bool {
-        let given = self.config(&ConfigResource::Broker(broker), crate::moves::CORDONED_LOG_DIRS);
-        given.is_some_and(|given| given.trim() == crate::moves::ALL)
+        let given = self.config(
+            &ConfigResource::Broker(broker),
+            crate::reassignment_keys::CORDONED_LOG_DIRS,
+        );
+        given.is_some_and(|given| given.trim() == crate::reassignment_keys::ALL)
     }
 
     /// True before the first record of a cluster.

@@ -8,25 +8,25 @@
 //! Pure. Never here: IO, clocks, entropy, threads, async, hash order, Kafka wire types, gRPC types.
 #![deny(clippy::unwrap_used)]
 
-pub mod access;
 pub mod batch;
 pub mod codec;
 pub mod config;
 pub mod delta;
-pub mod dump;
 pub mod explain;
 pub mod feature;
-pub mod finalising;
+pub mod feature_update;
 pub mod history;
 pub mod image;
-pub mod lookup;
-pub mod moves;
+pub mod mutant_macro;
 #[cfg(feature = "mutants")]
 pub mod mutants;
 mod partition;
-pub mod planted;
+pub mod partition_index;
 pub mod principal;
+pub mod reassignment_keys;
 pub mod record;
 pub mod replay;
-pub mod testimony;
+pub mod security;
+pub mod snapshot;
 pub mod what_if;
+pub mod witness_report;

@@ -2,8 +2,8 @@
 //!
 //! Holds the shapes only. How a record is encoded is in [`crate::codec`], what it changes in [`crate::image`].
 
-use crate::access::{Acl, QuotaEntity, QuotaKey, Rate, ScramCredential, ScramMechanism};
 use crate::partition::Partition;
+use crate::security::{Acl, QuotaEntity, QuotaKey, Rate, ScramCredential, ScramMechanism};
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, PartitionIndex,
     ProducerId, TopicId,

@@ -2,7 +2,9 @@
 
 use crate::delta::Delta;
 use crate::feature::{METADATA_VERSION, RequiredLevel, format_changes, format_level};
-use crate::finalising::{Blocker, ControllerFeatures, blockers, downgrade_losses, feature_update_records};
+use crate::feature_update::{
+    Blocker, ControllerFeatures, blockers, downgrade_losses, feature_update_records,
+};
 use crate::history::{Path, changes};
 use crate::image::Image;
 

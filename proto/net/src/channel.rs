@@ -8,7 +8,7 @@ use tonic::transport::{Channel, Endpoint, Uri};
 use tower::service_fn;
 
 use crate::dial::dial;
-use crate::nodes::NodeSecurity;
+use crate::node_security::NodeSecurity;
 use crate::stream::Stream;
 use metadata::config::split_host_port;
 

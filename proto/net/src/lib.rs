@@ -3,29 +3,29 @@
 //! What must never be in it: a message, a retry, a decision about what somebody may do.
 #![deny(clippy::unwrap_used)]
 
-mod called;
 mod channel;
 mod dial;
-mod fetch;
-mod gate;
+mod hostname;
 pub mod http;
+mod inbound;
 mod listen;
-mod lobby;
-mod login;
-mod names;
-mod nodes;
+mod node_auth;
+mod node_security;
+mod oauth_http;
+mod pending_handshakes;
 mod resolve;
+mod sasl_frames;
 mod stream;
 
-pub use called::{Caller, InboundConnection};
 pub use channel::{ChannelTimeouts, channel, endpoint};
 pub use dial::dial;
-pub use fetch::fetcher;
-pub use gate::{NodeAuthError, NodeAuthenticator, reject_tls};
+pub use hostname::{canonical_hostname, format_like_java};
+pub use inbound::{Caller, InboundConnection};
 pub use listen::{BoundSockets, Listener, bind};
-pub use lobby::{PendingHandshakes, TlsAcceptError};
-pub use login::SaslAuthError;
-pub use names::{canonical_hostname, format_like_java};
-pub use nodes::NodeSecurity;
+pub use node_auth::{NodeAuthError, NodeAuthenticator, reject_tls};
+pub use node_security::NodeSecurity;
+pub use oauth_http::fetcher;
+pub use pending_handshakes::{PendingHandshakes, TlsAcceptError};
 pub use resolve::resolve;
+pub use sasl_frames::SaslAuthError;
 pub use stream::Stream;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tls::Tls;
 
-use crate::gathered::Collected;
+use crate::collector::Collected;
 use crate::metrics::Metrics;
 
 /// Shows every certificate that these hold beside those that are shown already, for as long as the process lives.

@@ -10,7 +10,7 @@ use ids::Moment;
 use parking_lot::Mutex;
 use tracing::warn;
 
-use crate::gathered::Collected;
+use crate::collector::Collected;
 use crate::log_limiter::{KeyedLogLimiter, LogInterval, LogLimiter};
 use crate::metrics::Metrics;
 

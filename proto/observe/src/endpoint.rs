@@ -25,7 +25,7 @@ use tokio::sync::Semaphore;
 use tokio::task::AbortHandle;
 use tracing::{debug, warn};
 
-use crate::door::Acceptor;
+use crate::acceptor::Acceptor;
 
 /// Connections served at a time. A newcomer takes the place of the oldest: those who hold their connections and take in
 /// nothing must not keep a probe from being answered.

@@ -9,29 +9,29 @@
 //! know what is counted, or decide whether a process is ready.
 #![deny(clippy::unwrap_used)]
 
+mod acceptor;
 mod certificates;
+mod collector;
 mod denials;
-mod door;
 mod endpoint;
-mod gathered;
+mod histogram;
 pub mod log_limiter;
+mod log_writer;
 mod logging;
 mod metrics;
-mod outlet;
 mod panics;
+mod rejected_connections;
 mod signals;
-mod times;
-mod turned_away;
 
+pub use acceptor::Acceptor;
 pub use certificates::register_certificates;
+pub use collector::Collected;
 pub use denials::{Denial, DenialLog};
-pub use door::Acceptor;
 pub use endpoint::{HealthSource, MetricsEndpoint, NotReady, bind};
-pub use gathered::Collected;
+pub use histogram::{LatencyHistogram, LatencyHistogramVec};
+pub use log_writer::{LogWriter, stderr, stdout};
 pub use logging::log_filter;
 pub use metrics::{Counter, Gauge, Metrics};
-pub use outlet::{LogWriter, stderr, stdout};
 pub use panics::install_panic_hook;
+pub use rejected_connections::RejectedConnections;
 pub use signals::Signals;
-pub use times::{LatencyHistogram, LatencyHistogramVec};
-pub use turned_away::RejectedConnections;

@@ -9,9 +9,9 @@ use prometheus::core::Collector;
 use prometheus::{Opts, Registry, TextEncoder};
 use tls::Tls;
 
+use crate::collector::Collected;
 use crate::endpoint::HealthSource;
-use crate::gathered::Collected;
-use crate::times::{LatencyHistogram, LatencyHistogramVec};
+use crate::histogram::{LatencyHistogram, LatencyHistogramVec};
 
 /// Counts up. A clone counts the same.
 pub type Counter = prometheus::IntCounter;

@@ -4,7 +4,7 @@
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 
-use crate::outlet;
+use crate::log_writer;
 
 /// Says panics where the log goes. The usual way waits for whoever reads standard error, with a lock held that every other
 /// panic needs.
@@ -18,8 +18,8 @@ pub fn install_panic_hook() {
         if trace.status() == BacktraceStatus::Captured {
             message += &format!("stack backtrace:\n{trace}");
         }
-        outlet::stderr().write_line(message.as_bytes());
+        log_writer::stderr().write_line(message.as_bytes());
         // It may be the last thing that this process does.
-        outlet::stderr().drain_briefly();
+        log_writer::stderr().drain_briefly();
     }));
 }

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use metadata::config::{SaslMechanism, SaslServerSettings};
 
 use crate::SaslError;
-use crate::exchange::ServerExchange;
+use crate::credential_store::{CredentialProvider, CredentialStore};
 use crate::fetch::FetchFn;
-use crate::known::{CredentialProvider, CredentialStore};
+use crate::server_exchange::ServerExchange;
 
 /// Has callers log in.
 pub struct SaslServer(Arc<CredentialStore>);

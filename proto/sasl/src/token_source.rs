@@ -14,7 +14,7 @@ use tokio::sync::Mutex;
 use tracing::warn;
 
 use crate::fetch::{FetchFn, FetchTarget};
-use crate::tokens;
+use crate::jwt;
 
 /// What a form has as it is.
 const FORM_ENCODE_SET: &AsciiSet = &NON_ALPHANUMERIC
@@ -115,7 +115,7 @@ impl TokenProvider {
     /// there is a new one.
     fn cache_entry(&self, token: &Secret) -> Option<CachedToken> {
         self.target.form.as_ref()?;
-        let expires_at = tokens::unverified_expiry(token.reveal())?;
+        let expires_at = jwt::unverified_expiry(token.reveal())?;
         let now = self.clock.wall();
         Some(CachedToken {
             token: token.clone(),

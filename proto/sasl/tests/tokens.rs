@@ -9,10 +9,10 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use futures::FutureExt as _;
 use host::WallMs;
 use jsonwebtoken::{Algorithm, EncodingKey, Header, encode};
-use metadata::access::{ScramCredential, ScramMechanism};
 use metadata::config::{
     JwtSettings, SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, TokenEndpoint,
 };
+use metadata::security::{ScramCredential, ScramMechanism};
 use rcgen::{KeyPair, PKCS_ED25519};
 use sasl::{CredentialProvider, FetchFn, FetchTarget, Refusal, SaslClient, SaslServer, SaslStep};
 use serde_json::{Value, json};

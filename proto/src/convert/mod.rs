@@ -5,8 +5,8 @@ mod config;
 mod endpoint;
 mod levels;
 mod logs;
-mod testimony;
 mod topic;
+mod witness_report;
 
 pub use levels::{controller_features, feature_ranges, supported_features};
 pub use topic::parse_partition;

@@ -6,7 +6,7 @@ use metadata::config::TlsSettings;
 use rustls::pki_types::CertificateDer;
 
 use crate::error::{StoreConfigKey, StorePurpose};
-use crate::own::{Identity, format_time};
+use crate::identity::{Identity, format_time};
 use crate::subject;
 
 /// A certificate that is in use, for those who watch when it expires.

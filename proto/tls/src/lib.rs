@@ -7,23 +7,23 @@
 //! What must never be in it: a socket, a decision about what somebody may do, cryptography.
 #![deny(clippy::unwrap_used)]
 
+mod configs;
 mod error;
 mod expiry;
-mod held;
-mod mapping;
-mod own;
+mod handshake_error;
+mod identity;
 mod peer;
-mod reason;
+mod principal_mapping;
+mod reload;
 mod source;
 mod store;
 mod subject;
 mod suites;
 mod tls;
 mod trust;
-mod watch;
 
 pub use error::TlsError;
 pub use expiry::CertificateInfo;
+pub use handshake_error::describe_error;
 pub use peer::Peer;
-pub use reason::describe_error;
 pub use tls::Tls;

@@ -7,7 +7,7 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 
 use crate::error::TlsError;
-use crate::mapping::PrincipalMapper;
+use crate::principal_mapping::PrincipalMapper;
 use crate::subject;
 
 /// Who is at the other end, as its certificate says.

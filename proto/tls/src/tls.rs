@@ -13,13 +13,13 @@ use rustls::pki_types::CertificateDer;
 use rustls::{ClientConfig, ServerConfig};
 use tracing::{info, warn};
 
+use crate::configs::TlsConfigs;
 use crate::error::TlsError;
 use crate::expiry::CertificateInfo;
-use crate::held::TlsConfigs;
-use crate::mapping::PrincipalMapper;
 use crate::peer::Peer;
+use crate::principal_mapping::PrincipalMapper;
+use crate::reload::{ReloadEvent, StoreReloader};
 use crate::suites;
-use crate::watch::{ReloadEvent, StoreReloader};
 
 /// How often files are looked at.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);

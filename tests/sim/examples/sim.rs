@@ -6,10 +6,10 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
-use sim::hunt::{SearchConfig, SeedSearch, search_seeds_with};
-use sim::marks::Mark;
+use sim::coverage::Mark;
 use sim::plan::{Constraints, Extension, FaultKind, Topology};
 use sim::run::{RunOutcome, replay_command, run, shrink};
+use sim::seed_search::{SearchConfig, SeedSearch, search_seeds_with};
 
 /// A search prints its progress after this many seeds.
 const PROGRESS_SEEDS: usize = 500;

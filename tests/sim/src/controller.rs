@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::follow::{ChunkPosition, Lineage, SnapshotChunk};
+use broker_core::metadata_loader::{ChunkPosition, Lineage, SnapshotChunk};
 use controller_core::command::{Command, Reply};
 use controller_core::driver::Driver;
 use controller_core::driver::event::{CommandId, Effect, Event, LogPosition, Publication, TICK_INTERVAL_MS};
@@ -17,14 +17,14 @@ use controller_core::settings::Settings;
 use controller_core::time::Now;
 use ids::{ControllerId, Moment, Term};
 use metadata::batch::{MetadataBatch, Provenance};
-use metadata::dump::{SnapshotHeader, snapshot_records};
 use metadata::image::Image;
 use metadata::replay::ReplayOutcome;
+use metadata::snapshot::{SnapshotHeader, snapshot_records};
 
-use crate::fact::{Grant, Observation};
-use crate::marks::Mark;
+use crate::coverage::Mark;
 use crate::message::{CallKey, NodeId, NodeRequest, NodeResponse, StreamKey, StreamMessage, StreamPurpose};
 use crate::node::{Exit, Input, Output, Process, QuorumEvent, SimTime, StreamEnd};
+use crate::observation::{Grant, Observation};
 
 /// How often followers are told that all is well.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);

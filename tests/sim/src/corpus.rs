@@ -1,6 +1,6 @@
 //! Seeds that every build must get through, and the rare branches that they must be seen to reach.
 
-use crate::marks::{Coverage, Mark};
+use crate::coverage::{Coverage, Mark};
 
 /// The seeds of the corpus.
 pub const SEEDS: std::ops::Range<u64> = 1..31;

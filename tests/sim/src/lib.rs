@@ -5,25 +5,25 @@
 //! lives in the pure crates.
 #![deny(clippy::unwrap_used)]
 
-pub mod agenda;
 pub mod broker;
-pub mod chance;
 pub mod client;
 pub mod controller;
 pub mod corpus;
+pub mod coverage;
 pub mod digest;
-pub mod fact;
-pub mod hunt;
+pub mod event_queue;
 pub mod invariants;
-pub mod marks;
 pub mod message;
 pub mod mutants;
 pub mod network;
 pub mod node;
+pub mod observation;
 pub mod oracle;
 pub mod plan;
 pub mod quorum;
+pub mod rng;
 pub mod run;
+pub mod seed_search;
 pub mod setup;
 pub mod streams;
 pub mod world;

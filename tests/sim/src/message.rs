@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use broker_core::coordinator::CoordinatorUnavailable;
 use broker_core::fetch::IsolationLevel;
-use broker_core::fetcher::PartitionFetch;
-use broker_core::follow::{Lineage, SnapshotChunk};
 use broker_core::group::{JoinGroup, MemberId, OffsetStability, Reply, Request};
+use broker_core::metadata_loader::{Lineage, SnapshotChunk};
 use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
+use broker_core::replica_fetcher::PartitionFetch;
 use broker_core::shard::WriteError;
 use broker_core::transaction::{
     self, AddPartitions, ProducerIdAndEpoch, TopicPartition, TransactionVersion, TransactionalId, TxnMarker,
@@ -336,5 +336,5 @@ pub enum FollowerResponse {
     /// The histories part.
     Diverging(EpochEndOffset),
     /// An error.
-    Failed(broker_core::fetcher::PartitionError),
+    Failed(broker_core::replica_fetcher::PartitionError),
 }

@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::chance::Rng;
 use crate::message::NodeId;
+use crate::rng::Rng;
 
 /// How links behave while no fault is on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

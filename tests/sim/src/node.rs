@@ -8,9 +8,9 @@ use bytes::Bytes;
 use controller_core::driver::event::Entry;
 use ids::{ControllerId, MetadataOffset, Term};
 
-use crate::fact::Observation;
-use crate::marks::Mark;
+use crate::coverage::Mark;
 use crate::message::{CallKey, NodeId, NodeRequest, NodeResponse, StreamKey, StreamMessage, StreamPurpose};
+use crate::observation::Observation;
 
 /// The moment of an input, as a process may know it.
 #[derive(Clone, Copy, Debug)]

@@ -1,7 +1,7 @@
 //! What a run does, drawn from its seed: the topology, the workload, and which faults come when. Options are swarmed: each run uses some
 //! of them, so that rare combinations come up.
 
-mod trouble;
+mod benign_faults;
 
 use std::time::Duration;
 
@@ -9,9 +9,9 @@ use broker_core::transaction::TransactionVersion;
 use controller_core::feed;
 use partition_log::{CleanerLimits, OffsetMapSize};
 
-use crate::chance::Rng;
 use crate::client::{MemberConfig, TxnProducerConfig};
 use crate::network::LinkProfile;
+use crate::rng::Rng;
 
 /// A kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -14,8 +14,8 @@ use bytes::Bytes;
 use controller_core::driver::event::Entry;
 use ids::Term;
 
-use crate::chance::Rng;
-use crate::marks::{Coverage, Mark};
+use crate::coverage::{Coverage, Mark};
+use crate::rng::Rng;
 
 /// How often leaders reach out, as the shipped configuration has it.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(50);

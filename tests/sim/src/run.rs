@@ -3,7 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use crate::marks::Coverage;
+use crate::coverage::Coverage;
 use crate::plan::{Constraints, Extension, Plan};
 use crate::world::{RunStats, Violation, World};
 

@@ -251,8 +251,8 @@ fn deliver(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chance::Rng;
     use crate::network::LinkProfile;
+    use crate::rng::Rng;
 
     const KEY: StreamKey = StreamKey {
         opener: NodeId::Client(1),

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use sim::corpus;
-use sim::marks::Coverage;
+use sim::coverage::Coverage;
 use sim::plan::{Constraints, Extension, FaultKind, Topology};
 use sim::run::{replay_command, run};
 

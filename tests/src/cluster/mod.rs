@@ -4,12 +4,12 @@
 //! A line of level ERROR, or a panic, in any log fails the test that owns the cluster unless it was expected.
 //! Nothing here decides anything about Kafka: it starts, breaks, asks, and cleans up.
 
+mod hosts_file;
 mod id;
-mod names;
-pub mod narrow;
 pub mod node;
 pub mod ports;
 pub mod proxy;
+pub mod version_proxy;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,10 +20,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::access::{ConnectionConfig, SaslCredentials};
 use crate::certificates::CertificateAuthority;
+use crate::client_config::{ConnectionConfig, SaslCredentials};
 use crate::process::{Process, ProcessStats};
-use crate::{ask, kafka, wait};
+use crate::{kafka, queries, wait};
 pub use id::{NodeId, Role, broker, controller};
 use node::{Node, NodeDefaults, Program};
 use proxy::Links;
@@ -146,7 +146,7 @@ impl ClusterBuilder {
         let voters = voters.collect::<Vec<_>>().join(",");
         let links = Arc::new(Links::default());
         std::fs::create_dir_all(&dir)?;
-        let hosts = names::HostsFile::create_in(&dir)?;
+        let hosts = hosts_file::HostsFile::create_in(&dir)?;
         if self.defaults.tls {
             self.set_up_tls(&dir)?;
         }
@@ -192,7 +192,7 @@ impl ClusterBuilder {
     /// What other nodes call `id`.
     fn host(&self, id: NodeId) -> String {
         if self.use_hostnames {
-            names::hostname(id)
+            hosts_file::hostname(id)
         } else {
             "127.0.0.1".to_owned()
         }
@@ -218,7 +218,7 @@ impl ClusterBuilder {
 pub struct Cluster {
     nodes: BTreeMap<NodeId, Node>,
     links: Arc<Links>,
-    hosts: names::HostsFile,
+    hosts: hosts_file::HostsFile,
     voters: String,
     dir: PathBuf,
     expected_errors: Vec<String>,
@@ -447,7 +447,7 @@ impl Cluster {
                 if let Some(status) = self.running_mut(id)?.exit_status() {
                     bail!("broker {id} ended: {status}");
                 }
-                let known = ask::brokers(&address)?;
+                let known = queries::brokers(&address)?;
                 ensure!(known == expected, "it knows {known:?} instead of {expected:?}");
                 Ok(())
             })?;
@@ -521,12 +521,13 @@ impl Cluster {
 
     /// Lets the nodes of a named cluster resolve the name of `id`.
     pub fn resolve(&self, id: NodeId) -> Result<()> {
-        self.hosts.resolve(&names::hostname(id), &self.node(id)?.host)
+        self.hosts
+            .resolve(&hosts_file::hostname(id), &self.node(id)?.host)
     }
 
     /// Takes the name of `id` away from the nodes of a named cluster.
     pub fn unresolve(&self, id: NodeId) -> Result<()> {
-        self.hosts.remove(&names::hostname(id))
+        self.hosts.remove(&hosts_file::hostname(id))
     }
 
     /// Starts a second process with the id of `id`, on an empty disk and a port of its own.

@@ -10,7 +10,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{NodeId, Role, names, ports};
+use super::{NodeId, Role, hosts_file, ports};
 use crate::kafka;
 use crate::process::Process;
 
@@ -164,7 +164,7 @@ impl Node {
         };
         let inner = with_launcher(&self.launcher, inner);
         let mut command = match &self.hosts_file {
-            Some(hosts_file) => names::with_hosts_file(hosts_file, &inner),
+            Some(hosts_file) => hosts_file::with_hosts_file(hosts_file, &inner),
             None => inner,
         };
         command.env("NO_COLOR", "1").env("RUST_BACKTRACE", "1");

@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::gaps::Acknowledgements;
-use crate::access::ConnectionConfig;
+use crate::client_config::ConnectionConfig;
 use crate::oracle::{Outcome, Partition, Send};
 use crate::{kafka, wait};
 

@@ -11,7 +11,7 @@ use rdkafka::message::{DeliveryResult, Message};
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer, ProducerContext};
 
 use super::read::for_each_record_with;
-use crate::access::ConnectionConfig;
+use crate::client_config::ConnectionConfig;
 use crate::wait;
 
 const TIMEOUT: Duration = Duration::from_secs(120);

@@ -6,7 +6,7 @@ pub mod keyed;
 pub mod perf;
 pub mod read;
 pub mod transactional;
-pub mod trial;
+pub mod under_load;
 pub mod write;
 
 pub use gaps::Acknowledgements;

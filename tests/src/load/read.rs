@@ -12,7 +12,7 @@ use rdkafka::error::KafkaError;
 use rdkafka::message::{BorrowedMessage, Message};
 use rdkafka::{ClientContext, Offset, TopicPartitionList};
 
-use crate::access::ConnectionConfig;
+use crate::client_config::ConnectionConfig;
 use crate::oracle::{Partition, Read, Reader};
 
 /// How long one poll waits.

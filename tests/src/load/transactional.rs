@@ -11,7 +11,7 @@ use wire::ErrorCode;
 use crate::cluster::NodeId;
 use crate::raw::Connection;
 use crate::raw::transactions::{IsolationLevel, TopicPartition, TxnIdentity, TxnResult};
-use crate::{ask, wait};
+use crate::{queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(90);
 
@@ -84,7 +84,7 @@ pub fn coordinator(bootstrap: &str, name: &str) -> Result<(NodeId, Connection)> 
 
 /// A connection to the coordinator of a group.
 pub fn group_coordinator(bootstrap: &str, group: &str) -> Result<Connection> {
-    Connection::open(&ask::coordinator(bootstrap, group)?.1)
+    Connection::open(&queries::coordinator(bootstrap, group)?.1)
 }
 
 /// What a group has committed, once no transaction has a say in it any more.
@@ -175,8 +175,11 @@ impl TxnProducer {
             .entry((partition.0.to_owned(), partition.1))
             .or_default();
         let (code, ()) = retry_until_final("Produce", || {
-            let mut leader =
-                Connection::open(&ask::leader_address(&self.bootstrap, partition.0, partition.1)?)?;
+            let mut leader = Connection::open(&queries::leader_address(
+                &self.bootstrap,
+                partition.0,
+                partition.1,
+            )?)?;
             let version = self.txn_version.produce_version();
             Ok((
                 leader.produce_txn(version, &self.identity, partition, (*sequence, values))?,

@@ -13,7 +13,7 @@ use rdkafka::message::{DeliveryResult, Message};
 use rdkafka::producer::{BaseRecord, Producer, ProducerContext, ThreadedProducer};
 
 use super::gaps::Acknowledgements;
-use crate::access::ConnectionConfig;
+use crate::client_config::ConnectionConfig;
 use crate::oracle::{Outcome, Partition, Send};
 use crate::wait;
 

@@ -3,18 +3,18 @@
 //!
 //! Decisions are [`crate::group`]'s and [`crate::transaction`]'s. Must not: make one, or read a log.
 
-mod kinds;
-mod place;
-mod post;
+mod any_shard;
+mod context;
+mod partitioning;
 #[cfg(test)]
 mod tests;
 
-pub use kinds::{Effect, Record, Reply, Request, Settings, Shard, WriteEntry};
-pub use place::{
-    CoordinatorType, GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, coordinator_partition,
-    local_coordinator_partition, partition_for,
-};
-pub use post::{
+pub use any_shard::{Effect, Record, Reply, Request, Settings, Shard, WriteEntry};
+pub use context::{
     CommitStatus, CoordinatorChange, CoordinatorContext, CoordinatorContexts, CoordinatorUnavailable,
     commit_status, detect_pause, is_leader_in_epoch, load_end_offset, write_error_for, write_outcome_for,
+};
+pub use partitioning::{
+    CoordinatorType, GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, coordinator_partition,
+    local_coordinator_partition, partition_for,
 };

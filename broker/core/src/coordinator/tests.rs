@@ -12,7 +12,7 @@ use super::{
     CoordinatorUnavailable, Effect, GROUP_METADATA_TOPIC, Reply, Request, Shard, commit_status,
     load_end_offset,
 };
-use crate::group::tests::bench::{Fixture, commit, fetch, settings};
+use crate::group::tests::fixture::{Fixture, commit, fetch, settings};
 use crate::group::{self, OffsetStability};
 use crate::replica::{ReplicaView, ServingState};
 use crate::shard::{Now, ReplyId};

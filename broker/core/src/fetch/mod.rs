@@ -2,21 +2,21 @@
 //! must not touch records.
 
 mod budget;
-mod list;
-mod nearby;
+mod delayed_fetch;
+mod list_offsets;
+mod replica_selector;
 #[cfg(test)]
 mod tests;
-mod wait;
 
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicId};
 
 pub use self::budget::{FetchBudget, FetchLimits, NegativeSize, PartitionLimit, ReadOutcome};
-pub use self::list::{LeaderLog, ListOffsetsCaller, OffsetNotAvailable};
-pub use self::nearby::ReplicaSelector;
-pub use self::wait::{
+pub use self::delayed_fetch::{
     AtLeader, DelayedFetchPartition, LogPosition, PartitionReadiness, PartitionSnapshot, Throttled,
     WakeReason, can_complete, should_wake,
 };
+pub use self::list_offsets::{LeaderLog, ListOffsetsCaller, OffsetNotAvailable};
+pub use self::replica_selector::ReplicaSelector;
 use crate::mutants::{self, Mutant};
 use crate::offsets::{EpochEndOffset, LogEnd, LogStart};
 use crate::replica::{ReplicaAssignment, ReplicaRegistration, ReplicaView, ServingState};

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use super::classic::{ClassicGroup, ClassicGroupMember, GroupState};
-use super::names::{OffsetKey, ReplyId};
+use super::context::GroupContext;
 use super::refusal::Refusal;
 use super::reply::{DescribedMember, GroupDescription, GroupListing, Reply};
 use super::tombstones;
-use super::work::GroupContext;
+use super::types::{OffsetKey, ReplyId};
 
 impl ClassicGroup {
     /// What it is. Members' own words and the protocol are shown while it is stable.

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::classic::{ClassicGroup, GroupState};
-use super::names::GroupId;
+use super::context::Timer;
+use super::context::{Effect, ExpiredOffsets, GroupContext};
 use super::record::{OffsetValue, Record};
 use super::subscription;
 use super::tombstones::{self, PendingOffsets};
-use super::work::Timer;
-use super::work::{Effect, ExpiredOffsets, GroupContext};
+use super::types::GroupId;
 
 /// Sets the time of the next look.
 pub(super) fn schedule_expiration(ctx: &mut GroupContext<'_>) {

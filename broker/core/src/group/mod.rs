@@ -14,24 +14,24 @@
 
 mod admin;
 mod classic;
-mod commit;
+mod context;
 mod expiry;
-mod load;
-mod names;
+mod offsets;
 mod record;
 mod refusal;
+mod replay;
 mod reply;
 mod request;
 mod shard;
-mod staged;
 mod subscription;
 #[cfg(test)]
 pub(crate) mod tests;
 mod tombstones;
-mod work;
+mod txn_offsets;
+mod types;
 
 pub use classic::GroupState;
-pub use names::{Generation, GroupId, InstanceId, MemberId, TopicName};
+pub use context::{Effect, Event, ExpiredOffsets, Settings, TxnWrite};
 pub use record::{GroupValue, MemberValue, OffsetValue, Record};
 pub use refusal::Refusal;
 pub use reply::{
@@ -43,4 +43,4 @@ pub use request::{
     OffsetFetch, OffsetFetchTopic, OffsetStability, Protocol, Request, SyncGroup, TxnCommit,
 };
 pub use shard::Shard;
-pub use work::{Effect, Event, ExpiredOffsets, Settings, TxnWrite};
+pub use types::{Generation, GroupId, InstanceId, MemberId, TopicName};

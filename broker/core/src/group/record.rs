@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use ids::TopicId;
 
-use super::names::{Generation, GroupId, InstanceId, MemberId, TopicName};
+use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
 
 /// One record of a partition of `__consumer_offsets`. A value of `None` is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use super::classic::GroupState;
-use super::names::{Generation, GroupId, InstanceId, MemberId, TopicName};
 use super::record::OffsetValue;
 use super::refusal::Refusal;
 use super::request::ClientInfo;
+use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
 
 /// A topic's committed offsets.
 #[derive(Clone, Debug, PartialEq, Eq)]

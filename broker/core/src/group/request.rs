@@ -5,8 +5,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use ids::TopicId;
 
-use super::names::{Generation, GroupId, InstanceId, MemberId, TopicName};
 use super::refusal::Refusal;
+use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
 use crate::transaction::{ProducerIdAndEpoch, TxnMarker, VerificationToken};
 
 /// A question to a shard.

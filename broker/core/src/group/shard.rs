@@ -6,15 +6,15 @@ use std::time::Duration;
 use ids::{Moment, TopicId};
 
 use super::classic::{ClassicGroup, dedup_protocols};
-use super::names::{GroupId, Now, ReplyId, WriteId};
+use super::context::{
+    AfterWrite, Effect, Event, PendingWrite, PendingWrites, Settings, ShardServices, Timer, TxnWrite,
+};
 use super::refusal::Refusal;
 use super::reply::Reply;
 use super::request::{JoinGroup, OffsetCommit, OffsetFetch, OffsetStability, Request, TxnCommit};
-use super::staged::PendingTxnOffsets;
-use super::work::{
-    AfterWrite, Effect, Event, PendingWrite, PendingWrites, Settings, ShardServices, Timer, TxnWrite,
-};
-use super::{commit, expiry};
+use super::txn_offsets::PendingTxnOffsets;
+use super::types::{GroupId, Now, ReplyId, WriteId};
+use super::{expiry, offsets};
 use crate::shard::{Timers, WriteError, WriteOutcome};
 
 /// The groups of one partition of `__consumer_offsets`, on the broker that leads it.
@@ -51,7 +51,7 @@ impl Shard {
             Event::WriteCompleted(write, outcome) => self.on_write_completed(&mut out, at, write, outcome),
             Event::TopicsDeleted(removed) => {
                 let mut ctx = self.services.context(&mut out, at);
-                commit::delete_topic_offsets(&mut ctx, self.groups.values(), &removed);
+                offsets::delete_topic_offsets(&mut ctx, self.groups.values(), &removed);
             }
             Event::Tick => self.tick(&mut out, at),
         }
@@ -128,7 +128,7 @@ impl Shard {
             },
             Request::DeleteOffsets(name, partitions) => {
                 let group = self.groups.get(&name).ok_or(Refusal::GroupNotFound);
-                let results = group.and_then(|group| commit::delete(&mut ctx, group, partitions));
+                let results = group.and_then(|group| offsets::delete(&mut ctx, group, partitions));
                 ctx.reply_when_written(to, Reply::DeleteOffsets(results));
             }
         }
@@ -180,7 +180,7 @@ impl Shard {
         if let Some(group) = self.groups.get(&commit.group) {
             group.reschedule_heartbeat(&mut ctx, &commit.member);
         }
-        commit::commit(&mut ctx, to, commit, txn_commit);
+        offsets::commit(&mut ctx, to, commit, txn_commit);
     }
 
     fn fetch(&mut self, out: &mut Vec<Effect>, to: ReplyId, fetch: OffsetFetch) {
@@ -195,7 +195,7 @@ impl Shard {
 
     fn fetch_now(&self, out: &mut Vec<Effect>, to: ReplyId, fetch: OffsetFetch) {
         let group = self.groups.get(&fetch.group);
-        let reply = Reply::Fetch(commit::fetch(group, &self.services.txn_offsets, fetch));
+        let reply = Reply::Fetch(offsets::fetch(group, &self.services.txn_offsets, fetch));
         out.push(Effect::Reply { to, reply });
     }
 

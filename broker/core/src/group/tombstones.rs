@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use super::names::{GroupId, OffsetKey};
+use super::context::{AfterWrite, GroupContext};
 use super::record::{OffsetValue, Record};
-use super::work::{AfterWrite, GroupContext};
+use super::types::{GroupId, OffsetKey};
 use crate::shard;
 
 /// The newest of what is being written for each key, or waits for its marker.

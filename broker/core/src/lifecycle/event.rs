@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ids::{BrokerEpoch, ControllerId, DirectoryId, MetadataOffset};
 
-use super::search::ProbeOutcome;
+use super::controller_probe::ProbeOutcome;
 
 /// What a broker asks of the controller with a heartbeat (R1.24).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

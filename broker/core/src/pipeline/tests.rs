@@ -1,4 +1,4 @@
-//! Claims about one connection, one test each. The laws over random histories stand in `tests/laws.rs`.
+//! Claims about one connection, one test each. The laws over random histories stand in `tests/properties.rs`.
 
 use super::*;
 

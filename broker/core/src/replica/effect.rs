@@ -2,7 +2,7 @@
 
 use ids::{BrokerId, LeaderEpoch};
 
-use super::in_sync::IsrProposal;
+use super::isr::IsrProposal;
 use crate::offsets::{HighWatermark, LogEnd, LogStart};
 use crate::produce::{WaitOutcome, WaiterId};
 

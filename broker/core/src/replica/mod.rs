@@ -11,11 +11,11 @@
 //! Each call takes in one event and returns what must be done, in order. Must not read a log, send, or know the time.
 
 mod assignment;
-mod deletion;
+mod delete_records;
 mod effect;
-mod following;
-mod in_sync;
-mod leading;
+mod follower;
+mod isr;
+mod leader;
 mod progress;
 #[cfg(test)]
 mod tests;
@@ -27,11 +27,11 @@ use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 pub use self::assignment::{
     IsrEligibility, MinIsr, ReplicaAssignment, ReplicaRegistration, min_isr, registration,
 };
-pub use self::deletion::DeleteRecordsRefusal;
+pub use self::delete_records::DeleteRecordsRefusal;
 pub use self::effect::Effect;
-pub use self::following::FollowerState;
-pub use self::in_sync::{AlterPartitionResult, Isr, IsrMember, IsrProposal, IsrRefusal, LeaderAndIsr};
-pub use self::leading::LeaderState;
+pub use self::follower::FollowerState;
+pub use self::isr::{AlterPartitionResult, Isr, IsrMember, IsrProposal, IsrRefusal, LeaderAndIsr};
+pub use self::leader::LeaderState;
 pub use self::progress::{FollowerFetch, FollowerProgress, FollowerRefusal};
 use crate::offsets::{HighWatermark, LogEnd, LogOffsets, LogStart};
 use crate::produce::{Acks, ProduceRefusal, WaitOutcome, WaiterId};

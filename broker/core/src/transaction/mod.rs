@@ -13,25 +13,25 @@
 //!
 //! Must not: know Kafka's requests, codes or versions, draw chance, or look at a clock.
 
-mod decide;
-mod ending;
-mod names;
+mod marker_routing;
+mod pending_markers;
 mod record;
 mod request;
-mod route;
 mod shard;
 #[cfg(test)]
 mod tests;
+mod transitions;
+mod types;
 mod writes;
 
-pub use names::{
-    ProducerIdAndEpoch, TopicPartition, TransactionVersion, TransactionalId, TxnMarker, TxnResult,
-    VerificationToken,
-};
+pub use marker_routing::{MarkerRoutes, route_markers};
 pub use record::{NEVER_TIMES_OUT, Record, TransactionMetadata, TxnState};
 pub use request::{
     AddMode, AddPartitions, Effect, EndTxn, Event, InitProducerId, MarkerRequest, MarkerResult, Refusal,
     Reply, Request, Settings, TransactionListing, TxnNotice, TxnResponse, TxnTimeout,
 };
-pub use route::{MarkerRoutes, route_markers};
 pub use shard::Shard;
+pub use types::{
+    ProducerIdAndEpoch, TopicPartition, TransactionVersion, TransactionalId, TxnMarker, TxnResult,
+    VerificationToken,
+};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ids::ProducerId;
 
-use super::names::{ProducerIdAndEpoch, TopicPartition, TransactionVersion, TransactionalId, TxnResult};
+use super::types::{ProducerIdAndEpoch, TopicPartition, TransactionVersion, TransactionalId, TxnResult};
 
 /// The timeout of a transaction that an external coordinator ends: it may have been promised to commit (T-30).
 pub const NEVER_TIMES_OUT: i32 = i32::MAX;

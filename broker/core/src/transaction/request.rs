@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use ids::ProducerId;
 
-use super::names::{
+use super::record::{Record, TransactionMetadata, TxnState};
+use super::types::{
     ProducerIdAndEpoch, TopicPartition, TransactionVersion, TransactionalId, TxnMarker, TxnResult,
 };
-use super::record::{Record, TransactionMetadata, TxnState};
 use crate::shard::{ReplyId, WriteError, WriteId, WriteOutcome};
 
 /// What the shell configures.

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use ids::{LeaderEpoch, Moment, ProducerId};
 
-use super::decide::{self, Transition, TxnStateMachine};
-use super::ending::PendingMarkers;
-use super::names::{TopicPartition, TransactionVersion, TransactionalId, TxnMarker};
+use super::pending_markers::PendingMarkers;
 use super::record::{NEVER_TIMES_OUT, Record, TransactionMetadata, TxnState};
 use super::request::{
     Effect, Event, MarkerRequest, MarkerResult, Refusal, Reply, Request, Settings, TransactionListing,
     TxnNotice, TxnResponse,
 };
+use super::transitions::{self, Transition, TxnStateMachine};
+use super::types::{TopicPartition, TransactionVersion, TransactionalId, TxnMarker};
 use super::writes::{PendingWrite, PendingWrites};
 use crate::mutants::{Mutant, is_selected};
 use crate::shard::{self, Now, ReplyId, Timers, WriteOutcome};
@@ -178,7 +178,7 @@ impl Shard {
         };
         let outcome = match &request {
             Request::Init(_, init) => self.state_machine.init_producer_id(newest, *init, ctx.at.wall_ms),
-            Request::Add(_, add) => decide::add_partitions(newest, add, ctx.at.wall_ms),
+            Request::Add(_, add) => transitions::add_partitions(newest, add, ctx.at.wall_ms),
             Request::End(_, end) => self.state_machine.end_txn(newest, *end, ctx.at.wall_ms),
             Request::Describe(_) | Request::List => return,
         };
@@ -300,7 +300,8 @@ impl Shard {
         let marker = pending.marker;
         if pending.remaining.is_empty() {
             self.pending_markers.remove(id);
-            let completed = decide::prepare_complete(&self.committed[id], marker.txn_result, ctx.at.wall_ms);
+            let completed =
+                transitions::prepare_complete(&self.committed[id], marker.txn_result, ctx.at.wall_ms);
             self.write(ctx, id, completed);
             return self.resume_deferred(ctx, id);
         }

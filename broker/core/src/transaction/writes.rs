@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::names::TransactionalId;
 use super::record::Record;
 use super::request::{Effect, Refusal, Reply};
+use super::types::TransactionalId;
 use crate::shard::{ReplyId, WriteError, WriteId, WriteOutcome};
 
 /// A write under way.

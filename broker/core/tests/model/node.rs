@@ -6,12 +6,12 @@ use std::time::Duration;
 use broker_core::fetch::{
     ExpectedPartition, FetchClient, FetchRefusal, check_offset_range, diverging_epoch, validate_fetch,
 };
-use broker_core::fetcher::{
+use broker_core::offsets::{HighWatermark, LogOffsets};
+use broker_core::replica::{Effect, FollowerFetch, Replica, ReplicaAssignment, Role};
+use broker_core::replica_fetcher::{
     self, FetchAction, LocalLog, LogWriteOutcome, PartitionError, PartitionFetch, PartitionResponse,
     ReplicaFetcher,
 };
-use broker_core::offsets::{HighWatermark, LogOffsets};
-use broker_core::replica::{Effect, FollowerFetch, Replica, ReplicaAssignment, Role};
 use ids::{BrokerId, LeaderEpoch, Moment, Offset};
 
 use super::controller::PARTITION;
@@ -249,12 +249,12 @@ impl World {
         }
     }
 
-    fn apply_fetcher_effect(&mut self, node: usize, effect: fetcher::Effect, records: &[Record]) {
+    fn apply_fetcher_effect(&mut self, node: usize, effect: replica_fetcher::Effect, records: &[Record]) {
         let now = self.now;
         let this = &mut self.nodes[node];
         let (replica, fetcher) = (this.replica.as_mut().unwrap(), this.fetcher.as_mut().unwrap());
         match effect {
-            fetcher::Effect::Append {
+            replica_fetcher::Effect::Append {
                 leader_epoch,
                 at,
                 high_watermark,
@@ -279,7 +279,7 @@ impl World {
                 fetcher.on_appended(PARTITION, leader_epoch, done, now);
                 self.apply_effects(node, effects);
             }
-            fetcher::Effect::TruncateTo { leader_epoch, to, .. } => {
+            replica_fetcher::Effect::TruncateTo { leader_epoch, to, .. } => {
                 replica.check_follower_epoch(leader_epoch).unwrap();
                 this.log.truncate(to);
                 replica.on_truncated(to);
@@ -287,10 +287,11 @@ impl World {
                 let fetcher = this.fetcher.as_mut().unwrap();
                 fetcher.on_truncated(PARTITION, leader_epoch, done, now);
             }
-            fetcher::Effect::FetchLatestOffset { leader_epoch, .. } => {
+            replica_fetcher::Effect::FetchLatestOffset { leader_epoch, .. } => {
                 self.resolve_leader_offsets(node, leader_epoch)
             }
-            fetcher::Effect::FetchEarliestOffset { .. } | fetcher::Effect::TruncateFullyAndStartAt { .. } => {
+            replica_fetcher::Effect::FetchEarliestOffset { .. }
+            | replica_fetcher::Effect::TruncateFullyAndStartAt { .. } => {
                 unreachable!("no log here starts above zero")
             }
         }
@@ -311,7 +312,7 @@ impl World {
         };
         let fetcher = self.nodes[node].fetcher.as_mut().unwrap();
         for effect in fetcher.on_latest_offset(PARTITION, leader_epoch, end, now) {
-            if matches!(effect, fetcher::Effect::FetchEarliestOffset { .. }) {
+            if matches!(effect, replica_fetcher::Effect::FetchEarliestOffset { .. }) {
                 let start = Ok(self.nodes[leader].log.start());
                 let more = self.nodes[node].fetcher.as_mut().unwrap().on_earliest_offset(
                     PARTITION,

@@ -9,30 +9,30 @@
 //! The owner of a log hands out a [`CleaningPass`] and goes on. Any thread turns it into [`SegmentReplacement`]s, which the owner puts in
 //! place, oldest first: a tombstone goes only after the values before it. Must not: change the log itself, or sleep.
 
-mod keys;
-mod order;
+mod build_map;
+mod filter;
+mod offset_map;
 mod output;
-mod sieve;
-mod survey;
+mod plan;
+mod segment_reader;
 mod transactions;
-mod walk;
 
 use wire::batch::HEADER_SIZE;
 
+use self::build_map::OffsetMapResult;
+use self::filter::{BatchFilter, BatchPosition, BatchRetention, FilterResult, FilterState};
 use self::output::SegmentWriter;
-use self::sieve::{BatchFilter, BatchPosition, BatchRetention, FilterResult, FilterState};
-use self::survey::OffsetMapResult;
+use self::segment_reader::{SegmentReader, Throttler};
 use self::transactions::CleanedTransactions;
-use self::walk::{SegmentReader, Throttler};
 use crate::errors::{CleaningError, LogFault};
 use crate::files::{CLEANED, remove_if_exists};
 
-pub use self::keys::OffsetMapSize;
-pub(crate) use self::order::CleaningPlan;
-pub use self::order::{CleanerLimits, CleanerStats, TombstonePolicy};
+pub use self::offset_map::OffsetMapSize;
 pub use self::output::SegmentReplacement;
-pub(crate) use self::walk::SourceSegment;
-pub use self::walk::{CancelToken, ThrottleFn};
+pub(crate) use self::plan::CleaningPlan;
+pub use self::plan::{CleanerLimits, CleanerStats, TombstonePolicy};
+pub(crate) use self::segment_reader::SourceSegment;
+pub use self::segment_reader::{CancelToken, ThrottleFn};
 
 /// The owner renames the files of so many segments at most before it appends again.
 const MAX_SEGMENTS_PER_GROUP: usize = 32;

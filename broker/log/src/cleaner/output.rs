@@ -8,8 +8,8 @@ use std::sync::Arc;
 use host::{File, WallMs};
 use wire::batch::BatchHeader;
 
-use super::order::CleaningPlan;
-use super::walk::{CancelToken, SourceSegment, Throttler};
+use super::plan::CleaningPlan;
+use super::segment_reader::{CancelToken, SourceSegment, Throttler};
 use crate::errors::{CleaningError, LogFault};
 use crate::files::{CLEANED, LogHost, remove_if_exists, with_suffix};
 use crate::segment::{AbortedTxn, Segment};

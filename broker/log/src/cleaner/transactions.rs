@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use wire::batch::BatchHeader;
 
-use super::walk::SourceSegment;
+use super::segment_reader::SourceSegment;
 use crate::errors::LogFault;
 use crate::segment::{AbortedTxn, Segment};
 use ids::{Offset, ProducerId};

@@ -14,7 +14,7 @@ use super::roll::Rolled;
 use super::validate::{AppendOrigin, check_size, validate_batch};
 use super::{EpochCheckpointState, IdentityState, Log};
 use crate::errors::{AppendError, AppendRefusal, LogFault};
-use crate::producers::{BatchMetadata, TxnAppend, replay};
+use crate::producer_state::{BatchMetadata, TxnAppend, replay};
 use ids::{LeaderEpoch, Offset};
 
 /// Around an append at the leader.

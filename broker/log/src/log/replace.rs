@@ -1,7 +1,7 @@
 //! Putting cleaned segments in the place of the old ones (L-42).
 //!
 //! Readers change over at one moment, to files that are open. The names follow in the order that is drawn in
-//! `recovery/replacement.rs`, which Kafka has too: wherever that stops, a start finds either log. Must not: wait for the
+//! `recovery/swap.rs`, which Kafka has too: wherever that stops, a start finds either log. Must not: wait for the
 //! disk; freeing the room of a large file is left to whoever cleans.
 
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ use super::{DirState, Log, PendingRename};
 use crate::cleaner::{SegmentReplacement, SourceSegment};
 use crate::errors::{CleaningError, LogFault};
 use crate::files::{CLEANED, DELETED, LogHost, SWAP, file_name, remove_if_exists, with_suffix};
-use crate::joints::ROLL_MARKER;
+use crate::roll_markers::ROLL_MARKER;
 use crate::segment::Segment;
 
 /// The files of segments that were replaced.

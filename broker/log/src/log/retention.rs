@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use host::WallMs;
 
-use super::expiry::{DeletionReason, RetentionLimits, deletable_segments};
+use super::retention_policy::{DeletionReason, RetentionLimits, deletable_segments};
 use super::{DirState, Log};
 use crate::errors::{LogFault, ReadError};
 use crate::files::{DELETED, file_name, with_suffix};

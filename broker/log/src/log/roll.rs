@@ -7,7 +7,7 @@ use host::WallMs;
 use super::active::{ActiveSegment, RollTimestamp};
 use super::{DirState, Log};
 use crate::errors::LogFault;
-use crate::joints;
+use crate::roll_markers;
 use crate::segment::{ReadAhead, Segment};
 use ids::Offset;
 
@@ -90,7 +90,7 @@ impl Log {
         self.take_producer_snapshot()?;
         self.checkpoint_txn_indexes()?;
         if self.recovery_point < base && base == self.bounds.log_end {
-            joints::create(&*self.host.disk, &self.dir, base)?;
+            roll_markers::create(&*self.host.disk, &self.dir, base)?;
         }
         self.create_segment(base, now)
     }

@@ -12,9 +12,9 @@ use std::sync::Arc;
 use host::Disk;
 
 use super::Log;
-use super::syncs::SyncState;
+use super::sync_state::SyncState;
 use crate::errors::LogFault;
-use crate::joints;
+use crate::roll_markers;
 use ids::Offset;
 
 /// Everything of a log that is written and not yet durable, up to one offset.
@@ -134,7 +134,7 @@ impl Log {
                 receipt.upto <= self.bounds.log_end,
                 "only what is written can be durable"
             );
-            joints::remove_synced(
+            roll_markers::remove_synced(
                 &*self.host.disk,
                 &self.dir,
                 &self.segments,

@@ -5,7 +5,7 @@
 use host::WallMs;
 
 use super::Log;
-use crate::producers::{ProducerStateEntry, TxnProducer, VerificationStatus};
+use crate::producer_state::{ProducerStateEntry, TxnProducer, VerificationStatus};
 use crate::types::{CoordinatorEpoch, ProducerEpoch};
 use ids::{LeaderEpoch, Offset, ProducerId};
 

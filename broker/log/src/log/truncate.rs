@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use super::active::{ActiveSegment, RollTimestamp};
 use super::append::SyncAction;
-use super::small_files::read_snapshot;
+use super::sidecar_files::read_snapshot;
 use super::{DirState, Log};
-use crate::epochs::{EpochChange, LeaderEpochCache};
 use crate::errors::{LogFault, ReadError};
 use crate::files::{file_name, parse_file_name, remove_if_exists};
-use crate::producers::{ProducerStateTable, replay_from};
+use crate::leader_epoch_cache::{EpochChange, LeaderEpochCache};
+use crate::producer_state::{ProducerStateTable, replay_from};
 use crate::segment::{Segment, find_max_timestamp};
 use ids::Offset;
 

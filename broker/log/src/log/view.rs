@@ -10,8 +10,8 @@ use arc_swap::ArcSwap;
 use host::File;
 
 use super::validate::record_timestamp;
-use crate::epochs::{EpochEnd, LeaderEpochCache};
 use crate::errors::{LogFault, ReadError};
+use crate::leader_epoch_cache::{EpochEnd, LeaderEpochCache};
 use crate::segment::{BatchLocation, ReadAhead, ScanError, Segment};
 use ids::{LeaderEpoch, Offset, ProducerId};
 

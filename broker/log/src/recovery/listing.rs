@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use super::replacement;
+use super::swap;
 use crate::errors::LogFault;
 use crate::files::{CLEANED, DELETED, LogHost, file_name, parse_file_name, remove_if_exists};
-use crate::joints::ROLL_MARKER;
+use crate::roll_markers::ROLL_MARKER;
 use crate::segment::FileSizes;
-use crate::segment::seals::{self, TXN_INDEX_CHECKPOINT, TxnIndexChecksums};
+use crate::segment::txn_index_checkpoint::{self, TXN_INDEX_CHECKPOINT, TxnIndexChecksums};
 use ids::Offset;
 
 /// What a partition's directory holds, once it is tidy.
@@ -30,7 +30,7 @@ impl DirListing {
         dir: &Path,
     ) -> Result<TxnIndexChecksums, LogFault> {
         match self.has_txn_checkpoint {
-            true => seals::read(host, dir),
+            true => txn_index_checkpoint::read(host, dir),
             false => Ok(TxnIndexChecksums::new()),
         }
     }
@@ -55,7 +55,7 @@ pub(super) fn list_and_clean_up(host: &LogHost, dir: &Path) -> Result<DirListing
     let mut by_suffix: BTreeMap<(Offset, &str), u64> = BTreeMap::new();
     let list = || host.disk.list(dir).map_err(LogFault::io("list", dir));
     let mut entries = list()?;
-    if let Some(stray_files) = replacement::complete_swap(host, dir, &entries)? {
+    if let Some(stray_files) = swap::complete_swap(host, dir, &entries)? {
         listing.stray_files = stray_files;
         entries = list()?;
     }

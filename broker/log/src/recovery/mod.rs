@@ -7,10 +7,10 @@
 
 mod check;
 mod listing;
-mod replacement;
+mod rebuild_state;
 mod report;
 mod segments;
-mod settle;
+mod swap;
 
 use std::path::Path;
 use std::sync::Arc;
@@ -21,9 +21,9 @@ use self::listing::list_and_clean_up;
 use self::segments::LogLoader;
 use crate::checkpoint;
 use crate::config::LogConfig;
-use crate::epochs::LeaderEpochCache;
 use crate::errors::LogFault;
 use crate::files::{EPOCH_CHECKPOINT, LogHost, PARTITION_METADATA, read_text};
+use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log::{ActiveSegment, DirState, Log, LogBounds, LogParts, RollTimestamp};
 use crate::segment::Segment;
 use ids::Offset;

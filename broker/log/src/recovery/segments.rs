@@ -8,11 +8,11 @@ use super::check::SegmentRole;
 use super::listing::{DirListing, IndexPresence};
 use super::report::{OpenOptions, OpenReport, TruncatedTail};
 use crate::config::LogConfig;
-use crate::epochs::{EpochChange, LeaderEpochCache};
 use crate::errors::LogFault;
 use crate::files::{LogHost, file_name, remove_if_exists, with_suffix};
-use crate::joints::ROLL_MARKER;
-use crate::segment::seals::TxnIndexChecksums;
+use crate::leader_epoch_cache::{EpochChange, LeaderEpochCache};
+use crate::roll_markers::ROLL_MARKER;
+use crate::segment::txn_index_checkpoint::TxnIndexChecksums;
 use crate::segment::{FileSizes, ReadAhead, ScanError, Segment, find_end_offset};
 use ids::{LeaderEpoch, Offset};
 

@@ -4,13 +4,13 @@
 //! that is half written. A sealed segment never changes. Cutting a segment makes a new `Segment` of the same files.
 //! Must not: know what comes before or behind it.
 
-mod aborted;
 mod age;
 mod index;
+mod relocate;
 mod scan;
-pub(crate) mod seals;
-mod succession;
 mod tail;
+mod txn_index;
+pub(crate) mod txn_index_checkpoint;
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -20,16 +20,16 @@ use std::sync::{Arc, Mutex, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard}
 use host::{Disk, File};
 use wire::batch::BatchHeader;
 
-use self::aborted::TxnIndex;
 use self::index::{OffsetEntry, SparseIndex, TimeEntry};
 use self::scan::LocatedHeader;
+use self::txn_index::TxnIndex;
 use crate::errors::LogFault;
 use crate::files::{LazyFile, file_name, remove_if_exists, with_suffix};
 use ids::Offset;
 
-pub(crate) use self::aborted::AbortedTxn;
 pub(crate) use self::scan::{BatchScanner, ReadAhead, ScanError};
 pub(crate) use self::tail::{find_end_offset, find_max_timestamp};
+pub(crate) use self::txn_index::AbortedTxn;
 
 /// How many of the newest batches are remembered exactly: readers at the tail then find their place without the disk.
 const TAIL_BATCHES: usize = 64;

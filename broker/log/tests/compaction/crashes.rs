@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use host::{DiskOp, SimDisk};
 use partition_log::{Log, LogConfig, OpenOptions};
 
-use crate::laws::{Step, Writer, assert_same_state};
+use crate::fixture::*;
+use crate::properties::{Step, Writer, assert_same_state};
 use crate::support::{self, NOW, dir, files, host_on, new_log, publish_all, reopen, unclean_options};
-use crate::table::*;
 
-#[path = "../support/short_disk.rs"]
-mod short_disk;
+#[path = "../support/failing_disk.rs"]
+mod failing_disk;
 
 fn config(segment_bytes: u32) -> LogConfig {
     LogConfig {
@@ -97,7 +97,7 @@ fn a_call_that_is_refused_for_a_moment_costs_nothing_and_the_log_is_served_meanw
         let (disk, log, reference) = dirty_log();
         let end = log.log_end().0;
         drop(log);
-        let short = short_disk::FailingDisk::new(&disk, 0);
+        let short = failing_disk::FailingDisk::new(&disk, 0);
         let (mut log, _) = Log::open(
             &host_on(short.clone()),
             &dir(),

@@ -8,10 +8,10 @@ use partition_log::{
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
 
+use crate::fixture::*;
 use crate::support::{
     self, NOW, append, batches, build_parsed, files, leader_params, new_log, read_all, reopen, values,
 };
-use crate::table::*;
 
 fn config_with(change: impl FnOnce(&mut LogConfig)) -> LogConfig {
     let mut config = compacted_config();

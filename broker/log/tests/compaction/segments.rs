@@ -8,8 +8,8 @@ use partition_log::{CleaningError, CleanupPolicy, LogConfig, LogFault, Tombstone
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
 
+use crate::fixture::*;
 use crate::support::{NOW, append, batches, build_parsed, dir, files, new_log, publish_all};
-use crate::table::*;
 
 #[test]
 fn small_segments_become_one_with_the_time_of_the_last() {

@@ -3,8 +3,8 @@
 use ids::Offset;
 use partition_log::{Log, OpenOptions};
 
+use crate::fixture::*;
 use crate::support::{NOW, append, files, reopen, unclean_options};
-use crate::table::*;
 
 fn append_in_txn(log: &mut Log, id: i64, sequence: i32, pairs: &[Pair<'_>]) {
     append(

@@ -3,8 +3,8 @@
 use broker_core::group::{Generation, GroupValue, MemberValue, OffsetValue, Record};
 use bytes::Bytes;
 use wire::EncodeError;
-use wire::internal::group_metadata::MemberMetadata;
-use wire::internal::{
+use wire::internal_topics::group_metadata::MemberMetadata;
+use wire::internal_topics::{
     self, GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue, RecordKey,
 };
 
@@ -29,8 +29,8 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
             };
             let value = value
                 .as_ref()
-                .map(|value| internal::encode_value(&group_to_wire(value), GROUP_VERSION));
-            Ok((internal::encode_key(&key)?, value.transpose()?))
+                .map(|value| internal_topics::encode_value(&group_to_wire(value), GROUP_VERSION));
+            Ok((internal_topics::encode_key(&key)?, value.transpose()?))
         }
         Record::Offset {
             group,
@@ -47,9 +47,9 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
                 let version = value
                     .expire_timestamp_ms
                     .map_or(OFFSET_VERSION, |_| OFFSET_VERSION_WITH_EXPIRY);
-                internal::encode_value(&offset_to_wire(value), version)
+                internal_topics::encode_value(&offset_to_wire(value), version)
             });
-            Ok((internal::encode_key(&key)?, value.transpose()?))
+            Ok((internal_topics::encode_key(&key)?, value.transpose()?))
         }
     }
 }
@@ -59,11 +59,11 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
 /// # Errors
 /// When the bytes are no record of their kind, or of a newer version.
 pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, wire::DecodeError> {
-    match internal::kind_of(key) {
+    match internal_topics::kind_of(key) {
         Some(LEGACY_OFFSET_KIND | OffsetCommitKey::KIND) => {
-            let key: OffsetCommitKey = internal::decode_key(key.clone())?;
+            let key: OffsetCommitKey = internal_topics::decode_key(key.clone())?;
             let value = value
-                .map(internal::decode_value::<OffsetCommitValue>)
+                .map(internal_topics::decode_value::<OffsetCommitValue>)
                 .transpose()?;
             Ok(Some(Record::Offset {
                 group: key.group.into(),
@@ -73,9 +73,9 @@ pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, wire:
             }))
         }
         Some(GroupMetadataKey::KIND) => {
-            let key: GroupMetadataKey = internal::decode_key(key.clone())?;
+            let key: GroupMetadataKey = internal_topics::decode_key(key.clone())?;
             let value = value
-                .map(internal::decode_value::<GroupMetadataValue>)
+                .map(internal_topics::decode_value::<GroupMetadataValue>)
                 .transpose()?;
             Ok(Some(Record::Group {
                 group: key.group.into(),
@@ -224,7 +224,7 @@ mod tests {
         let unknown = Bytes::from_static(&[0, 99, 1]);
         assert_eq!(decode(&unknown, None).unwrap(), None);
         let key = OffsetCommitKey::default();
-        let key = internal::encode_key(&key).unwrap();
+        let key = internal_topics::encode_key(&key).unwrap();
         assert!(decode(&key, Some(Bytes::from_static(&[0, 9]))).is_err());
     }
 }

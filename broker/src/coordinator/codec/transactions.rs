@@ -5,8 +5,8 @@ use broker_core::transaction::{
 };
 use bytes::Bytes;
 use ids::ProducerId;
-use wire::internal::transaction_log::PartitionsSchema;
-use wire::internal::{self, RecordKey, TransactionLogKey, TransactionLogValue};
+use wire::internal_topics::transaction_log::PartitionsSchema;
+use wire::internal_topics::{self, RecordKey, TransactionLogKey, TransactionLogValue};
 use wire::{DecodeError, EncodeError};
 
 use crate::convert;
@@ -24,22 +24,22 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
         // At level 0 too a client may speak version 2, and what it was told must not be lost for want of a field (T-32).
         let has_tags = value.version != TransactionVersion::Zero
             || value.previous_producer_id.or(value.next_producer_id).is_some();
-        internal::encode_value(
+        internal_topics::encode_value(
             &to_wire(value),
             i16::from(has_tags || record.txn_version != TransactionVersion::Zero),
         )
     });
-    Ok((internal::encode_key(&key)?, value.transpose()?))
+    Ok((internal_topics::encode_key(&key)?, value.transpose()?))
 }
 
 /// Nothing for another kind of key; the number of a state that is not known in the place of its record.
 pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Result<Record, i8>>, DecodeError> {
-    if internal::kind_of(key) != Some(TransactionLogKey::KIND) {
+    if internal_topics::kind_of(key) != Some(TransactionLogKey::KIND) {
         return Ok(None);
     }
-    let key: TransactionLogKey = internal::decode_key(key.clone())?;
+    let key: TransactionLogKey = internal_topics::decode_key(key.clone())?;
     let value = value
-        .map(internal::decode_value::<TransactionLogValue>)
+        .map(internal_topics::decode_value::<TransactionLogValue>)
         .transpose()?;
     let value = value.filter(|value| value.transaction_status != DEAD);
     Ok(Some(value.map(from_wire).transpose().map(|value| Record {
@@ -173,7 +173,7 @@ mod tests {
                 transaction_status,
                 ..Default::default()
             };
-            decode(&key, Some(internal::encode_value(&value, 1).unwrap()))
+            decode(&key, Some(internal_topics::encode_value(&value, 1).unwrap()))
                 .unwrap()
                 .unwrap()
         };

@@ -7,8 +7,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use ids::{PartitionId, PartitionIndex};
-use metadata::access::Operation;
 use metadata::image::Image;
+use metadata::security::Operation;
 use partition_log::LogDir;
 use wire::ErrorCode;
 use wire::messages::alter_replica_log_dirs::{
@@ -16,10 +16,10 @@ use wire::messages::alter_replica_log_dirs::{
     AlterReplicaLogDirsResponse,
 };
 
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::node::Node;
-use crate::storage::hosted::PartitionUnavailable;
-use crate::{errors, mover};
+use crate::storage::partition_handle::PartitionUnavailable;
+use crate::{errors, log_mover};
 
 /// Answers the request.
 pub async fn handle(ctx: RequestContext, request: AlterReplicaLogDirsRequest) -> AlterReplicaLogDirsResponse {
@@ -67,7 +67,7 @@ fn start_move(node: &Node, image: &Image, topic: &str, partition: i32, path: &Pa
     if !LogDir::fits_future_suffix(&handle.name) {
         return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
     }
-    mover::start_move(node, &handle, to).map_err(|fault| {
+    log_mover::start_move(node, &handle, to).map_err(|fault| {
         node.dirs
             .report_fault(to, "a log cannot be moved", &handle.name, &fault);
         errors::code_for_fault(&fault)

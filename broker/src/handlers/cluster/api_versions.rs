@@ -10,7 +10,7 @@ use wire::messages::api_versions::{
 };
 use wire::{ApiKey, ApiVersion, ErrorCode};
 
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// First version that carries the client's name, tagged fields and features.
 const CLIENT_SOFTWARE_MIN_VERSION: i16 = 3;

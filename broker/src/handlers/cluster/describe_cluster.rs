@@ -10,8 +10,8 @@ use wire::messages::describe_cluster::{
     DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
 };
 
-use crate::handlers::call::{ErrorResponse, RequestContext};
-use crate::handlers::operations;
+use crate::handlers::authorized_operations;
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
@@ -53,9 +53,9 @@ pub fn handle(ctx: &RequestContext, request: &DescribeClusterRequest) -> Describ
         controller_id: ctx.any_live_broker(),
         brokers,
         cluster_authorized_operations: if request.include_cluster_authorized_operations {
-            operations::for_cluster(ctx)
+            authorized_operations::for_cluster(ctx)
         } else {
-            operations::OMITTED
+            authorized_operations::OMITTED
         },
         ..Default::default()
     }

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::access::Operation;
+use metadata::security::Operation;
 use partition_log::RetentionLimits;
 use wire::ErrorCode;
 use wire::messages::describe_log_dirs::{
@@ -13,11 +13,11 @@ use wire::messages::describe_log_dirs::{
 };
 
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::storage::cleaning::UncleanableLogs;
 use crate::storage::dirs::{DirIndex, LogDirStatus};
-use crate::storage::hosted::PartitionHandle;
 use crate::storage::moves::LogMove;
+use crate::storage::partition_handle::PartitionHandle;
 
 /// The partitions asked for; nothing is all of them.
 type RequestedPartitions = Option<BTreeMap<String, BTreeSet<i32>>>;

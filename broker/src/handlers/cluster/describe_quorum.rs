@@ -3,8 +3,8 @@
 //! Must not: answer from a controller that is not active; it knows nothing of the others.
 
 use ids::Uuid;
-use metadata::access::Operation;
 use metadata::config::split_host_port;
+use metadata::security::Operation;
 use millrace_proto::v1;
 use wire::ErrorCode;
 use wire::messages::describe_quorum::{
@@ -12,9 +12,9 @@ use wire::messages::describe_quorum::{
     ResponseTopicData,
 };
 
-use crate::controllers::status;
+use crate::controller_client::status;
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// The name that Kafka gives to the metadata log.
 const METADATA_TOPIC: &str = "__cluster_metadata";

@@ -5,7 +5,7 @@ use wire::ErrorCode;
 use wire::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// How long the answer waits for this broker to see it too.
 const METADATA_WAIT_TIMEOUT_MS: i32 = 5_000;

@@ -6,9 +6,9 @@ use wire::messages::update_features::{
     UpdatableFeatureResult, UpdateFeaturesRequest, UpdateFeaturesResponse,
 };
 
-use crate::controllers::status;
+use crate::controller_client::status;
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// How long the answer waits for this broker to see it too. The time in the request counts for nothing (R0.4).
 const METADATA_WAIT_TIMEOUT_MS: i32 = 5_000;

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use ids::Uuid;
-use metadata::access::Operation;
+use metadata::security::Operation;
 use millrace_proto::v1::{ChangeVoterRequest, VoterChange};
 use wire::ErrorCode;
 use wire::messages::{
@@ -14,7 +14,7 @@ use wire::messages::{
 };
 
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// For the requests that name no time; less than Kafka's tools wait.
 const TIMEOUT_MS: i32 = 25_000;

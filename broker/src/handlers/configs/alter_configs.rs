@@ -9,7 +9,7 @@ use wire::messages::alter_configs::{
 };
 
 use super::resources::{self, ConfigChange, RequestedResource, ResourceError};
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// Answers the request.
 pub async fn handle(ctx: RequestContext, request: AlterConfigsRequest) -> AlterConfigsResponse {

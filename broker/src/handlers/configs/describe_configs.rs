@@ -5,12 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ids::BrokerId;
-use metadata::access::Operation;
 use metadata::config::{
     ConfigDescription, ConfigLayer, ConfigLayers, ConfigSource, ValueType, describe_broker,
     describe_cluster_default, describe_group, describe_subscription, describe_topic,
 };
 use metadata::record::ConfigResource;
+use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResourceResult, DescribeConfigsResponse,
@@ -18,7 +18,7 @@ use wire::messages::describe_configs::{
 };
 
 use super::resources::{self, BROKER, GROUP, LOGGER, RESOURCE_TYPES, ResourceError, TOPIC};
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::topic_names;
 use crate::{errors, log_level};
 

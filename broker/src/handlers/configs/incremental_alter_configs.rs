@@ -9,7 +9,7 @@ use wire::messages::incremental_alter_configs::{
 };
 
 use super::resources::{self, AlterConfigOp, ConfigChange, RequestedResource, ResourceError};
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 const SET: i8 = 0;
 const DELETE: i8 = 1;

@@ -2,15 +2,15 @@
 //!
 //! Must not: know a key.
 
-use metadata::access::Operation;
 use metadata::record::ConfigResource as Configured;
+use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::list_config_resources::{
     ConfigResource, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 
 use super::resources::{BROKER, CLIENT_METRICS, GROUP, LOGGER, RESOURCE_TYPES, TOPIC};
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// First version that asks for types; before it, subscriptions of client metrics are meant.
 const RESOURCE_TYPES_MIN_VERSION: i16 = 1;

@@ -5,17 +5,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ids::BrokerId;
-use metadata::access::{self, CLUSTER_NAME, ResourceType};
 use metadata::config::{cordoned_indexes, match_patterns};
-use metadata::moves::CORDONED_LOG_DIRS;
+use metadata::reassignment_keys::CORDONED_LOG_DIRS;
 use metadata::record::ConfigResource;
+use metadata::security::{self, CLUSTER_NAME, ResourceType};
 use millrace_proto::v1;
 use millrace_proto::v1::config_alteration::Wish;
 use wire::ErrorCode;
 
 use super::threads;
 use crate::errors;
-use crate::handlers::call::RequestContext;
+use crate::handlers::context::RequestContext;
 use crate::handlers::topic_names;
 use crate::log_level;
 
@@ -99,7 +99,7 @@ pub fn require_value(key: &str, value: Option<&String>) -> Result<String, Resour
 /// The refusal of its kind.
 pub fn authorize_resource(
     ctx: &RequestContext,
-    operation: access::Operation,
+    operation: security::Operation,
     kind: i8,
     name: &str,
 ) -> Result<(), ResourceError> {
@@ -211,7 +211,7 @@ fn validate_resource(
         // Of other resources the controller knows who may alter them; these are judged here first.
         authorize_resource(
             ctx,
-            access::Operation::AlterConfigs,
+            security::Operation::AlterConfigs,
             requested.kind,
             requested.name,
         )?;

@@ -2,7 +2,7 @@
 
 use metadata::record::ConfigResource;
 
-use crate::handlers::call::RequestContext;
+use crate::handlers::context::RequestContext;
 
 const THREAD_COUNT_KEYS: [&str; 5] = [
     "background.threads",

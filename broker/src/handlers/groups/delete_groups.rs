@@ -3,13 +3,13 @@
 //! Must not: delete a group that somebody may come back to.
 
 use broker_core::group::{Refusal, Reply, Request};
-use metadata::access::Operation;
+use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::delete_groups::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
 
 use super::group;
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// Answers the request.
 pub async fn handle(ctx: RequestContext, request: DeleteGroupsRequest) -> DeleteGroupsResponse {

@@ -3,15 +3,15 @@
 //! Must not: read what members say of themselves.
 
 use broker_core::group::{DescribedMember, GroupDescription, Reply, Request};
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedGroupMember,
 };
 
 use super::group;
-use crate::handlers::call::{ErrorResponse, RequestContext};
-use crate::handlers::operations;
+use crate::handlers::authorized_operations;
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// First version that says that a group is not there.
 const GROUP_NOT_FOUND_MIN_VERSION: i16 = 6;
@@ -33,9 +33,9 @@ async fn handle_one(ctx: &RequestContext, request: &DescribeGroupsRequest, group
         return error_result(group, ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
     let operations = if request.include_authorized_operations {
-        operations::for_resource(ctx, ResourceType::Group, group)
+        authorized_operations::for_resource(ctx, ResourceType::Group, group)
     } else {
-        operations::OMITTED
+        authorized_operations::OMITTED
     };
     match group::call_coordinator(ctx, group, Request::Describe(group.into())).await {
         Ok(Reply::Describe(Some(found))) => DescribedGroup {

@@ -4,12 +4,12 @@
 //! Must not: name a node that would not answer.
 
 use broker_core::coordinator::{self, CoordinatorType};
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
 
 use super::group;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::partitions::{self, LeaderStatus};
 use crate::handlers::topics::auto_create;
 

@@ -8,12 +8,12 @@ use broker_core::coordinator::{self, CoordinatorType};
 use broker_core::group::{ClientInfo, Refusal, Reply, Request};
 use bytes::Bytes;
 use ids::Uuid;
-use metadata::access::{Operation, ResourceType};
 use metadata::image::Topic;
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 
 use crate::errors;
-use crate::handlers::call::RequestContext;
+use crate::handlers::context::RequestContext;
 
 /// Whether the client may do something to a group.
 pub fn authorize(ctx: &RequestContext, operation: Operation, group: &str) -> bool {

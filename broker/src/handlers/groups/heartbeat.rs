@@ -3,12 +3,12 @@
 //! Must not: decide who is alive.
 
 use broker_core::group::{Generation, GroupHeartbeat, Reply, Request};
-use metadata::access::Operation;
+use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 
 use super::group;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// Answers the request.
 pub async fn handle(ctx: RequestContext, request: HeartbeatRequest) -> HeartbeatResponse {

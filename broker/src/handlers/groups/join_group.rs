@@ -6,13 +6,13 @@ use broker_core::group::{
     JoinCapabilities, JoinGroup, JoinGroupError, JoinGroupResult, MemberId, Protocol, Reply, Request,
 };
 use ids::Uuid;
-use metadata::access::Operation;
+use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::join_group::{JoinGroupRequest, JoinGroupResponse, JoinGroupResponseMember};
 
 use super::group;
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// First version in which a newcomer is told its id before it joins.
 const MEMBER_ID_REQUIRED_MIN_VERSION: i16 = 4;

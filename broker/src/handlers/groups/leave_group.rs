@@ -3,13 +3,13 @@
 //! Must not: know the members of a group.
 
 use broker_core::group::{InstanceId, LeaveGroup, MemberId, Reply, Request};
-use metadata::access::Operation;
+use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse, MemberResponse};
 
 use super::group;
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// First version with a list.
 const BATCHED_MIN_VERSION: i16 = 3;

@@ -4,12 +4,12 @@
 
 use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply};
 use broker_core::group::{self, GroupListing};
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// The kind of all groups that are coordinated here.
 const CLASSIC: &str = "classic";

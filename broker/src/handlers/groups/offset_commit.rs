@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use broker_core::group::{CommittedOffset, Generation, OffsetCommit, Refusal, Reply, Request};
 use ids::Uuid;
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
@@ -16,7 +16,7 @@ use wire::messages::offset_commit::{
 
 use super::group;
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
 
 /// First version that names topics by id.

@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 
 use broker_core::group::{Refusal, Reply, Request, TopicName};
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::offset_delete::{
     OffsetDeleteRequest, OffsetDeleteRequestTopic, OffsetDeleteResponse, OffsetDeleteResponsePartition,
@@ -14,7 +14,7 @@ use wire::messages::offset_delete::{
 
 use super::group;
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
 
 /// Answers the request.

@@ -8,7 +8,7 @@ use broker_core::group::{
     FetchedTopic, OffsetFetch, OffsetFetchTopic, OffsetStability, OffsetValue, Reply, Request,
 };
 use ids::Uuid;
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics, OffsetFetchResponse,
@@ -17,7 +17,7 @@ use wire::messages::offset_fetch::{
 };
 
 use super::group;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// First version with several groups.
 const BATCHED_MIN_VERSION: i16 = 8;

@@ -3,13 +3,13 @@
 //! Must not: read an assignment.
 
 use broker_core::group::{Generation, Refusal, Reply, Request, SyncGroup};
-use metadata::access::Operation;
+use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 
 use super::group;
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// First version that must name the protocol.
 const PROTOCOL_NAME_MIN_VERSION: i16 = 5;

@@ -6,7 +6,7 @@ use broker_core::coordinator::{self, CoordinatorType};
 use broker_core::group::{CommittedOffset, OffsetCommit, Refusal, Request, TxnCommit};
 use broker_core::transaction::{ProducerIdAndEpoch, TransactionVersion, VerificationToken};
 use ids::ProducerId;
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
@@ -19,7 +19,7 @@ use wire::messages::txn_offset_commit::{
 
 use super::offset_commit;
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::transactions::verify::{self, TxnWriter};
 
 /// First version whose clients ask again after COORDINATOR_LOAD_IN_PROGRESS.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ids::{Moment, PartitionId, PartitionIndex};
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use tokio::sync::oneshot;
 use wire::ErrorCode;
 use wire::messages::delete_records::{
@@ -14,7 +14,7 @@ use wire::messages::delete_records::{
 };
 
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
 use crate::handlers::topic_names;
 use crate::storage::event::{DelayedDeleteRecords, Event};

@@ -11,26 +11,28 @@ use std::time::Duration;
 use broker_core::fetch::{
     ClientMetadata, FetchBudget, FetchClient, FetchIsolation, FetchLimits, IsolationLevel, ReadOutcome,
 };
-use broker_core::offsets::LogStart;
-use broker_core::session::{
+use broker_core::fetch_session::{
     FetchContext, PartitionFetchParams, PartitionKey, ReaderKind, ResponseInclusion, SessionFetchRequest,
     SessionRequest, TopicKey, TopicNaming,
 };
+use broker_core::offsets::LogStart;
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex};
 use tokio::sync::Notify;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use wire::{ErrorCode, RequestHeader};
 
-use super::fetch_answer;
-use super::fetch_nearby::RackRole;
+use super::fetch_from_follower::RackRole;
 use super::fetch_read::{self, FetchParams, PartitionFetchError, PartitionRead, Resolved};
+use super::fetch_response;
 use super::fetch_throttle::FollowerThrottle;
 use crate::errors;
-use crate::handlers::answer::{HandlerResult, HandlerState, in_flight, respond_throttled, throttle_time_ms};
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
+use crate::handlers::response::{
+    HandlerResult, HandlerState, in_flight, respond_throttled, throttle_time_ms,
+};
 use crate::metrics::{GaugeGuard, Requester};
-use crate::storage::hosted::PartitionHandle;
-use crate::storage::waiting_fetches::WakeCounts;
+use crate::storage::delayed_fetch::WakeCounts;
+use crate::storage::partition_handle::PartitionHandle;
 
 /// First version that names topics by id.
 pub(super) const TOPIC_IDS_MIN_VERSION: i16 = 13;
@@ -265,7 +267,7 @@ async fn complete_fetch(
         .partitions()
         .iter()
         .zip(&reads)
-        .map(|((key, _), read)| (key.clone(), fetch_answer::session_summary(read)))
+        .map(|((key, _), read)| (key.clone(), fetch_response::session_summary(read)))
         .collect();
     let listings = ctx
         .node
@@ -288,7 +290,7 @@ async fn complete_fetch(
         FetchClient::Follower { .. } => Requester::Follower,
         FetchClient::Consumer { .. } => Requester::Client,
     };
-    fetch_answer::encode_response(&ctx, &header, fetch_ctx.session(), listed.into_iter(), requester)
+    fetch_response::encode_response(&ctx, &header, fetch_ctx.session(), listed.into_iter(), requester)
 }
 
 /// Counts what a partition gave.
@@ -453,7 +455,7 @@ impl ErrorResponse for FetchRequest {
             .map(|(key, _)| (key, Err(PartitionFetchError::new(code))));
         Some(FetchResponse {
             error_code: code,
-            ..fetch_answer::build_response(ctx, None, reads).0
+            ..fetch_response::build_response(ctx, None, reads).0
         })
     }
 }

@@ -9,21 +9,21 @@ use broker_core::fetch::{
     self, ExpectedPartition, FetchBudget, FetchClient, FetchIsolation, FetchLimits, FetchRefusal,
     IsolationLevel, LeaderHint, PartitionLimit,
 };
+use broker_core::fetch_session::{PartitionFetchParams, PartitionKey, ReaderKind, SessionId, TopicKey};
 use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
 use broker_core::replica::FollowerFetch;
-use broker_core::session::{PartitionFetchParams, PartitionKey, ReaderKind, SessionId, TopicKey};
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId};
-use metadata::access::Operation;
 use metadata::image::Topic;
+use metadata::security::Operation;
 use partition_log::{AbortedTransaction, FileSlice, FirstBatch};
 use wire::ErrorCode;
 
-use super::fetch_nearby::RackRole;
+use super::fetch_from_follower::RackRole;
 use crate::errors;
-use crate::handlers::call::RequestContext;
+use crate::handlers::context::RequestContext;
+use crate::storage::delayed_fetch::WakeCounts;
 use crate::storage::event::Event;
-use crate::storage::hosted::{PartitionHandle, PartitionUnavailable};
-use crate::storage::waiting_fetches::WakeCounts;
+use crate::storage::partition_handle::{PartitionHandle, PartitionUnavailable};
 
 /// Who reads, and how.
 pub(super) struct FetchParams {

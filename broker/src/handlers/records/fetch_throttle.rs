@@ -4,7 +4,7 @@ use broker_core::fetch::FetchClient;
 use ids::{BrokerId, Offset};
 
 use super::fetch_read::PartitionRead;
-use crate::handlers::call::RequestContext;
+use crate::handlers::context::RequestContext;
 
 /// One pass over the partitions of a request.
 pub(super) struct FollowerThrottle<'a> {

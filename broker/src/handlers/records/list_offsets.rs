@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use broker_core::fetch::{self, LeaderHint};
 use broker_core::replica::ServingState;
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use partition_log::TimestampedOffset;
 use wire::ErrorCode;
 use wire::messages::list_offsets::{
@@ -16,9 +16,9 @@ use wire::messages::list_offsets::{
 };
 
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
-use crate::storage::hosted::{PartitionHandle, ReplicaSnapshot};
+use crate::storage::partition_handle::{PartitionHandle, ReplicaSnapshot};
 
 const CONSUMER_REPLICA_ID: i32 = -1;
 /// Tools may ask a follower.

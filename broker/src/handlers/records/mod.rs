@@ -2,11 +2,11 @@
 
 pub mod delete_records;
 pub mod fetch;
-mod fetch_answer;
-mod fetch_nearby;
+mod fetch_from_follower;
 mod fetch_read;
+mod fetch_response;
 mod fetch_throttle;
 pub mod list_offsets;
 pub mod offset_for_leader_epoch;
 pub mod produce;
-mod produce_guards;
+mod produce_verification;

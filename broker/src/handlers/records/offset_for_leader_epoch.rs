@@ -5,7 +5,7 @@
 use broker_core::fetch::{self, LeaderHint};
 use broker_core::replica::ServingState;
 use ids::{LeaderEpoch, PartitionId, PartitionIndex};
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::offset_for_leader_epoch::{
     EpochEndOffset, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse, OffsetForLeaderPartition,
@@ -14,7 +14,7 @@ use wire::messages::offset_for_leader_epoch::{
 
 use super::fetch_read::epoch_end;
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
 
 /// Answers the request; a partition that stands there twice is answered twice.

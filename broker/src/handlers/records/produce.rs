@@ -7,12 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::hints::{self, ProduceRouting};
+use broker_core::leader_hint::{self, ProduceRouting};
 use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
 use futures::FutureExt;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId, PartitionIndex};
-use metadata::access::{Operation, ResourceType};
 use metadata::image::Topic;
+use metadata::security::{Operation, ResourceType};
 use partition_log::{AppendOrigin, ProduceVersionLimits, TxnAppend, VerificationGuard, check_payload};
 use smallvec::{SmallVec, smallvec};
 use tokio::sync::oneshot;
@@ -23,16 +23,16 @@ use wire::messages::produce::{
 };
 use wire::{ErrorCode, Records, RequestHeader};
 
-use super::produce_guards;
+use super::produce_verification;
 use crate::errors::{self, LogStartVisibility, ProduceError};
-use crate::handlers::answer::{HandlerResult, HandlerState, HandlerStep, PendingStep, respond_throttled};
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
+use crate::handlers::response::{HandlerResult, HandlerState, HandlerStep, PendingStep, respond_throttled};
 use crate::handlers::topic_names;
 use crate::metrics::AppendTimings;
+use crate::storage::delayed_produce::{AppendState, DelayedProduce};
 use crate::storage::event::{AppendOptions, Event};
-use crate::storage::hosted::PartitionUnavailable;
-use crate::storage::ticket::{AppendState, DelayedProduce};
+use crate::storage::partition_handle::PartitionUnavailable;
 
 /// First version that names topics by id.
 const TOPIC_IDS_MIN_VERSION: i16 = 13;
@@ -119,7 +119,7 @@ fn start_deferred(
         }
         let (mut validated, batches) = validate_partitions(&ctx, &request);
         let id = request.transactional_id.as_deref().unwrap_or_default();
-        let guards = produce_guards::verify_batches(&ctx, id, &batches).await;
+        let guards = produce_verification::verify_batches(&ctx, id, &batches).await;
         dispatch(&ctx, &mut validated, batches, guards.into_iter());
         // The connection may have ended.
         let _ = dispatched.send(Arc::clone(&validated.delayed_produce));
@@ -151,7 +151,7 @@ fn hold_deadline(ctx: &RequestContext, request: &ProduceRequest, arrived: Moment
             .partitions
             .get(id)
             .and_then(|handle| handle.snapshot.load().last_leader_epoch);
-        match hints::route_produce(&ctx.image, id, ctx.node.id, led, arrived, now) {
+        match leader_hint::route_produce(&ctx.image, id, ctx.node.id, led, arrived, now) {
             ProduceRouting::Delay { until } => Some(until),
             ProduceRouting::Reject(_) | ProduceRouting::UnknownPartition | ProduceRouting::Accept => None,
         }
@@ -573,7 +573,8 @@ impl<'a> LeaderHints<'a> {
         let endpoint = |leader: &BrokerId| {
             // The newest image, not the request's: what the client is to learn is where the leader is now.
             let published = self.ctx.node.published.load();
-            let (endpoint, rack) = hints::leader_endpoint(&published.image, *leader, &self.ctx.listener)?;
+            let (endpoint, rack) =
+                leader_hint::leader_endpoint(&published.image, *leader, &self.ctx.listener)?;
             Some(NodeEndpoint {
                 node_id: leader.0,
                 host: endpoint.host.clone(),

@@ -8,7 +8,7 @@ use wire::messages::alter_partition_reassignments::{
 };
 
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::topic_names;
 
 type Outcome = (ErrorCode, Option<String>);

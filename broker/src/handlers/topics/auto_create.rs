@@ -9,9 +9,9 @@ use broker_core::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC, TRANSACTIO
 use millrace_proto::v1;
 use tracing::{debug, warn};
 
-use crate::controllers::admin;
+use crate::controller_client::forwarding;
 use crate::coordinator;
-use crate::handlers::call::RequestContext;
+use crate::handlers::context::RequestContext;
 use crate::node::Node;
 
 /// How long the controller may take for a topic that nobody waits for.
@@ -45,7 +45,7 @@ fn send_create<'a>(
     };
     let node = Arc::clone(&ctx.node);
     tokio::spawn(async move {
-        match admin::forward(&node.controllers, command, TIMEOUT).await {
+        match forwarding::forward(&node.controllers, command, TIMEOUT).await {
             Ok(reply) => log_result(&node, &requested, &reply),
             Err(error) => {
                 warn!(topics = %summarize_names(&requested), %error, "topics that a client named were not created")

@@ -9,7 +9,7 @@ use wire::messages::create_partitions::{
 use wire::{ApiVersion, ErrorCode};
 
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// Answers the request.
 pub async fn handle(ctx: RequestContext, request: CreatePartitionsRequest) -> CreatePartitionsResponse {

@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 
 use ids::Uuid;
-use metadata::access::{Operation, ResourceType};
 use metadata::config::{ConfigLayer, ConfigLayers, describe_topic};
 use metadata::record::ConfigResource;
+use metadata::security::{Operation, ResourceType};
 use millrace_proto::v1;
 use wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreateTopicsRequest, CreateTopicsResponse,
@@ -15,7 +15,7 @@ use wire::messages::create_topics::{
 use wire::{ApiVersion, ErrorCode};
 
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// The one name that is never a topic, even though its letters are fine.
 const METADATA_TOPIC: &str = "__cluster_metadata";

@@ -10,7 +10,7 @@ use wire::messages::delete_topics::{DeletableTopicResult, DeleteTopicsRequest, D
 use wire::{ApiVersion, ErrorCode};
 
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// First version that names topics by id.
 const TOPIC_IDS_MIN_VERSION: i16 = 6;

@@ -4,16 +4,16 @@
 
 use std::collections::BTreeSet;
 
-use metadata::access::{Operation, ResourceType};
 use metadata::image::{Partition, Topic};
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::describe_topic_partitions::{
     Cursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
     DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
 
-use crate::handlers::call::{ErrorResponse, RequestContext};
-use crate::handlers::operations;
+use crate::handlers::authorized_operations;
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::partitions::{self, LeaderStatus, SupportsListenerNotFound};
 use crate::handlers::topic_names;
 
@@ -114,7 +114,7 @@ fn unknown_topic(ctx: &RequestContext, name: &str) -> DescribeTopicPartitionsRes
         error_code: code,
         name: Some(name.to_owned()),
         is_internal: topic_names::is_internal(name),
-        topic_authorized_operations: operations::for_resource(ctx, ResourceType::Topic, name),
+        topic_authorized_operations: authorized_operations::for_resource(ctx, ResourceType::Topic, name),
         ..Default::default()
     }
 }
@@ -130,7 +130,11 @@ fn topic_response(
         topic_id: topic.id.0,
         is_internal: topic_names::is_internal(&topic.name),
         partitions,
-        topic_authorized_operations: operations::for_resource(ctx, ResourceType::Topic, &topic.name),
+        topic_authorized_operations: authorized_operations::for_resource(
+            ctx,
+            ResourceType::Topic,
+            &topic.name,
+        ),
     }
 }
 

@@ -5,17 +5,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ids::BrokerId;
-use metadata::access::Operation;
 use metadata::image::Topic;
+use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::list_partition_reassignments::{
     ListPartitionReassignmentsRequest as Request, ListPartitionReassignmentsResponse as Response,
     OngoingPartitionReassignment, OngoingTopicReassignment,
 };
 
-use crate::controllers::status;
+use crate::controller_client::status;
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// Answers the request.
 pub async fn handle(ctx: RequestContext, request: Request) -> Response {

@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 
 use ids::{TopicId, Uuid};
-use metadata::access::{Operation, ResourceType};
 use metadata::image::{Partition, Topic};
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
@@ -14,8 +14,8 @@ use wire::messages::metadata::{
 };
 
 use super::auto_create;
-use crate::handlers::call::{ErrorResponse, RequestContext};
-use crate::handlers::operations;
+use crate::handlers::authorized_operations;
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::partitions::{self, LeaderStatus, SupportsListenerNotFound};
 use crate::handlers::topic_names;
 
@@ -72,9 +72,9 @@ fn base_response(ctx: &RequestContext, request: &MetadataRequest) -> MetadataRes
         cluster_id: Some(ctx.cluster_id().to_owned()),
         controller_id: ctx.any_live_broker(),
         cluster_authorized_operations: if request.include_cluster_authorized_operations {
-            operations::for_cluster(ctx)
+            authorized_operations::for_cluster(ctx)
         } else {
-            operations::OMITTED
+            authorized_operations::OMITTED
         },
         ..Default::default()
     }
@@ -112,7 +112,7 @@ fn by_id(
         error_code,
         name: None,
         topic_id: id,
-        topic_authorized_operations: operations::OMITTED,
+        topic_authorized_operations: authorized_operations::OMITTED,
         ..Default::default()
     };
     ids.into_iter()
@@ -189,16 +189,16 @@ fn unauthorized_topic(name: &str) -> MetadataResponseTopic {
     MetadataResponseTopic {
         error_code: ErrorCode::TOPIC_AUTHORIZATION_FAILED,
         name: Some(name.to_owned()),
-        topic_authorized_operations: operations::OMITTED,
+        topic_authorized_operations: authorized_operations::OMITTED,
         ..Default::default()
     }
 }
 
 fn topic_operations(ctx: &RequestContext, request: &MetadataRequest, name: &str) -> i32 {
     if request.include_topic_authorized_operations {
-        operations::for_resource(ctx, ResourceType::Topic, name)
+        authorized_operations::for_resource(ctx, ResourceType::Topic, name)
     } else {
-        operations::OMITTED
+        authorized_operations::OMITTED
     }
 }
 

@@ -2,12 +2,12 @@
 
 use broker_core::coordinator::{self, CoordinatorType, GROUP_METADATA_TOPIC};
 use broker_core::transaction::{AddMode, AddPartitions, Request, TransactionVersion};
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 
 use super::transaction;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::transactions::verify;
 
 /// First version that knows PRODUCER_FENCED.

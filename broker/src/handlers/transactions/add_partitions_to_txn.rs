@@ -4,7 +4,7 @@
 
 use broker_core::transaction::{AddMode, AddPartitions, TransactionVersion};
 use futures::future::join_all;
-use metadata::access::Operation;
+use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
@@ -14,7 +14,7 @@ use wire::messages::add_partitions_to_txn::{
 
 use super::transaction;
 use crate::convert;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::{partitions, topic_names};
 use crate::transactions::verify;
 

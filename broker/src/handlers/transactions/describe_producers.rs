@@ -1,8 +1,8 @@
 //! DescribeProducers (D-3): what a replica here, leading or not, remembers of those who wrote to it.
 
 use ids::{PartitionId, PartitionIndex};
-use metadata::access::Operation;
 use metadata::image::Topic;
+use metadata::security::Operation;
 use partition_log::ActiveProducer;
 use tokio::sync::oneshot;
 use wire::ErrorCode;
@@ -12,7 +12,7 @@ use wire::messages::describe_producers::{
 };
 
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::{partitions, topic_names};
 use crate::storage::event::Event;
 

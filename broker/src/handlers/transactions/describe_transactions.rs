@@ -3,14 +3,14 @@
 //! Must not: name a topic that the client may not see.
 
 use broker_core::transaction::{Request, TxnResponse};
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 use wire::messages::describe_transactions::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, TopicData, TransactionState,
 };
 
 use super::transaction;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::{convert, errors};
 
 /// Answers the request.

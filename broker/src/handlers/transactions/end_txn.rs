@@ -1,12 +1,12 @@
 //! EndTxn (T-24 to T-26): answered when the decision is committed; the markers follow.
 
 use broker_core::transaction::{EndTxn, Request, TransactionVersion, TxnResult};
-use metadata::access::Operation;
+use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::end_txn::{EndTxnRequest, EndTxnResponse};
 
 use super::transaction;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// First version that knows PRODUCER_FENCED.
 const PRODUCER_FENCED_MIN_VERSION: i16 = 2;

@@ -4,12 +4,12 @@
 //! Must not: hand an id to a producer that asked for a transaction.
 
 use broker_core::transaction::{InitProducerId, ProducerIdAndEpoch, Request, TxnTimeout};
-use metadata::access::Operation;
+use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 
 use super::transaction;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::transactions::verify;
 
 /// First version that knows PRODUCER_FENCED.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use broker_core::coordinator::{CoordinatorType, Reply};
 use broker_core::transaction::{TransactionListing, TxnResponse, TxnState};
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use regex::Regex;
 use wire::ErrorCode;
 use wire::messages::list_transactions::{
@@ -14,7 +14,7 @@ use wire::messages::list_transactions::{
 };
 
 use crate::errors;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// States that Kafka has a name for, and no id is ever found in.
 const TRANSIENT_STATES: [&str; 2] = ["Dead", "PrepareEpochFence"];

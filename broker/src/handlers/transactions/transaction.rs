@@ -4,11 +4,11 @@
 
 use broker_core::transaction::{ProducerIdAndEpoch, Request, TransactionalId, TxnResponse};
 use ids::ProducerId;
-use metadata::access::{Operation, ResourceType};
+use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
 
 use crate::errors;
-use crate::handlers::call::RequestContext;
+use crate::handlers::context::RequestContext;
 use crate::transactions::verify;
 
 /// Asks the coordinator for a client that may do this with the id.

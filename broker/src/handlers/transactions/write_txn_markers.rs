@@ -3,7 +3,7 @@
 use broker_core::transaction::{TransactionVersion, TxnMarker, TxnResult};
 use futures::future::join_all;
 use ids::LeaderEpoch;
-use metadata::access::Operation;
+use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::write_txn_markers::{
     WritableTxnMarker, WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopic,
@@ -12,7 +12,7 @@ use wire::messages::write_txn_markers::{
 
 use super::transaction;
 use crate::convert;
-use crate::handlers::call::{ErrorResponse, RequestContext};
+use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::transactions::markers;
 
 /// Answers the request.

@@ -11,8 +11,8 @@ use ids::Offset;
 use partition_log::{CleanShutdown, LogDir, LogFault, TopicPartition};
 
 use super::LogDirs;
+use super::checkpoint_offsets::CheckpointOffsets;
 use super::directory::DirIndex;
-use super::marks::CheckpointOffsets;
 use crate::convert;
 use crate::storage::recovery::RecoveryProgress;
 

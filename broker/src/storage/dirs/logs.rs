@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 
-use broker_core::names::{self, ExistingLog, LogOwners};
+use broker_core::log_ownership::{self, ExistingLog, LogOwners};
 use ids::{DirectoryId, Offset, PartitionId, PartitionIndex, TopicId};
 use partition_log::{Log, LogConfig, LogDir, LogFault, OpenReport, TopicPartition};
 use tracing::{debug, warn};
@@ -66,7 +66,7 @@ impl LogDirs {
             self.log_open_report(partition, &report);
             owners = self.owners.lock();
             let found = log.topic_id();
-            match names::classify_existing_log(found, log.log_end() == Offset::ZERO, topic) {
+            match log_ownership::classify_existing_log(found, log.log_end() == Offset::ZERO, topic) {
                 ExistingLog::SameTopic => {
                     owners.claim(partition.clone(), topic);
                     // What is appended to a log that lost its tail is not durable yet. Where a full disk has no room to

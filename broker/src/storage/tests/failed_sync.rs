@@ -1,15 +1,15 @@
 //! A sync that fails takes its log directory offline, as any other failure of a disk does. The process goes on: it may have
 //! other directories.
 
-use broker_core::fetcher::LogWriteOutcome;
-use broker_core::lanes::ReplicaChange;
 use broker_core::offsets::{HighWatermark, LogStart};
 use broker_core::replica::ServingState;
+use broker_core::replica_changes::ReplicaChange;
+use broker_core::replica_fetcher::LogWriteOutcome;
 use host::SyncFault;
 use ids::Offset;
 
 use super::super::dirs::{DirIndex, LogLoading};
-use super::super::follower::FollowerOp;
+use super::super::fetched_data::FollowerOp;
 use super::super::testing::{Follower, batch, clean_shutdown_marker, dirs_on, image};
 
 #[test]

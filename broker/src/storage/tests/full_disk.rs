@@ -3,17 +3,17 @@
 
 use std::sync::Arc;
 
-use broker_core::lanes::ReplicaChange;
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::replica::ServingState;
+use broker_core::replica_changes::ReplicaChange;
 use host::{Disk, OpenMode, SimDisk};
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionEpoch};
 use metadata::image::Image;
 use partition_log::LogFault;
 
 use super::super::dirs::{DirIndex, LogLoading};
-use super::super::follower::FollowerOp;
-use super::super::hosted::PartitionUnavailable;
+use super::super::fetched_data::FollowerOp;
+use super::super::partition_handle::PartitionUnavailable;
 use super::super::testing::{EPOCH, Follower, ORDERS, batch, clean_shutdown_marker, dirs_on, image, name};
 
 /// Broker 1 leads from now on.

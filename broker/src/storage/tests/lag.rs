@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use broker_core::offsets::{HighWatermark, LogStart};
 use ids::Offset;
 
-use super::super::follower::FollowerOp;
+use super::super::fetched_data::FollowerOp;
 use super::super::testing::{Follower, ORDERS, batch};
 
 #[test]

@@ -1,14 +1,14 @@
 //! What a loss of power may leave of a log that was cut shortly before: nothing that was never written.
 
-use broker_core::lanes::ReplicaChange;
 use broker_core::offsets::LogStart;
+use broker_core::replica_changes::ReplicaChange;
 use bytes::Bytes;
 use ids::Offset;
 use partition_log::{FirstBatch, Log};
 use wire::batch::Batches;
 
 use super::super::dirs::{DirIndex, LogLoading};
-use super::super::follower::FollowerOp;
+use super::super::fetched_data::FollowerOp;
 use super::super::testing::{Follower, batch, clean_shutdown_marker, dirs_on, image, name};
 
 /// Whole batches, each as it was appended, without a hole. What was cut may be back: its epoch tells, and the leader's

@@ -5,14 +5,15 @@
 
 mod builder;
 mod error;
+mod filter;
 mod header;
 mod marker;
 mod record;
 mod stream;
-mod thinning;
 
 pub use builder::{BatchBuilder, ProducerState};
 pub use error::BatchError;
+pub use filter::{BatchRewriter, FilteredBatch};
 pub use header::{
     Attributes, BatchHeader, HEADER_SIZE, TimestampType, checksum, set_base_offset, set_leader_epoch,
     update_checksum,
@@ -20,7 +21,6 @@ pub use header::{
 pub use marker::EndTxnMarker;
 pub use record::{Header, Headers, Record, RecordIter};
 pub use stream::{RecordStream, RecordSummary};
-pub use thinning::{BatchRewriter, FilteredBatch};
 
 use bytes::Bytes;
 

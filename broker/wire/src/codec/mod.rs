@@ -3,20 +3,20 @@
 //! and [`Compressor`] work piece by piece, for what need not be in memory as a whole.
 
 mod budget;
-mod folding;
+mod compress;
+mod decompress;
 mod gzip;
 mod kind;
 mod lz4;
 mod snappy;
 mod snappy_large;
-mod unfolding;
 mod zstd;
 
 use bytes::Bytes;
 
-pub use folding::{Compressed, Compressor};
+pub use compress::{Compressed, Compressor};
+pub use decompress::Decompressor;
 pub use kind::{Codec, CodecError};
-pub use unfolding::Decompressor;
 
 /// What a first output buffer holds at most for each byte of input.
 const EXPANSION_GUESS: usize = 4;

@@ -8,8 +8,8 @@ use wire::batch::{
 };
 use wire::codec::Codec;
 
+use crate::counting_allocator::measure_peak;
 use crate::hex;
-use crate::ledger::measure_peak;
 
 /// One batch per codec, written by the Java client of Kafka 4.4.0: producer 7, epoch 1, sequence 42; the first record has
 /// the key `k`, thirty times `abcdefghij` and the headers h = x and n = null, the second one neither key nor value.

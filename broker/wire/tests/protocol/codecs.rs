@@ -2,8 +2,8 @@
 
 use wire::codec::{Codec, CodecError, compress, decompress};
 
+use crate::counting_allocator::measure_peak;
 use crate::hex;
-use crate::ledger::measure_peak;
 
 const KIB: usize = 1024;
 

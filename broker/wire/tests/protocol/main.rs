@@ -1,15 +1,14 @@
 //! The wire protocol from outside: agreement with other implementations, golden bytes, hostile bytes, batches.
 
-mod agreement;
 mod batches;
 mod codecs;
-mod dice;
+mod counting_allocator;
 mod frames;
-mod hostile;
-mod internal;
-mod ledger;
+mod internal_topics;
+mod interop;
 mod leniency;
-mod notation;
+mod malformed;
+mod rng;
 mod samples;
 #[allow(
     dead_code,
@@ -17,6 +16,7 @@ mod samples;
 )]
 #[path = "../../build/schema.rs"]
 mod schema;
+mod schema_syntax;
 mod streams;
 
 /// Bytes written as hexadecimal digits, spaces allowed.

@@ -1,6 +1,6 @@
 //! Random valid messages as bytes, made from the schema files alone: no code of the crate under test has a part in it.
 
-use crate::dice::Rng;
+use crate::rng::Rng;
 use crate::schema::{Api, Field, Item, Message, RecordKind, Versions, parse, parse_record};
 
 include!(concat!(env!("OUT_DIR"), "/schema_texts.rs"));

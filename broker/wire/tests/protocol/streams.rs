@@ -5,8 +5,8 @@ use proptest::prelude::*;
 use wire::batch::{Batch, BatchBuilder, BatchError, RecordSummary};
 use wire::codec::{Codec, CodecError, Compressor, Decompressor, compress, decompress};
 
+use crate::counting_allocator::measure_peak;
 use crate::hex;
-use crate::ledger::measure_peak;
 
 const MIB: usize = 1 << 20;
 /// A block of LZ4 may be of 4 MiB, and a window of zstd is of 2 MiB by default.

@@ -2,7 +2,7 @@
 
 use crate::command::{AssignDirectories, Reply};
 use crate::decision::{Decision, DecisionContext, check_broker_epoch};
-use crate::leaders::departure;
+use crate::leaders::broker_changes;
 use crate::refusal::Refusal;
 
 /// Takes the broker's word. What is no replica of its any more is passed over: it will hear of that.
@@ -12,7 +12,7 @@ use crate::refusal::Refusal;
 pub fn assign(context: &DecisionContext<'_>, command: &AssignDirectories) -> Result<Decision, Refusal> {
     check_broker_epoch(context.image, command.broker, command.epoch)?;
     Ok(Decision {
-        records: departure::handle_directory_assignments(
+        records: broker_changes::handle_directory_assignments(
             context.image,
             context.settings,
             command.broker,

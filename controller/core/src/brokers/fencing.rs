@@ -4,7 +4,7 @@ use ids::{BrokerEpoch, BrokerId};
 
 use crate::command::Reply;
 use crate::decision::{Decision, DecisionContext, check_broker_epoch};
-use crate::leaders::departure;
+use crate::leaders::broker_changes;
 use crate::refusal::Refusal;
 
 /// A broker that is not heard any more. One that is fenced already, or that came back as another incarnation, is left alone
@@ -20,7 +20,7 @@ pub fn fence_broker(
     let current = check_broker_epoch(context.image, broker, epoch)?;
     let records = match current.fenced {
         true => Vec::new(),
-        false => departure::handle_broker_fenced(context.image, context.settings, broker, epoch),
+        false => broker_changes::handle_broker_fenced(context.image, context.settings, broker, epoch),
     };
     Ok(Decision {
         records,

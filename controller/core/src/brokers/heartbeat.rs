@@ -8,7 +8,7 @@ use metadata::record::Record;
 use super::cordon;
 use crate::command::{Heartbeat, HeartbeatReply, Reply};
 use crate::decision::{Decision, DecisionContext, check_broker_epoch};
-use crate::leaders::{departure, room};
+use crate::leaders::{broker_changes, full_disk};
 use crate::liveness::BrokerLiveness;
 use crate::refusal::Refusal;
 
@@ -145,28 +145,28 @@ fn transition_records(
             // The unfence comes first: every prefix must have leaders that are active.
             // A shutdown that a fence cut short is over: whoever comes back wants to serve.
             let was_shutting_down = broker.in_controlled_shutdown;
-            let mut records = vec![departure::registration_change(id, epoch, |change| {
+            let mut records = vec![broker_changes::registration_change(id, epoch, |change| {
                 change.fenced = Some(false);
                 change.in_controlled_shutdown = was_shutting_down.then_some(false);
             })];
-            records.extend(departure::handle_broker_unfenced(image, settings, id));
+            records.extend(broker_changes::handle_broker_unfenced(image, settings, id));
             records
         }
         (BrokerControlState::Unfenced, BrokerControlState::ControlledShutdown) => {
             let mut records = Vec::new();
             if !broker.in_controlled_shutdown {
-                records.push(departure::registration_change(id, epoch, |change| {
+                records.push(broker_changes::registration_change(id, epoch, |change| {
                     change.in_controlled_shutdown = Some(true);
                 }));
             }
-            records.extend(departure::remove_from_isrs(image, settings, id));
+            records.extend(broker_changes::remove_from_isrs(image, settings, id));
             records
         }
         (BrokerControlState::Unfenced, BrokerControlState::Fenced)
         | (
             BrokerControlState::Unfenced | BrokerControlState::ControlledShutdown,
             BrokerControlState::ShutdownNow,
-        ) => departure::handle_broker_fenced(image, settings, id, epoch),
+        ) => broker_changes::handle_broker_fenced(image, settings, id, epoch),
         _ => Vec::new(),
     }
 }
@@ -180,7 +180,7 @@ fn offline_directory_records(
     if command.offline_directories.is_empty() {
         return Vec::new();
     }
-    departure::handle_directories_offline(
+    broker_changes::handle_directories_offline(
         &image_after(context, pending_records),
         context.settings,
         command.broker,
@@ -198,7 +198,7 @@ fn full_directory_records(
     if command.full_directories.is_empty() {
         return Vec::new();
     }
-    room::remove_from_isrs(
+    full_disk::remove_from_isrs(
         &image_after(context, pending_records),
         context.settings,
         liveness,

@@ -10,11 +10,11 @@ use metadata::record::{BrokerRegistered, LevelRange, Record};
 
 use crate::command::{RegisterBroker, Reply};
 use crate::decision::{Decision, DecisionContext};
-use crate::leaders::departure::{self, ShutdownKind};
+use crate::election_config::is_elr_enabled;
+use crate::leaders::broker_changes::{self, ShutdownKind};
 use crate::liveness::{BrokerLiveness, IdOwnership};
 use crate::mutants::{self, Mutant};
 use crate::refusal::Refusal;
-use crate::rules::is_elr_enabled;
 
 /// Registers a broker process, or says why not.
 ///
@@ -202,7 +202,7 @@ fn previous_incarnation_records(
         true => ShutdownKind::Clean,
         false => ShutdownKind::Unclean,
     };
-    departure::handle_broker_restart(image, settings, command.broker, shutdown, &command.directories)
+    broker_changes::handle_broker_restart(image, settings, command.broker, shutdown, &command.directories)
 }
 
 /// Whether what the registered process left can be trusted (R1.6): it stopped in order, or was stopped before it heard

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId};
 use metadata::image::LogReport;
 use metadata::record::{Endpoint, LevelRange};
-use metadata::testimony::WitnessReport;
+use metadata::witness_report::WitnessReport;
 
 /// A broker process that wants to take part.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! What can be asked about feature levels.
 
-use metadata::finalising::ControllerFeatures;
+use metadata::feature_update::ControllerFeatures;
 
 /// Levels to be finalised: all of them, or none (R4.80).
 #[derive(Clone, Debug, PartialEq, Eq)]

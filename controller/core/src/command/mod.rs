@@ -3,22 +3,18 @@
 //! Holds the shapes only, those of each subject in a file of its own: what is made of them stands in the subject's
 //! folder.
 
-mod access;
 mod brokers;
 mod configs;
 mod features;
 mod leaders;
 mod reassignment;
+mod security;
 mod topics;
 
 use ids::{BrokerEpoch, BrokerId, PartitionId, ProducerId};
 
 use crate::refusal::{PartitionName, Refusal};
 
-pub use access::{
-    AclDeletion, AlterClientQuotas, AlterUserScramCredentials, CreateAcls, DeleteAcls, QuotaAlteration,
-    QuotaOp, QuotaOutcome, RawAcl, RawQuotaEntity, ScramOutcome, ScramUpsertion,
-};
 pub use brokers::{AssignDirectories, Heartbeat, HeartbeatReply, RegisterBroker};
 pub use configs::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOperation};
 pub use features::{FeatureUpdate, UpdateFeatures, UpgradeType};
@@ -27,6 +23,10 @@ pub use leaders::{
     LeaderAndIsr, PartitionOutcome, UncleanElection,
 };
 pub use reassignment::{AlterPartitionReassignments, Reassignment};
+pub use security::{
+    AclDeletion, AlterClientQuotas, AlterUserScramCredentials, CreateAcls, DeleteAcls, QuotaAlteration,
+    QuotaOp, QuotaOutcome, RawAcl, RawQuotaEntity, ScramOutcome, ScramUpsertion,
+};
 pub use topics::{
     CreatePartitions, CreatePartitionsOutcome, CreateTopicResult, CreateTopics, CreatedTopic,
     DeleteTopicResult, DeleteTopics, NewPartitions, NewTopic, ReplicaAssignment, TopicRef,

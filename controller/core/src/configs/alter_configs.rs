@@ -4,22 +4,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use metadata::access::{Operation, ResourceType};
 use metadata::config::{
     Scope, SubscriptionRefusal, ValueType, catalogue, validate_group, validate_override,
     validate_subscription, validate_topic,
 };
 use metadata::feature::{MIN_ISR_CONFIG, RequiredLevel};
 use metadata::image::Image;
-use metadata::moves::{ALL, CORDONED_LOG_DIRS};
+use metadata::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
 use metadata::record::{ConfigResource, Record};
+use metadata::security::{Operation, ResourceType};
 
 use crate::command::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOperation, Reply};
 use crate::decision::{Decision, DecisionContext};
+use crate::election_config::{UNCLEAN_LEADER_ELECTION_ENABLE, is_elr_enabled};
 use crate::features::gate;
-use crate::leaders::departure;
+use crate::leaders::broker_changes;
 use crate::refusal::Refusal;
-use crate::rules::{UNCLEAN_LEADER_ELECTION_ENABLE, is_elr_enabled};
 
 /// Longest value, in bytes (R4.13).
 const VALUE_BYTES_MAX: usize = 32_767;
@@ -310,5 +310,5 @@ fn election_records(context: &DecisionContext<'_>, records: &[Record]) -> Vec<Re
     after
         .replay_all(records)
         .expect("what was decided on an image replays on it");
-    departure::elect_leaderless(&after, context.settings)
+    broker_changes::elect_leaderless(&after, context.settings)
 }

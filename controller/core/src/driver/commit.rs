@@ -13,7 +13,7 @@ use super::event::{Effect, Entry, LogPosition, Publication, PublishedBatch, Quar
 use super::role::Stage;
 use super::{DeferredReply, Driver, Proposal};
 use crate::mutants::{self, Mutant};
-use crate::mutations::partitions_changed;
+use crate::mutation_quota::partitions_changed;
 use crate::refusal::Refusal;
 
 impl Driver {

@@ -7,7 +7,7 @@ use super::event::{Effect, LogPosition};
 use super::role::{Role, Stage};
 use super::{Driver, Proposal};
 use crate::liveness::BrokerLiveness;
-use crate::mutations::MutationAccounts;
+use crate::mutation_quota::MutationAccounts;
 use crate::refusal::Refusal;
 use crate::time::Now;
 

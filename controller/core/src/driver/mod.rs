@@ -13,14 +13,14 @@
 
 mod commit;
 pub mod event;
-mod inquiry;
 mod leadership;
-mod own;
+mod pending_elections;
+mod periodic;
 mod propose;
+#[cfg(test)]
+mod regression_tests;
 mod retries;
 mod role;
-#[cfg(test)]
-mod stories;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -34,13 +34,13 @@ use metadata::image::Image;
 use crate::command::{Command, Reply, UncleanElection};
 use crate::liveness::{BrokerLiveness, StreamId};
 use crate::mutants::{self, Mutant};
-use crate::mutations::MutationAccounts;
+use crate::mutation_quota::MutationAccounts;
 use crate::refusal::Refusal;
 use crate::requester::Requester;
 use crate::settings::Settings;
 use crate::time::Now;
 use event::{CommandId, Effect, Event, LogPosition, TICK_INTERVAL_MS};
-use inquiry::PendingElections;
+use pending_elections::PendingElections;
 use retries::RetryCache;
 use role::{Role, Stage};
 

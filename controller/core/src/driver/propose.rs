@@ -9,14 +9,14 @@ use metadata::image::Image;
 use metadata::record::Record;
 
 use super::event::{CommandId, Effect};
-use super::inquiry::must_wait;
+use super::pending_elections::must_wait;
 use super::retries::is_atomic;
 use super::{CommandRequest, DeferredReply, Driver, InFlightRequest, Proposal, QUEUED_MAX};
 use crate::command::{Command, Reply, UncleanElection};
 use crate::decide::decide;
 use crate::decision::{Atomicity, Decision, DecisionContext};
-use crate::leaders::best_log;
-use crate::mutations::MutationQuota;
+use crate::leaders::unclean_election;
+use crate::mutation_quota::MutationQuota;
 use crate::refusal::Refusal;
 use crate::requester::Requester;
 use crate::time::Now;
@@ -214,8 +214,11 @@ impl Driver {
         let Some(term) = self.role.active_term() else {
             return Err(Refusal::NotActive);
         };
-        let mut unclean =
-            best_log::unclean_elections_in(&self.decided, &self.liveness.log_reports, &decision.records);
+        let mut unclean = unclean_election::unclean_elections_in(
+            &self.decided,
+            &self.liveness.log_reports,
+            &decision.records,
+        );
         let template = MetadataBatch {
             decided_in_term: term,
             base_offset: self.decided.next_offset,

@@ -134,8 +134,8 @@ pub(super) fn is_atomic(command: &Command) -> bool {
 #[cfg(test)]
 mod tests {
     use ids::TopicId;
-    use metadata::access::{Acl, Operation, PatternType, Permission, ResourceType};
     use metadata::image::Topic;
+    use metadata::security::{Acl, Operation, PatternType, Permission, ResourceType};
 
     use super::*;
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use metadata::access::Operation;
 use metadata::feature::{self, KRAFT_VERSION, METADATA_VERSION, format_level};
-use metadata::finalising::{self, DowngradeLoss};
+use metadata::feature_update::{self, DowngradeLoss};
 use metadata::image::Image;
 use metadata::record::Record;
+use metadata::security::Operation;
 
 use crate::command::{FeatureUpdate, Reply, UpdateFeatures, UpgradeType};
 use crate::decision::{Decision, DecisionContext};
@@ -54,7 +54,7 @@ fn update_supported(
 ) -> Result<Vec<Record>, String> {
     let (image, name, level) = (context.image, update.name.as_str(), update.level);
     feature::parse_level(name, &level.to_string())?;
-    let blockers = finalising::blockers(image, &command.controllers, name, level);
+    let blockers = feature_update::blockers(image, &command.controllers, name, level);
     if !blockers.is_empty() && !mutants::is_selected(Mutant::FinalisedPastOldBroker) {
         let named = blockers.iter().take(LISTED_NODES_MAX).map(ToString::to_string);
         let rest = (LISTED_NODES_MAX < blockers.len())
@@ -63,7 +63,7 @@ fn update_supported(
     }
     let kind = validate_upgrade_type(update, image.feature_level(name))?;
     let mut records = downgrade_records(image, name, level, kind)?;
-    records.extend(finalising::feature_update_records(
+    records.extend(feature_update::feature_update_records(
         image,
         name,
         level,
@@ -109,7 +109,7 @@ fn downgrade_records(
     level: i16,
     kind: UpgradeType,
 ) -> Result<Vec<Record>, String> {
-    let losses = finalising::downgrade_losses(image, name, level);
+    let losses = feature_update::downgrade_losses(image, name, level);
     let listed = losses
         .iter()
         .map(DowngradeLoss::to_string)

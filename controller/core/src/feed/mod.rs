@@ -10,9 +10,9 @@ mod tests;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use metadata::dump::SnapshotHeader;
-use metadata::finalising::is_downgrade;
+use metadata::feature_update::is_downgrade;
 use metadata::image::Image;
+use metadata::snapshot::SnapshotHeader;
 
 /// How much a feed holds, and hands out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,13 +5,13 @@ use metadata::image::{Image, Partition};
 use metadata::record::{LeaderRecovery, Record};
 
 use super::election::PartitionChangeBuilder;
-use super::room;
+use super::full_disk;
 use crate::command::{AlterPartition, AlterPartitionEntry, LeaderAndIsr, PartitionOutcome, Reply};
 use crate::decision::{Decision, DecisionContext, check_broker_epoch};
+use crate::election_config::ElectionConfigCache;
 use crate::liveness::BrokerLiveness;
 use crate::mutants::{self, Mutant};
 use crate::refusal::{PartitionName, Refusal};
-use crate::rules::ElectionConfigCache;
 
 /// Decides about each wish by itself.
 ///
@@ -38,7 +38,7 @@ pub fn alter(
             let isr: Vec<BrokerId> = proposal.isr.iter().map(|member| member.broker).collect();
             let is_disk_full = |id: &&BrokerId| {
                 !partition.isr.contains(id)
-                    && room::should_leave_isr(&after, liveness, config, partition, &isr, **id)
+                    && full_disk::should_leave_isr(&after, liveness, config, partition, &isr, **id)
             };
             if let Some(broker) = isr.iter().find(is_disk_full) {
                 return Err(Refusal::IneligibleReplica {

@@ -1,17 +1,17 @@
 //! Elections that somebody asked for (R3.70, R3.71, R3.74).
 
-use metadata::access::Operation;
 use metadata::explain::{self, EventIndex};
 use metadata::image::Image;
 use metadata::record::{LeaderChange, PartitionChanged, Record};
+use metadata::security::Operation;
 
-use super::best_log;
 use super::election::{Election, PartitionChangeBuilder};
+use super::unclean_election;
 use crate::command::{ElectLeaders, ElectionOutcome, ElectionType, Reply};
 use crate::decision::{Decision, DecisionContext};
+use crate::election_config::{ElectionConfig, ElectionConfigCache, UncleanPolicy};
 use crate::liveness::LogReports;
 use crate::refusal::{PartitionName, Refusal};
-use crate::rules::{ElectionConfig, ElectionConfigCache, UncleanPolicy};
 use crate::time::check_timeout;
 
 /// Elects.
@@ -112,8 +112,12 @@ fn elect_one(
         ElectionType::Unclean if partition.leader.is_none() => {
             // Whoever asks takes the loss upon himself: the topic's configuration is not asked.
             let unclean = UncleanPolicy::Allowed;
-            let elected =
-                best_log::elect_partition(image, log_reports, id, ElectionConfig { unclean, ..config });
+            let elected = unclean_election::elect_partition(
+                image,
+                log_reports,
+                id,
+                ElectionConfig { unclean, ..config },
+            );
             elected.ok_or_else(|| Refusal::EligibleLeadersNotAvailable(explanation()))
         }
         _ => Err(Refusal::ElectionNotNeeded(name.clone())),

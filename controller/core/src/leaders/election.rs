@@ -6,8 +6,8 @@ use ids::{BrokerId, DirectoryId, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::{LeaderChange, LeaderRecovery, PartitionChanged};
 
+use crate::election_config::{ElectionConfig, UncleanPolicy};
 use crate::mutants::{self, Mutant};
-use crate::rules::{ElectionConfig, UncleanPolicy};
 
 /// Which leader is looked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,7 +71,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             before,
             image,
             config,
-            elr_enabled: crate::rules::is_elr_enabled(image),
+            elr_enabled: crate::election_config::is_elr_enabled(image),
             election: Election::Any,
             overrides: BrokerOverrides::default(),
             ranking: None,

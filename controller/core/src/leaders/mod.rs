@@ -4,9 +4,9 @@
 //! a broker itself may do is decided in [`crate::brokers`].
 
 pub mod alter_partition;
-pub mod best_log;
-pub mod departure;
+pub mod broker_changes;
 pub mod elect_leaders;
 pub mod election;
+pub mod full_disk;
 pub mod preferred;
-pub mod room;
+pub mod unclean_election;

@@ -7,7 +7,7 @@ use metadata::record::Record;
 use super::election::{Election, PartitionChangeBuilder};
 use crate::command::Reply;
 use crate::decision::{Decision, DecisionContext};
-use crate::rules::ElectionConfigCache;
+use crate::election_config::ElectionConfigCache;
 use crate::settings::Settings;
 
 /// Leaders elected by one command.

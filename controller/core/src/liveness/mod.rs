@@ -3,8 +3,8 @@
 //! Must not write anything: what it finds lapsed becomes a command like any other. Whoever needs to know who is alive, asks
 //! here; what a broker may do is decided in [`crate::brokers`].
 
-mod grace;
-mod logs;
+mod disconnect_grace;
+mod log_reports;
 mod session;
 mod witnesses;
 
@@ -16,11 +16,11 @@ use metadata::image::Image;
 
 use crate::command::Heartbeat;
 use crate::settings::Settings;
-use grace::DisconnectTracker;
+use disconnect_grace::DisconnectTracker;
 use session::{BrokerSession, StreamState};
 use witnesses::WitnessReports;
 
-pub use logs::LogReports;
+pub use log_reports::LogReports;
 pub use session::{ExpiredSession, FenceCause, StreamEnd, StreamId};
 
 /// Sessions of brokers, keyed by broker and epoch (R1.8).

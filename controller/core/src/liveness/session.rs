@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment};
 use metadata::image::Image;
-use metadata::testimony::WitnessReport;
+use metadata::witness_report::WitnessReport;
 
 /// Names one session stream of a broker with this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

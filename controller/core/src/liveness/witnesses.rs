@@ -12,11 +12,11 @@ use std::time::Duration;
 
 use ids::{BrokerId, Moment};
 use metadata::image::Image;
-use metadata::testimony::{FailureKind, Suspicion};
+use metadata::witness_report::{FailureKind, Suspicion};
 
 use super::session::{BrokerSession, ExpiredSession, FenceCause, StreamState};
+use crate::election_config::{ElectionConfigCache, UncleanPolicy};
 use crate::mutants::{self, Mutant};
-use crate::rules::{ElectionConfigCache, UncleanPolicy};
 use crate::settings::Settings;
 
 /// A link has two ends, and one of them may be the witness's.

@@ -3,16 +3,18 @@
 //! Must not: end one. Whichever change finds the new replicas in sync does, in [`crate::leaders::for_topic`].
 
 use ids::{BrokerId, PartitionId, PartitionIndex};
-use metadata::access::Operation;
 use metadata::image::{Image, Partition};
 use metadata::record::{LeaderChange, PartitionChanged, Record};
+use metadata::security::Operation;
 
 use crate::command::{AlterPartitionReassignments, Reassignment, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::directories::DirectoryAssigner;
+use crate::election_config::{
+    ElectionConfig, ElectionConfigCache, UNCLEAN_LEADER_ELECTION_ENABLE, UncleanPolicy,
+};
 use crate::leaders::election::PartitionChangeBuilder;
 use crate::refusal::{PartitionName, Refusal};
-use crate::rules::{ElectionConfig, ElectionConfigCache, UNCLEAN_LEADER_ELECTION_ENABLE, UncleanPolicy};
 use crate::time::check_timeout;
 use crate::topics::replicas::invalid_replicas_reason;
 

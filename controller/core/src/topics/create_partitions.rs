@@ -2,18 +2,18 @@
 //! goes into one batch.
 
 use ids::{BrokerId, PartitionId, PartitionIndex};
-use metadata::access::Operation;
 use metadata::image::{Image, Topic};
 use metadata::record::{PartitionCreated, Record};
+use metadata::security::Operation;
 
 use super::replicas::{initial_partition_state, place, validate_manual_assignment};
 use super::request::{split_duplicates, too_many_partitions};
-use crate::chance::SeededRng;
 use crate::command::{CreatePartitions, CreatePartitionsOutcome, NewPartitions, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::directories::DirectoryAssigner;
-use crate::mutations::QuotaUsage;
+use crate::mutation_quota::QuotaUsage;
 use crate::refusal::Refusal;
+use crate::rng::SeededRng;
 use crate::time::check_timeout;
 
 /// Gives topics more partitions.

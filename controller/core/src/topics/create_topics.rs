@@ -1,10 +1,10 @@
 //! Creating topics (R2.1–R2.9). Each topic of a request stands for itself; all that is written goes into one batch.
 
 use ids::{BrokerId, PartitionId, PartitionIndex, TopicId, Uuid};
-use metadata::access::Operation;
 use metadata::config::validate_topic;
 use metadata::image::Image;
 use metadata::record::{ConfigResource, PartitionCreated, Record};
+use metadata::security::Operation;
 
 use super::names::{NormalisedNames, validate_name};
 use super::placement::PlacementError;
@@ -12,12 +12,12 @@ use super::replicas::{
     initial_partition_state, invalid_replication_factor, place, validate_manual_assignment,
 };
 use super::request::{split_duplicates, too_many_partitions};
-use crate::chance::SeededRng;
 use crate::command::{CreateTopicResult, CreateTopics, CreatedTopic, NewTopic, ReplicaAssignment, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::directories::DirectoryAssigner;
-use crate::mutations::QuotaUsage;
+use crate::mutation_quota::QuotaUsage;
 use crate::refusal::Refusal;
+use crate::rng::SeededRng;
 use crate::time::check_timeout;
 
 /// Never a topic: Kafka keeps its metadata under this name.

@@ -1,8 +1,8 @@
 //! Deleting topics (R2.40–R2.43), by name or by id.
 
-use metadata::access::Operation;
 use metadata::image::Topic;
 use metadata::record::Record;
+use metadata::security::Operation;
 
 use super::request::split_duplicates;
 use crate::command::{DeleteTopicResult, DeleteTopics, Reply, TopicRef};

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use ids::BrokerId;
 use metadata::image::Image;
 
-use crate::chance::SeededRng;
+use crate::rng::SeededRng;
 
 /// Where replicas may go.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -5,9 +5,9 @@ use metadata::image::{Image, Partition};
 use metadata::record::LeaderRecovery;
 
 use super::placement::ReplicaPlacer;
-use crate::chance::SeededRng;
 use crate::directories::DirectoryAssigner;
 use crate::refusal::Refusal;
+use crate::rng::SeededRng;
 
 /// Replicas for new partitions, chosen here.
 pub(super) fn place(

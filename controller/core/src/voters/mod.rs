@@ -10,8 +10,8 @@
 //!
 //! Must not know the consensus library, or how anybody is asked.
 
-pub mod seats;
-pub mod steps;
+pub mod members;
+pub mod reconcile;
+pub mod requests;
 #[cfg(test)]
 mod tests;
-pub mod wishes;

@@ -2,9 +2,9 @@
 
 use ids::ControllerId;
 
-use super::seats::{DesiredRole, MemberRole, MembershipView, ProbedController, QuorumMember};
-use super::steps::{ReconcileStep, next_step};
-use super::wishes::{VoterChange, VoterRequest};
+use super::members::{DesiredRole, MemberRole, MembershipView, ProbedController, QuorumMember};
+use super::reconcile::{ReconcileStep, next_step};
+use super::requests::{VoterChange, VoterRequest};
 use crate::refusal::Refusal;
 
 const NOTHING: [&str; 0] = [];

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use controller_core::command::{
     Command, CreatePartitions, CreateTopics, NewPartitions, NewTopic, ReplicaAssignment, Reply,
 };
-use controller_core::leaders::departure::{self, ShutdownKind};
+use controller_core::leaders::broker_changes::{self, ShutdownKind};
 use controller_core::liveness::StreamEnd;
 use ids::{BrokerId, DirectoryId, PartitionId, Uuid};
 use metadata::image::Image;
 use metadata::record::{PartitionChanged, Record};
 
-use crate::world::{Fixture, settings};
+use crate::fixture::{Fixture, settings};
 
 /// Directory `n` of broker `id`.
 fn directory(id: i32, n: u128) -> DirectoryId {
@@ -169,7 +169,7 @@ fn a_directory_that_fails_takes_along_what_lay_there_and_nothing_else() {
     assert_eq!(lost.len(), 4);
 
     let image = world.image().clone();
-    let records = departure::handle_directories_offline(&image, &settings(&[]), BrokerId(1), &[failed]);
+    let records = broker_changes::handle_directories_offline(&image, &settings(&[]), BrokerId(1), &[failed]);
 
     let changes = changes(&records);
     assert_eq!(changes.keys().copied().collect::<BTreeSet<_>>(), lost);
@@ -190,7 +190,7 @@ fn a_directory_in_the_place_of_another_takes_what_lay_there_and_it_is_not_truste
     let lost = partitions_in(&image, gone);
     let directories = [directory(1, 1), new, directory(1, 3)];
 
-    let records = departure::handle_broker_restart(
+    let records = broker_changes::handle_broker_restart(
         &image,
         &settings(&[]),
         BrokerId(1),
@@ -237,7 +237,7 @@ fn a_replica_in_no_certain_directory_stays_so() {
     topic.partitions.insert(id.index, Arc::new(partition));
     image.topics.insert(id.topic, Arc::new(topic));
 
-    let records = departure::handle_broker_restart(
+    let records = broker_changes::handle_broker_restart(
         &image,
         &settings(&[]),
         BrokerId(1),

@@ -10,7 +10,7 @@ use metadata::image::Image;
 use metadata::record::Record;
 use std::time::Duration;
 
-use crate::world::{CommitMode, Fixture, settings};
+use crate::fixture::{CommitMode, Fixture, settings};
 
 fn create(name: &str) -> Command {
     create_with(name, 1)

@@ -1,13 +1,13 @@
 //! The controller from outside: transcripts, the rows of the rules, laws over random histories.
 
-mod access;
-mod beginning;
+mod authorization;
 mod directories;
 mod driver;
-mod laws;
-mod mutations;
+mod fixture;
+mod initial_credentials;
+mod mutation_quota;
+mod properties;
 mod registration;
-mod rights;
 mod script;
+mod security;
 mod topics;
-mod world;

@@ -6,7 +6,7 @@ use ids::{BrokerEpoch, BrokerId, IncarnationId, Uuid};
 use metadata::feature::{self, ELIGIBLE_LEADER_REPLICAS, METADATA_VERSION};
 use metadata::record::LevelRange;
 
-use crate::world::{Fixture, settings};
+use crate::fixture::{Fixture, settings};
 
 fn refused(features: Vec<(String, LevelRange)>) -> Refusal {
     let mut fixture = Fixture::new(settings(&[]));

@@ -3,9 +3,9 @@
 //! Above the line `----` stands the script, below it what must come out. With `MILLRACE_TRANSCRIPTS=write` in the
 //! environment the lower part is written instead of compared: read what it says before you keep it.
 
-mod access;
 mod elections;
-mod levels;
+mod features;
+mod security;
 mod witnesses;
 
 use std::collections::BTreeMap;
@@ -27,7 +27,7 @@ use ids::{
 use metadata::image::Partition;
 use metadata::record::{ConfigResource, LeaderChange, LeaderRecovery, PartitionChanged, Record};
 
-use crate::world::{CommitMode, Fixture, settings};
+use crate::fixture::{CommitMode, Fixture, settings};
 
 #[test]
 fn transcripts_come_out_as_written() {
@@ -227,7 +227,7 @@ impl ScriptRunner {
             "show" => Some(self.show(line.words[0])),
             "where" => Some(self.show_directories(&line.words)),
             "broker" => Some(self.broker(line.broker())),
-            _ => match access::command(line) {
+            _ => match security::command(line) {
                 Some(command) => self.call(command),
                 None => self.inject_fault(line),
             },
@@ -417,7 +417,7 @@ impl ScriptRunner {
                 "cluster" => command.cluster_id = Some((*value).to_owned()),
                 "rack" => command.rack = Some((*value).to_owned()),
                 "directories" => command.directories = directories(value),
-                "older-release" => command.features = levels::older_release(value.parse().unwrap()),
+                "older-release" => command.features = features::older_release(value.parse().unwrap()),
                 other => panic!("no such key: {other}"),
             }
         }
@@ -620,8 +620,8 @@ impl ScriptRunner {
                 format!("EligibleReplicasCleared {name}")
             }
             Record::ProducerIdsAllocated { next, .. } => format!("ProducerIdsAllocated next={next}"),
-            other => access::record(other)
-                .or_else(|| levels::record(other))
+            other => security::record(other)
+                .or_else(|| features::record(other))
                 .unwrap_or_else(|| format!("{other:?}")),
         }
     }
@@ -764,7 +764,7 @@ fn format_reply(result: &Result<Reply, Refusal>) -> Option<String> {
             format_reply(&Ok(reply.as_ref().clone())).map(|text| format!("{text}, throttled"))
         }
         Reply::Registered { .. } | Reply::Done => None,
-        reply => access::format_reply(reply),
+        reply => security::format_reply(reply),
     }
 }
 

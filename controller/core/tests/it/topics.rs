@@ -7,7 +7,7 @@ use controller_core::command::{
 use controller_core::refusal::Refusal;
 use ids::{BrokerId, TopicId, Uuid};
 
-use crate::world::{Fixture, settings};
+use crate::fixture::{Fixture, settings};
 
 fn fixture() -> Fixture {
     let mut fixture = Fixture::new(settings(&[

@@ -2,19 +2,19 @@
 //!
 //! They see a [`History`] and nothing else, so that none can depend on how the quorum is built.
 
-mod acknowledged_is_kept;
+mod acknowledged_is_durable;
 mod applied_in_order;
 mod committed_is_durable;
 mod heals;
 mod leader_completeness;
 mod log_matching;
-mod nobody_dies;
-mod offsets_never_back;
-mod one_leader_a_term;
-mod one_vote_a_term;
+mod monotonic_offsets;
+mod no_crashes;
+mod one_leader_per_term;
+mod one_vote_per_term;
 mod replayed;
+mod safe_voter_changes;
 mod state_machines_agree;
-mod voters_change_with_care;
 
 use crate::history::History;
 
@@ -24,17 +24,17 @@ type Invariant = fn(&History) -> Result<(), String>;
 
 /// Every law, by name.
 pub const INVARIANTS: &[(&str, Invariant)] = &[
-    ("one leader a term", one_leader_a_term::check),
-    ("one vote a term", one_vote_a_term::check),
+    ("one leader a term", one_leader_per_term::check),
+    ("one vote a term", one_vote_per_term::check),
     ("log matching", log_matching::check),
     ("leader completeness", leader_completeness::check),
     ("committed is durable", committed_is_durable::check),
     ("applied in order", applied_in_order::check),
     ("state machines agree", state_machines_agree::check),
-    ("offsets never back", offsets_never_back::check),
-    ("acknowledged is kept", acknowledged_is_kept::check),
-    ("voters change with care", voters_change_with_care::check),
-    ("nobody dies", nobody_dies::check),
+    ("offsets never back", monotonic_offsets::check),
+    ("acknowledged is kept", acknowledged_is_durable::check),
+    ("voters change with care", safe_voter_changes::check),
+    ("nobody dies", no_crashes::check),
     ("heals", heals::check),
 ];
 

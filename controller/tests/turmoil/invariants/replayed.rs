@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use ids::Term;
 use metadata::batch::MetadataBatch;
-use metadata::dump::snapshot_records;
 use metadata::image::Image;
 use metadata::record::Record;
 use metadata::replay::ReplayOutcome;
+use metadata::snapshot::snapshot_records;
 
 use crate::history::{History, Observation};
 

@@ -4,10 +4,10 @@
 //! Imports run down this list: `brokers` asks several at once; `holds` are what leaders say, `known` what coordinators say;
 //! `roll_call` makes sure that no coordinator and no id was missed; `verdict` puts both sides together.
 
-mod brokers;
-pub mod holds;
-pub mod known;
-mod roll_call;
-pub mod verdict;
+pub mod coordinator_state;
+mod fan_out;
+pub mod hanging;
+pub mod open;
+mod probe;
 
-pub use brokers::BrokerFanOut;
+pub use fan_out::BrokerFanOut;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use metadata::access::{Acl, AclFilter, PatternFilter};
+use metadata::security::{Acl, AclFilter, PatternFilter};
 
+use super::args::AclArgs;
 use super::pattern::ResourcePattern;
-use super::words::AclArgs;
-use super::{policy, show};
+use super::{authorizer_config, format};
 use crate::cluster::{Cluster, acls};
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::{Style, eprint, print, print_json};
 
 /// The rules that are to be added.
@@ -39,9 +39,9 @@ pub async fn run(cluster: &mut Cluster, added: Vec<Acl>, style: Style) -> Result
         }
     }
     match style {
-        Style::Json => print_json(&show::views(done.iter().copied())),
+        Style::Json => print_json(&format::views(done.iter().copied())),
         Style::Text => {
-            let lines = show::summaries(done.iter().copied());
+            let lines = format::summaries(done.iter().copied());
             lines.iter().for_each(|line| print(&format!("added: {line}")));
         }
     }
@@ -64,7 +64,11 @@ pub async fn run(cluster: &mut Cluster, added: Vec<Acl>, style: Style) -> Result
 /// Resources that lose everybody else with the first rule about them. That it cannot be seen is no reason to fail.
 async fn newly_restricted(cluster: &mut Cluster, added: &[Acl]) -> BTreeSet<ResourcePattern> {
     let mut patterns: BTreeSet<ResourcePattern> = added.iter().map(ResourcePattern::from_acl).collect();
-    if !policy::fetch(cluster).await.authorizer.allow_if_no_acl_found {
+    if !authorizer_config::fetch(cluster)
+        .await
+        .authorizer
+        .allow_if_no_acl_found
+    {
         return BTreeSet::new();
     }
     for pattern in patterns.clone() {

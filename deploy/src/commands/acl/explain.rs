@@ -3,18 +3,18 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use clap::Args;
-use metadata::access::{
+use metadata::principal::Principal;
+use metadata::security::{
     Acl, AclFilter, Acls, AuthContext, AuthorizationResult, Operation, PatternFilter, Permission, WILDCARD,
 };
-use metadata::principal::Principal;
 use serde::Serialize;
 
+use super::args::{self, operation_name, unsupported_operation};
+use super::authorizer_config::{self, AuthorizerConfig};
+use super::format::{self, AclView};
 use super::pattern::{ResourceArgs, ResourcePattern};
-use super::policy::{self, AuthorizerConfig};
-use super::show::{self, AclView};
-use super::words::{self, operation_name, unsupported_operation};
 use crate::cluster::{Cluster, acls};
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::{Style, eprint, print, print_json};
 
 /// Whom a rule for everybody names.
@@ -24,10 +24,10 @@ const WILDCARD_PRINCIPAL: &str = "User:*";
 #[derive(Debug, Args)]
 pub struct ExplainAclArgs {
     /// Who: User:alice, User:CN=orders for a certificate.
-    #[arg(value_parser = words::parse_principal)]
+    #[arg(value_parser = args::parse_principal)]
     pub principal: Principal,
     /// What he wants to do: read, write, create, delete, alter, describe and others.
-    #[arg(value_parser = words::parse_operation)]
+    #[arg(value_parser = args::parse_operation)]
     pub operation: Operation,
     /// With which resource.
     #[command(flatten)]
@@ -109,7 +109,7 @@ pub async fn run(cluster: &mut Cluster, query: &AuthorizationQuery, style: Style
             command: None,
             unseen: None,
         },
-        Some(acls) => evaluate(query, &acls, policy::fetch(cluster).await)?,
+        Some(acls) => evaluate(query, &acls, authorizer_config::fetch(cluster).await)?,
     };
     match style {
         Style::Json => print_json(&view),
@@ -174,7 +174,7 @@ fn evaluate(
         resource.resource_type,
         &resource.name,
     );
-    let describe = |acl: &Acl| format!("by the rule \"{}\"", show::summaries([acl]).concat());
+    let describe = |acl: &Acl| format!("by the rule \"{}\"", format::summaries([acl]).concat());
     let (because, deciding_acl, command) = match result {
         AuthorizationResult::SuperUser => ("he is one of super.users".to_owned(), None, None),
         AuthorizationResult::AllowedBy(acl) => (describe(acl), Some(acl), None),
@@ -186,14 +186,14 @@ fn evaluate(
         AuthorizationResult::DeniedBy(acl) => (
             format!("{}; this removes it, for whomever it is about:", describe(acl)),
             Some(acl),
-            Some(format!("millrace acl remove {}", show::cli_args(acl))),
+            Some(format!("millrace acl remove {}", format::cli_args(acl))),
         ),
         AuthorizationResult::DefaultDeny => (
             "no rule allows it; this adds one:".to_owned(),
             None,
             Some(format!(
                 "millrace acl add {}",
-                show::cli_args(&query.missing_acl())
+                format::cli_args(&query.missing_acl())
             )),
         ),
     };
@@ -201,7 +201,7 @@ fn evaluate(
     Ok(AuthorizationView {
         allowed,
         because,
-        rule: deciding_acl.map(show::view),
+        rule: deciding_acl.map(format::view),
         command,
         // A yes stays one, whatever else is configured.
         unseen: config.unknown_reason.filter(|_| !allowed),
@@ -226,7 +226,7 @@ impl AuthorizationQuery {
             None => Ok(IpAddr::V4(Ipv4Addr::LOCALHOST)),
             Some(acl) => Err(CliError::Usage(vec![format!(
                 "it depends on where he comes from, by the rule \"{}\": give --from ADDRESS",
-                show::summaries([acl]).concat()
+                format::summaries([acl]).concat()
             )])),
         }
     }
@@ -248,7 +248,7 @@ impl AuthorizationQuery {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use metadata::access::{Authorizer, PatternType, ResourceType};
+    use metadata::security::{Authorizer, PatternType, ResourceType};
 
     fn test_query(from: Option<&str>) -> AuthorizationQuery {
         AuthorizationQuery {

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
-use metadata::access::{Acl, AclFilter, PatternFilter};
 use metadata::principal::Principal;
+use metadata::security::{Acl, AclFilter, PatternFilter};
 
+use super::args::parse_principal;
+use super::format;
 use super::pattern::ResourceArgs;
-use super::show;
-use super::words::parse_principal;
 use crate::cluster::{Cluster, acls};
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::table::pluralize;
 use crate::terminal::{Style, eprint, print, print_json};
 
@@ -44,9 +44,9 @@ pub async fn run(cluster: &mut Cluster, list_filter: &ListFilter, style: Style) 
         ));
     }
     match style {
-        Style::Json => print_json(&show::views(&found)),
+        Style::Json => print_json(&format::views(&found)),
         Style::Text if found.is_empty() => print("no rules"),
-        Style::Text => show::table_lines(&found).iter().for_each(|line| print(line)),
+        Style::Text => format::table_lines(&found).iter().for_each(|line| print(line)),
     }
     Ok(())
 }

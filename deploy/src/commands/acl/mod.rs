@@ -4,24 +4,24 @@
 //! `words`, rules as they are said on a command line; `pattern`, the resources in them.
 
 mod add;
+mod args;
+mod authorizer_config;
 mod explain;
+mod format;
 mod list;
 mod pattern;
-mod policy;
 mod remove;
-mod show;
-mod words;
 
 use clap::Subcommand;
 
 use crate::cluster::Cluster;
 use crate::commands::options::BootstrapArgs;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::Style;
 
+use args::AclArgs;
 use explain::ExplainAclArgs;
 use list::ListFilter;
-use words::AclArgs;
 
 const ADD_EXAMPLES: &str = "\
 Examples:

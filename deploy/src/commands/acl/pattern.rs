@@ -5,7 +5,7 @@
 use std::fmt;
 
 use clap::Args;
-use metadata::access::{Acl, CLUSTER_NAME, PatternType, ResourceType, WILDCARD};
+use metadata::security::{Acl, CLUSTER_NAME, PatternType, ResourceType, WILDCARD};
 
 use crate::terminal::shell_quote;
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use metadata::access::{Acl, AclFilter};
+use metadata::security::{Acl, AclFilter};
 
-use super::show;
-use super::words::{AclArgs, exact_filter};
+use super::args::{AclArgs, exact_filter};
+use super::format;
 use crate::cluster::{Cluster, acls};
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::{Style, print, print_json};
 
 /// What is to be removed.
@@ -76,7 +76,7 @@ impl AclRemoval {
         if missing.is_empty() {
             return Ok(());
         }
-        let lines = show::summaries(missing);
+        let lines = format::summaries(missing);
         let lines = lines.iter().map(|line| format!("there is no such rule: {line}"));
         let mut lines: Vec<String> = lines.collect();
         lines.push("`millrace acl list` shows what there is".to_owned());
@@ -86,10 +86,10 @@ impl AclRemoval {
 
 fn print_acls(what: &str, acls: &BTreeSet<Acl>, style: Style) {
     match style {
-        Style::Json => print_json(&show::views(acls)),
+        Style::Json => print_json(&format::views(acls)),
         Style::Text if acls.is_empty() => print(&format!("{what}: no rule")),
         Style::Text => {
-            let lines = show::summaries(acls);
+            let lines = format::summaries(acls);
             lines.iter().for_each(|line| print(&format!("{what}: {line}")));
         }
     }

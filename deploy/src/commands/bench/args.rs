@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 
 use super::compare::cells::Scenario;
 use crate::commands::options::{Acks, BootstrapArgs};
-use crate::typed::CommaList;
+use crate::parse::CommaList;
 
 /// Options of `bench`.
 #[derive(Debug, Args)]

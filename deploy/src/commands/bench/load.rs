@@ -8,20 +8,20 @@ use wire::ApiKey;
 
 use super::args::{LoadArgs, LoadShapeArgs};
 use super::batch::BatchTemplate;
-use super::figures::{LatencyHistogram, Quantiles};
-use super::gauge::RunState;
-use super::link::Connector;
+use super::connection::Connector;
+use super::latency::{LatencyHistogram, Quantiles};
 use super::process::{self, Usage, UsageSource};
+use super::run_state::RunState;
 use super::stages::ProduceStages;
 use super::target::{LeaderPartitions, LoadTarget};
 use super::{read, write};
 use crate::address::Address;
-use crate::cluster::access::ConnectionConfig;
+use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::offsets::{self, OffsetSpec};
-use crate::cluster::shortage::no_leader_message;
+use crate::cluster::unavailable::no_leader_message;
 use crate::cluster::{Cluster, TopicLeaders, producer_id};
 use crate::commands::options::Acks;
-use crate::outcome::CliError;
+use crate::error::CliError;
 
 /// What is done to a cluster.
 #[derive(Debug, Clone)]

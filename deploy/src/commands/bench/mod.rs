@@ -7,26 +7,26 @@ pub mod args;
 mod batch;
 mod clock;
 pub mod compare;
-mod figures;
+mod connection;
 mod floor;
-mod gauge;
-mod link;
+mod latency;
 mod load;
 mod process;
 mod read;
 mod report;
+mod run_state;
 mod schedule;
-mod sealed;
 mod stages;
 mod target;
+mod tls_stream;
 mod write;
 
 use host::Process;
 
-use crate::cluster::scratch;
-use crate::outcome::CliError;
+use crate::cluster::temp_topic;
+use crate::error::CliError;
+use crate::parse::flatten_lists;
 use crate::terminal::{Style, print, print_json};
-use crate::typed::flatten_lists;
 
 use args::{BenchArgs, BenchCommand, RunArgs};
 use load::{LoadResult, LoadSpec, Monitors};
@@ -56,7 +56,7 @@ async fn run_single(args: &RunArgs, style: Style) -> Result<(), CliError> {
     let name = match &args.topic {
         Some(name) => name.clone(),
         None => {
-            scratch::create(
+            temp_topic::create(
                 &conn_config,
                 "bench",
                 args.load.partitions,
@@ -86,7 +86,7 @@ async fn run_single(args: &RunArgs, style: Style) -> Result<(), CliError> {
     };
     let result = load::run(&conn_config, &name, &load, &monitors).await;
     if args.topic.is_none() {
-        scratch::delete(&conn_config, &name).await?;
+        temp_topic::delete(&conn_config, &name).await?;
     }
     print_report(&load, &result?, style);
     Ok(())

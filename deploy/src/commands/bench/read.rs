@@ -8,9 +8,9 @@ use wire::messages::fetch::{FetchPartition, FetchTopic};
 use wire::messages::{FetchRequest, FetchResponse};
 
 use super::batch::read_stamp;
-use super::figures::LatencyHistogram;
-use super::gauge::RunState;
-use super::link::{RequestWriter, ResponseReader};
+use super::connection::{RequestWriter, ResponseReader};
+use super::latency::LatencyHistogram;
+use super::run_state::RunState;
 use super::target::{LeaderPartitions, LoadTarget};
 
 /// What a stock consumer of Kafka 4.4 asks for: wait half a second for the first byte, 1 MiB of a partition, 50 in all.

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::figures::Quantiles;
+use super::latency::Quantiles;
 use super::load::{LoadResult, LoadSpec, ResourceCost};
 use super::stages::ProduceStages;
 use crate::terminal::table::table;

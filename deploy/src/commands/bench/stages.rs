@@ -8,7 +8,7 @@ use wire::messages::describe_configs::DescribeConfigsResource;
 use super::process::{metric_value, scrape};
 use crate::address::Address;
 use crate::cluster::Cluster;
-use crate::cluster::access::ConnectionConfig;
+use crate::cluster::connection_config::ConnectionConfig;
 use crate::terminal::table::table;
 
 const STAGES: [&str; 6] = [

@@ -3,7 +3,7 @@
 use ids::Uuid;
 use wire::ApiVersion;
 
-use super::link::Connector;
+use super::connection::Connector;
 use crate::address::Address;
 
 /// Who is sent to and read from.

@@ -11,9 +11,9 @@ use wire::messages::produce::{PartitionProduceData, TopicProduceData};
 
 use super::args::LoadShapeArgs;
 use super::batch::{BatchTemplate, DueTimes};
-use super::figures::LatencyHistogram;
-use super::gauge::RunState;
-use super::link::{RequestWriter, ResponseReader};
+use super::connection::{RequestWriter, ResponseReader};
+use super::latency::LatencyHistogram;
+use super::run_state::RunState;
 use super::schedule::Schedule;
 use super::target::{LeaderPartitions, LoadTarget};
 

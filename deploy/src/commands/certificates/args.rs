@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::holder::Subject;
 use super::pattern::{self, NodeSpec};
-use crate::typed::parse_validity;
+use super::subject::Subject;
+use crate::parse::parse_validity;
 
 /// What to do with certificates.
 #[derive(Debug, Subcommand)]

@@ -10,7 +10,7 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::pem::Pem;
 use x509_parser::time::ASN1Time;
 
-use super::machine::SubjectAltName;
+use super::san::SubjectAltName;
 
 /// The facts of a certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use host::{Clock as _, OsClock};
 use metadata::config::Role;
 
-use super::answer::{CommandOutput, join_names};
 use super::args::CreateCertificatesArgs;
-use super::folders::{PkiDir, SyncChanges};
-use super::holder::Subject;
-use super::machine::SubjectAltName;
-use crate::outcome::CliError;
+use super::output::{CommandOutput, join_names};
+use super::pki_dir::{PkiDir, SyncChanges};
+use super::san::SubjectAltName;
+use super::subject::Subject;
+use crate::error::CliError;
 use crate::terminal::Style;
 
 /// Makes what is missing.
@@ -137,7 +137,7 @@ fn add_next_steps(pki: &PkiDir, created: &[Subject], changed: &SyncChanges, outp
     if !created.is_empty() {
         output.add_next_step(format!(
             "Keep {} here and safe: whoever has it can be anybody, and no node needs it.",
-            pki.dir().join(super::holder::CA_DIR).display()
+            pki.dir().join(super::subject::CA_DIR).display()
         ));
     }
 }

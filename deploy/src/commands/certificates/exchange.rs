@@ -11,11 +11,11 @@
 
 use host::{Clock as _, OsClock};
 
-use super::answer::CommandOutput;
 use super::args::{ExchangeArgs, RotationStep};
-use super::folders::{IssuedCertificate, PkiDir};
+use super::output::CommandOutput;
+use super::pki_dir::{IssuedCertificate, PkiDir};
 use super::renew::copy_instructions;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::Style;
 
 /// How far an exchange is.

@@ -6,11 +6,11 @@ use host::{Clock as _, OsClock, WallMs};
 use serde::Serialize;
 
 use super::args::ListCertificatesArgs;
-use super::authority::CertificateAuthority;
+use super::ca::CertificateAuthority;
 use super::certificate::{CertificateInfo, format_date, format_timestamp};
-use super::folders::PkiDir;
-use super::holder::CA_DIR;
-use crate::outcome::CliError;
+use super::pki_dir::PkiDir;
+use super::subject::CA_DIR;
+use crate::error::CliError;
 use crate::terminal::table::table;
 use crate::terminal::{Style, print, print_json};
 

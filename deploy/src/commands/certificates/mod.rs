@@ -3,21 +3,21 @@
 //! Nobody is asked and nothing is sent: all of it is files in one directory, see [`folders`]. Where there is an authority
 //! already, as in most companies, nothing here is needed: nodes and clients take what that one makes.
 
-mod answer;
 pub mod args;
-pub(crate) mod authority;
+pub(crate) mod ca;
 pub(crate) mod certificate;
 mod create;
 mod exchange;
-pub(crate) mod folders;
-pub(crate) mod holder;
 pub(crate) mod list;
-pub(crate) mod machine;
+mod output;
 mod pattern;
+pub(crate) mod pki_dir;
+pub(crate) mod properties;
 mod renew;
-pub(crate) mod texts;
+pub(crate) mod san;
+pub(crate) mod subject;
 
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::Style;
 
 use args::CertificatesCommand;

@@ -3,8 +3,8 @@
 //!
 //! Must not: know which nodes there are already.
 
-use super::holder::Subject;
-use super::machine::SubjectAltName;
+use super::san::SubjectAltName;
+use super::subject::Subject;
 
 /// More than any cluster has, and soon written.
 const NODES_MAX: u32 = 1_000;

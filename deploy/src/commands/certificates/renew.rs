@@ -2,13 +2,13 @@
 
 use host::{Clock as _, OsClock, WallMs};
 
-use super::answer::{CommandOutput, join_names};
 use super::args::RenewArgs;
 use super::certificate::format_date;
-use super::folders::{IssuedCertificate, PkiDir};
-use super::holder::Subject;
 use super::list::expires_within;
-use crate::outcome::CliError;
+use super::output::{CommandOutput, join_names};
+use super::pki_dir::{IssuedCertificate, PkiDir};
+use super::subject::Subject;
+use crate::error::CliError;
 use crate::terminal::{Style, print};
 
 /// Renews those that are named, all, or those that end soon.

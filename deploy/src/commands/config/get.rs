@@ -5,11 +5,11 @@ use serde::Serialize;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs::{DescribeConfigsResource, DescribeConfigsResourceResult};
 
-use super::spelling;
+use super::suggest;
 use super::target::{ConfigTarget, client_for, single_result, wire_resource};
 use crate::cluster::Cluster;
-use crate::cluster::refusal::check_error;
-use crate::outcome::CliError;
+use crate::cluster::errors::check_error;
+use crate::error::CliError;
 use crate::terminal::table::table;
 use crate::terminal::{Style, eprint, print, print_json};
 
@@ -57,7 +57,7 @@ pub async fn run(
         .iter()
         .find(|key| !values.iter().any(|value| value.key == **key));
     if let Some(unknown) = unknown {
-        let suggestion = spelling::suggestion(target, unknown).unwrap_or_default();
+        let suggestion = suggest::suggestion(target, unknown).unwrap_or_default();
         return Err(CliError::Failed(format!(
             "{target} has no key {unknown}{suggestion}; `millrace config get {target} --all` shows what there is"
         )));

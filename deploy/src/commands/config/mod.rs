@@ -1,10 +1,10 @@
 //! `millrace config`: what is configured for topics and brokers, and changes to it.
 
 mod change;
-mod effect;
+mod dry_run;
 mod get;
 mod set;
-pub mod spelling;
+pub mod suggest;
 pub mod target;
 pub mod warnings;
 
@@ -12,7 +12,7 @@ use clap::Subcommand;
 
 use crate::cluster::Cluster;
 use crate::commands::options::BootstrapArgs;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::Style;
 
 use change::ConfigChangeArgs;

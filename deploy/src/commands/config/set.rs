@@ -5,13 +5,13 @@ use wire::messages::IncrementalAlterConfigsRequest;
 use wire::messages::incremental_alter_configs::{AlterConfigsResource, AlterableConfig};
 
 use super::change::ConfigChangeArgs;
-use super::effect::ConfigImpact;
-use super::spelling::with_suggestion;
+use super::dry_run::ConfigImpact;
+use super::suggest::with_suggestion;
 use super::target::{ConfigTarget, client_for, single_result, wire_resource};
 use super::warnings::{self, WarningKind};
 use crate::cluster::Cluster;
-use crate::cluster::refusal::check_write_error;
-use crate::outcome::CliError;
+use crate::cluster::errors::check_write_error;
+use crate::error::CliError;
 use crate::terminal::table::pluralize;
 use crate::terminal::{Style, eprint, print, print_json};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::cluster::Cluster;
 use crate::cluster::client::Client;
-use crate::outcome::CliError;
+use crate::error::CliError;
 
 /// Whose configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,10 +8,10 @@ use wire::ErrorCode;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs::{DescribeConfigsResource, DescribeConfigsResult};
 
-use super::spelling;
+use super::suggest;
 use super::target::{ConfigTarget, wire_resource};
-use crate::cluster::again::{RETRY_BACKOFF, Retry};
 use crate::cluster::client::Client;
+use crate::cluster::retry::{RETRY_BACKOFF, Retry};
 
 /// How often a topic is asked for again until its broker has heard of it.
 const RETRIES_MAX: usize = 20;
@@ -60,7 +60,7 @@ pub async fn collect(
     target: &ConfigTarget,
     provided: &[(String, String)],
 ) -> Vec<ConfigWarning> {
-    let scope = spelling::scope(target);
+    let scope = suggest::scope(target);
     let unknown = provided.iter().filter(|(key, _)| {
         let is_listener_key = key.starts_with("listener.name.");
         scope == Scope::Node && !is_listener_key && catalogue().find(scope, key).is_none()
@@ -69,7 +69,7 @@ pub async fn collect(
         .map(|(key, _)| ConfigWarning {
             key: key.clone(),
             kind: WarningKind::Unknown,
-            suggestion: spelling::suggestion(target, key).unwrap_or_default(),
+            suggestion: suggest::suggestion(target, key).unwrap_or_default(),
         })
         .collect();
     found.extend(no_effect_warnings(client, target, provided).await);
@@ -82,7 +82,7 @@ async fn no_effect_warnings(
     target: &ConfigTarget,
     provided: &[(String, String)],
 ) -> Vec<ConfigWarning> {
-    let scope = spelling::scope(target);
+    let scope = suggest::scope(target);
     let known = provided
         .iter()
         .filter_map(|(key, _)| catalogue().find(scope, key));

@@ -7,7 +7,7 @@ use clap::Args;
 use super::format::RecordFormat;
 use crate::cluster::offsets::{IsolationLevel, OffsetSpec};
 use crate::commands::options::BootstrapArgs;
-use crate::typed::parse_duration;
+use crate::parse::parse_duration;
 
 /// Options of `consume`.
 #[derive(Debug, Args)]

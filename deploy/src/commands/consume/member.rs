@@ -13,14 +13,14 @@ use wire::messages::{
 };
 use wire::{ApiKey, ApiVersion, ErrorCode, Request};
 
-use super::patience::ReadTimeout;
 use super::protocol;
-use crate::cluster::again::{RETRY_BACKOFF, Retry};
+use super::timeout::ReadTimeout;
 use crate::cluster::client::Client;
 use crate::cluster::coordinator::CoordinatorKey;
-use crate::cluster::refusal::check_error;
-use crate::cluster::{Cluster, committed, coordinator};
-use crate::outcome::CliError;
+use crate::cluster::errors::check_error;
+use crate::cluster::retry::{RETRY_BACKOFF, Retry};
+use crate::cluster::{Cluster, coordinator, group_offsets};
+use crate::error::CliError;
 
 /// Kafka's defaults: how long a member may be silent, and how long others may take to join again.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(45);
@@ -332,18 +332,19 @@ impl GroupMember {
             return Ok(BTreeMap::new());
         }
         let requested = BTreeMap::from([(self.topic.clone(), partitions.to_vec())]);
-        let request = committed::offset_fetch_request(&self.group, Some(&requested));
+        let request = group_offsets::offset_fetch_request(&self.group, Some(&requested));
         let known = loop {
-            let Some((version, response)) = self.call(committed::MAX_TOPIC_NAME_VERSION, &request).await?
+            let Some((version, response)) =
+                self.call(group_offsets::MAX_TOPIC_NAME_VERSION, &request).await?
             else {
                 continue;
             };
-            match committed::group_error_code(version, &response) {
+            match group_offsets::group_error_code(version, &response) {
                 code if coordinator::is_unavailable(code) => self.on_coordinator_error(JOINING, code).await,
-                _ => break committed::parse_offsets(version, response, &self.group)?,
+                _ => break group_offsets::parse_offsets(version, response, &self.group)?,
             }
         };
-        let own = |item: &&committed::CommittedOffset| item.topic == self.topic;
+        let own = |item: &&group_offsets::CommittedOffset| item.topic == self.topic;
         Ok(known
             .iter()
             .filter(own)
@@ -396,7 +397,7 @@ impl GroupMember {
             group_id: self.group.clone(),
             generation_id_or_member_epoch: self.generation,
             member_id: self.id.clone(),
-            topics: vec![committed::commit_topic(&self.topic, positions)],
+            topics: vec![group_offsets::commit_topic(&self.topic, positions)],
             ..Default::default()
         };
         // An older commit that came later would take the group back.
@@ -410,7 +411,7 @@ impl GroupMember {
 
     /// Whether a commit is settled; it has paused where it is not.
     async fn try_commit(&mut self, request: &OffsetCommitRequest) -> Result<bool, CliError> {
-        let Some((_, response)) = self.call(committed::MAX_TOPIC_NAME_VERSION, request).await? else {
+        let Some((_, response)) = self.call(group_offsets::MAX_TOPIC_NAME_VERSION, request).await? else {
             return Ok(false);
         };
         for result in response.topics.iter().flat_map(|topic| &topic.partitions) {

@@ -4,11 +4,11 @@ mod aborted;
 pub mod args;
 mod format;
 mod member;
-mod patience;
+mod position;
 pub mod protocol;
 mod reader;
 mod record;
-mod track;
+mod timeout;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use std::time::Duration;
 use tokio::time::{Interval, MissedTickBehavior, interval, timeout};
 
 use crate::cluster::Cluster;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::interrupt::Interrupt;
 use crate::terminal::table::pluralize;
 use crate::terminal::{self, Style, TrackedStdout, eprint};
@@ -27,9 +27,9 @@ use crate::terminal::{self, Style, TrackedStdout, eprint};
 use args::ConsumeArgs;
 use format::RecordFormat;
 use member::{GroupMember, HeartbeatOutcome};
-use patience::ReadTimeout;
 use reader::Fetcher;
 use record::ConsumerRecord;
+use timeout::ReadTimeout;
 
 /// How often a member says that it lives: a third of what others use would still be enough (session timeout 45 s).
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);

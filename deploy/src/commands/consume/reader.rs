@@ -18,16 +18,16 @@ use wire::messages::{FetchRequest, FetchResponse};
 
 use super::aborted::AbortedTransactions;
 use super::args::ConsumeArgs;
-use super::patience::ReadTimeout;
+use super::position::PartitionPosition;
 use super::record::{ConsumerRecord, FetchedBatch, decode_records};
-use super::track::PartitionPosition;
-use crate::cluster::again::{RETRY_BACKOFF, Retry};
+use super::timeout::ReadTimeout;
 use crate::cluster::client::Client;
+use crate::cluster::errors::check_error;
 use crate::cluster::offsets::{self, IsolationLevel, OffsetResults, OffsetSpec, PartitionOffsets};
-use crate::cluster::refusal::check_error;
-use crate::cluster::shortage::no_leader_message;
+use crate::cluster::retry::{RETRY_BACKOFF, Retry};
+use crate::cluster::unavailable::no_leader_message;
 use crate::cluster::{Cluster, TopicLeaders};
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::eprint;
 
 /// How long a broker may wait for something to give.

@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::plan::{DrillKind, DrillRole};
 use crate::commands::options::ControllerArgs;
-use crate::typed::parse_duration;
+use crate::parse::parse_duration;
 
 /// Options of `drill`.
 #[derive(Debug, Args)]

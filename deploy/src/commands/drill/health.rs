@@ -7,12 +7,12 @@ use futures::future::try_join_all;
 use tokio::time::timeout;
 
 use crate::address::Address;
-use crate::cluster::access::ConnectionConfig;
-use crate::cluster::again::Retry;
-use crate::cluster::ask::{self, TopicView};
 use crate::cluster::client::Client;
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::describe::{self, TopicView};
+use crate::cluster::retry::Retry;
 use crate::cluster::voters;
-use crate::outcome::CliError;
+use crate::error::CliError;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A healthy cluster answers everything in less.
@@ -61,7 +61,7 @@ async fn check_health(
     since: &mut Option<i64>,
 ) -> Result<HealthyCluster, CliError> {
     let mut client = Client::connect(conn_config).await?;
-    let cluster = ask::describe_cluster(&mut client).await?;
+    let cluster = describe::describe_cluster(&mut client).await?;
     let mut brokers = BTreeMap::new();
     for broker in cluster.brokers {
         if broker.fenced {
@@ -74,7 +74,7 @@ async fn check_health(
         .map(|address| conn_config.with_brokers(vec![address.clone()]))
         .collect();
     try_join_all(configs.iter().map(Client::connect)).await?;
-    let topics = ask::describe_all_topics(&mut client).await?;
+    let topics = describe::describe_all_topics(&mut client).await?;
     for topic in &topics {
         let mut partitions = topic.partitions.iter();
         if let Some(under_replicated) =
@@ -133,7 +133,7 @@ impl HealthyCluster {
         if names.is_empty() || brokers.is_empty() {
             return Ok(Vec::new());
         }
-        let configs = ask::topic_configs(
+        let configs = describe::topic_configs(
             &mut Client::connect(conn_config).await?,
             &names,
             Some(&[MIN_ISR_KEY]),

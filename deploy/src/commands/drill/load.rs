@@ -15,12 +15,12 @@ use wire::messages::produce::{PartitionProduceData, TopicProduceData};
 use wire::messages::{FetchRequest, ProduceRequest};
 use wire::{ErrorCode, Records};
 
-use super::ledger::RecordAudit;
-use super::stage::{DrillContext, REQUEST_TIMEOUT};
-use crate::cluster::again::{RETRY_BACKOFF, Retry};
+use super::acks::RecordAudit;
+use super::context::{DrillContext, REQUEST_TIMEOUT};
 use crate::cluster::client::Client;
-use crate::cluster::refusal::check_error;
-use crate::outcome::CliError;
+use crate::cluster::errors::check_error;
+use crate::cluster::retry::{RETRY_BACKOFF, Retry};
+use crate::error::CliError;
 
 /// Each partition gets a batch so often, unless the last is not acknowledged yet. No gap is shorter.
 pub const BATCH_INTERVAL: Duration = Duration::from_millis(20);

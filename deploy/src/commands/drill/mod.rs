@@ -5,16 +5,16 @@
 //!
 //! However a drill ends, every node that it took away is brought back first.
 
+mod acks;
 pub mod args;
-mod hands;
+mod context;
 mod health;
-mod ledger;
+mod injector;
 mod load;
-mod onlookers;
+mod observers;
 mod plan;
-mod play;
 mod report;
-mod stage;
+mod run_step;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,14 +23,14 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use self::args::DrillArgs;
-use self::hands::FaultInjector;
+use self::context::DrillContext;
 use self::health::HealthyCluster;
+use self::injector::FaultInjector;
 use self::plan::Drill;
 use self::report::{Baseline, DrillParams, HtmlOutput, Report, StepResult};
-use self::stage::DrillContext;
-use crate::cluster::access::ConnectionConfig;
-use crate::cluster::{Cluster, producer_id, scratch};
-use crate::outcome::CliError;
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::{Cluster, producer_id, temp_topic};
+use crate::error::CliError;
 use crate::terminal::interrupt::Interrupt;
 use crate::terminal::{Style, eprint};
 
@@ -141,7 +141,8 @@ impl<'a> PreparedDrill<'a> {
         let partitions = usize::from(self.args.partitions);
         let batches = u32::from(self.args.partitions) * (1000 / load::BATCH_INTERVAL.subsec_millis());
         let batch_records = (self.args.throughput / batches).max(1);
-        let name = scratch::create(&self.conn_config, "drill", self.args.partitions.into(), REPLICAS).await?;
+        let name =
+            temp_topic::create(&self.conn_config, "drill", self.args.partitions.into(), REPLICAS).await?;
         let mut cluster = Cluster::connect(&self.conn_config).await?;
         let (topic, producer) = (
             cluster.topic(&name).await?,
@@ -172,7 +173,7 @@ impl<'a> PreparedDrill<'a> {
             if let Some(reason) = &mut stopped {
                 eprint(&format!("stopping: {reason}; every node is brought back"));
                 self.injector.restore(|_| true).await?;
-                health::wait_healthy(&self.conn_config, play::RECOVERY_TIMEOUT).await?;
+                health::wait_healthy(&self.conn_config, run_step::RECOVERY_TIMEOUT).await?;
             }
             load::read_back(&ctx).await
         };
@@ -187,7 +188,7 @@ impl<'a> PreparedDrill<'a> {
             ))
         })?;
         match records.is_intact() {
-            true => scratch::delete(&self.conn_config, &name)
+            true => temp_topic::delete(&self.conn_config, &name)
                 .await
                 .unwrap_or_else(|reason| eprint(&format!("warning: {name} is left: {reason}"))),
             false => eprint(&format!("{name} is kept, to be looked into")),
@@ -210,7 +211,7 @@ impl<'a> PreparedDrill<'a> {
         ctx: &Arc<DrillContext>,
         results: &mut Vec<StepResult>,
     ) -> Result<(), CliError> {
-        play::warm_up(ctx).await;
+        run_step::warm_up(ctx).await;
         for round in 1..=self.args.rounds {
             for step in self.drill.steps(
                 &self.injector.topology(&self.cluster).await?,
@@ -219,7 +220,7 @@ impl<'a> PreparedDrill<'a> {
                 eprint(&format!("round {round} of {}: {step}", self.args.rounds));
                 let controllers = self.controllers.as_ref();
                 results.push(
-                    play::run(
+                    run_step::run(
                         ctx,
                         &mut self.injector,
                         controllers,

@@ -12,8 +12,8 @@ use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequ
 
 use super::options::{BootstrapArgs, ControllerArgs, parse_key_value};
 use crate::cluster::client::Client;
-use crate::cluster::refusal::{check_error, check_write_error};
-use crate::outcome::CliError;
+use crate::cluster::errors::{check_error, check_write_error};
+use crate::error::CliError;
 use crate::terminal::table::table;
 use crate::terminal::{Style, print, print_json};
 

@@ -6,9 +6,9 @@ use metadata::feature::format_level;
 use metadata::what_if::UpgradePreview;
 use serde_json::{Value, json};
 
-use crate::cluster::past::{HistoryDepth, MetadataHistory};
+use crate::cluster::metadata_history::{HistoryDepth, MetadataHistory};
 use crate::cluster::quorum::Quorum;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::{Style, print, print_json};
 
 /// Tries each level that is higher than the finalised one.

@@ -8,10 +8,10 @@ use wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse, OffsetDeleteRequ
 
 use super::scope::{self, TopicSelector};
 use crate::cluster::coordinator::CoordinatorKey;
-use crate::cluster::refusal::{check_write_error, collect_errors};
+use crate::cluster::errors::{check_write_error, collect_errors};
 use crate::cluster::{Cluster, coordinator};
 use crate::commands::options::BootstrapArgs;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::table::pluralize;
 use crate::terminal::{Style, print, print_json};
 

@@ -9,10 +9,10 @@ use wire::{ApiVersion, ErrorCode};
 
 use crate::address::Address;
 use crate::cluster::coordinator::CoordinatorKey;
-use crate::cluster::refusal::check_error;
-use crate::cluster::{Cluster, committed, coordinator, offsets};
+use crate::cluster::errors::check_error;
+use crate::cluster::{Cluster, coordinator, group_offsets, offsets};
 use crate::commands::consume::protocol;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::table::{pluralize, table};
 use crate::terminal::{Style, print, print_json};
 
@@ -90,7 +90,7 @@ pub async fn describe_group(
 async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, CliError> {
     let (described, coordinator) = describe_group(cluster, group).await?;
     check_error(described.error_code, described.error_message.as_deref(), group)?;
-    let committed_offsets = committed::fetch_offsets(cluster, group).await?;
+    let committed_offsets = group_offsets::fetch_offsets(cluster, group).await?;
     if described.group_state == DEAD && committed_offsets.is_empty() {
         return Err(CliError::Failed(format!(
             "{group}: there is no such group; `millrace group list` shows what there is"
@@ -108,7 +108,8 @@ async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, CliError>
     let partitions: Vec<GroupPartitionView> = requested
         .into_iter()
         .map(|(topic, partition)| {
-            let at = |item: &&committed::CommittedOffset| item.topic == topic && item.partition == partition;
+            let at =
+                |item: &&group_offsets::CommittedOffset| item.topic == topic && item.partition == partition;
             let committed = committed_offsets.iter().find(at).map(|item| item.offset);
             let key = (topic, partition);
             let log_end = ends.get(&key).copied();

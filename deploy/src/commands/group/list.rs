@@ -4,8 +4,8 @@ use serde::Serialize;
 use wire::messages::ListGroupsRequest;
 
 use crate::cluster::Cluster;
-use crate::cluster::refusal::check_error;
-use crate::outcome::CliError;
+use crate::cluster::errors::check_error;
+use crate::error::CliError;
 use crate::terminal::table::table;
 use crate::terminal::{Style, print, print_json};
 

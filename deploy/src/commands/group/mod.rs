@@ -12,7 +12,7 @@ pub use describe::describe_group;
 
 use crate::cluster::Cluster;
 use crate::commands::options::BootstrapArgs;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::Style;
 
 /// What to do with groups.

@@ -11,16 +11,16 @@ use wire::messages::{OffsetCommitRequest, OffsetCommitResponse};
 
 use super::describe::describe_group;
 use super::scope::{self, TopicSelector};
-use crate::cluster::committed::{self, CommittedOffset};
 use crate::cluster::coordinator::CoordinatorKey;
+use crate::cluster::errors::{check_error, check_write_error, collect_errors};
+use crate::cluster::group_offsets::{self, CommittedOffset};
 use crate::cluster::offsets::{self, OffsetSpec};
-use crate::cluster::refusal::{check_error, check_write_error, collect_errors};
 use crate::cluster::{Cluster, coordinator};
 use crate::commands::options::BootstrapArgs;
-use crate::outcome::CliError;
+use crate::error::CliError;
+use crate::parse::{parse_duration, parse_timestamp};
 use crate::terminal::table::{pluralize, table};
 use crate::terminal::{Style, eprint, print, print_json};
-use crate::typed::{parse_duration, parse_timestamp};
 
 /// Options of `group reset-offsets`.
 #[derive(Debug, Args)]
@@ -137,7 +137,7 @@ pub async fn run(args: &ResetArgs, style: Style) -> Result<(), CliError> {
 
 async fn plan(cluster: &mut Cluster, args: &ResetArgs) -> Result<Vec<OffsetReset>, CliError> {
     let (group, spec) = (&args.group, args.goal.offset_spec());
-    let committed_offsets = committed::fetch_offsets(cluster, group).await?;
+    let committed_offsets = group_offsets::fetch_offsets(cluster, group).await?;
     let selected = scope::resolve(cluster, &scopes(args, &committed_offsets)?).await?;
     let committed_offsets: BTreeMap<_, _> = committed_offsets
         .iter()
@@ -206,7 +206,7 @@ fn scopes(args: &ResetArgs, committed_offsets: &[CommittedOffset]) -> Result<Vec
 
 async fn commit(cluster: &mut Cluster, group: &str, resets: &[OffsetReset]) -> Result<(), CliError> {
     let topic = |run: &[OffsetReset]| {
-        committed::commit_topic(
+        group_offsets::commit_topic(
             &run[0].topic,
             run.iter().map(|item| (item.partition, item.new_offset)),
         )
@@ -233,7 +233,7 @@ async fn commit(cluster: &mut Cluster, group: &str, resets: &[OffsetReset]) -> R
     let response = coordinator::call(
         cluster,
         CoordinatorKey::Group(group),
-        committed::MAX_TOPIC_NAME_VERSION,
+        group_offsets::MAX_TOPIC_NAME_VERSION,
         &request,
         coordinator_error,
     )

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 use crate::cluster::{Cluster, TopicLeaders};
-use crate::outcome::CliError;
-use crate::typed::CommaList;
+use crate::error::CliError;
+use crate::parse::CommaList;
 
 /// Partitions of one topic.
 #[derive(Debug, Clone)]

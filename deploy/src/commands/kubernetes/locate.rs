@@ -10,12 +10,12 @@ use host::{OsDisk, replace_file};
 use ids::properties::render_property;
 use metadata::config::format_host_port;
 
+use super::addresses::{host_of, node_of, parse_pod_name, port_of, replicas_of};
 use super::api::{KubeApi, secret_entry};
-use super::places::{host_of, node_of, parse_pod_name, port_of, replicas_of};
 use crate::commands::certificates::certificate::CertificateInfo;
-use crate::commands::certificates::machine::SubjectAltName;
-use crate::outcome::CliError;
-use crate::terminal::waiting::WaitReporter;
+use crate::commands::certificates::san::SubjectAltName;
+use crate::error::CliError;
+use crate::terminal::progress::WaitReporter;
 use crate::terminal::{eprint, print};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

@@ -4,9 +4,9 @@
 //! `api` asks Kubernetes, `places` reads its answers; `locate` runs before a node, `scale` beside it, `secrets` beside the cluster,
 //! `signal` for a drill.
 
+mod addresses;
 pub(crate) mod api;
 mod locate;
-mod places;
 mod scale;
 mod secrets;
 mod signal;
@@ -18,7 +18,7 @@ use std::path::PathBuf;
 use clap::Subcommand;
 
 use self::api::InClusterClient;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::eprint;
 use crate::terminal::interrupt::Interrupt;
 

@@ -14,18 +14,18 @@ use millrace_proto::v1::VoterChange;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream};
 
+use super::addresses::{parse_pod_name, replicas_of};
 use super::api::{ApiError, KubeApi};
-use super::places::{parse_pod_name, replicas_of};
 use crate::address::Address;
-use crate::cluster::again::Retry;
-use crate::cluster::ask::{self, BrokerView};
 use crate::cluster::client::Client;
+use crate::cluster::describe::{self, BrokerView};
+use crate::cluster::retry::Retry;
 use crate::cluster::voters;
 use crate::commands::options::BootstrapArgs;
-use crate::moves::drain;
-use crate::moves::mover::ThrottleArgs;
-use crate::moves::picture::ClusterState;
-use crate::outcome::CliError;
+use crate::error::CliError;
+use crate::reassignment::cluster_state::ClusterState;
+use crate::reassignment::drain;
+use crate::reassignment::executor::ThrottleArgs;
 use crate::terminal::eprint;
 use crate::terminal::interrupt::Interrupt;
 
@@ -200,7 +200,7 @@ impl Pod<'_> {
 
     async fn brokers(&self) -> Result<Vec<BrokerView>, CliError> {
         let mut client = Client::connect(&self.args.bootstrap.conn_config()?).await?;
-        Ok(ask::describe_cluster(&mut client).await?.brokers)
+        Ok(describe::describe_cluster(&mut client).await?.brokers)
     }
 
     async fn change_voter(&self, change: VoterChange, id: i32) -> Result<(), CliError> {

@@ -12,16 +12,16 @@ use host::{Clock as _, Entropy as _, OsClock, OsEntropy, WallMs};
 use metadata::config::Role;
 use serde_json::{Value, json};
 
+use super::addresses::host_of;
 use super::api::{KubeApi, secret_entry, set_secret_entry};
-use super::places::host_of;
-use crate::commands::certificates::authority::CertificateAuthority;
+use crate::commands::certificates::ca::CertificateAuthority;
 use crate::commands::certificates::certificate::{CertificateInfo, format_date};
-use crate::commands::certificates::holder::Subject;
 use crate::commands::certificates::list::expires_within;
-use crate::commands::certificates::machine::SubjectAltName;
+use crate::commands::certificates::san::SubjectAltName;
+use crate::commands::certificates::subject::Subject;
 use crate::commands::up::password;
+use crate::parse::parse_validity;
 use crate::terminal::{eprint, print};
-use crate::typed::parse_validity;
 
 /// A broker on another machine waits so long for its address to be certified.
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(5);

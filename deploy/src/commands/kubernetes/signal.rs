@@ -8,10 +8,10 @@ use host::{Clock as _, OsClock, Process};
 use rustix::process::{Signal, pidfd_send_signal};
 use tokio::time::sleep;
 
-use crate::commands::up::found;
-use crate::outcome::CliError;
+use crate::commands::up::foreign_nodes;
+use crate::error::CliError;
+use crate::parse::parse_duration;
 use crate::terminal::interrupt::Interrupt;
-use crate::typed::parse_duration;
 
 const PROGRAMS: [&str; 2] = ["millrace-broker", "millrace-controller"];
 
@@ -35,7 +35,10 @@ pub struct SignalArgs {
 /// Waits for the time, and does it.
 pub async fn run(args: &SignalArgs, interrupt: &mut Interrupt) -> Result<(), CliError> {
     let node_pidfd = |process: Process| {
-        let (handle, launch) = (found::open_pidfd(process.pid()).ok()?, process.launch_spec()?);
+        let (handle, launch) = (
+            foreign_nodes::open_pidfd(process.pid()).ok()?,
+            process.launch_spec()?,
+        );
         let has = |name: &str, value: &str| launch.env.contains(&(name.into(), value.into()));
         let is_node = PROGRAMS.iter().any(|program| launch.program.ends_with(program));
         (is_node && has("NAMESPACE", &args.namespace) && has("POD", &args.pod)).then_some(handle)

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::api::{ApiError, KubeApi, secret_entry};
 use super::{locate, scale, secrets};
-use crate::cluster::ask::BrokerView;
+use crate::cluster::describe::BrokerView;
 use crate::commands::certificates::certificate::CertificateInfo;
 
 const DAY: i64 = 24 * 60 * 60 * 1_000;

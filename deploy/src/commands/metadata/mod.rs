@@ -8,8 +8,8 @@ use metadata::history::{self, Blame, Change, Origin, Path, Step};
 use serde_json::{Value, json};
 
 use super::options::ControllerArgs;
-use crate::cluster::past::{HistoryDepth, MetadataHistory};
-use crate::outcome::CliError;
+use crate::cluster::metadata_history::{HistoryDepth, MetadataHistory};
+use crate::error::CliError;
 use crate::terminal::interrupt::Interrupt;
 use crate::terminal::origin::OriginView;
 use crate::terminal::table::table;

@@ -5,9 +5,9 @@ use std::fmt;
 use metadata::history::Step;
 use metadata::image::Image;
 
-use crate::outcome::CliError;
+use crate::error::CliError;
+use crate::parse::parse_timestamp;
 use crate::terminal::times::format_time;
-use crate::typed::parse_timestamp;
 
 /// When.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

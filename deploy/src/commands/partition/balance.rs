@@ -3,15 +3,15 @@
 use clap::Args;
 use wire::messages::ElectLeadersRequest;
 
-use crate::cluster::ask::CHANGE_TIMEOUT_MS;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::check_error;
+use crate::cluster::describe::CHANGE_TIMEOUT_MS;
+use crate::cluster::errors::check_error;
 use crate::commands::options::BootstrapArgs;
-use crate::moves::mover::{ReassignmentExecutor, ThrottleArgs, reconcile_until_done};
-use crate::moves::picture::ClusterState;
-use crate::moves::plan::{self, TargetAssignments};
-use crate::moves::proposal;
-use crate::outcome::CliError;
+use crate::error::CliError;
+use crate::reassignment::cluster_state::ClusterState;
+use crate::reassignment::executor::{ReassignmentExecutor, ThrottleArgs, reconcile_until_done};
+use crate::reassignment::plan::{self, TargetAssignments};
+use crate::reassignment::proposal;
 use crate::terminal::table::pluralize;
 use crate::terminal::{Style, eprint, print, print_json};
 

@@ -5,7 +5,7 @@ mod recover;
 
 use clap::Subcommand;
 
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::Style;
 
 /// What to do with partitions.

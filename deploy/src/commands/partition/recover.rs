@@ -9,12 +9,12 @@ use serde_json::{Value, json};
 use wire::messages::ElectLeadersRequest;
 use wire::messages::elect_leaders::TopicPartitions;
 
-use crate::cluster::ask::CHANGE_TIMEOUT_MS;
 use crate::cluster::client::Client;
 use crate::cluster::controllers;
-use crate::cluster::refusal::check_write_error;
+use crate::cluster::describe::CHANGE_TIMEOUT_MS;
+use crate::cluster::errors::check_write_error;
 use crate::commands::options::{ControllerArgs, parse_partition};
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::table::table;
 use crate::terminal::{Style, print, print_json};
 

@@ -7,7 +7,7 @@ use encoding_rs::Encoding;
 use wire::codec::Codec;
 
 use crate::commands::options::{Acks, BootstrapArgs};
-use crate::typed::parse_duration;
+use crate::parse::parse_duration;
 
 /// Options of `produce`.
 #[derive(Debug, Args)]

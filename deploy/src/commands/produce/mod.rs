@@ -3,11 +3,11 @@
 //! Idempotent unless told otherwise: a batch that is sent again after a lost answer is written once. Lines with a key
 //! go where Kafka's own producer sends them.
 
+mod accumulator;
 pub mod args;
-mod deliver;
 mod input;
 mod murmur;
-mod rounds;
+mod sender;
 
 use std::collections::BTreeMap;
 use std::thread::JoinHandle;
@@ -19,14 +19,14 @@ use tokio::sync::mpsc;
 
 use crate::cluster::{Cluster, TopicLeaders, producer_id};
 use crate::commands::options::Acks;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::table::pluralize;
 use crate::terminal::{Style, eprint, print, print_json};
 
+use accumulator::{Accumulator, IdempotentProducer};
 use args::ProduceArgs;
-use deliver::{PartitionWritten, Sender};
 use input::InputFormat;
-use rounds::{Accumulator, IdempotentProducer};
+use sender::{PartitionWritten, Sender};
 
 /// How many lines wait between the reader and the sender.
 const LINE_BUFFER: usize = 8192;
@@ -52,7 +52,7 @@ pub async fn run(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
     let started = clock.now();
     let mut reason = "no broker answers";
     let begun = tokio::time::timeout(args.request_timeout(), connect(args, &mut reason)).await;
-    let (cluster, topic, producer) = begun.map_err(|_| deliver::timeout_error(args.timeout, reason))??;
+    let (cluster, topic, producer) = begun.map_err(|_| sender::timeout_error(args.timeout, reason))??;
     let (mut lines, reading) = spawn_stdin_reader(args);
     let mut accumulator = Accumulator::new(args, &topic, producer);
     let mut sender = Sender::new(cluster, topic, args);

@@ -4,7 +4,7 @@ use clap::Args;
 
 use crate::address::Address;
 use crate::commands::options::BootstrapArgs;
-use crate::typed::CommaList;
+use crate::parse::CommaList;
 
 /// Options of `status`.
 #[derive(Debug, Args)]

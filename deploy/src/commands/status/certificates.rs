@@ -12,8 +12,8 @@ use x509_parser::prelude::{FromDer as _, X509Certificate};
 
 use super::quorum::QuorumView;
 use crate::address::Address;
-use crate::cluster::access::ConnectionConfig;
-use crate::cluster::ask::BrokerView;
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::describe::BrokerView;
 
 /// How long a broker may take to show its certificate. All are asked at once, beside everything else.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);

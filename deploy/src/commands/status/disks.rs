@@ -9,11 +9,11 @@ use wire::messages::DescribeLogDirsRequest;
 use wire::messages::describe_log_dirs::DescribeLogDirsResult;
 
 use crate::address::Address;
-use crate::cluster::access::ConnectionConfig;
-use crate::cluster::ask::BrokerView;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::check_error;
-use crate::outcome::{CliError, ClientError};
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::describe::BrokerView;
+use crate::cluster::errors::check_error;
+use crate::error::{CliError, ClientError};
 use crate::terminal::table::format_bytes;
 
 /// How long a broker may take, connecting included. All are asked at once, beside everything else.

@@ -8,14 +8,14 @@ use super::args::StatusArgs;
 use super::partitions::{PartitionsView, check_partitions, min_isr_by_topic};
 use super::quorum::{self, QuorumView};
 use super::view::StatusView;
-use super::{certificates, disks, held, leaderless, unserved};
-use crate::cluster::access::ConnectionConfig;
-use crate::cluster::ask::{self, BrokerView, ClusterView, TopicView};
+use super::{certificates, disks, leaderless, offline_logs, transactions};
 use crate::cluster::client::Client;
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::describe::{self, BrokerView, ClusterView, TopicView};
 use crate::cluster::quorum::Quorum;
 use crate::commands::explain::{self, ExplanationView};
-use crate::outcome::{CliError, ClientError};
-use crate::typed::flatten_lists;
+use crate::error::{CliError, ClientError};
+use crate::parse::flatten_lists;
 
 /// How long a broker that answered may then be silent: a status is asked for when things are bad.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -67,7 +67,7 @@ async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusVie
     let mut unknown = Vec::new();
     let cluster = ok_or_note(
         "the brokers",
-        ask::describe_cluster(&mut client).await,
+        describe::describe_cluster(&mut client).await,
         &mut unknown,
     );
     if cluster.as_ref().is_some_and(|cluster| !cluster.fenced_listed) {
@@ -78,7 +78,7 @@ async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusVie
         let quorum = quorum(&mut client, args, cluster.as_ref(), &mut unknown).await;
         let partitions = partitions(&mut client, &mut unknown).await;
         let transactions = match &partitions {
-            Some((_, topics)) => held::find(&client, topics, REQUEST_TIMEOUT).await,
+            Some((_, topics)) => transactions::find(&client, topics, REQUEST_TIMEOUT).await,
             None => None,
         };
         (quorum, partitions, transactions)
@@ -91,7 +91,7 @@ async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusVie
     unknown.extend(disks.unknown);
     let (partitions, topics) = partitions.unzip();
     let topics = topics.unwrap_or_default();
-    let offline_logs = unserved::find(&mut client, brokers, &topics, &disks.log_dirs).await;
+    let offline_logs = offline_logs::find(&mut client, brokers, &topics, &disks.log_dirs).await;
     let with_responded = |mut broker: BrokerView| {
         broker.answers = disks.responded.get(&broker.id).copied();
         broker
@@ -139,9 +139,13 @@ async fn partitions(
     client: &mut Client,
     unknown: &mut Vec<String>,
 ) -> Option<(PartitionsView, Vec<TopicView>)> {
-    let topics = ok_or_note("the partitions", ask::describe_all_topics(client).await, unknown)?;
+    let topics = ok_or_note(
+        "the partitions",
+        describe::describe_all_topics(client).await,
+        unknown,
+    )?;
     let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
-    let configs = ask::topic_configs(client, &names, Some(&[MIN_ISR_CONFIG])).await;
+    let configs = describe::topic_configs(client, &names, Some(&[MIN_ISR_CONFIG])).await;
     let min_isrs = ok_or_note(MIN_ISR_CONFIG, configs, unknown).map(|configs| min_isr_by_topic(&configs));
     let mut view = check_partitions(&topics, min_isrs.as_ref());
     leaderless::fetch_elr(client, &mut view.leaderless).await;
@@ -178,7 +182,7 @@ async fn quorum(
     }
     let addresses = ok_or_note(
         ERROR_CONTEXT,
-        ask::controller_addresses(client, brokers).await,
+        describe::controller_addresses(client, brokers).await,
         &mut rejected,
     )
     .flatten();

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::partitions::UnhealthyPartition;
-use crate::cluster::ask::{self, PartitionView};
 use crate::cluster::client::Client;
+use crate::cluster::describe::{self, PartitionView};
 use crate::terminal::table::format_ids;
 
 /// How many partitions a line names, and how many lines there are at most.
@@ -34,7 +34,7 @@ pub async fn fetch_elr(client: &mut Client, leaderless: &mut Vec<UnhealthyPartit
     if names.is_empty() {
         return;
     }
-    let Ok(topics) = ask::describe_topics(client, &names).await else {
+    let Ok(topics) = describe::describe_topics(client, &names).await else {
         return;
     };
     let known: BTreeMap<(&str, i32), &PartitionView> = topics

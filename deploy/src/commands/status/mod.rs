@@ -5,26 +5,26 @@ pub mod args;
 mod certificates;
 mod disks;
 mod gather;
-mod held;
 mod leaderless;
-mod lines;
+mod offline_logs;
 mod partitions;
 mod quorum;
+mod render;
 #[cfg(test)]
 mod tests;
-mod unserved;
+mod transactions;
 mod view;
 
 use std::time::Duration;
 
-use crate::cluster::access::ConnectionConfig;
-use crate::outcome::CliError;
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::error::CliError;
 use crate::terminal::interrupt::Interrupt;
 use crate::terminal::{self, Style, clear_screen, eprint, print, print_json};
 
 use args::StatusArgs;
 use gather::collect_status;
-use lines::lines;
+use render::lines;
 
 /// Asks and shows.
 ///

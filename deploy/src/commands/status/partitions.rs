@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use metadata::feature::MIN_ISR_CONFIG;
 use serde::Serialize;
 
-use crate::cluster::ask::{ConfigView, PartitionView, TopicView};
+use crate::cluster::describe::{ConfigView, PartitionView, TopicView};
 
 /// The partitions of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

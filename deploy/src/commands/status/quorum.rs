@@ -7,12 +7,12 @@ use serde::Serialize;
 use wire::messages::describe_quorum::{Node, ResponsePartitionData};
 
 use crate::address::Address;
-use crate::cluster::access::ConnectionConfig;
-use crate::cluster::again::Retry;
 use crate::cluster::client::Client;
+use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::controllers;
+use crate::cluster::retry::Retry;
 use crate::cluster::voters;
-use crate::outcome::{CliError, ClientError};
+use crate::error::{CliError, ClientError};
 
 /// A follower that its leader has not heard for so long is silent: Kafka's `controller.quorum.fetch.timeout.ms`, after
 /// which a live one would have asked again several times.

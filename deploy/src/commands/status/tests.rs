@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use super::disks::LogDirView;
-use super::lines::{lines, problem_lines};
+use super::offline_logs::OfflineLogs;
 use super::partitions::{UnhealthyPartition, check_partitions};
 use super::quorum::{ControllerView, QuorumView};
-use super::unserved::OfflineLogs;
+use super::render::{lines, problem_lines};
 use super::view::StatusView;
-use crate::cluster::ask::{BrokerView, PartitionView, TopicView};
+use crate::cluster::describe::{BrokerView, PartitionView, TopicView};
 
 fn partition(number: i32, leader: Option<i32>, isr: &[i32]) -> PartitionView {
     PartitionView {

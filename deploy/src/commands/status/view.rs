@@ -4,11 +4,11 @@ use serde::Serialize;
 
 use super::certificates::CertificateView;
 use super::disks::LogDirView;
-use super::held::BlockingTransactionsView;
+use super::offline_logs::OfflineLogs;
 use super::partitions::PartitionsView;
 use super::quorum::{ControllerView, QuorumView};
-use super::unserved::OfflineLogs;
-use crate::cluster::ask::BrokerView;
+use super::transactions::BlockingTransactionsView;
+use crate::cluster::describe::BrokerView;
 use crate::commands::explain::ExplanationView;
 use crate::terminal::table::{format_ids, pluralize};
 

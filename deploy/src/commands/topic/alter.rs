@@ -5,10 +5,10 @@ use wire::messages::CreatePartitionsRequest;
 use wire::messages::create_partitions::CreatePartitionsTopic;
 
 use crate::cluster::Cluster;
-use crate::cluster::ask::CHANGE_TIMEOUT_MS;
-use crate::cluster::refusal::check_write_error;
+use crate::cluster::describe::CHANGE_TIMEOUT_MS;
+use crate::cluster::errors::check_write_error;
 use crate::commands::options::BootstrapArgs;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::{Style, eprint, print, print_json};
 
 /// The topics in which coordinators find a group or a transaction by the number of partitions.

@@ -6,14 +6,14 @@ use wire::ErrorCode;
 use wire::messages::CreateTopicsRequest;
 use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
 
-use crate::cluster::ask::CHANGE_TIMEOUT_MS;
 use crate::cluster::client::Client;
-use crate::cluster::refusal::check_write_error;
-use crate::commands::config::spelling::with_suggestion;
+use crate::cluster::describe::CHANGE_TIMEOUT_MS;
+use crate::cluster::errors::check_write_error;
+use crate::commands::config::suggest::with_suggestion;
 use crate::commands::config::target::ConfigTarget;
 use crate::commands::config::warnings;
 use crate::commands::options::{BootstrapArgs, parse_key_value};
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::table::pluralize;
 use crate::terminal::{Style, eprint, print, print_json};
 

@@ -5,11 +5,11 @@ use wire::ErrorCode;
 use wire::messages::DeleteTopicsRequest;
 use wire::messages::delete_topics::DeleteTopicState;
 
-use crate::cluster::ask::{self, CHANGE_TIMEOUT_MS};
 use crate::cluster::client::Client;
-use crate::cluster::refusal::check_write_error;
+use crate::cluster::describe::{self, CHANGE_TIMEOUT_MS};
+use crate::cluster::errors::check_write_error;
 use crate::cluster::{Cluster, sizes};
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::table::{format_bytes, format_ids, pluralize};
 use crate::terminal::{Style, eprint, print, print_json};
 
@@ -93,8 +93,8 @@ pub async fn dry_run(
 ) -> Result<(), CliError> {
     cluster.metadata(&[]).await?;
     let all = match if_exists {
-        true => ask::describe_all_topics(cluster.any()).await?,
-        false => ask::describe_topics(cluster.any(), names).await?,
+        true => describe::describe_all_topics(cluster.any()).await?,
+        false => describe::describe_topics(cluster.any(), names).await?,
     };
     let topics: Vec<_> = all.iter().filter(|topic| names.contains(&topic.name)).collect();
     let sizes = sizes::query(cluster, &topics, None, None).await;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use crate::cluster::ask::{self, TopicView};
 use crate::cluster::client::Client;
-use crate::outcome::{CliError, ClientError};
+use crate::cluster::describe::{self, TopicView};
+use crate::error::{CliError, ClientError};
 use crate::terminal::table::{format_ids, table};
 use crate::terminal::{Style, print, print_json};
 
@@ -24,7 +24,7 @@ struct TopicDescription<'a> {
 /// When the cluster refuses or cannot be asked.
 pub async fn run(client: &mut Client, names: &[String], style: Style) -> Result<(), CliError> {
     let names = if names.is_empty() {
-        ask::describe_all_topics(client)
+        describe::describe_all_topics(client)
             .await?
             .into_iter()
             .map(|topic| topic.name)
@@ -35,9 +35,9 @@ pub async fn run(client: &mut Client, names: &[String], style: Style) -> Result<
     let topics = if names.is_empty() {
         Vec::new()
     } else {
-        ask::describe_topics(client, &names).await?
+        describe::describe_topics(client, &names).await?
     };
-    let configs = match ask::topic_configs(client, &names, None).await {
+    let configs = match describe::topic_configs(client, &names, None).await {
         Ok(configs) => Some(configs),
         Err(CliError::Client(ClientError::UnsupportedApi { .. })) => None,
         Err(error) => return Err(error),
@@ -110,7 +110,7 @@ fn description_lines(described: &TopicDescription<'_>) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::ask::PartitionView;
+    use crate::cluster::describe::PartitionView;
 
     #[test]
     fn a_topic_is_described_by_one_line_and_one_for_each_partition() {

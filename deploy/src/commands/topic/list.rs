@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 
-use crate::cluster::ask::{self, TopicView};
 use crate::cluster::client::Client;
-use crate::outcome::CliError;
+use crate::cluster::describe::{self, TopicView};
+use crate::error::CliError;
 use crate::terminal::table::table;
 use crate::terminal::{Style, print, print_json};
 
@@ -22,7 +22,7 @@ struct TopicListing<'a> {
 /// # Errors
 /// When the cluster refuses or cannot be asked.
 pub async fn run(client: &mut Client, style: Style) -> Result<(), CliError> {
-    let topics = ask::describe_all_topics(client).await?;
+    let topics = describe::describe_all_topics(client).await?;
     if style == Style::Json {
         print_json(&topics.iter().map(to_listing).collect::<Vec<_>>());
         return Ok(());

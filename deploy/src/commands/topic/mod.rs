@@ -11,7 +11,7 @@ use clap::Subcommand;
 use crate::cluster::Cluster;
 use crate::cluster::client::Client;
 use crate::commands::options::BootstrapArgs;
-use crate::outcome::CliError;
+use crate::error::CliError;
 pub use crate::terminal::Style;
 
 use alter::AlterArgs;

@@ -4,15 +4,15 @@ use clap::{ArgGroup, Args};
 use host::{Clock as _, OsClock};
 use serde_json::json;
 
+use super::abort_hanging::{self, TxnSelector};
 use super::describe;
-use super::ending::quote_id;
 use super::fence::{self, FenceOutcome};
-use super::release::{self, TxnSelector};
+use super::outcome::quote_id;
 use crate::cluster::transactions::BrokerFanOut;
-use crate::cluster::transactions::holds::TopicPartition;
-use crate::cluster::transactions::known::TxnPhase;
+use crate::cluster::transactions::coordinator_state::TxnPhase;
+use crate::cluster::transactions::open::TopicPartition;
 use crate::commands::options::BootstrapArgs;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::table::pluralize;
 use crate::terminal::times::format_time;
 use crate::terminal::{Style, eprint, escape_control, print, print_json};
@@ -63,9 +63,9 @@ pub async fn run(brokers: &mut BrokerFanOut, args: &AbortArgs, style: Style) -> 
     let ((topic, partition), selector) = at
         .zip(selector)
         .expect("the command line has an id or a whole place");
-    let txn = release::find(brokers, &TopicPartition::new(topic, partition), selector).await?;
+    let txn = abort_hanging::find(brokers, &TopicPartition::new(topic, partition), selector).await?;
     if args.execute {
-        release::write_marker(brokers, &txn).await?;
+        abort_hanging::write_marker(brokers, &txn).await?;
     }
     if style == Style::Json {
         print_json(&json!({ "hanging": txn, "executed": args.execute, "aborted": args.execute }));

@@ -3,11 +3,11 @@
 use host::{Clock as _, OsClock};
 use serde::Serialize;
 
-use super::ending::TransactionOutcome;
+use super::outcome::TransactionOutcome;
 use crate::cluster::transactions::BrokerFanOut;
-use crate::cluster::transactions::holds::{self, OpenTransactions, TopicPartition};
-use crate::cluster::transactions::known::{self, TxnDescription};
-use crate::outcome::CliError;
+use crate::cluster::transactions::coordinator_state::{self, TxnDescription};
+use crate::cluster::transactions::open::{self, OpenTransactions, TopicPartition};
+use crate::error::CliError;
 use crate::terminal::table::table;
 use crate::terminal::times::{format_duration, format_time};
 use crate::terminal::{Style, escape_control, print, print_json};
@@ -60,8 +60,8 @@ pub async fn describe_one(
     brokers: &mut BrokerFanOut,
     id: &str,
 ) -> Result<(TxnDescription, TransactionView), CliError> {
-    let (description, coordinator) = known::describe(&mut brokers.cluster, id).await?;
-    let open_txns = holds::find_in_partitions(brokers, &description.partitions).await;
+    let (description, coordinator) = coordinator_state::describe(&mut brokers.cluster, id).await?;
+    let open_txns = open::find_in_partitions(brokers, &description.partitions).await;
     let view = view(&description, coordinator, &open_txns);
     Ok((description, view))
 }
@@ -140,8 +140,8 @@ pub fn lines(view: &TransactionView, now_ms: i64) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::transactions::holds::{LookupFailure, OpenTransaction};
-    use crate::cluster::transactions::verdict::examples::{billing, open_txn};
+    use crate::cluster::transactions::hanging::examples::{billing, open_txn};
+    use crate::cluster::transactions::open::{LookupFailure, OpenTransaction};
 
     #[test]
     fn a_partition_shows_what_this_producer_holds_there_and_no_other() {

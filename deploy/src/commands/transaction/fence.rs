@@ -4,10 +4,12 @@ use wire::ErrorCode;
 use wire::messages::{InitProducerIdRequest, InitProducerIdResponse};
 
 use crate::cluster::Cluster;
-use crate::cluster::again::{RETRY_BACKOFF, Retry};
 use crate::cluster::coordinator::{self, COORDINATOR_TIMEOUT, CoordinatorKey};
-use crate::cluster::transactions::known::{self, TxnDescription, TxnPhase, check_coordinator_error};
-use crate::outcome::{CliError, ClientError, MAY_STILL_APPLY};
+use crate::cluster::retry::{RETRY_BACKOFF, Retry};
+use crate::cluster::transactions::coordinator_state::{
+    self, TxnDescription, TxnPhase, check_coordinator_error,
+};
+use crate::error::{CliError, ClientError, MAY_STILL_APPLY};
 use crate::terminal::escape_control;
 
 /// Timeouts to name where brokers refuse its own, as that of a two-phase commit: the default of clients, and next to none.
@@ -52,7 +54,9 @@ pub async fn run(cluster: &mut Cluster, open: &TxnDescription) -> Result<FenceOu
                 Err(error) => return Err(error),
             }
         }
-        let (now, _) = known::describe(cluster, &open.id).await.map_err(indeterminate)?;
+        let (now, _) = coordinator_state::describe(cluster, &open.id)
+            .await
+            .map_err(indeterminate)?;
         seen = match (seen, outcome(open, &now)) {
             // The next one begins only when all markers are written.
             (Some(FenceOutcome::Aborting), Some(FenceOutcome::Superseded)) => Some(FenceOutcome::Aborted),
@@ -108,7 +112,7 @@ fn outcome(open: &TxnDescription, now: &TxnDescription) -> Option<FenceOutcome> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::transactions::verdict::examples::billing;
+    use crate::cluster::transactions::hanging::examples::billing;
 
     #[test]
     fn a_commit_that_came_first_is_not_called_an_abort() {

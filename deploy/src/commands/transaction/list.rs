@@ -8,21 +8,21 @@ use host::{Clock as _, OsClock};
 use serde::Serialize;
 use wire::messages::ListTransactionsRequest;
 
-use super::ending::{TransactionOutcome, abort_command};
-use crate::cluster::again::{RETRY_BACKOFF, Retry};
-use crate::cluster::ask::{self, TopicView};
+use super::outcome::{TransactionOutcome, abort_command};
 use crate::cluster::client::Client;
 use crate::cluster::coordinator::{COORDINATOR_TIMEOUT, TXN_STATE_TOPIC};
+use crate::cluster::describe::{self, TopicView};
+use crate::cluster::retry::{RETRY_BACKOFF, Retry};
 use crate::cluster::transactions::BrokerFanOut;
-use crate::cluster::transactions::holds::{self, OpenTransaction, TopicPartition};
-use crate::cluster::transactions::known::{self, TxnDescription};
-use crate::cluster::transactions::verdict::{self, HangingStatus};
+use crate::cluster::transactions::coordinator_state::{self, TxnDescription};
+use crate::cluster::transactions::hanging::{self, HangingStatus};
+use crate::cluster::transactions::open::{self, OpenTransaction, TopicPartition};
 use crate::commands::options::BootstrapArgs;
-use crate::outcome::CliError;
+use crate::error::CliError;
+use crate::parse::parse_duration;
 use crate::terminal::table::table;
 use crate::terminal::times::format_duration;
 use crate::terminal::{Style, eprint, escape_control, print, print_json};
-use crate::typed::parse_duration;
 
 /// How many partitions a line names.
 const LISTED_MAX: usize = 3;
@@ -113,7 +113,7 @@ pub async fn run(
     args: &ListTransactionsArgs,
     style: Style,
 ) -> Result<(), CliError> {
-    let topics = ask::describe_all_topics(brokers.cluster.any()).await?;
+    let topics = describe::describe_all_topics(brokers.cluster.any()).await?;
     let mut states = args.states();
     let (is_all, hanging) = (states.is_empty(), format!("{:?}", State::Hanging));
     let wants_hanging = states.contains(&hanging);
@@ -171,7 +171,7 @@ async fn list_from_coordinators(
         ..Default::default()
     };
     let send = async |_, client: &mut Client| {
-        known::list_on_broker(
+        coordinator_state::list_on_broker(
             client,
             &request,
             Retry::every(RETRY_BACKOFF).with_timeout(COORDINATOR_TIMEOUT),
@@ -199,12 +199,12 @@ async fn list_hanging(
     topics: &[TopicView],
     missing: &mut Vec<String>,
 ) -> Vec<TransactionListing> {
-    let open_txns = holds::find_blocking(brokers, topics).await;
+    let open_txns = open::find_blocking(brokers, topics).await;
     let mut by_reason: BTreeMap<String, BTreeSet<TopicPartition>> = BTreeMap::new();
     for (at, failure) in open_txns.failures {
         by_reason.entry(failure.reason).or_default().insert(at);
     }
-    let checked = verdict::classify(brokers, open_txns.found).await;
+    let checked = hanging::classify(brokers, open_txns.found).await;
     let (mut listed, now_ms) = (Vec::new(), OsClock::new().wall().0);
     for (txn, status) in checked {
         match status {
@@ -309,7 +309,7 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::cluster::transactions::verdict::examples::{billing, open_txn};
+    use crate::cluster::transactions::hanging::examples::{billing, open_txn};
 
     #[derive(Parser)]
     struct Line {

@@ -1,11 +1,11 @@
 //! `millrace transaction`: which transactions there are, what waits for them, and an end to one that has none.
 
 mod abort;
+mod abort_hanging;
 mod describe;
-pub mod ending;
 mod fence;
 mod list;
-mod release;
+pub mod outcome;
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use clap::Subcommand;
 
 use crate::cluster::transactions::BrokerFanOut;
 use crate::commands::options::BootstrapArgs;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::Style;
 
 /// How long a broker may take for an answer; a marker waits for all in-sync replicas.

@@ -19,11 +19,11 @@ use ids::properties::{parse_properties, render_property};
 use metadata::config::ConfigWarning;
 
 use super::args::{UP_LOCK_FILE, UpArgs};
-use super::found::{self, ForeignNode};
+use super::foreign_nodes::{self, ForeignNode};
 use super::plan::{ClusterPlan, FIRST_START_KEYS, Node, Role};
-use super::{protection, user};
+use super::{tls_setup, user};
 use crate::address::Address;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::eprint;
 use crate::terminal::table::{format_ids, pluralize};
 
@@ -95,7 +95,7 @@ pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
         cluster.id,
     )
     .map_err(CliError::Usage)?;
-    let tls_notes = protection::prepare(&plan, &OsClock::new())?;
+    let tls_notes = tls_setup::prepare(&plan, &OsClock::new())?;
     user::prepare(&mut plan, &OsEntropy)?;
     for node in &plan.nodes {
         let (path, text) = (node.config_path(), plan.properties(node));
@@ -191,7 +191,7 @@ fn was_drained(disk: &dyn Disk, data: &Path) -> bool {
 
 /// Refuses to begin beside processes of the same cluster: they hold ports and directories, whichever ports are asked for.
 fn check_no_node_running(draft: &ClusterPlan) -> Result<(), CliError> {
-    let found = found::find_running(draft);
+    let found = foreign_nodes::find_running(draft);
     if found.is_empty() {
         return Ok(());
     }

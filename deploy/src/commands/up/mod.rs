@@ -3,25 +3,25 @@
 //! Nothing is begun before everything that can be checked is checked; what was begun is stopped in order.
 
 pub mod args;
-pub(crate) mod found;
+pub(crate) mod foreign_nodes;
 mod layout;
 pub(crate) mod nodes;
 pub(crate) mod orphans;
 pub(crate) mod password;
 pub(crate) mod plan;
-mod protection;
 pub(crate) mod ready;
 mod resize;
 mod stop;
+mod tls_setup;
 mod user;
 
 use std::time::Duration;
 
-use crate::cluster::access::ConnectionConfig;
-use crate::cluster::ask;
 use crate::cluster::client::Client;
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::describe;
 use crate::commands::options::config_from_file;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::interrupt::Interrupt;
 use crate::terminal::{self, Style, eprint, print};
 
@@ -156,7 +156,9 @@ async fn topics(conn_config: &ConnectionConfig) -> Vec<String> {
         return Vec::new();
     };
     client.set_request_timeout(REQUEST_TIMEOUT);
-    let topics = ask::describe_all_topics(&mut client).await.unwrap_or_default();
+    let topics = describe::describe_all_topics(&mut client)
+        .await
+        .unwrap_or_default();
     topics.into_iter().map(|topic| topic.name).collect()
 }
 

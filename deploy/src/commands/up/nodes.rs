@@ -13,11 +13,11 @@ use rustix::process::{Signal, pidfd_send_signal};
 use tokio::process::Command;
 use tokio::sync::mpsc;
 
-use super::found::{self, ForeignNode};
+use super::foreign_nodes::{self, ForeignNode};
 use super::layout::Binaries;
 use super::orphans::exit_with_parent;
 use super::plan::{ClusterPlan, Node, Role};
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::eprint;
 
 /// How much of a log is read for its last lines, and how many of them are shown.
@@ -89,7 +89,7 @@ impl Supervisor {
                 .id()
                 .ok_or_else(|| CliError::Failed(format!("{} has no process id", node.name())))?;
             // Before anything waits for it: its number is its own until then.
-            let pidfd = found::open_pidfd(pid)
+            let pidfd = foreign_nodes::open_pidfd(pid)
                 .map_err(|error| CliError::io(&format!("{} cannot be watched", node.name()), &error))?;
             let (name, exit_tx) = (node.name(), exit_tx.clone());
             eprint(&format!("started {name} at {} (process {pid})", node.address));
@@ -115,7 +115,7 @@ impl Supervisor {
 
     /// Takes in nodes that ended and were begun again by hand, so that they are stopped with the others.
     pub fn adopt(&mut self, plan: &ClusterPlan, binaries: &Binaries) {
-        for ForeignNode { node, pid, pidfd } in found::find_running(plan) {
+        for ForeignNode { node, pid, pidfd } in foreign_nodes::find_running(plan) {
             let name = node.name();
             if self.running.contains_key(&name) {
                 continue;
@@ -131,7 +131,7 @@ impl Supervisor {
             let exit_tx = self.exit_tx.clone();
             // Detached: a node that stays does not hold this command up.
             std::thread::spawn(move || {
-                let status = match found::wait_exit(&pidfd) {
+                let status = match foreign_nodes::wait_exit(&pidfd) {
                     Ok(_) => "begun by hand".to_owned(),
                     Err(error) => error.to_string(),
                 };

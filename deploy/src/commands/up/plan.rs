@@ -12,8 +12,8 @@ use metadata::config::{
 use super::args::UpArgs;
 use super::password::{self, INITIAL_CREDENTIALS};
 use crate::address::Address;
-use crate::commands::certificates::holder::Subject;
-use crate::commands::certificates::texts;
+use crate::commands::certificates::properties;
+use crate::commands::certificates::subject::Subject;
 use crate::terminal::shell_quote;
 use crate::terminal::table::pluralize;
 
@@ -303,7 +303,7 @@ impl ClusterPlan {
             subjects.extend(OPERATOR.parse::<Subject>());
             let own = node.subject();
             let install_dir = certificates.join(own.name());
-            pairs.extend(texts::node_properties(&own, &install_dir, &subjects));
+            pairs.extend(properties::node_properties(&own, &install_dir, &subjects));
             pairs.extend(self.authorizer_properties(node.role));
         }
         let mut line =

@@ -6,10 +6,10 @@ use std::time::Duration;
 use tokio::time::interval;
 
 use super::plan::{ClusterPlan, Node, Role};
-use crate::cluster::access::ConnectionConfig;
-use crate::cluster::again::Retry;
-use crate::cluster::ask;
 use crate::cluster::client::Client;
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::describe;
+use crate::cluster::retry::Retry;
 use crate::terminal::eprint;
 
 /// How often a broker is asked.
@@ -54,7 +54,7 @@ async fn check_serving(broker: &Node, conn_config: &ConnectionConfig) -> Result<
     let text = |err: &dyn std::fmt::Display| err.to_string();
     let own = conn_config.with_brokers(vec![broker.address.clone()]);
     let mut client = Client::connect(&own).await.map_err(|error| text(&error))?;
-    let cluster = ask::describe_cluster(&mut client)
+    let cluster = describe::describe_cluster(&mut client)
         .await
         .map_err(|err| text(&err))?;
     match cluster.brokers.iter().find(|known| known.id == broker.id) {

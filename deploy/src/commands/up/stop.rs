@@ -7,7 +7,7 @@ use tokio::time::{interval, sleep};
 
 use super::nodes::Supervisor;
 use super::plan::Role;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::eprint;
 use crate::terminal::interrupt::Interrupt;
 

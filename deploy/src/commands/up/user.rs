@@ -13,11 +13,11 @@ use metadata::config::{ClientSettings, SaslCredentials, Secret};
 
 use super::password::{INITIAL_CREDENTIALS, MECHANISM, USER_NAME, generate, parse_initial_credentials};
 use super::plan::{ClusterPlan, OPERATOR, Role};
-use crate::cluster::again::{RETRY_BACKOFF, Retry};
 use crate::cluster::client::Client;
-use crate::commands::certificates::texts::TRUSTSTORE;
+use crate::cluster::retry::{RETRY_BACKOFF, Retry};
+use crate::commands::certificates::properties::TRUSTSTORE;
 use crate::commands::options::config_from_file;
-use crate::outcome::CliError;
+use crate::error::CliError;
 
 /// Larger than any file that is read here.
 const FILE_BYTES_MAX: u64 = 1 << 20;

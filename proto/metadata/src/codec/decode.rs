@@ -3,11 +3,11 @@
 use bytes::Bytes;
 use prost::Message;
 
-use super::access;
 use super::encoded::RecordType;
 use super::error::{DecodeError, malformed};
 use super::fields::FieldReader;
 use super::messages;
+use super::security;
 use crate::image::Partition;
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, Endpoint, LeaderChange, LeaderRecovery,
@@ -80,10 +80,10 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
                 topic: it.topic.map(|topic| fields.topic(&topic)).transpose()?,
             }
         }
-        RecordType::AclAdded => Record::AclAdded(access::decode_acl(fields, decode_message(bytes)?)?),
-        RecordType::AclRemoved => Record::AclRemoved(access::decode_acl(fields, decode_message(bytes)?)?),
-        RecordType::QuotaSet => access::decode_quota(fields, decode_message(bytes)?)?,
-        RecordType::ScramCredentialSet => access::decode_credential(fields, decode_message(bytes)?)?,
+        RecordType::AclAdded => Record::AclAdded(security::decode_acl(fields, decode_message(bytes)?)?),
+        RecordType::AclRemoved => Record::AclRemoved(security::decode_acl(fields, decode_message(bytes)?)?),
+        RecordType::QuotaSet => security::decode_quota(fields, decode_message(bytes)?)?,
+        RecordType::ScramCredentialSet => security::decode_credential(fields, decode_message(bytes)?)?,
         RecordType::DirectoriesCordoned => fields.directories_cordoned(&decode_message(bytes)?)?,
         RecordType::AccessBegun => {
             decode_message::<messages::Empty>(bytes)?;

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use prost::Message;
 
-use super::access;
 use super::encoded::RecordType;
 use super::messages;
+use super::security;
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, LeaderChange, LeaderRecovery,
     PartitionChanged, PartitionCreated, Record, SecurityProtocol,
@@ -62,11 +62,11 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             };
             (RecordType::EligibleReplicasCleared, to_bytes(&message))
         }
-        Record::AclAdded(acl) => (RecordType::AclAdded, to_bytes(&access::encode_acl(acl))),
-        Record::AclRemoved(acl) => (RecordType::AclRemoved, to_bytes(&access::encode_acl(acl))),
+        Record::AclAdded(acl) => (RecordType::AclAdded, to_bytes(&security::encode_acl(acl))),
+        Record::AclRemoved(acl) => (RecordType::AclRemoved, to_bytes(&security::encode_acl(acl))),
         Record::QuotaSet { entity, key, rate } => (
             RecordType::QuotaSet,
-            to_bytes(&access::encode_quota(entity, *key, *rate)),
+            to_bytes(&security::encode_quota(entity, *key, *rate)),
         ),
         Record::ScramCredentialSet {
             user,
@@ -74,7 +74,11 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             credential,
         } => (
             RecordType::ScramCredentialSet,
-            to_bytes(&access::encode_credential(user, *mechanism, credential.as_ref())),
+            to_bytes(&security::encode_credential(
+                user,
+                *mechanism,
+                credential.as_ref(),
+            )),
         ),
         Record::AccessBegun => (RecordType::AccessBegun, to_bytes(&messages::Empty {})),
         Record::DirectoriesCordoned { broker, directories } => (

@@ -3,13 +3,13 @@
 //! Each record is `{ type, version, bytes }`. A type or version that this build does not know is an error that names
 //! it, never a record to skip. Must not judge what a record means: that is [`crate::replay`].
 
-mod access;
 mod decode;
 mod encode;
 mod encoded;
 mod error;
 mod fields;
 mod messages;
+mod security;
 #[cfg(test)]
 mod tests;
 

@@ -1,12 +1,12 @@
 //! Golden bytes of every record, and refusals of bytes that are not ours.
 
 use super::*;
-use crate::access::{
+use crate::image::Partition;
+use crate::record::*;
+use crate::security::{
     Acl, EntityName, Operation, PatternType, Permission, QuotaEntity, QuotaKey, Rate, ResourceType,
     ScramCredential, ScramMechanism,
 };
-use crate::image::Partition;
-use crate::record::*;
 use ids::Uuid;
 use ids::*;
 

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::by_address::validate_per_ip_limits;
 use super::error::{ConfigError, ConfigErrorKind};
 use super::listeners::{
     BrokerListener, broker_listeners, controller_sasl_settings, controller_tls_settings,
@@ -11,11 +10,12 @@ use super::listeners::{
 };
 use super::metrics_listener::{MetricsListener, metrics_listener};
 use super::node::{NodeConfig, Role};
+use super::per_ip_limits::validate_per_ip_limits;
 use super::sasl::SaslClientSettings;
 use super::tls::TlsSettings;
 use super::voters::{ControllerAddress, controllers};
-use crate::access::Authorizer;
 use crate::principal::Principal;
+use crate::security::Authorizer;
 use ids::BrokerId;
 
 /// The settings of a broker. Topic settings come from [`super::TopicSettings`].
@@ -439,7 +439,7 @@ pub(super) fn log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Ve
 fn cordonable_log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<PathBuf> {
     let dirs = log_dirs(config, errors);
     let cordoned = config
-        .raw_value(crate::moves::CORDONED_LOG_DIRS)
+        .raw_value(crate::reassignment_keys::CORDONED_LOG_DIRS)
         .unwrap_or_default();
     errors.extend(super::cordon::cordoned_indexes(cordoned, &dirs).err());
     dirs

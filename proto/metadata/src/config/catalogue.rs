@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use super::error::{ConfigError, ConfigErrorKind};
-use super::slips;
-use super::valid::Validator;
+use super::typo_hints;
+use super::validator::Validator;
 use super::value::{Value, ValueType};
 
 const TABLES: [&str; 2] = [include_str!("kafka.tsv"), include_str!("millrace.tsv")];
@@ -128,17 +128,17 @@ impl Key {
     /// The value that `text` gives this key; an error that says what is allowed where it is none.
     pub fn parse(&self, text: &str) -> Result<Value, ConfigError> {
         let reject = |problem, validator: &Validator| {
-            let hint = slips::quote_or_comment_hint(text)
-                .or_else(|| slips::number_format_hint(text, self.value_type));
+            let hint = typo_hints::quote_or_comment_hint(text)
+                .or_else(|| typo_hints::number_format_hint(text, self.value_type));
             self.error(
                 text,
                 problem,
-                slips::append_hint(&validator.describe(self.value_type), hint),
+                typo_hints::append_hint(&validator.describe(self.value_type), hint),
             )
         };
         let Some(value) = self.value_type.parse(text) else {
             return Err(
-                match self.value_type.bounds().filter(|_| slips::is_integer(text)) {
+                match self.value_type.bounds().filter(|_| typo_hints::is_integer(text)) {
                     Some(bounds) => reject(ConfigErrorKind::OutOfRange, &self.validator.with_bounds(bounds)),
                     None => reject(ConfigErrorKind::WrongType, &self.validator),
                 },

@@ -8,7 +8,7 @@ use super::broker::{
     super_users,
 };
 use super::error::{ConfigError, ConfigErrorKind};
-use super::initial::{InitialCredential, initial_credentials};
+use super::initial_credentials::{InitialCredential, initial_credentials};
 use super::listeners::{
     ControllerListener, controller_advertised_endpoint, controller_listeners, controller_sasl_settings,
     controller_tls_settings,
@@ -18,9 +18,9 @@ use super::node::{NodeConfig, Role};
 use super::sasl::SaslClientSettings;
 use super::tls::TlsSettings;
 use super::voters::{BOOTSTRAP_SERVERS, ControllerAddress, VOTERS, Voter, parse_bootstrap_servers, voters};
-use crate::access::Authorizer;
 use crate::feature::parse_level;
 use crate::principal::Principal;
+use crate::security::Authorizer;
 use ids::ControllerId;
 
 /// The settings of a controller. Topic settings come from [`super::TopicSettings`].

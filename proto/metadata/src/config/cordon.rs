@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::error::{ConfigError, ConfigErrorKind};
-use crate::moves::{ALL, CORDONED_LOG_DIRS};
+use crate::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
 
 /// The places in `log_dirs` of those that `text` names.
 ///

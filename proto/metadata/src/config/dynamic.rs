@@ -1,11 +1,11 @@
 //! Whether a broker's key can be given a value while brokers run, for one of them or for all (R4.2).
 
-use super::by_address::{self, parse_per_ip_limits};
 use super::catalogue::{Key, KeyState, Scope, UpdateMode, catalogue};
 use super::error::{ConfigError, ConfigErrorKind};
 use super::node::{
     is_listener_scoped, is_safe_value, split_listener_prefix, split_mechanism_prefix, unsupported_error,
 };
+use super::per_ip_limits::{self, parse_per_ip_limits};
 use crate::record::ConfigResource;
 
 /// Keys that Kafka takes up at run time and that are only read at the start here.
@@ -87,7 +87,7 @@ fn validate_value(key: &Key, text: &str) -> Result<(), ConfigError> {
         return Err(key.error(text, ConfigErrorKind::OutOfRange, allowed));
     }
     match key.name {
-        by_address::KEY => parse_per_ip_limits(text).map(|_| ()),
+        per_ip_limits::KEY => parse_per_ip_limits(text).map(|_| ()),
         _ => Ok(()),
     }
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use super::error::{ConfigError, ConfigErrorKind};
 use super::host_port::split_valid_host_port;
-use super::logins::{check_mechanism_enabled, parse_node_sasl, parse_server_sasl};
 use super::node::NodeConfig;
-use super::place::push_once;
 use super::sasl::{SaslClientSettings, SaslServerSettings};
+use super::sasl_parser::{check_mechanism_enabled, parse_node_sasl, parse_server_sasl};
+use super::sasl_scope::push_once;
 use super::tls::{ClientAuth, TlsConfigReader, TlsSettings};
 use super::voters::is_unspecified;
 use crate::record::SecurityProtocol;

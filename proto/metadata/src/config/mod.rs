@@ -8,7 +8,6 @@
 //! a key, add its line to `states.tsv` in the commit that begins to read it.
 
 mod broker;
-mod by_address;
 mod catalogue;
 mod cleaner;
 mod client;
@@ -20,26 +19,26 @@ mod dynamic;
 mod error;
 mod group;
 mod host_port;
-mod initial;
+mod initial_credentials;
 mod jaas;
 mod listeners;
-mod logins;
 mod metrics_listener;
 mod node;
-mod overview;
-mod place;
+mod oauthbearer;
+mod per_ip_limits;
+mod reference_page;
 mod sasl;
-mod slips;
+mod sasl_parser;
+mod sasl_scope;
 mod tls;
-mod tokens;
 mod topic;
 mod topic_settings;
-mod valid;
+mod typo_hints;
+mod validator;
 mod value;
 mod voters;
 
 pub use broker::{BrokerSettings, ConnectionLimits, ReplicaFetchSettings, ReplicaSelector, TopicDefaults};
-pub use by_address::parse_per_ip_limits;
 pub use catalogue::{
     Catalogue, IGNORED_KEY_DOC, Key, KeyState, NodeRoles, Scope, UpdateMode, catalogue, env_var_name,
 };
@@ -59,19 +58,20 @@ pub use group::{
     validate_subscription,
 };
 pub use host_port::{format_host_port, split_host_port};
-pub use initial::{InitialCredential, InitialSecret};
+pub use initial_credentials::{InitialCredential, InitialSecret};
 pub use listeners::{AdvertisedAddress, BrokerListener, ControllerListener, ListenerAddress};
 pub use metrics_listener::MetricsListener;
 pub use node::{NodeConfig, NodeId, Role, ValueOrigin};
-pub use overview::render_reference_page;
+pub use per_ip_limits::parse_per_ip_limits;
+pub use reference_page::render_reference_page;
 pub use sasl::{
     JwtSettings, SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, TokenEndpoint,
 };
-pub use slips::is_env_var_set;
 pub use tls::{ClientAuth, Secret, Store, StoreType, TlsSettings, TlsVersion};
 pub use topic::{TopicConfigRefusal, validate_topic};
 pub use topic_settings::{CleanupPolicy, Compression, TimestampType, TopicSettings};
-pub use valid::{CaseSensitivity, Validator};
+pub use typo_hints::is_env_var_set;
+pub use validator::{CaseSensitivity, Validator};
 pub use value::{Value, ValueType};
 pub use voters::{ControllerAddress, Voter};
 

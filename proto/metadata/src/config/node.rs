@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::catalogue::{Key, KeyState, Scope, catalogue, env_var_name};
 use super::error::{ConfigError, ConfigErrorKind, ConfigWarning};
 use super::sasl::{ENABLED_MECHANISMS, JAAS, MAX_REAUTH_MS, SaslMechanism};
-use super::slips::{self, is_env_var_set};
+use super::typo_hints::{self, is_env_var_set};
 use super::value::{Value, ValueType};
 use ids::properties::{BAD_UNICODE_ESCAPE, parse_properties};
 
@@ -156,7 +156,7 @@ impl NodeConfig {
             KeyState::Supported if key.name == JAAS => self.warnings.push(ConfigWarning::ignored(name)),
             KeyState::Rejected | KeyState::Supported => {
                 // Not refused: Java takes it so, and a directory of such a name may hold data.
-                let hint = slips::quote_or_comment_hint(&text).filter(|_| !key.sensitive);
+                let hint = typo_hints::quote_or_comment_hint(&text).filter(|_| !key.sensitive);
                 self.warnings.extend(hint.map(|_| ConfigWarning {
                     key: name.to_owned(),
                     hint,
@@ -243,8 +243,8 @@ impl NodeConfig {
             [] if has_error(errors, "process.roles") => {
                 let about = errors.iter_mut().filter(|error| error.key == "process.roles");
                 for error in about {
-                    let hint = error.value.as_deref().and_then(slips::quote_or_comment_hint);
-                    error.allowed = slips::append_hint("broker or controller", hint);
+                    let hint = error.value.as_deref().and_then(typo_hints::quote_or_comment_hint);
+                    error.allowed = typo_hints::append_hint("broker or controller", hint);
                 }
             }
             [] => errors.push(ConfigError::missing(

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::tls::{Secret, TlsSettings};
-use crate::access::ScramMechanism;
+use crate::security::ScramMechanism;
 
 /// The mechanisms of a listener.
 pub(super) const ENABLED_MECHANISMS: &str = "sasl.enabled.mechanisms";

@@ -1,10 +1,10 @@
 //! Why a broker does not serve or takes no replicas, and what waits for it.
 
+use super::event_index::{Event, EventIndex};
 use super::explanation::{Explanation, Finding, Health, format_list, pluralize};
 use super::partition::broker_unavailability;
-use super::trail::{Event, EventIndex};
 use crate::image::{Broker, Image};
-use crate::moves::CORDONED_LOG_DIRS;
+use crate::reassignment_keys::CORDONED_LOG_DIRS;
 use crate::record::ConfigResource;
 use ids::BrokerId;
 

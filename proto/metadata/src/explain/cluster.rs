@@ -1,9 +1,9 @@
 //! A whole cluster by its worst partitions and the brokers that are away.
 
 use super::broker::broker;
+use super::event_index::EventIndex;
 use super::explanation::{Explanation, Finding, Health, pluralize};
 use super::topic::worst_partitions;
-use super::trail::EventIndex;
 use crate::image::Image;
 
 /// Explains what is worst.

@@ -1,9 +1,9 @@
 //! Why a feature stands at its level.
 
+use super::event_index::{Event, EventIndex};
 use super::explanation::{Explanation, Finding, Health};
-use super::trail::{Event, EventIndex};
 use crate::feature::{METADATA_VERSION, format_changes, format_level, supported_range};
-use crate::finalising::{ControllerFeatures, blockers, downgrade_losses};
+use crate::feature_update::{ControllerFeatures, blockers, downgrade_losses};
 use crate::image::Image;
 
 /// Explains a feature; `None` where this release has no such one.

@@ -5,16 +5,16 @@
 
 mod broker;
 mod cluster;
+mod event_index;
 mod explanation;
 mod feature;
 mod partition;
 mod topic;
-mod trail;
 
 pub use broker::broker;
 pub use cluster::cluster;
+pub use event_index::EventIndex;
 pub use explanation::{Explanation, Finding, Health};
 pub use feature::feature;
 pub use partition::partition;
 pub use topic::{group, topic};
-pub use trail::EventIndex;

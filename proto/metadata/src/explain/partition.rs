@@ -1,7 +1,7 @@
 //! Why a partition has no leader, takes no writes, or is otherwise not as it should be.
 
+use super::event_index::{Event, EventIndex};
 use super::explanation::{Explanation, Finding, Health, format_list};
-use super::trail::{Event, EventIndex};
 use crate::feature::MIN_ISR_CONFIG;
 use crate::image::{Image, Partition, Topic};
 use crate::record::ConfigResource;

@@ -1,8 +1,8 @@
 //! A topic by its worst partitions, and a group by the partition of its coordinator.
 
+use super::event_index::{Event, EventIndex};
 use super::explanation::{Explanation, Finding, Health, pluralize};
 use super::partition::{health, partition};
-use super::trail::{Event, EventIndex};
 use crate::image::{Image, Topic};
 use ids::PartitionIndex;
 

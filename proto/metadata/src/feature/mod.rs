@@ -3,7 +3,7 @@
 //! Only what is served stands here: a level that promises more than the nodes do must not be finalised.
 
 mod levels;
-mod needs;
+mod required_level;
 
 pub use levels::{
     ELIGIBLE_LEADER_REPLICAS, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_MAX, METADATA_VERSION_MIN,
@@ -11,4 +11,4 @@ pub use levels::{
     first_release_features, format_changes, format_level, is_supported, metadata_version_name, parse_level,
     supported_features, supported_range, unsupported_range,
 };
-pub use needs::RequiredLevel;
+pub use required_level::RequiredLevel;

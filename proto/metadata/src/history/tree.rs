@@ -6,12 +6,12 @@ use std::fmt::{self, Display};
 use bytes::Bytes;
 
 use super::path::Path;
-use crate::access::{EntityKind, EntityName, QuotaEntity, SecurityImage};
 use crate::config::is_secret;
 use crate::delta::Delta;
 use crate::feature::format_level;
 use crate::image::{Image, Partition};
 use crate::record::{ConfigResource, LeaderRecovery};
+use crate::security::{EntityKind, EntityName, QuotaEntity, SecurityImage};
 use ids::{BrokerId, PartitionId};
 
 /// A value that came, went or became another one. Of a secret both may read the same.

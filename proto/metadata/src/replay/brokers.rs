@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::ReplayErrorKind;
-use super::touched::ChangedKeys;
+use super::changed_keys::ChangedKeys;
 use crate::image::{Broker, Image};
 use crate::record::{BrokerRegistered, BrokerRegistrationChanged};
 use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId};

@@ -3,11 +3,11 @@
 //! A record that contradicts the image is an error that says what it contradicts, and the image stays as it was:
 //! never skip one, never guess (R0.9). Must not decide anything.
 
-mod access;
 mod brokers;
-mod contradiction;
+mod changed_keys;
+mod error;
+mod security;
 mod topics;
-mod touched;
 
 use std::sync::Arc;
 
@@ -17,8 +17,8 @@ use crate::image::Image;
 use crate::record::{ConfigResource, Record};
 use ids::{MetadataOffset, Term};
 
-pub use contradiction::{ReplayError, ReplayErrorKind};
-pub use touched::ChangedKeys;
+pub use changed_keys::ChangedKeys;
+pub use error::{ReplayError, ReplayErrorKind};
 
 /// What became of a batch. Every node comes to the same answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::ReplayErrorKind;
-use super::touched::ChangedKeys;
+use super::changed_keys::ChangedKeys;
 use crate::image::{Image, Partition, Topic};
 use crate::record::{ConfigResource, LeaderChange, PartitionChanged, PartitionCreated};
 use ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId};

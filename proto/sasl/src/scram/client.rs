@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use metadata::access::scram::{ITERATIONS_MAX, ITERATIONS_MIN};
+use metadata::security::scram::{ITERATIONS_MAX, ITERATIONS_MIN};
 
 use super::messages::{attribute_value, base64_encode, escape_name, parse_server_first, parse_utf8};
 use super::password::SaltedPasswordCache;
-use crate::keys::{client_key, constant_time_eq, hmac, scram_keys, xor};
+use crate::scram_keys::{client_key, constant_time_eq, hmac, scram_keys, xor};
 
 /// Channel binding is not spoken, and everybody acts as himself.
 const GS2_HEADER: &str = "n,,";

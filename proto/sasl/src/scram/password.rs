@@ -5,11 +5,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use metadata::access::ScramMechanism;
 use metadata::config::Secret;
+use metadata::security::ScramMechanism;
 use parking_lot::Mutex;
 
-use crate::keys::salted_password;
+use crate::scram_keys::salted_password;
 
 /// Servers of one cluster share a salt as soon as there is metadata; before that each has its own.
 const CACHE_CAPACITY: usize = 16;

@@ -1,9 +1,9 @@
 //! The end that checks a proof.
 
-use metadata::access::{ScramCredential, ScramMechanism};
+use metadata::security::{ScramCredential, ScramMechanism};
 
 use super::messages::{ClientFirst, base64_encode, parse_client_final};
-use crate::keys::{constant_time_eq, hash, hmac, xor};
+use crate::scram_keys::{constant_time_eq, hash, hmac, xor};
 
 /// What a client was asked to prove.
 #[doc(alias = "ScramSaslServer")]

@@ -1,12 +1,12 @@
 //! Both ends against published and other exchanges, and against each other.
 
-use metadata::access::ScramMechanism::{self, Sha256, Sha512};
 use metadata::config::Secret;
+use metadata::security::ScramMechanism::{self, Sha256, Sha512};
 use proptest::prelude::*;
 
 use super::messages::{base64_decode, base64_encode};
 use super::{SaltedPasswordCache, ScramClient, ScramServer, parse_client_first};
-use crate::keys::{client_key, derive_credential, hmac, salted_password, xor};
+use crate::scram_keys::{client_key, derive_credential, hmac, salted_password, xor};
 
 /// Plays both ends with fixed nonces; gives the three messages that depend on the password.
 fn run_exchange(mechanism: ScramMechanism, salt: &[u8], nonces: (&str, &str)) -> [String; 3] {
@@ -181,7 +181,7 @@ proptest! {
         for token in [token.as_slice(), text.as_bytes()] {
             let _ = parse_client_first(token);
             let first = parse_client_first(b"n,,n=me,r=a").unwrap();
-            let stored = crate::keys::decoy_credential(Sha256, b"secret", "me");
+            let stored = crate::scram_keys::decoy_credential(Sha256, b"secret", "me");
             prop_assert!(ScramServer::new(Sha256, stored, first, "b").verify_client_final(token).is_err());
             let mut client = ScramClient::new("me", &SaltedPasswordCache::new(Sha256, &Secret::new("x")), "a".to_owned());
             let _ = client.evaluate_challenge(token);

@@ -13,7 +13,7 @@ use x509_parser::extensions::{KeyUsage, ParsedExtension};
 use x509_parser::time::ASN1Time;
 use x509_parser::x509::{SubjectPublicKeyInfo, X509Version};
 
-use super::authorities::{TrustRoots, is_ca};
+use super::roots::{TrustRoots, is_ca};
 
 /// How many authorities may stand between a certificate and one that is trusted: as many as the library allows.
 const INTERMEDIATES_MAX: usize = 6;

@@ -3,12 +3,12 @@
 //!
 //! What must never be in it: who somebody is, or what he may do.
 
-mod authorities;
 mod chain;
 mod client;
-mod names;
+mod hostname;
+mod roots;
 mod server;
 
-pub(crate) use authorities::TrustRoots;
 pub(crate) use client::ClientVerifier;
+pub(crate) use roots::TrustRoots;
 pub(crate) use server::ServerVerifier;

@@ -8,7 +8,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{DigitallySignedStruct, Error, ExtendedKeyPurpose, SignatureScheme};
 
-use super::{TrustRoots, names};
+use super::{TrustRoots, hostname};
 
 /// Checks what servers show.
 #[derive(Debug)]
@@ -37,7 +37,7 @@ impl ServerCertVerifier for ServerVerifier {
             verify_server_cert_signed_by_trust_anchor(&certificate, roots, intermediates, now, algorithms)?;
         }
         if self.verify_hostname {
-            names::check_hostname(end_entity, server_name)?;
+            hostname::check_hostname(end_entity, server_name)?;
         }
         Ok(ServerCertVerified::assertion())
     }

@@ -15,10 +15,10 @@ use rustls::sign::{Signer, SigningKey};
 use rustls::{SignatureAlgorithm, SignatureScheme};
 use tls::Tls;
 
+use crate::handshake_errors::{client_presenting, connect, resuming_client};
 use crate::pki::{
     IssuedCertificate, TestCa, WorkDir, ca_params, cert_params, handshake, inline, open_endpoint, settings,
 };
-use crate::reasons::{client_presenting, connect, resuming_client};
 
 const RSA: &str = "rsa:2048";
 const EC: &str = "ec -pkeyopt ec_paramgen_curve:P-256";

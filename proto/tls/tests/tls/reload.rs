@@ -219,13 +219,13 @@ fn no_session_outlives_the_trust_in_it() {
         let mut settings = file_settings(&identity, &trusted);
         settings.versions = vec![version];
         let node = Tls::open(&settings).unwrap();
-        let client = crate::reasons::resuming_client(&old, &server(&old));
-        assert_eq!(crate::reasons::connect(&client, &node), "connected");
+        let client = crate::handshake_errors::resuming_client(&old, &server(&old));
+        assert_eq!(crate::handshake_errors::connect(&client, &node), "connected");
 
         dir.write("trusted.pem", new.pem());
         node.refresh();
 
-        assert!(crate::reasons::connect(&client, &node).contains("issued by none"));
+        assert!(crate::handshake_errors::connect(&client, &node).contains("issued by none"));
     }
 }
 

@@ -5,11 +5,11 @@ use metadata::principal::Principal;
 use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, date_time_ymd};
 use tls::Tls;
 
+use crate::handshake_errors::{connect, resuming_client};
 use crate::pki::{
     IssuedCertificate, TestCa, ca_params, cert_params, handshake, inline, open_endpoint, self_signed,
     settings,
 };
-use crate::reasons::{connect, resuming_client};
 
 #[test]
 fn each_end_learns_who_the_other_is() {

@@ -5,8 +5,8 @@
 use broker_core::group::{Generation, GroupValue, MemberValue, OffsetValue, Record};
 use bytes::Bytes;
 use ids::TopicId;
-use wire::internal::group_metadata::MemberMetadata;
-use wire::internal::{
+use wire::internal_topics::group_metadata::MemberMetadata;
+use wire::internal_topics::{
     GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue, RecordKey, decode_key,
     decode_value, encode_key, encode_value, kind_of,
 };

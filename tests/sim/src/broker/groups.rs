@@ -10,11 +10,11 @@ use ids::PartitionId;
 use metadata::image::Image;
 
 use super::Broker;
-use super::posts::{Caller, ReplyAudit};
-use super::waits::RequestKey;
-use crate::fact::OffsetKey;
+use super::coordinator_state::{Caller, ReplyAudit};
+use super::pending::RequestKey;
 use crate::message::GroupRequest;
 use crate::node::{Output, SimTime};
+use crate::observation::OffsetKey;
 
 impl Broker {
     /// Who coordinates a group, as far as the image says.

@@ -3,42 +3,42 @@
 //!
 //! Must not: decide anything. What an event means is asked of `broker-core`, what bytes mean of `partition-log`.
 
-mod cleaning;
-mod coordinating;
+mod cleaner;
+mod coordinator_log;
+mod coordinator_state;
+mod coordinators;
 mod dirs;
-mod fetching;
-mod following;
+mod dispatch;
+mod fetch_handler;
+mod follower;
 mod group_log;
 mod groups;
-mod hosted;
-mod life;
-mod metadata_in;
+mod lifecycle;
+mod metadata_loader;
+mod outbound;
+mod partition;
 mod partitions;
-mod post_log;
-mod posts;
-mod producing;
-mod reading;
+mod pending;
+mod produce;
 mod transaction_log;
 mod transactions;
-mod turns;
-mod waits;
-mod witnessing;
+mod witness_probe;
 
-pub use self::hosted::log_end_position;
+pub use self::partition::log_end_position;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::fetcher::ReplicaFetcher;
-use broker_core::follow::{self, MetadataLoader};
-use broker_core::lifecycle::{self, BrokerLifecycle};
-use broker_core::names::LogOwners;
+use broker_core::alter_partition::AlterPartitionManager;
+use broker_core::lifecycle::{BrokerLifecycle, BrokerState, LifecycleConfig};
+use broker_core::log_ownership::LogOwners;
+use broker_core::metadata_loader::MetadataLoader;
 use broker_core::produce::{PendingProduce, WaiterId};
 use broker_core::producer_ids::ProducerIdManager;
-use broker_core::proposals::AlterPartitionManager;
 use broker_core::replica::ReplicaAssignment;
+use broker_core::replica_fetcher::ReplicaFetcher;
 use broker_core::transaction::{MarkerResult, TxnMarker};
 use broker_core::witness::Witness;
 use host::{SimDisk, WallMs};
@@ -46,22 +46,22 @@ use ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, Moment, Offset, PartitionId, Uuid,
 };
 use metadata::image::Image;
-use metadata::testimony::WitnessReport;
+use metadata::witness_report::WitnessReport;
 use partition_log::{
     CleanerLimits, CleaningPass, DirOwner, LogConfig, LogDirError, SegmentReplacement, SyncJob,
     TopicPartition, VerificationGuard,
 };
 
+pub use self::coordinator_state::CoordinatorConfig;
+use self::coordinator_state::{Coordinators, WriteBatch};
 use self::dirs::LogDirs;
-use self::hosted::LocalPartition;
-pub use self::posts::CoordinatorConfig;
-use self::posts::{Coordinators, WriteBatch};
-use self::waits::{Connection, DelayedFetch, FollowerWrite, HeldProduce, InFlight, RequestKey};
-use crate::agenda::EventQueue;
-use crate::chance::Rng;
-use crate::fact::{Incarnation, Observation};
+use self::partition::LocalPartition;
+use self::pending::{Connection, DelayedFetch, FollowerWrite, HeldProduce, InFlight, RequestKey};
+use crate::event_queue::EventQueue;
 use crate::message::{CallKey, NodeId, StreamKey};
 use crate::node::{Exit, Output, SimTime};
+use crate::observation::{Incarnation, Observation};
+use crate::rng::Rng;
 
 /// The cluster of every run.
 pub const CLUSTER: &str = "sim-cluster";
@@ -80,7 +80,7 @@ pub struct Config {
     /// Whether it watches its neighbours, and leaves a controller that is replaced.
     pub is_witness: bool,
     /// The times of its life.
-    pub timing: lifecycle::LifecycleConfig,
+    pub timing: LifecycleConfig,
     /// `metadata.max.idle.interval.ms`.
     pub idle_interval: Duration,
     /// What its logs are configured with.
@@ -162,7 +162,7 @@ pub struct Broker {
     producer_ids: ProducerIdManager,
     in_flight: BTreeMap<CallKey, InFlight>,
     session: Option<StreamKey>,
-    metadata_stream: Option<(StreamKey, follow::StreamId)>,
+    metadata_stream: Option<(StreamKey, broker_core::metadata_loader::StreamId)>,
     last_id: u64,
     next_session: usize,
     next_loader_target: usize,
@@ -343,7 +343,7 @@ impl Broker {
     }
 
     /// Where it is in its life.
-    pub fn phase(&self) -> &lifecycle::BrokerState {
+    pub fn phase(&self) -> &BrokerState {
         self.lifecycle.phase()
     }
 

@@ -4,20 +4,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::fetch::WakeReason;
-use broker_core::lanes;
-use broker_core::names::{self, ExistingLog};
+use broker_core::log_ownership::{self, ExistingLog};
 use broker_core::offsets::{HighWatermark, LogEnd, LogOffsets, LogStart};
 use broker_core::replica::{Effect, IsrProposal, Replica, ReplicaAssignment, Role};
+use broker_core::replica_changes;
 use ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
 use metadata::image::Image;
 use partition_log::{Log, LogConfig, LogDir, LogFault, SyncAction, SyncJob, TopicPartition};
 
 use super::dirs::DirIndex;
-use super::hosted::{LocalPartition, NewlyCommitted};
+use super::partition::{LocalPartition, NewlyCommitted};
 use super::{Broker, Task};
-use crate::fact::Observation;
-use crate::marks::Mark;
+use crate::coverage::Mark;
 use crate::node::{Output, SimTime};
+use crate::observation::Observation;
 use crate::setup;
 
 /// A log that found no room is tried again after this.
@@ -131,7 +131,7 @@ impl Broker {
     pub(super) fn rename_strays(&mut self, image: &Image, out: &mut Vec<Output>) {
         for name in self.dirs.partitions() {
             let index = PartitionIndex(name.partition);
-            if lanes::stray_reason(image, &name.topic, index, self.config.me).is_some() {
+            if replica_changes::stray_reason(image, &name.topic, index, self.config.me).is_some() {
                 out.push(Output::Mark(Mark::StrayFound));
                 let dir_index = self.dirs.dir_of(&name).expect("it was found there");
                 if let Err(fault) = self.dirs.rename_log(&name, LogDir::rename_to_stray) {
@@ -159,7 +159,7 @@ impl Broker {
                 out.push(Output::Mark(Mark::TailLost));
             }
             let found = log.topic_id();
-            match names::classify_existing_log(found, log.log_end().0 == 0, topic) {
+            match log_ownership::classify_existing_log(found, log.log_end().0 == 0, topic) {
                 ExistingLog::SameTopic => {
                     // What is appended to a log that lost its tail is not durable yet.
                     self.dirs

@@ -7,8 +7,8 @@ use broker_core::transaction::{
 };
 use bytes::Bytes;
 use ids::ProducerId;
-use wire::internal::transaction_log::PartitionsSchema;
-use wire::internal::{
+use wire::internal_topics::transaction_log::PartitionsSchema;
+use wire::internal_topics::{
     TransactionLogKey, TransactionLogValue, decode_key, decode_value, encode_key, encode_value,
 };
 

@@ -15,10 +15,10 @@ use broker_core::transaction::{
 use ids::{LeaderEpoch, PartitionId, PartitionIndex, ProducerId};
 use partition_log::{ProducerEpoch, TxnProducer, VerificationGuard, VerificationStatus};
 
-use super::posts::{Caller, ReplyAudit};
-use super::waits::{InFlight, RequestKey};
-use super::{Broker, Task, post_log};
-use crate::marks::Mark;
+use super::coordinator_state::{Caller, ReplyAudit};
+use super::pending::{InFlight, RequestKey};
+use super::{Broker, Task, coordinator_log};
+use crate::coverage::Mark;
 use crate::message::{
     CallKey, ClientError, LEDGER, NodeId, NodeRequest, NodeResponse, RequestBody, ResponseBody, TxnIdentity,
     TxnOffsetCommit,
@@ -43,7 +43,7 @@ impl Broker {
             producer: ProducerId(writer.producer.id.0),
             epoch: ProducerEpoch(writer.producer.epoch),
             sequence,
-            epoch_policy: post_log::epoch_policy(writer.version),
+            epoch_policy: coordinator_log::epoch_policy(writer.version),
         };
         let verification = self.partitions.get_mut(&partition).and_then(|local| {
             let leader_epoch = local.replica.validate_append(Acks::Leader, || false).ok()?;
@@ -306,7 +306,7 @@ impl Broker {
         marker: TxnMarker,
         out: &mut Vec<Output>,
     ) {
-        let (batch, part) = post_log::marker_batch(marker, at.wall_ms);
+        let (batch, part) = coordinator_log::marker_batch(marker, at.wall_ms);
         match self.append_as_coordinator(at, (partition, None), &batch, Some(part), out) {
             Ok((_, end)) => {
                 let waiter = WaiterId(self.next_waiter);

@@ -15,10 +15,10 @@ use broker_core::shard::WriteError;
 use bytes::Bytes;
 use ids::{BrokerId, PartitionId};
 
-use super::links::Connections;
-use crate::chance::Rng;
+use super::connections::Connections;
 use crate::message::{GroupRequest, NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
 use crate::node::{ClientCommand, Input, Output, Process, SimTime};
+use crate::rng::Rng;
 
 /// An answer that does not come within this is given up, and its connection closed: others would wait behind it.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);

@@ -3,21 +3,21 @@
 //! A client here is the careful one of the promise: it retries in order, gives up only after a long time, and never
 //! counts as acknowledged what was not.
 
-mod auditor;
-mod errands;
-mod links;
+mod committed_reader;
+mod connections;
+mod consumer;
 mod member;
+mod pending_requests;
 mod producer;
-mod reader;
-mod transactor;
+mod txn_producer;
 
 use std::time::Duration;
 
-pub use self::auditor::CommittedReader;
+pub use self::committed_reader::CommittedReader;
+pub use self::consumer::{ConsumedRecord, Consumer, decode_records};
 pub use self::member::{Member, MemberConfig};
 pub use self::producer::{Producer, ProducerKind, SentRecord};
-pub use self::reader::{ConsumedRecord, Consumer, decode_records};
-pub use self::transactor::{TxnProducer, TxnProducerConfig};
+pub use self::txn_producer::{TxnProducer, TxnProducerConfig};
 use crate::node::{Input, Output, Process, SimTime};
 
 /// A client of transactions.

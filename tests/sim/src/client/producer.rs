@@ -8,12 +8,12 @@ use ids::{BrokerId, Offset, PartitionId, ProducerId};
 use wire::batch::{BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
-use super::links::Connections;
-use crate::chance::Rng;
-use crate::fact::Observation;
+use super::connections::Connections;
 use crate::message::{ClientError, NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
 use crate::node::{ClientCommand, Input, Output, Process, SimTime};
+use crate::observation::Observation;
 use crate::oracle::Outcome;
+use crate::rng::Rng;
 
 /// Batches of a line that may be on their way; brokers remember five.
 const IN_FLIGHT_MAX: usize = 5;

@@ -1,7 +1,7 @@
 //! What a broker tells as applied, every one of its lanes has carried out.
 
 use super::Invariant;
-use crate::fact::Observation;
+use crate::observation::Observation;
 
 /// Looks at each report by itself.
 #[derive(Default)]

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use broker_core::transaction::TxnResult;
 
 use super::Invariant;
-use crate::fact::{Observation, TransactionName, TransactionPart};
+use crate::observation::{Observation, TransactionName, TransactionPart};
 
 /// What each transaction consists of, which of them count, and what each reader has seen.
 #[derive(Default)]

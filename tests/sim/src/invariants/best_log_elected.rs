@@ -1,7 +1,7 @@
 //! An unclean election takes the best log of those whose brokers were heard.
 
 use super::Invariant;
-use crate::fact::Observation;
+use crate::observation::Observation;
 
 /// Looks at each election by itself.
 #[derive(Default)]

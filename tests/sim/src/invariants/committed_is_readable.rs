@@ -1,7 +1,7 @@
 //! What a replica counts as committed it can give: no hole is left where a disk refused what was written.
 
 use super::Invariant;
-use crate::fact::Observation;
+use crate::observation::Observation;
 
 /// Looks at each reading by itself.
 #[derive(Default)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use ids::{Offset, PartitionId};
 
 use super::Invariant;
-use crate::fact::{Observation, StoredBatch};
+use crate::observation::{Observation, StoredBatch};
 
 /// What was below a watermark first, by its base offset.
 #[derive(Default)]

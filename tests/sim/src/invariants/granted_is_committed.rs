@@ -1,7 +1,7 @@
 //! Whoever is told yes finds it in the committed image of the controller that said so.
 
 use super::Invariant;
-use crate::fact::{Grant, Observation};
+use crate::observation::{Grant, Observation};
 
 /// Looks at each answer by itself.
 #[derive(Default)]

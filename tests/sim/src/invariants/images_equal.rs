@@ -7,7 +7,7 @@ use ids::MetadataOffset;
 use metadata::image::Image;
 
 use super::Invariant;
-use crate::fact::Observation;
+use crate::observation::Observation;
 
 /// The image at each offset, as seen first.
 #[derive(Default)]

@@ -1,6 +1,6 @@
 //! What an invariant is: it hears everything that happens, and says what breaks it.
 
-use crate::fact::Observation;
+use crate::observation::Observation;
 
 /// Something that must hold. It takes in every fact, in order, and says how the newest one breaks it.
 pub trait Invariant {

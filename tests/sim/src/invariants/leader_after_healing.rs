@@ -1,7 +1,7 @@
 //! Once everything has healed, no partition is without a leader while a replica that may lead is alive.
 
 use super::Invariant;
-use crate::fact::Observation;
+use crate::observation::Observation;
 
 /// Looks at the state at the end.
 #[derive(Default)]

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::Invariant;
-use crate::fact::{Observation, TransactionName};
+use crate::observation::{Observation, TransactionName};
 
 /// The transactions that may be committed.
 #[derive(Default)]

@@ -1,7 +1,7 @@
 //! No process calls for help: no contradiction in replay, no foreign lineage, no damage where none was done.
 
 use super::Invariant;
-use crate::fact::Observation;
+use crate::observation::Observation;
 
 /// Looks at each call by itself.
 #[derive(Default)]

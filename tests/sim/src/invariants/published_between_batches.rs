@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ids::MetadataOffset;
 
 use super::Invariant;
-use crate::fact::Observation;
+use crate::observation::Observation;
 
 /// Where batches end.
 #[derive(Default)]

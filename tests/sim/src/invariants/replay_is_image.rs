@@ -1,10 +1,10 @@
 //! The committed log replays to the image that the controllers have, and so does a dump of it.
 
-use metadata::dump::snapshot_records;
 use metadata::image::Image;
+use metadata::snapshot::snapshot_records;
 
 use super::Invariant;
-use crate::fact::Observation;
+use crate::observation::Observation;
 
 /// Looks at the state at the end.
 #[derive(Default)]

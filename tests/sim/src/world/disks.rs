@@ -10,11 +10,11 @@ use host::{Disk, SimDisk, SyncFault};
 use ids::BrokerId;
 
 use crate::broker::Broker;
-use crate::chance::Rng;
-use crate::fact::Observation;
 use crate::message::NodeId;
 use crate::node::Input;
+use crate::observation::Observation;
 use crate::plan::{Fault, FaultKind};
+use crate::rng::Rng;
 
 use super::{World, WorldEvent};
 

@@ -2,20 +2,20 @@
 //!
 //! Must not: know what processes decide. It delivers, breaks, heals, and tells the judges.
 
-mod cleaning;
-mod configuring;
+mod benign_faults;
+mod bit_rot;
+mod cleaner_crash;
+mod config_changes;
 mod disks;
-mod ending;
-mod faulting;
-mod losing;
+mod faults;
+mod final_checks;
+mod isr_loss;
 mod outputs;
-mod reassigning;
-mod rot;
+mod reassignment;
 mod steps;
-mod stopping;
-mod transacting;
-mod troubling;
-mod upgrading;
+mod stop_all;
+mod txn_clients;
+mod upgrade;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -26,19 +26,19 @@ use host::{SimDisk, WallMs};
 use ids::{BrokerId, ControllerId, MetadataOffset, PartitionId, Term};
 use metadata::image::Image;
 
-use crate::agenda::EventQueue;
 use crate::broker::Broker;
-use crate::chance::Rng;
 use crate::client::{Consumer, Member, Producer, ProducerKind, TxnClient};
 use crate::controller::Controller;
+use crate::coverage::{Coverage, Mark};
 use crate::digest::Digest;
+use crate::event_queue::EventQueue;
 use crate::invariants::{self, Invariant};
-use crate::marks::{Coverage, Mark};
 use crate::message::{CallKey, NodeId, NodeResponse, StreamKey};
 use crate::network::Network;
 use crate::node::{Input, Process, QuorumEvent, SimTime};
 use crate::plan::{Fault, Plan};
 use crate::quorum::{self, Quorum};
+use crate::rng::Rng;
 use crate::setup;
 use crate::streams::{Address, Delivery, Streams};
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::fact::Observation;
-use crate::marks::Mark;
+use crate::coverage::Mark;
 use crate::message::{CallKey, NodeId, StreamKey};
 use crate::node::{Exit, Input, Output, StreamEnd};
+use crate::observation::Observation;
 use crate::streams::{Address, Buffered, Delivery, StreamEvent};
 
 use super::{World, WorldEvent};

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use super::members::{ClassicGroup, ClassicGroupMember, millis};
 use super::state::GroupState;
-use crate::group::names::{InstanceId, MemberId, ReplyId};
+use crate::group::context::Timer;
+use crate::group::context::{AfterWrite, GroupContext};
 use crate::group::refusal::Refusal;
 use crate::group::reply::{JoinGroupResult, Reply};
 use crate::group::request::{JoinGroup, Protocol};
-use crate::group::work::Timer;
-use crate::group::work::{AfterWrite, GroupContext};
+use crate::group::types::{InstanceId, MemberId, ReplyId};
 
 /// How long a newcomer waits for its first generation. It has no session yet that would tell that it has gone.
 const NEW_MEMBER_JOIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5 * 60);

@@ -2,11 +2,11 @@
 
 use super::members::ClassicGroup;
 use super::state::GroupState;
-use crate::group::names::{InstanceId, MemberId, ReplyId};
+use crate::group::context::GroupContext;
 use crate::group::refusal::Refusal;
 use crate::group::reply::Reply;
 use crate::group::request::LeaveGroup;
-use crate::group::work::GroupContext;
+use crate::group::types::{InstanceId, MemberId, ReplyId};
 
 impl ClassicGroup {
     /// Takes members out, then lets the others rebalance once.

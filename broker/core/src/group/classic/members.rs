@@ -6,11 +6,11 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::state::GroupState;
-use crate::group::names::{Generation, GroupId, InstanceId, MemberId, ReplyId, TopicName};
 use crate::group::record::{GroupValue, MemberValue, OffsetValue, Record};
 use crate::group::refusal::Refusal;
 use crate::group::reply::JoinedMember;
 use crate::group::request::{ClientInfo, Protocol};
+use crate::group::types::{Generation, GroupId, InstanceId, MemberId, ReplyId, TopicName};
 
 /// A member.
 #[derive(Clone, Debug, PartialEq, Eq)]

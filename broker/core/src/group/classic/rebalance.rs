@@ -2,11 +2,11 @@
 
 use super::members::{ClassicGroup, ClassicGroupMember, InitialRebalanceDelay};
 use super::state::GroupState;
-use crate::group::names::{MemberId, ReplyId};
+use crate::group::context::Timer;
+use crate::group::context::{AfterWrite, GroupContext};
 use crate::group::refusal::Refusal;
 use crate::group::reply::{JoinGroupResult, Reply};
-use crate::group::work::Timer;
-use crate::group::work::{AfterWrite, GroupContext};
+use crate::group::types::{MemberId, ReplyId};
 
 impl ClassicGroup {
     /// Begins a rebalance, or looks whether the one under way is complete.

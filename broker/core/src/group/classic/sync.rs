@@ -6,12 +6,12 @@ use bytes::Bytes;
 
 use super::members::ClassicGroup;
 use super::state::GroupState;
-use crate::group::names::{Generation, MemberId, ReplyId};
+use crate::group::context::Timer;
+use crate::group::context::{AfterWrite, GroupContext};
 use crate::group::refusal::Refusal;
 use crate::group::reply::{Reply, SyncGroupResult};
 use crate::group::request::{GroupHeartbeat, SyncGroup};
-use crate::group::work::Timer;
-use crate::group::work::{AfterWrite, GroupContext};
+use crate::group::types::{Generation, MemberId, ReplyId};
 
 impl ClassicGroup {
     /// Answers a sync, now or when the leader's assignment is written.

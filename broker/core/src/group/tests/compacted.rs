@@ -3,7 +3,7 @@
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use super::bench::settings;
+use super::fixture::settings;
 use crate::group::classic::ClassicGroup;
 use crate::group::{Generation, GroupValue, MemberValue, OffsetValue, Record, Shard};
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes};
 
-use super::bench::{Fixture, GROUP, TOPIC, commit, join, settings, sync};
+use super::fixture::{Fixture, GROUP, TOPIC, commit, join, settings, sync};
 use crate::group::{
     ExpiredOffsets, Generation, GroupValue, JoinGroup, OffsetCommit, Protocol, Record, Refusal, Reply,
     Request, Settings,
@@ -31,7 +31,7 @@ fn consumer(name: &str, topic: &str) -> JoinGroup {
             name: "range".to_owned(),
             metadata: subscription.into(),
         }],
-        capabilities: super::bench::LEGACY_JOIN,
+        capabilities: super::fixture::LEGACY_JOIN,
         ..join(name, "")
     }
 }

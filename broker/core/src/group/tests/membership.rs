@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::bench::{Fixture, LEGACY_JOIN, join, protocol, settings, sync};
+use super::fixture::{Fixture, LEGACY_JOIN, join, protocol, settings, sync};
 use crate::group::{Generation, Protocol, Refusal, Reply, Request, Settings};
 use crate::shard::{WriteError, WriteOutcome};
 
@@ -199,7 +199,7 @@ fn the_protocol_with_the_most_votes_among_those_that_all_know_wins() {
         Request::Join(crate::group::JoinGroup {
             protocols: protocols
                 .iter()
-                .map(|protocol| super::bench::protocol(protocol, name))
+                .map(|protocol| super::fixture::protocol(protocol, name))
                 .collect(),
             capabilities: LEGACY_JOIN,
             ..join(name, "")

@@ -1,10 +1,10 @@
 //! Groups by hand: what is asked, what is written, what time does.
 
-pub(crate) mod bench;
 mod compacted;
 mod expiry;
+mod failover;
+pub(crate) mod fixture;
 mod membership;
 mod offsets;
-mod staged;
-mod statics;
-mod succession;
+mod static_members;
+mod txn_offsets;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ids::{TopicId, Uuid};
 
-use super::bench::{Fixture, GROUP, commit, fetch, settings};
+use super::fixture::{Fixture, GROUP, commit, fetch, settings};
 use crate::group::{
     CommittedOffset, Generation, OffsetCommit, OffsetFetch, OffsetStability, Refusal, Reply, Request,
 };
@@ -112,7 +112,7 @@ fn who_may_commit_depends_on_the_group() {
             "{member_id} {generation}"
         );
     }
-    let again = fixture.send(Request::Join(super::bench::join("a", &member)));
+    let again = fixture.send(Request::Join(super::fixture::join("a", &member)));
     assert_eq!(fixture.joined(again).generation, Generation(2));
     assert_eq!(
         result(&mut fixture, commits(&member, 2)),

@@ -2,7 +2,7 @@
 
 use ids::ProducerId;
 
-use super::bench::{Fixture, ID, add, add_with_mode, end, init};
+use super::fixture::{Fixture, ID, add, add_with_mode, end, init};
 use crate::shard::{WriteError, WriteOutcome};
 use crate::transaction::TransactionVersion::{Two, Zero};
 use crate::transaction::TxnResult::{Abort, Commit};

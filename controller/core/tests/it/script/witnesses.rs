@@ -1,7 +1,7 @@
 //! What scripts say about brokers that watch each other.
 
 use ids::BrokerId;
-use metadata::testimony::FailureKind;
+use metadata::witness_report::FailureKind;
 
 use super::{Line, ScriptRunner};
 

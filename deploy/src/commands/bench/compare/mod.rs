@@ -4,11 +4,11 @@
 //! no cell inherits dirty pages from the one before. What is printed says all of it, so that a reader can judge.
 
 pub mod cells;
-mod keys;
 mod outcome;
 mod restart;
 mod runs;
 mod systems;
+mod tls_keys;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -20,8 +20,8 @@ use super::floor;
 use super::load::{self, LoadResult, LoadSpec};
 use super::process::UsageSource;
 use super::report::{describe_load, measurements};
-use crate::cluster::scratch;
-use crate::outcome::CliError;
+use crate::cluster::temp_topic;
+use crate::error::CliError;
 use crate::terminal::table::pluralize;
 use crate::terminal::{Style, eprint, print, print_json};
 
@@ -231,7 +231,7 @@ async fn run_on_cluster(
     scenario: &Scenario,
     load: &LoadSpec,
 ) -> Result<LoadResult, CliError> {
-    let name = scratch::create(
+    let name = temp_topic::create(
         &cluster.conn_config,
         "bench",
         PARTITIONS,
@@ -240,7 +240,7 @@ async fn run_on_cluster(
     .await?;
     rustix::fs::sync();
     let result = load::run(&cluster.conn_config, &name, load, &cluster.monitors()).await?;
-    scratch::delete(&cluster.conn_config, &name).await?;
+    temp_topic::delete(&cluster.conn_config, &name).await?;
     Ok(result)
 }
 

@@ -12,15 +12,15 @@ use wire::messages::produce::{PartitionProduceData, TopicProduceData};
 use wire::messages::{ListOffsetsRequest, ProduceRequest};
 
 use super::systems::{BenchEnv, CLUSTER_TIMEOUT, RunningCluster};
-use crate::cluster::access::ConnectionConfig;
-use crate::cluster::again::Retry;
 use crate::cluster::client::Client;
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::errors::check_error;
 use crate::cluster::offsets::LATEST_TIMESTAMP;
-use crate::cluster::refusal::check_error;
-use crate::cluster::scratch;
+use crate::cluster::retry::Retry;
+use crate::cluster::temp_topic;
 use crate::commands::bench::batch::{BatchTemplate, DueTimes};
 use crate::commands::bench::report::{Better, Measurement, measurement, memory_measurement};
-use crate::outcome::CliError;
+use crate::error::CliError;
 
 /// Kafka makes fewer than 10,000 partitions in one request.
 const TOPICS: usize = 10;
@@ -45,7 +45,8 @@ pub async fn run(
 ) -> Result<Vec<Measurement>, CliError> {
     let mut topics = Vec::new();
     for number in 0..TOPICS {
-        topics.push(scratch::create(&cluster.conn_config, &format!("bench-{number}"), PARTITIONS, 1).await?);
+        topics
+            .push(temp_topic::create(&cluster.conn_config, &format!("bench-{number}"), PARTITIONS, 1).await?);
     }
     await_end_offsets(&cluster.conn_config, &topics, 0).await?;
     for topic in &topics {

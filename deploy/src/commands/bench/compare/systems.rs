@@ -10,15 +10,15 @@ use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
 use super::cells::{ClusterSetup, SecurityProtocol};
-use super::keys::TlsKeys;
-use crate::cluster::access::ConnectionConfig;
+use super::tls_keys::TlsKeys;
+use crate::cluster::connection_config::ConnectionConfig;
 use crate::commands::bench::load::Monitors;
 use crate::commands::bench::process::UsageSource;
 use crate::commands::up::args::UpArgs;
 use crate::commands::up::orphans::exit_with_parent;
 use crate::commands::up::plan::{ClusterPlan, Node, Role};
 use crate::commands::up::ready;
-use crate::outcome::CliError;
+use crate::error::CliError;
 
 /// The release that is compared with.
 pub const KAFKA_VERSION: &str = "4.4.0";

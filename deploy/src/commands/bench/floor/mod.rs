@@ -15,14 +15,14 @@ use tokio::process::{Child, Command};
 use wire::ApiVersion;
 
 use super::batch::BatchTemplate;
-use super::link::Connector;
+use super::connection::Connector;
 use super::load::{self, LoadResult, LoadSpec, Monitors};
 use super::process::UsageSource;
 use super::target::{LeaderPartitions, LoadTarget};
 use crate::address::Address;
-use crate::cluster::access::ConnectionConfig;
+use crate::cluster::connection_config::ConnectionConfig;
 use crate::commands::up::orphans::exit_with_parent;
-use crate::outcome::CliError;
+use crate::error::CliError;
 
 /// Measures with so many partitions and replicas, whose files lie below `dir` meanwhile.
 ///

@@ -13,7 +13,7 @@ use wire::messages::ProduceResponse;
 use wire::{ApiKey, ApiVersion, CorrelationId, Part, frame};
 
 use crate::commands::bench::args::SinkArgs;
-use crate::outcome::CliError;
+use crate::error::CliError;
 use crate::terminal::{self, eprint, print};
 
 /// The version in which it answers.

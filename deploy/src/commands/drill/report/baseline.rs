@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use serde::Deserialize;
 
-use super::figures::{Phase, Report, Spread, format_seconds, millis};
-use crate::outcome::CliError;
+use super::results::{Phase, Report, Spread, format_seconds, millis};
+use crate::error::CliError;
 
 /// What counts of it.
 #[derive(Debug, Deserialize)]

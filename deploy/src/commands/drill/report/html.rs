@@ -1,7 +1,7 @@
 //! The report as one page that needs nothing else, not even a script.
 
-use super::figures::{COLUMNS, Phase, Report, StepResult, format_seconds};
 use super::plot::{Axis, Plot};
+use super::results::{COLUMNS, Phase, Report, StepResult, format_seconds};
 
 const STYLE: &str = "\
 body{font:15px/1.5 system-ui,sans-serif;max-width:780px;margin:2em auto;padding:0 1em;color:#222;background:#fff}\

@@ -1,9 +1,9 @@
 //! What a drill found, and how it is told: as text, as JSON, and as a page with plots.
 
 mod baseline;
-mod figures;
 mod html;
 mod plot;
+mod results;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -13,8 +13,8 @@ use std::path::{Path, PathBuf};
 use host::{Disk as _, OsDisk, replace_file};
 
 pub use self::baseline::Baseline;
-pub use self::figures::{DrillParams, Phase, Report, StepResult, ThroughputSample, TimelineEvent, millis};
-use crate::outcome::CliError;
+pub use self::results::{DrillParams, Phase, Report, StepResult, ThroughputSample, TimelineEvent, millis};
+use crate::error::CliError;
 use crate::terminal::{Style, print, print_json};
 
 /// Where the page goes.

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use super::figures::Spread;
+use super::results::Spread;
 use super::*;
-use crate::commands::drill::ledger::RecordAudit;
+use crate::commands::drill::acks::RecordAudit;
 
 /// Of steps with these rounds and gaps.
 fn report(gaps: &[(u16, u64)], records: RecordAudit) -> Report {

@@ -1,6 +1,6 @@
 //! The report as lines.
 
-use super::figures::{COLUMNS, Phase, Report, format_seconds};
+use super::results::{COLUMNS, Phase, Report, format_seconds};
 use crate::terminal::escape_control;
 use crate::terminal::table::table;
 

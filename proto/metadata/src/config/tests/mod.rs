@@ -4,16 +4,16 @@ mod client;
 mod defaults;
 mod describe;
 mod dynamic;
-mod initial;
+mod initial_credentials;
 mod listeners;
-mod logins;
 mod properties;
 mod recorded;
 mod resolve;
 mod roles;
-mod slips;
+mod sasl;
 mod tls;
 mod topics;
+mod typo_hints;
 
 use super::{ConfigError, NodeConfig};
 

@@ -1,0 +1,238 @@
+//! From records to groups: what a new leader reads, and what a committed write changes.
+
+use std::collections::BTreeMap;
+
+use ids::{ProducerId, TopicId, Uuid};
+use metadata::image::Image;
+
+use super::classic::{ClassicGroup, ClassicGroupMember, GroupState};
+use super::context::TxnWrite;
+use super::expiry;
+use super::record::{GroupValue, MemberValue, OffsetValue, Record};
+use super::request::{ClientInfo, Protocol};
+use super::shard::Shard;
+use super::types::{GroupId, MemberId, Now, OffsetKey};
+use crate::mutants::{Mutant, is_selected};
+use crate::transaction::TxnResult;
+
+impl Shard {
+    /// Takes in a record from the log, before anybody is served. Records come in the order of the log. Compaction leaves
+    /// only the last of each key, so none may count on another: a group's may stand anywhere among those of its offsets.
+    pub fn replay(&mut self, record: Record) {
+        match record {
+            Record::Offset { .. } if is_selected(Mutant::OffsetsNotLoaded) => {}
+            Record::Offset { .. } => self.replay_offset(record, 0),
+            Record::Group { group, value: None } => {
+                let kept = self
+                    .groups
+                    .get_mut(&group)
+                    .map(|current| std::mem::take(&mut current.offsets));
+                self.groups.remove(&group);
+                let has_txn_offsets = self.services.txn_offsets.keys_for_group(&group).next().is_some();
+                if let Some(offsets) = kept.filter(|offsets| has_txn_offsets || !offsets.is_empty()) {
+                    let mut simple = ClassicGroup::new(group.clone(), 0);
+                    simple.offsets = offsets;
+                    simple.is_persisted = true;
+                    self.groups.insert(group, simple);
+                }
+            }
+            Record::Group {
+                group,
+                value: Some(value),
+            } => {
+                let offsets = self.groups.remove(&group).map(|current| current.offsets);
+                let restored = group_from_record(group.clone(), value, offsets.unwrap_or_default());
+                self.groups.insert(group, restored);
+            }
+        }
+    }
+
+    /// Takes in a record of a transaction from the log.
+    pub fn replay_txn_offset(&mut self, producer: ProducerId, record: Record) {
+        self.add_txn_offset(producer, record, 0);
+    }
+
+    /// Takes in a marker.
+    pub fn replay_marker(&mut self, producer: ProducerId, mut txn_result: TxnResult) {
+        if is_selected(Mutant::AbortedOffsetsCount) {
+            txn_result = TxnResult::Commit;
+        }
+        for ((group, topic, partition), value) in self.services.txn_offsets.complete(producer, txn_result) {
+            self.get_or_create_persisted_group(group, value.commit_timestamp_ms)
+                .offsets
+                .insert((topic, partition), value);
+        }
+    }
+
+    /// Everything is read, and the leader begins to serve: members have a whole session to come back (G-24). Nothing
+    /// expires at once either, for no record tells of those who were just joining.
+    pub fn on_loaded(&mut self, at: Now) {
+        let mut out = Vec::new();
+        let mut ctx = self.services.context(&mut out, at);
+        for group in self.groups.values() {
+            for member in group.members.keys() {
+                group.reschedule_heartbeat(&mut ctx, member);
+            }
+        }
+        expiry::schedule_expiration(&mut ctx);
+    }
+
+    /// An offset with an end of its own is written without the id of its topic (G-48). It gets that of the topic which has
+    /// the name, or one that no topic has, so that it goes with its topic like any other (G-56).
+    pub(crate) fn resolve_topic_ids(&mut self, image: &Image) {
+        for ((name, _), value) in self.groups.values_mut().flat_map(|group| &mut group.offsets) {
+            value.topic.get_or_insert_with(|| {
+                let named = image.topic_by_name(name.as_str());
+                named.map_or(TopicId(Uuid::ZERO), |topic| topic.id)
+            });
+        }
+    }
+
+    /// A write of this shard is committed.
+    pub(super) fn apply_committed_write(
+        &mut self,
+        records: Vec<Record>,
+        txn_write: Option<TxnWrite>,
+        at: Now,
+    ) {
+        match txn_write {
+            None => records
+                .into_iter()
+                .for_each(|record| self.apply_committed(record, at)),
+            Some(TxnWrite::Offsets(txn_commit)) => {
+                for record in records {
+                    self.add_txn_offset(txn_commit.producer.id, record, at.wall_ms);
+                }
+            }
+            Some(TxnWrite::Marker(marker)) => self.replay_marker(marker.producer.id, marker.txn_result),
+        }
+    }
+
+    /// What a record says of membership is known already.
+    fn apply_committed(&mut self, record: Record, at: Now) {
+        match record {
+            Record::Offset { .. } => self.replay_offset(record, at.wall_ms),
+            Record::Group {
+                group,
+                value: Some(_),
+            } => {
+                if let Some(current) = self.groups.get_mut(&group) {
+                    current.is_persisted = true;
+                }
+            }
+            Record::Group { group, value: None } => {
+                let Some(current) = self.groups.get_mut(&group) else {
+                    return;
+                };
+                // Somebody may have joined since, or come with offsets.
+                current.is_persisted = !current.offsets.is_empty()
+                    || self.services.txn_offsets.keys_for_group(&group).next().is_some();
+                if current.state == GroupState::Empty && !current.is_persisted {
+                    self.groups.remove(&group);
+                }
+            }
+        }
+    }
+
+    fn replay_offset(&mut self, record: Record, wall_ms: i64) {
+        match into_offset_entry(record) {
+            Some((key, Some(value))) => {
+                self.services.txn_offsets.supersede(&key);
+                self.get_or_create_persisted_group(key.0, wall_ms)
+                    .offsets
+                    .insert((key.1, key.2), value);
+            }
+            Some((key, None)) => {
+                self.services.txn_offsets.remove(&key);
+                if let Some(current) = self.groups.get_mut(&key.0) {
+                    current.offsets.remove(&(key.1, key.2));
+                }
+            }
+            None => {}
+        }
+    }
+
+    fn add_txn_offset(&mut self, producer: ProducerId, record: Record, wall_ms: i64) {
+        if let Some((key, Some(value))) = into_offset_entry(record) {
+            self.get_or_create_persisted_group(key.0.clone(), wall_ms);
+            self.services.txn_offsets.insert(producer, key, value);
+        }
+    }
+
+    /// A group of which something is in the log; a simple one if that is all.
+    fn get_or_create_persisted_group(&mut self, group: GroupId, wall_ms: i64) -> &mut ClassicGroup {
+        let current = self.groups.entry(group.clone());
+        let current = current.or_insert_with(|| ClassicGroup::new(group, wall_ms));
+        current.is_persisted = true;
+        current
+    }
+}
+
+fn into_offset_entry(record: Record) -> Option<(OffsetKey, Option<OffsetValue>)> {
+    match record {
+        Record::Offset {
+            group,
+            topic,
+            partition,
+            value,
+        } => Some(((group, topic, partition), value)),
+        Record::Group { .. } => None,
+    }
+}
+
+fn group_from_record(
+    id: GroupId,
+    value: GroupValue,
+    offsets: BTreeMap<(super::TopicName, i32), OffsetValue>,
+) -> ClassicGroup {
+    let mut group = ClassicGroup::new(id, value.state_timestamp_ms.unwrap_or(0));
+    group.state = if value.members.is_empty() {
+        GroupState::Empty
+    } else {
+        GroupState::Stable
+    };
+    let protocol = value.protocol.clone().unwrap_or_default();
+    for member in value.members {
+        if let Some(instance) = &member.instance {
+            group
+                .static_members
+                .insert(instance.clone(), member.member.clone());
+        }
+        group
+            .members
+            .insert(member.member.clone(), member_from_record(member, &protocol));
+    }
+    group.protocol_type = value.protocol_type;
+    group.protocol = value.protocol;
+    group.generation = value.generation;
+    let is_member = |leader: &MemberId| group.members.contains_key(leader);
+    group.leader = value
+        .leader
+        .filter(is_member)
+        .or_else(|| group.members.keys().next().cloned());
+    group.is_persisted = true;
+    group.offsets = offsets;
+    group
+}
+
+fn member_from_record(value: MemberValue, protocol: &str) -> ClassicGroupMember {
+    ClassicGroupMember {
+        id: value.member,
+        instance: value.instance,
+        client: ClientInfo {
+            id: value.client_id,
+            host: value.client_host,
+        },
+        session_timeout_ms: value.session_timeout_ms,
+        rebalance_timeout_ms: value.rebalance_timeout_ms,
+        // Only the words for the protocol that was agreed on are written.
+        protocols: vec![Protocol {
+            name: protocol.to_owned(),
+            metadata: value.subscription,
+        }],
+        assignment: value.assignment,
+        awaiting_join: None,
+        awaiting_sync: None,
+        is_new: false,
+    }
+}

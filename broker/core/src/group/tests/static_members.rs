@@ -1,0 +1,105 @@
+//! Static members: they keep their place while they are away, and take it over under a new id.
+
+use super::fixture::{Fixture, LEGACY_JOIN, join, settings, sync};
+use crate::group::{Generation, GroupHeartbeat, JoinCapabilities, JoinGroup, Refusal, Reply, Request};
+use crate::shard::{WriteError, WriteOutcome};
+
+fn static_join(member: &str, capabilities: JoinCapabilities, member_id_suffix: &str) -> Request {
+    Request::Join(JoinGroup {
+        instance: Some("i".into()),
+        capabilities,
+        member_id_suffix: member_id_suffix.to_owned(),
+        ..join("a", member)
+    })
+}
+
+/// A stable group of one static member.
+fn stable(fixture: &mut Fixture) -> String {
+    let to = fixture.send(static_join("", super::fixture::LATEST_JOIN, "1"));
+    fixture.advance(3);
+    let member = fixture.joined(to).member.as_str().to_owned();
+    fixture.send(Request::Sync(sync(&member, Generation(1), &[(&member, "all")])));
+    fixture.commit_writes();
+    member
+}
+
+#[test]
+fn a_successor_keeps_the_part_without_a_rebalance_and_the_old_id_is_fenced() {
+    let mut fixture = Fixture::new(settings());
+    let old = stable(&mut fixture);
+
+    let to = fixture.send(static_join("", super::fixture::LATEST_JOIN, "2"));
+    assert!(fixture.response(to).is_none(), "the change must be written first");
+    fixture.commit_writes();
+
+    let joined = fixture.joined(to).clone();
+    assert_eq!((joined.generation, joined.skip_assignment), (Generation(1), true));
+    assert_eq!(joined.members.len(), 1, "it leads now");
+    let heartbeat = |member: &str| {
+        Request::Heartbeat(GroupHeartbeat {
+            group: super::fixture::GROUP.into(),
+            member: member.into(),
+            instance: Some("i".into()),
+            generation: Generation(1),
+        })
+    };
+    let (before, now) = (
+        fixture.send(heartbeat(&old)),
+        fixture.send(heartbeat(joined.member.as_str())),
+    );
+    assert_eq!(
+        fixture.response(before),
+        Some(&Reply::Heartbeat(Err(Refusal::FencedInstance)))
+    );
+    assert_eq!(fixture.response(now), Some(&Reply::Heartbeat(Ok(()))));
+    let part = fixture.send(Request::Sync(sync(joined.member.as_str(), Generation(1), &[])));
+    assert!(matches!(fixture.response(part), Some(Reply::Sync(Ok(part))) if &part.assignment[..] == b"all"));
+}
+
+#[test]
+fn a_successor_that_cannot_skip_the_assignment_is_told_that_the_old_one_leads() {
+    let mut fixture = Fixture::new(settings());
+    let old = stable(&mut fixture);
+
+    let to = fixture.send(static_join("", LEGACY_JOIN, "2"));
+    fixture.commit_writes();
+
+    let joined = fixture.joined(to);
+    assert_eq!((joined.leader.as_str(), joined.members.len()), (old.as_str(), 0));
+}
+
+#[test]
+fn a_takeover_that_cannot_be_written_leaves_the_old_one_in_place() {
+    let mut fixture = Fixture::new(settings());
+    let old = stable(&mut fixture);
+
+    let to = fixture.send(static_join("", super::fixture::LATEST_JOIN, "2"));
+    fixture.complete_write(0, WriteOutcome::Failed(WriteError::NotEnoughReplicas));
+
+    assert_eq!(
+        fixture.join_error(to).0,
+        Refusal::WriteFailed(WriteError::NotEnoughReplicas)
+    );
+    assert_eq!(fixture.heartbeat(&old, 1), Ok(()));
+    assert_eq!(fixture.describe().unwrap().members[0].assignment, "all");
+}
+
+#[test]
+fn a_static_member_stays_when_it_does_not_join_again_in_time() {
+    let mut fixture = Fixture::new(settings());
+    let to = fixture.send(Request::Join(JoinGroup {
+        instance: Some("i".into()),
+        session_timeout_ms: 600_000,
+        ..join("a", "")
+    }));
+    fixture.advance(3);
+    let member = fixture.joined(to).member.as_str().to_owned();
+    fixture.send(Request::Sync(sync(&member, Generation(1), &[])));
+    fixture.commit_writes();
+
+    let (new_member, id) = fixture.join_member("b");
+    fixture.advance(60);
+
+    let joined = fixture.joined(new_member);
+    assert_eq!((joined.leader.as_str(), joined.members.len()), (id.as_str(), 2));
+}

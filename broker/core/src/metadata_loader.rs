@@ -1,0 +1,388 @@
+//! Following the metadata: what the controllers have committed becomes the image that this broker acts on.
+//!
+//! ```text
+//!  Batch, Snapshot ─► image (replayed) ─► Publish ─► lanes ─► LaneApplied ─► Applied (what heartbeats tell)
+//! ```
+//!
+//! Laws: an image is published only between batches, only once everything that was committed at the start is in it, and
+//! never with a lower offset than the one before. A position counts as applied only when every lane has acknowledged
+//! it. Must not decide what a change means.
+
+mod effect;
+mod event;
+#[cfg(test)]
+mod tests;
+
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+use std::time::Duration;
+
+use ids::{BrokerId, ControllerId, IncarnationId, MetadataOffset, Moment, Term};
+use metadata::batch::MetadataBatch;
+use metadata::image::Image;
+use metadata::record::Record;
+use metadata::replay::{ReplayOutcome, SkipReason};
+use metadata::snapshot::SnapshotHeader;
+
+pub use self::effect::{Effect, LoaderFault};
+pub use self::event::{ChunkPosition, Event, Lineage, SnapshotChunk, StreamId};
+use crate::mutants::{self, Mutant};
+
+/// After so many idle intervals without progress another controller is tried: each of them brings a no-op at least.
+const IDLE_INTERVALS_MAX: u32 = 3;
+
+/// Streams are opened no more often than this; one that lasted longer is replaced at once.
+const REOPEN_BACKOFF: Duration = Duration::from_millis(100);
+
+/// How far the broker follows the metadata.
+#[derive(Clone, Debug)]
+pub struct MetadataLoader {
+    /// `metadata.max.idle.interval.ms`.
+    idle_interval: Duration,
+    /// Who follows, if its registration must be waited for.
+    incarnation: Option<(BrokerId, IncarnationId)>,
+    cluster_id: Option<String>,
+    /// Everything that was replayed.
+    image: Arc<Image>,
+    /// What the lanes act on.
+    published: Arc<Image>,
+    /// What had been committed when it was asked for the first time; nothing is published before that is replayed
+    /// (R5.51).
+    initial_committed_end: Option<MetadataOffset>,
+    stream: StreamState,
+    last_stream: StreamId,
+    opened_at: Moment,
+    /// When the committed metadata last grew, as seen from here.
+    progress_at: Moment,
+    committed_end: MetadataOffset,
+    term: Term,
+    active: Option<ControllerId>,
+    /// Next offset that each lane has acknowledged.
+    lanes: Vec<MetadataOffset>,
+    applied: MetadataOffset,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum StreamState {
+    /// None; to be opened at that moment.
+    None { open_at: Moment },
+    /// Asked for; nothing has come yet.
+    Opening,
+    /// Batches come.
+    Open,
+    /// A snapshot comes; batches come after it.
+    Loading {
+        header: SnapshotHeader,
+        records: Vec<Record>,
+    },
+}
+
+impl MetadataLoader {
+    /// A broker that holds nothing: `cluster_id` is what its disk says. Ask it with [`Event::Tick`] to begin.
+    #[must_use]
+    pub fn new(
+        cluster_id: Option<String>,
+        lanes: NonZeroUsize,
+        idle_interval: Duration,
+        now: Moment,
+    ) -> Self {
+        Self {
+            idle_interval,
+            incarnation: None,
+            cluster_id,
+            image: Arc::default(),
+            published: Arc::default(),
+            initial_committed_end: None,
+            stream: StreamState::None { open_at: now },
+            last_stream: StreamId(0),
+            opened_at: now,
+            progress_at: now,
+            committed_end: MetadataOffset(0),
+            term: Term(0),
+            active: None,
+            lanes: vec![MetadataOffset(0); lanes.get()],
+            applied: MetadataOffset(0),
+        }
+    }
+
+    /// The process that follows. Nothing is published to it before the image has its registration (R1.10): an older
+    /// image may still call this broker the leader, on the word of a process whose log had more than this one's.
+    #[must_use]
+    pub fn with_incarnation(mut self, me: BrokerId, incarnation: IncarnationId) -> Self {
+        self.incarnation = Some((me, incarnation));
+        self
+    }
+
+    /// What the lanes act on.
+    #[must_use]
+    pub fn published(&self) -> &Arc<Image> {
+        &self.published
+    }
+
+    /// Everything below has been applied by every lane.
+    #[must_use]
+    pub fn applied(&self) -> MetadataOffset {
+        self.applied
+    }
+
+    /// The committed end that the controllers have told of, for the lag.
+    #[must_use]
+    pub fn committed_end(&self) -> MetadataOffset {
+        self.committed_end
+    }
+
+    /// When [`Event::Tick`] is due next.
+    #[must_use]
+    pub fn next_tick(&self) -> Moment {
+        match self.stream {
+            StreamState::None { open_at } => open_at,
+            StreamState::Opening | StreamState::Open | StreamState::Loading { .. } => self.idle_deadline(),
+        }
+    }
+
+    /// Takes in one event.
+    #[must_use]
+    pub fn step(&mut self, event: Event, now: Moment) -> Vec<Effect> {
+        let stream = match &event {
+            Event::Hello { stream, .. }
+            | Event::Snapshot { stream, .. }
+            | Event::Batch { stream, .. }
+            | Event::Progress { stream, .. }
+            | Event::Closed { stream } => *stream,
+            Event::LaneApplied { .. } | Event::Tick => self.last_stream,
+        };
+        if stream != self.last_stream {
+            return Vec::new();
+        }
+        match event {
+            Event::Hello {
+                cluster_id, lineage, ..
+            } => self.on_hello(cluster_id, lineage, now),
+            Event::Snapshot { chunk, .. } => self.on_snapshot_chunk(chunk, now),
+            Event::Batch { batch, .. } => self.on_batch(&batch, now),
+            Event::Progress {
+                committed_end,
+                term,
+                active,
+                ..
+            } => self.on_progress(committed_end, term, active, now),
+            Event::Closed { .. } => {
+                let open_at = now.max(self.opened_at.after(REOPEN_BACKOFF));
+                self.stream = StreamState::None { open_at };
+                self.tick(now)
+            }
+            Event::LaneApplied { lane, next_offset } => self.on_lane_applied(lane, next_offset),
+            Event::Tick => self.tick(now),
+        }
+    }
+
+    fn on_hello(&mut self, cluster_id: String, lineage: Lineage, now: Moment) -> Vec<Effect> {
+        let mut effects = Vec::new();
+        match &self.cluster_id {
+            Some(current) if *current != cluster_id => {
+                let current = current.clone();
+                return vec![Effect::Stop(LoaderFault::ClusterIdMismatch {
+                    expected: current,
+                    given: cluster_id,
+                })];
+            }
+            Some(_) => {}
+            None => {
+                self.cluster_id = Some(cluster_id.clone());
+                effects.push(Effect::ClusterIdLearned(cluster_id));
+            }
+        }
+        if self.stream == StreamState::Opening {
+            self.stream = StreamState::Open;
+        }
+        // A controller that answers has the whole time to show that the metadata moves.
+        self.progress_at = now;
+        if lineage == Lineage::Differs && !self.image.is_empty() {
+            effects.push(Effect::LineageDiffers {
+                current: self.image.snapshot_header(),
+            });
+        }
+        effects
+    }
+
+    fn on_snapshot_chunk(&mut self, chunk: SnapshotChunk, now: Moment) -> Vec<Effect> {
+        self.progress_at = now;
+        let stream = std::mem::replace(&mut self.stream, StreamState::Open);
+        let mut records = match stream {
+            StreamState::Loading { header, records } if header == chunk.header => records,
+            StreamState::Loading { .. }
+            | StreamState::Open
+            | StreamState::Opening
+            | StreamState::None { .. } => Vec::new(),
+        };
+        records.extend(chunk.records);
+        if chunk.position == ChunkPosition::Intermediate {
+            self.stream = StreamState::Loading {
+                header: chunk.header,
+                records,
+            };
+            return Vec::new();
+        }
+        match Image::from_snapshot(chunk.header, records) {
+            Ok(image) => {
+                self.image = Arc::new(image);
+                self.publish()
+            }
+            Err(fault) => vec![Effect::Stop(fault.into())],
+        }
+    }
+
+    fn on_batch(&mut self, batch: &MetadataBatch, now: Moment) -> Vec<Effect> {
+        if matches!(self.stream, StreamState::Loading { .. }) {
+            return self.reopen(now); // A snapshot that never ended.
+        }
+        let mut next = Image::clone(&self.image);
+        match next.apply(batch, batch.decided_in_term) {
+            Ok(ReplayOutcome::Applied) => {
+                let mut effects = Vec::new();
+                if mutants::is_selected(Mutant::ImagePublishedMidBatch) && self.replay_half(batch) {
+                    effects = self.publish();
+                }
+                self.image = Arc::new(next);
+                self.progress_at = now;
+                effects.extend(self.publish());
+                effects
+            }
+            // It is in a snapshot already.
+            Ok(ReplayOutcome::Skipped(SkipReason::OtherOffset { held: current, given }))
+                if given < current =>
+            {
+                Vec::new()
+            }
+            Ok(ReplayOutcome::Skipped(_)) => self.reopen(now),
+            Err(fault) => vec![Effect::Stop(fault.into())],
+        }
+    }
+
+    /// Only a planted fault does so: replays the first half of a batch.
+    fn replay_half(&mut self, batch: &MetadataBatch) -> bool {
+        let mut half = Image::clone(&self.image);
+        let records = &batch.records[..batch.records.len() / 2];
+        let replayed = !records.is_empty() && half.replay_all(records).is_ok();
+        if replayed {
+            self.image = Arc::new(half);
+        }
+        replayed
+    }
+
+    fn on_progress(
+        &mut self,
+        committed_end: MetadataOffset,
+        term: Term,
+        active: Option<ControllerId>,
+        now: Moment,
+    ) -> Vec<Effect> {
+        self.initial_committed_end.get_or_insert(committed_end);
+        if self.committed_end < committed_end || self.term < term {
+            self.progress_at = now;
+        }
+        self.committed_end = self.committed_end.max(committed_end);
+        self.term = self.term.max(term);
+        let mut effects = Vec::new();
+        if let Some(other) = active
+            && self.active != active
+        {
+            let before = self.active.replace(other);
+            effects.push(Effect::ActiveController(other));
+            effects.extend(before.map(|_| Effect::ActiveControllerChanged(other)));
+        }
+        effects.extend(self.publish());
+        effects
+    }
+
+    /// Whether the image has the registration of the process that follows.
+    fn has_own_registration(&self) -> bool {
+        self.incarnation.is_none_or(|(me, incarnation)| {
+            let registered = self.image.brokers.get(&me);
+            registered.is_some_and(|broker| broker.incarnation == incarnation)
+        })
+    }
+
+    /// Publishes the newest image, unless that is not allowed yet or would go back.
+    fn publish(&mut self) -> Vec<Effect> {
+        let caught_up = self
+            .initial_committed_end
+            .is_some_and(|end| end <= self.image.next_offset);
+        let loading = matches!(self.stream, StreamState::Loading { .. });
+        let (current, next) = (self.published.snapshot_header(), self.image.snapshot_header());
+        if !caught_up || loading || current == next || next.next_offset < current.next_offset {
+            return Vec::new();
+        }
+        let is_registered =
+            self.has_own_registration() || mutants::is_selected(Mutant::PublishedBeforeRegistration);
+        if self.published.is_empty() && !is_registered {
+            return Vec::new();
+        }
+        let before = std::mem::replace(&mut self.published, Arc::clone(&self.image));
+        assert!(
+            before.next_offset <= self.published.next_offset,
+            "no lower offset is published"
+        );
+        vec![Effect::Publish {
+            before,
+            after: Arc::clone(&self.published),
+        }]
+    }
+
+    fn on_lane_applied(&mut self, lane: usize, next_offset: MetadataOffset) -> Vec<Effect> {
+        assert!(
+            next_offset <= self.published.next_offset,
+            "only what is published can be applied"
+        );
+        assert!(self.lanes[lane] <= next_offset, "a lane applies in order");
+        self.lanes[lane] = next_offset;
+        let reported = if mutants::is_selected(Mutant::AppliedReportedEarly) {
+            self.lanes.iter().max()
+        } else {
+            self.lanes.iter().min()
+        };
+        let applied = *reported.expect("there is a lane at least");
+        if applied <= self.applied {
+            return Vec::new();
+        }
+        self.applied = applied;
+        vec![Effect::Applied(applied)]
+    }
+
+    fn tick(&mut self, now: Moment) -> Vec<Effect> {
+        match self.stream {
+            StreamState::None { open_at } if open_at <= now => self.open(now),
+            StreamState::None { .. } => Vec::new(),
+            StreamState::Opening | StreamState::Open | StreamState::Loading { .. }
+                if self.idle_deadline() <= now =>
+            {
+                self.reopen(now)
+            }
+            StreamState::Opening | StreamState::Open | StreamState::Loading { .. } => Vec::new(),
+        }
+    }
+
+    fn idle_deadline(&self) -> Moment {
+        self.progress_at.after(self.idle_interval * IDLE_INTERVALS_MAX)
+    }
+
+    fn reopen(&mut self, now: Moment) -> Vec<Effect> {
+        let mut effects = vec![Effect::Close {
+            stream: self.last_stream,
+        }];
+        effects.extend(self.open(now));
+        effects
+    }
+
+    fn open(&mut self, now: Moment) -> Vec<Effect> {
+        self.last_stream = StreamId(self.last_stream.0 + 1);
+        self.stream = StreamState::Opening;
+        self.opened_at = now;
+        self.progress_at = now;
+        vec![Effect::Open {
+            stream: self.last_stream,
+            next_offset: self.image.next_offset,
+            last_term: self.image.last_term,
+        }]
+    }
+}

@@ -1,0 +1,128 @@
+//! Deleting records by moving the log start up (L-27). A leader moves its own at once; the request waits until every
+//! replica that is alive has followed, for only then no election can bring the records back.
+
+use ids::{BrokerId, LeaderEpoch, Offset};
+
+use super::assignment::IsrEligibility;
+use super::effect::Effect;
+use super::leader::LeaderState;
+use super::{Replica, Role};
+use crate::offsets::LogStart;
+use crate::produce::{WaitOutcome, WaiterId};
+
+/// Why no records are deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum DeleteRecordsRefusal {
+    /// Another broker leads, or nobody.
+    #[error("led by {leader:?} in epoch {epoch}")]
+    NotLeader {
+        /// Who does, as far as is known here.
+        leader: Option<BrokerId>,
+        /// In which epoch.
+        epoch: LeaderEpoch,
+    },
+    /// The log cannot be used.
+    #[error("the log is offline")]
+    LogOffline,
+    /// Only what is committed may be deleted.
+    #[error("offset {given} is not between 0 and the watermark {high_watermark}")]
+    OutOfRange {
+        /// As given.
+        given: i64,
+        /// The watermark.
+        high_watermark: Offset,
+    },
+}
+
+/// Asks for everything up to the watermark.
+const DELETE_TO_HIGH_WATERMARK: i64 = -1;
+
+impl Replica {
+    /// Where the log start must go when everything before `before` is to be deleted, −1 being the watermark. It may be
+    /// there already, for it never goes back.
+    ///
+    /// # Errors
+    /// A [`DeleteRecordsRefusal`].
+    pub fn validate_delete_records(&self, before: i64) -> Result<LogStart, DeleteRecordsRefusal> {
+        let leader_state = match &self.role {
+            Role::Leader(leader_state) => leader_state,
+            Role::Offline(_) => return Err(DeleteRecordsRefusal::LogOffline),
+            Role::Follower(_) => {
+                let state = &self.assignment().state;
+                return Err(DeleteRecordsRefusal::NotLeader {
+                    leader: state.leader,
+                    epoch: state.leader_epoch,
+                });
+            }
+        };
+        let high_watermark = leader_state.log().high_watermark.0;
+        match before {
+            DELETE_TO_HIGH_WATERMARK => Ok(LogStart(high_watermark)),
+            before if (0..=high_watermark.0).contains(&before) => Ok(LogStart(Offset(before))),
+            given => Err(DeleteRecordsRefusal::OutOfRange {
+                given,
+                high_watermark,
+            }),
+        }
+    }
+
+    /// Waits until no replica that is alive holds anything before `start`; completes at once if so already. To be asked
+    /// after the log start was moved here.
+    #[must_use]
+    pub fn await_low_watermark(&mut self, waiter: WaiterId, start: LogStart) -> Vec<Effect> {
+        let outcome = match &mut self.role {
+            Role::Leader(leader_state) => return leader_state.await_low_watermark(waiter, start),
+            Role::Offline(_) => WaitOutcome::LogOffline,
+            Role::Follower(follower_state) => WaitOutcome::NotLeader {
+                leader: follower_state.assignment.state.leader,
+                epoch: follower_state.assignment.state.leader_epoch,
+            },
+        };
+        vec![Effect::Completed { waiter, outcome }]
+    }
+
+    /// The least log start among this leader and the replicas that are alive; nothing while one of them is not known, or
+    /// where this broker does not lead.
+    #[must_use]
+    pub fn low_watermark(&self) -> Option<LogStart> {
+        match &self.role {
+            Role::Leader(leader_state) => leader_state.low_watermark(),
+            Role::Offline(_) | Role::Follower(_) => None,
+        }
+    }
+}
+
+impl LeaderState {
+    fn low_watermark(&self) -> Option<LogStart> {
+        let is_alive = |broker: &BrokerId| {
+            let registered = self.assignment().registrations.get(broker);
+            registered.is_some_and(|registered| registered.eligibility != IsrEligibility::Fenced)
+        };
+        let mut min = self.log.start;
+        for (_, progress) in self.followers().iter().filter(|(broker, _)| is_alive(broker)) {
+            min = min.min(progress.log_start?);
+        }
+        Some(min)
+    }
+
+    fn await_low_watermark(&mut self, waiter: WaiterId, start: LogStart) -> Vec<Effect> {
+        assert!(start <= self.log.start, "the leader itself comes first");
+        self.delete_records_waiters.add(waiter, start.0);
+        self.complete_delete_records()
+    }
+
+    /// Ends the waits that every replica has caught up with.
+    pub(super) fn complete_delete_records(&mut self) -> Vec<Effect> {
+        if self.delete_records_waiters.is_empty() {
+            return Vec::new();
+        }
+        let Some(low) = self.low_watermark() else {
+            return Vec::new();
+        };
+        let outcome = WaitOutcome::Replicated;
+        let released = self.delete_records_waiters.release(low.0).into_iter();
+        released
+            .map(|waiter| Effect::Completed { waiter, outcome })
+            .collect()
+    }
+}

@@ -1,0 +1,176 @@
+//! What the leader knows already of a follower's wishes: the follower's side of a fetch session (KIP-227, F-18 to F-21).
+//!
+//! Without it thousands of idle partitions would be named, read and answered with every record of a busy one. Must not
+//! know the wire, and holds for one connection only: a session ends with it.
+
+use std::collections::BTreeMap;
+
+use ids::PartitionId;
+
+use super::messages::PartitionFetch;
+use crate::fetch_session::{SessionEpoch, SessionId};
+
+/// What the leader was told over one connection.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FetchSessionHandler {
+    /// The session with the epoch of its next request, once the leader has given one.
+    session: Option<(SessionId, SessionEpoch)>,
+    partitions: BTreeMap<PartitionId, PartitionFetch>,
+}
+
+/// What is to be said in a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SessionDelta {
+    /// To continue; a full request that begins a session where there is none.
+    pub session: Option<(SessionId, SessionEpoch)>,
+    /// New or changed; all of them where there is no session.
+    pub fetches: Vec<(PartitionId, PartitionFetch)>,
+    /// No longer wanted.
+    pub forgotten: Vec<PartitionId>,
+}
+
+impl FetchSessionHandler {
+    /// How many of these wishes the leader knows as they are.
+    #[must_use]
+    pub fn count_unchanged(&self, fetches: &[(PartitionId, PartitionFetch)]) -> usize {
+        let is_known = |(partition, fetch): &&(PartitionId, PartitionFetch)| {
+            self.partitions.get(partition) == Some(fetch)
+        };
+        fetches.iter().filter(is_known).count()
+    }
+
+    /// What must be said so that exactly `fetches` is wanted.
+    #[must_use]
+    pub fn build_request(&mut self, fetches: &[(PartitionId, PartitionFetch)]) -> SessionDelta {
+        let requested: BTreeMap<PartitionId, PartitionFetch> = fetches.iter().copied().collect();
+        let before = std::mem::replace(&mut self.partitions, requested);
+        let Some((session, epoch)) = self.session else {
+            return SessionDelta {
+                session: None,
+                fetches: fetches.to_vec(),
+                forgotten: Vec::new(),
+            };
+        };
+        self.session = Some((session, epoch.next_epoch()));
+        let is_new =
+            |(partition, fetch): &&(PartitionId, PartitionFetch)| before.get(partition) != Some(fetch);
+        let is_forgotten = |partition: &&PartitionId| !self.partitions.contains_key(partition);
+        SessionDelta {
+            session: Some((session, epoch)),
+            fetches: fetches.iter().filter(is_new).copied().collect(),
+            forgotten: before.keys().filter(is_forgotten).copied().collect(),
+        }
+    }
+
+    /// The leader answered, naming a session or none. Another one than before, or none, is no continuation: the next
+    /// request says everything.
+    pub fn on_response(&mut self, session: Option<SessionId>) {
+        match (self.session, session) {
+            (None, Some(created)) => self.session = Some((created, SessionEpoch::FIRST)),
+            (Some((current, _)), Some(named)) if current == named => {}
+            _ => *self = FetchSessionHandler::default(),
+        }
+    }
+
+    /// The leader refused the request: whatever it knew, it is told everything anew (F-18).
+    pub fn on_error(&mut self) {
+        *self = FetchSessionHandler::default();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ids::{LeaderEpoch, Offset};
+
+    use super::*;
+    use crate::offsets::LogStart;
+    use crate::testing::partition;
+
+    const SESSION: SessionId = SessionId(77);
+
+    fn partition_fetch(index: i32, offset: i64) -> (PartitionId, PartitionFetch) {
+        let fetch = PartitionFetch {
+            offset: Offset(offset),
+            leader_epoch: LeaderEpoch(3),
+            last_fetched_epoch: None,
+            log_start: LogStart(Offset(0)),
+        };
+        (partition(index), fetch)
+    }
+
+    fn with_session(fetches: &[(PartitionId, PartitionFetch)]) -> FetchSessionHandler {
+        let mut handler = FetchSessionHandler::default();
+        let _ = handler.build_request(fetches);
+        handler.on_response(Some(SESSION));
+        handler
+    }
+
+    #[test]
+    fn everything_is_said_until_the_leader_gives_a_session() {
+        let mut handler = FetchSessionHandler::default();
+        let fetches = [partition_fetch(0, 5), partition_fetch(1, 6)];
+        let everything = SessionDelta {
+            session: None,
+            fetches: fetches.to_vec(),
+            forgotten: Vec::new(),
+        };
+        assert_eq!(handler.build_request(&fetches), everything);
+        // Its cache is full.
+        handler.on_response(None);
+        assert_eq!(handler.build_request(&fetches), everything);
+    }
+
+    #[test]
+    fn in_a_session_only_what_is_new_is_said() {
+        let mut handler = with_session(&[
+            partition_fetch(0, 5),
+            partition_fetch(1, 6),
+            partition_fetch(2, 0),
+        ]);
+        let delta = handler.build_request(&[
+            partition_fetch(3, 9),
+            partition_fetch(1, 8),
+            partition_fetch(0, 5),
+        ]);
+        assert_eq!(delta.session, Some((SESSION, SessionEpoch::FIRST)));
+        assert_eq!(delta.fetches, [partition_fetch(3, 9), partition_fetch(1, 8)]);
+        assert_eq!(delta.forgotten, [partition(2)]);
+        handler.on_response(Some(SESSION));
+        let delta = handler.build_request(&[
+            partition_fetch(0, 5),
+            partition_fetch(1, 8),
+            partition_fetch(3, 9),
+        ]);
+        assert_eq!(delta.session, Some((SESSION, SessionEpoch(2))));
+        assert_eq!((delta.fetches.len(), delta.forgotten.len()), (0, 0));
+    }
+
+    #[test]
+    fn a_session_that_ended_is_begun_anew_with_everything() {
+        let fetches = [partition_fetch(0, 5), partition_fetch(1, 6)];
+        let outcomes: [fn(&mut FetchSessionHandler); 3] = [
+            FetchSessionHandler::on_error,
+            |handler| handler.on_response(None),
+            |handler| handler.on_response(Some(SessionId(78))),
+        ];
+        for end in outcomes {
+            let mut handler = with_session(&fetches);
+            end(&mut handler);
+            let delta = handler.build_request(&fetches);
+            assert_eq!((delta.session, delta.fetches.as_slice()), (None, &fetches[..]));
+        }
+    }
+
+    #[test]
+    fn a_wish_is_known_as_it_was_told() {
+        let handler = with_session(&[partition_fetch(0, 5), partition_fetch(1, 6)]);
+        assert_eq!(
+            handler.count_unchanged(&[
+                partition_fetch(0, 5),
+                partition_fetch(1, 7),
+                partition_fetch(2, 0)
+            ]),
+            1
+        );
+    }
+}

@@ -1,0 +1,41 @@
+//! To whom markers go (T-29).
+
+use std::collections::BTreeMap;
+
+use ids::{BrokerId, PartitionIndex};
+use metadata::image::Image;
+
+use super::request::{MarkerRequest, MarkerResult};
+use super::types::TopicPartition;
+
+/// The markers of one transaction, by where they are sent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MarkerRoutes {
+    /// To each leader its partitions.
+    pub leaders: BTreeMap<BrokerId, Vec<TopicPartition>>,
+    /// What is known without asking, if anything: a partition that is no more needs no marker, one without a leader gets it later.
+    pub unsent: Option<MarkerResult>,
+}
+
+/// Sorts markers by the leaders of their partitions.
+#[must_use]
+pub fn route_markers(image: &Image, marker_request: MarkerRequest) -> MarkerRoutes {
+    let mut leaders: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
+    let mut unsent = MarkerResult {
+        id: marker_request.id,
+        ..MarkerResult::default()
+    };
+    for partition in marker_request.partitions {
+        let topic = image.topic_by_name(partition.0.as_str());
+        let state = topic.and_then(|topic| topic.partitions.get(&PartitionIndex(partition.1)));
+        match state.map(|state| state.leader) {
+            Some(Some(leader)) => leaders.entry(leader).or_default().push(partition),
+            Some(None) => unsent.failed.push(partition),
+            None => unsent.done.push(partition),
+        }
+    }
+    MarkerRoutes {
+        leaders,
+        unsent: Some(unsent).filter(|unsent| !(unsent.done.is_empty() && unsent.failed.is_empty())),
+    }
+}

@@ -1,0 +1,245 @@
+//! From a decision to its last marker, and what comes meanwhile.
+
+use ids::LeaderEpoch;
+
+use super::fixture::{Fixture, ID, add, add_with_mode, end, init, partitions};
+use crate::shard::{TOMBSTONES_BYTES_MAX, WriteError, WriteOutcome};
+use crate::transaction::TransactionVersion::{Two, Zero};
+use crate::transaction::TxnResult::{Abort, Commit};
+use crate::transaction::{AddMode, InitProducerId, Refusal, Request, TxnNotice, TxnResponse, TxnTimeout};
+
+const ADDED: Option<Result<TxnResponse, Refusal>> = Some(Ok(TxnResponse::MissingPartitions(Vec::new())));
+
+#[test]
+fn neither_answer_nor_marker_leaves_before_the_decision_is_committed() {
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    let to = fixture.send(end(producer, Commit, Two));
+    assert_eq!(
+        (
+            fixture.response(to),
+            fixture.marker_requests.len(),
+            fixture.state()
+        ),
+        (None, 0, "Ongoing")
+    );
+
+    fixture.commit_writes();
+    assert_eq!(
+        fixture.response(to),
+        Some(Ok(TxnResponse::Producer(producer.bumped())))
+    );
+    let marker_request = &fixture.marker_requests[0];
+    assert_eq!(
+        (marker_request.marker.producer, marker_request.marker.txn_result),
+        (producer.bumped(), Commit)
+    );
+    assert_eq!(marker_request.partitions, partitions(&[0, 1]));
+
+    fixture.drain();
+    assert_eq!(fixture.state(), "CompleteCommit");
+}
+
+#[test]
+fn a_marker_is_sent_again_until_it_is_written_and_only_where_it_is_missing() {
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    fixture.end(producer, Abort, Two).unwrap();
+    for _ in 0..100 {
+        fixture.write_markers_except(&[1]);
+        fixture.advance(250);
+        assert_eq!(fixture.marker_requests[0].partitions, partitions(&[1]));
+    }
+    assert_eq!(
+        fixture.describe().unwrap().partitions,
+        partitions(&[1]).into_iter().collect()
+    );
+    let stuck = fixture
+        .notices
+        .iter()
+        .filter(|notice| matches!(notice, TxnNotice::Stuck(..)));
+    assert_eq!(stuck.count(), 1);
+
+    fixture.drain();
+    assert_eq!(fixture.state(), "CompleteAbort");
+}
+
+#[test]
+fn the_next_coordinator_sends_all_markers_of_what_was_decided_under_its_own_epoch() {
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    fixture.end(producer, Commit, Two).unwrap();
+    fixture.write_markers_except(&[1]);
+
+    let mut next = fixture.fail_over();
+    assert_eq!(next.marker_requests[0].partitions, partitions(&[0, 1]));
+    assert_eq!(next.marker_requests[0].marker.coordinator_epoch, LeaderEpoch(4));
+    assert_eq!(
+        next.end(producer, Commit, Two),
+        Err(Refusal::ConcurrentTransactions)
+    );
+    next.drain();
+    assert_eq!(next.end(producer, Commit, Two), Ok(producer.bumped()));
+    assert_eq!(next.end(producer, Abort, Two), Err(Refusal::InvalidState));
+}
+
+#[test]
+fn the_next_transaction_waits_for_the_markers_and_is_written_with_the_completion() {
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    let next = fixture.end(producer, Commit, Two).unwrap();
+    let requested = [fixture.send(add(next, &[1])), fixture.send(add(next, &[2]))];
+    assert!(fixture.pending.is_empty());
+
+    fixture.write_markers_except(&[]);
+    assert_eq!((fixture.pending.len(), fixture.response(requested[0])), (3, None));
+    fixture.commit_writes();
+    assert_eq!(requested.map(|to| fixture.response(to)), [ADDED, ADDED]);
+    assert_eq!(
+        fixture.describe().unwrap().partitions,
+        partitions(&[1, 2]).into_iter().collect()
+    );
+}
+
+#[test]
+fn it_waits_no_longer_than_is_configured() {
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    let next = fixture.end(producer, Commit, Two).unwrap();
+    let to = fixture.send(add(next, &[1]));
+    fixture.advance(99);
+    assert_eq!(fixture.response(to), None);
+    fixture.advance(1);
+    assert_eq!(fixture.response(to), Some(Err(Refusal::ConcurrentTransactions)));
+    fixture.drain();
+    assert_eq!(fixture.state(), "CompleteCommit");
+}
+
+/// Held behind the next transaction's first request, they would count for that one: it has the same epoch.
+#[test]
+fn late_requests_of_a_producer_that_keeps_its_epoch_are_not_held() {
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    fixture.end(producer, Commit, Zero).unwrap();
+    fixture.send(add_with_mode(producer, &[0], AddMode::Add(Zero)));
+    assert_eq!(
+        fixture.end(producer, Commit, Zero),
+        Err(Refusal::ConcurrentTransactions)
+    );
+    assert_eq!(
+        fixture.call(add_with_mode(producer, &[0], AddMode::VerifyOnly)),
+        Err(Refusal::ConcurrentTransactions)
+    );
+    fixture.drain();
+    assert_eq!(fixture.state(), "Ongoing");
+}
+
+#[test]
+fn nobody_is_told_that_a_partition_is_added_before_that_is_committed() {
+    let mut fixture = Fixture::new();
+    let producer = fixture.init(None).unwrap();
+    let requested = [
+        add(producer, &[0]),
+        add(producer, &[0]),
+        add_with_mode(producer, &[0], AddMode::VerifyOnly),
+    ];
+    let requested = requested.map(|request| fixture.send(request));
+    assert_eq!(fixture.pending.len(), 1);
+
+    fixture.complete_write(WriteOutcome::Failed(WriteError::NotEnoughReplicas));
+    for to in requested {
+        assert_eq!(
+            fixture.response(to),
+            Some(Err(Refusal::WriteFailed(WriteError::NotEnoughReplicas)))
+        );
+    }
+    let verified = fixture.call(add_with_mode(producer, &[0], AddMode::VerifyOnly));
+    assert_eq!(verified, Ok(TxnResponse::MissingPartitions(partitions(&[0]))));
+}
+
+#[test]
+fn a_completion_that_the_log_refuses_is_written_again_without_further_markers() {
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    let next = fixture.end(producer, Commit, Two).unwrap();
+    fixture.send(add(next, &[5]));
+    fixture.write_markers_except(&[]);
+    fixture.complete_write(WriteOutcome::Failed(WriteError::NotEnoughReplicas));
+    fixture.complete_write(WriteOutcome::Failed(WriteError::NotEnoughReplicas));
+    assert_eq!(fixture.state(), "PrepareCommit");
+
+    fixture.advance(100);
+    fixture.commit_writes();
+    assert_eq!(
+        (fixture.state(), fixture.marker_requests.len()),
+        ("CompleteCommit", 0)
+    );
+}
+
+#[test]
+fn a_decision_that_nobody_waited_for_counts_when_it_is_committed() {
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    let to = fixture.send(end(producer, Commit, Two));
+    fixture.complete_write(WriteOutcome::TimedOut);
+    assert_eq!(
+        fixture.response(to),
+        Some(Err(Refusal::WriteFailed(WriteError::NotEnoughReplicas)))
+    );
+
+    fixture.advance(100_000);
+    assert_eq!(fixture.pending.len(), 1, "no timeout aborts behind it");
+    fixture.drain();
+    assert_eq!(fixture.end(producer, Commit, Two), Ok(producer.bumped()));
+}
+
+#[test]
+fn a_transaction_is_aborted_after_its_timeout_unless_an_external_coordinator_ends_it() {
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    fixture.advance(30_000);
+    fixture.call(add(producer, &[2])).unwrap();
+    fixture.advance(39_999);
+    assert!(fixture.pending.is_empty());
+    fixture.advance(1);
+    fixture.drain();
+    assert_eq!(fixture.state(), "CompleteAbort");
+    assert_eq!(fixture.call(add(producer, &[2])), Err(Refusal::ProducerFenced));
+    assert_eq!(fixture.end(producer, Commit, Zero), Err(Refusal::ProducerFenced));
+    assert_eq!(fixture.end(producer, Commit, Two), Err(Refusal::InvalidState));
+
+    let (timeout, expected) = (TxnTimeout::Never, None);
+    fixture
+        .call(Request::Init(ID.into(), InitProducerId { timeout, expected }))
+        .unwrap();
+    fixture.call(add(producer.bumped().bumped(), &[0])).unwrap();
+    fixture.advance(u64::from(i32::MAX.unsigned_abs()) + 20_000);
+    assert_eq!((fixture.pending.len(), fixture.state()), (0, "Ongoing"));
+}
+
+#[test]
+fn ids_that_are_not_used_go_in_batches_that_any_log_takes() {
+    let mut fixture = Fixture::new();
+    for number in 0..2_000 {
+        fixture.call(init(&format!("id-{number}"), None)).unwrap();
+    }
+    fixture.advance(3_600_000);
+    fixture.init(None).unwrap();
+    fixture.advance(3_600_000);
+
+    let sizes = fixture
+        .pending
+        .iter()
+        .map(|(_, records)| records.iter().map(|record| 32 + record.id.as_str().len()).sum());
+    assert!(1 < fixture.pending.len() && sizes.into_iter().all(|size: usize| size <= TOMBSTONES_BYTES_MAX));
+    // Who comes back meanwhile is a new producer, and stays.
+    let back = fixture.call(init("id-7", None));
+    assert!(matches!(back, Ok(TxnResponse::Producer(producer)) if producer.epoch == 0));
+    let Ok(TxnResponse::Listing(left)) = fixture.fail_over().call(Request::List) else {
+        panic!("no list")
+    };
+    assert_eq!(
+        left.iter().map(|listed| listed.id.as_str()).collect::<Vec<_>>(),
+        ["id-7", ID]
+    );
+}

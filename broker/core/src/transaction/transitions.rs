@@ -1,0 +1,257 @@
+//! What follows from a request and the newest record of its id (T-13 to T-19, T-24 to T-26, T-30).
+//!
+//! Must not: know whether that record is committed.
+
+use std::collections::BTreeSet;
+
+use ids::ProducerId;
+
+use super::record::{NEVER_TIMES_OUT, TransactionMetadata, TxnState};
+use super::request::{
+    AddMode, AddPartitions, EndTxn, InitProducerId, Refusal, Reply, TxnResponse, TxnTimeout,
+};
+use super::types::{ProducerIdAndEpoch, TransactionVersion, TxnResult};
+use crate::mutants::{Mutant, is_selected};
+
+/// What is to become of a request that is not refused.
+#[derive(Debug)]
+pub(super) enum Transition {
+    /// This is written, and then that is answered.
+    Write(TransactionMetadata, Reply),
+    /// Nothing changes.
+    Respond(TxnResponse),
+    /// It is decided when the markers of the transaction before are written.
+    Defer,
+}
+
+/// What decisions are made with.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TxnStateMachine {
+    /// `transaction.max.timeout.ms`
+    pub timeout_ms_max: i32,
+    /// The cluster's `transaction.version`.
+    pub txn_version: TransactionVersion,
+    /// An id that no producer has had.
+    pub spare_producer_id: Option<ProducerId>,
+}
+
+impl TxnStateMachine {
+    pub fn init_producer_id(
+        &mut self,
+        txn: Option<&TransactionMetadata>,
+        init: InitProducerId,
+        now_ms: i64,
+    ) -> Result<Transition, Refusal> {
+        let timeout_ms = match init.timeout {
+            TxnTimeout::Never => NEVER_TIMES_OUT,
+            TxnTimeout::After(ms) if (1..=self.timeout_ms_max).contains(&ms) => ms,
+            TxnTimeout::After(_) => return Err(Refusal::InvalidTimeout),
+        };
+        let initialize = |producer, previous_producer_id, last_epoch| {
+            let initialize = TransactionMetadata {
+                producer,
+                previous_producer_id,
+                next_producer_id: None,
+                last_epoch,
+                timeout_ms,
+                state: TxnState::Empty,
+                partitions: BTreeSet::new(),
+                started_ms: None,
+                updated_ms: now_ms,
+                version: TransactionVersion::Zero,
+            };
+            Ok(Transition::Write(initialize, Ok(TxnResponse::Producer(producer))))
+        };
+        let Some(txn) = txn else {
+            return initialize(self.new_producer()?, None, None);
+        };
+        let expected_epoch = init.expected.map(|expected| expected.epoch);
+        match (txn.state, init.expected) {
+            (TxnState::Prepare(_), _) => Ok(Transition::Defer),
+            // Kafka would let any epoch of the producer abort what a later one has begun.
+            (TxnState::Ongoing, Some(given)) if given != txn.producer => Err(Refusal::ProducerFenced),
+            (TxnState::Ongoing, _) => {
+                let aborted = TransactionMetadata {
+                    last_epoch: expected_epoch,
+                    ..self.fence_producer(txn, now_ms)?
+                };
+                Ok(Transition::Write(aborted, Err(Refusal::ConcurrentTransactions)))
+            }
+            (_, Some(given)) if given != txn.producer => match is_init_retry(txn, given) {
+                true => initialize(txn.producer, txn.previous_producer_id, expected_epoch),
+                false => Err(Refusal::ProducerFenced),
+            },
+            _ if txn.producer.is_epoch_exhausted() => {
+                initialize(self.new_producer()?, Some(txn.producer.id), expected_epoch)
+            }
+            _ => initialize(txn.producer.bumped(), txn.previous_producer_id, expected_epoch),
+        }
+    }
+
+    pub fn end_txn(
+        &mut self,
+        txn: Option<&TransactionMetadata>,
+        end: EndTxn,
+        now_ms: i64,
+    ) -> Result<Transition, Refusal> {
+        let txn = txn.ok_or(Refusal::InvalidProducerIdMapping)?;
+        let (given, bumps_epoch) = (end.producer, end.version == TransactionVersion::Two);
+        let is_retry = match bumps_epoch {
+            // Only the end of a version 2 transaction bumps the epoch. After any other bump, `given` was fenced.
+            true => txn.is_previous_epoch(given) && txn.version == TransactionVersion::Two,
+            false => given == txn.producer,
+        };
+        match txn.state {
+            TxnState::Prepare(previous_result) | TxnState::Complete(previous_result)
+                if is_retry && previous_result != end.txn_result =>
+            {
+                return Err(Refusal::InvalidState);
+            }
+            // It is not held: by then the next transaction could have begun, in the same epoch.
+            TxnState::Prepare(_) if is_retry => return Err(Refusal::ConcurrentTransactions),
+            TxnState::Complete(_) if is_retry => {
+                return Ok(Transition::Respond(TxnResponse::Producer(txn.producer)));
+            }
+            TxnState::Prepare(_) if bumps_epoch && given == txn.next_producer() => {
+                return Ok(Transition::Defer);
+            }
+            _ if is_retry && bumps_epoch => return Err(Refusal::ProducerFenced),
+            _ => validate_producer(txn, given)?,
+        }
+        // A producer of version 2 cannot know whether a leader has begun something for it.
+        let aborts_nothing = bumps_epoch && end.txn_result == TxnResult::Abort;
+        match txn.state {
+            TxnState::Ongoing => {}
+            TxnState::Empty | TxnState::Complete(_) if aborts_nothing => {}
+            TxnState::Prepare(_) => return Err(Refusal::ProducerFenced),
+            TxnState::Empty | TxnState::Complete(_) => return Err(Refusal::InvalidState),
+        }
+        let mut prepared = prepare_abort_or_commit(txn, end.txn_result, end.version, now_ms);
+        if bumps_epoch {
+            self.bump_epoch(&mut prepared)?;
+        }
+        let next = prepared.next_producer();
+        Ok(Transition::Write(prepared, Ok(TxnResponse::Producer(next))))
+    }
+
+    /// A transaction that is aborted against its producer, whose epoch is over with that.
+    pub fn fence_producer(
+        &mut self,
+        txn: &TransactionMetadata,
+        now_ms: i64,
+    ) -> Result<TransactionMetadata, Refusal> {
+        let mut aborted = prepare_abort_or_commit(txn, TxnResult::Abort, self.txn_version, now_ms);
+        if is_selected(Mutant::FenceKeepsEpoch) {
+            aborted.version = TransactionVersion::Zero;
+            return Ok(aborted);
+        }
+        self.bump_epoch(&mut aborted)?;
+        Ok(aborted)
+    }
+
+    /// The next id is in the Prepare record already: whoever completes it must take the one that the producer was told.
+    fn bump_epoch(&mut self, prepared: &mut TransactionMetadata) -> Result<(), Refusal> {
+        if prepared.producer.is_epoch_exhausted() {
+            prepared.next_producer_id = Some(self.new_producer()?.id);
+        }
+        prepared.producer = prepared.producer.bumped();
+        Ok(())
+    }
+
+    fn new_producer(&mut self) -> Result<ProducerIdAndEpoch, Refusal> {
+        let id = self.spare_producer_id.take().ok_or(Refusal::NoProducerId)?;
+        Ok(ProducerIdAndEpoch { id, epoch: 0 })
+    }
+}
+
+pub(super) fn add_partitions(
+    txn: Option<&TransactionMetadata>,
+    add: &AddPartitions,
+    now_ms: i64,
+) -> Result<Transition, Refusal> {
+    let txn = txn.ok_or(Refusal::InvalidProducerIdMapping)?;
+    let is_preparing = matches!(txn.state, TxnState::Prepare(_));
+    if is_preparing && add.mode != AddMode::VerifyOnly && add.producer == txn.next_producer() {
+        return Ok(Transition::Defer);
+    }
+    validate_producer(txn, add.producer)?;
+    if is_preparing {
+        return Err(Refusal::ConcurrentTransactions);
+    }
+    let missing = add
+        .partitions
+        .iter()
+        .filter(|partition| !txn.partitions.contains(partition));
+    let missing: Vec<_> = missing.cloned().collect();
+    let is_ongoing = txn.state == TxnState::Ongoing;
+    match add.mode {
+        AddMode::Add(version) if !(is_ongoing && missing.is_empty()) => {
+            let mut ongoing = TransactionMetadata {
+                state: TxnState::Ongoing,
+                started_ms: txn.started_ms.filter(|_| is_ongoing).or(Some(now_ms)),
+                updated_ms: now_ms,
+                version,
+                ..txn.clone()
+            };
+            ongoing.partitions.extend(missing);
+            Ok(Transition::Write(
+                ongoing,
+                Ok(TxnResponse::MissingPartitions(Vec::new())),
+            ))
+        }
+        _ => Ok(Transition::Respond(TxnResponse::MissingPartitions(missing))),
+    }
+}
+
+/// A transaction whose markers are all written.
+pub(super) fn prepare_complete(
+    txn: &TransactionMetadata,
+    txn_result: TxnResult,
+    now_ms: i64,
+) -> TransactionMetadata {
+    TransactionMetadata {
+        producer: txn.next_producer(),
+        previous_producer_id: txn
+            .next_producer_id
+            .map_or(txn.previous_producer_id, |_| Some(txn.producer.id)),
+        next_producer_id: None,
+        state: TxnState::Complete(txn_result),
+        partitions: BTreeSet::new(),
+        updated_ms: now_ms,
+        ..*txn
+    }
+}
+
+fn prepare_abort_or_commit(
+    txn: &TransactionMetadata,
+    txn_result: TxnResult,
+    version: TransactionVersion,
+    now_ms: i64,
+) -> TransactionMetadata {
+    TransactionMetadata {
+        last_epoch: None,
+        state: TxnState::Prepare(txn_result),
+        started_ms: txn
+            .started_ms
+            .filter(|_| txn.state == TxnState::Ongoing)
+            .or(Some(now_ms)),
+        updated_ms: now_ms,
+        version,
+        ..txn.clone()
+    }
+}
+
+fn validate_producer(txn: &TransactionMetadata, given: ProducerIdAndEpoch) -> Result<(), Refusal> {
+    match txn.producer {
+        ProducerIdAndEpoch { id, .. } if id != given.id => Err(Refusal::InvalidProducerIdMapping),
+        ProducerIdAndEpoch { epoch, .. } if epoch != given.epoch => Err(Refusal::ProducerFenced),
+        _ => Ok(()),
+    }
+}
+
+/// Whether an init comes from a producer that has only missed its own last step: the answer to the same init, or the end of its
+/// transaction. After another producer's init it is neither.
+fn is_init_retry(txn: &TransactionMetadata, given: ProducerIdAndEpoch) -> bool {
+    let has_ended = matches!(txn.state, TxnState::Complete(_)) && txn.version == TransactionVersion::Two;
+    txn.is_previous_epoch(given) && (has_ended || txn.last_epoch == Some(given.epoch))
+}

@@ -1,0 +1,122 @@
+//! The laws of the data plane, over random histories.
+
+mod model;
+
+use broker_core::fetch::diverging_epoch;
+use broker_core::replica_fetcher::truncation_offset;
+use ids::LeaderEpoch;
+use model::log::{Log, Record};
+use model::{World, actions, connection};
+use proptest::prelude::*;
+
+/// Plants the fault that the environment names, if any.
+fn select_mutant() {
+    #[cfg(feature = "mutants")]
+    if let Ok(name) = std::env::var("MILLRACE_MUTANT") {
+        assert!(broker_core::mutants::select(&name), "there is no mutant {name}");
+    }
+}
+
+/// A log that begins with `common` and goes on under epochs of its own: of two that part, one leads in the even and one
+/// in the odd ones.
+fn diverged_log(common: &[Record], steps: &[u8], own: i32) -> Log {
+    let mut log = Log::default();
+    common.iter().for_each(|record| log.append(*record));
+    let mut epoch = common.last().map_or(0, |(epoch, _)| epoch.0) / 2 * 2 + 2 + own;
+    for step in steps {
+        epoch += i32::from(*step) * 2;
+        let value = log.records.len() as u64 * 2 + own.cast_unsigned() as u64;
+        log.append((LeaderEpoch(epoch), value));
+    }
+    log
+}
+
+/// Cuts a follower back as its leader's answers tell, until the histories agree; how often it was cut.
+fn truncate_to_leader(follower: &mut Log, leader: &Log) -> Result<usize, String> {
+    for truncations in 0.. {
+        let Some(last) = follower.last_epoch() else {
+            return Ok(truncations);
+        };
+        let requested = follower.end();
+        let response = diverging_epoch(
+            last,
+            requested.0,
+            leader.end_offset_for_epoch(last),
+            leader.start(),
+            leader.end(),
+        );
+        let Some(leader_end) = response.map_err(|refusal| refusal.to_string())? else {
+            return Ok(truncations);
+        };
+        let to = truncation_offset(
+            leader_end,
+            follower.end_offset_for_epoch(leader_end.epoch),
+            requested,
+        );
+        if requested <= to {
+            return Err(format!(
+                "a cut to {leader_end:?} takes nothing off a log that ends at {requested}"
+            ));
+        }
+        follower.truncate(to);
+    }
+    unreachable!("a log is cut only as long as there is something to cut")
+}
+
+/// So many cases at least; `PROPTEST_CASES` asks for more.
+fn config(cases: u32) -> ProptestConfig {
+    let configured = ProptestConfig::default();
+    ProptestConfig {
+        cases: configured.cases.max(cases),
+        failure_persistence: None,
+        ..configured
+    }
+}
+
+proptest! {
+    #![proptest_config(config(400))]
+
+    /// F-22 to F-35 together: whatever happens, an in-sync replica holds all that was ever shown, what was shown never
+    /// changes, and healed replicas come to hold the same log, all of it committed.
+    #[test]
+    fn nothing_shown_is_lost_and_logs_converge(min_isr in 1..3usize, script in actions(80)) {
+        let mut world = World::new(min_isr);
+        for one in script {
+            world.apply(one).map_err(TestCaseError::fail)?;
+        }
+        world.heal_and_converge().map_err(TestCaseError::fail)?;
+    }
+
+    /// F-23: a follower whose history parts from its leader's is cut back, however often epochs changed on both sides,
+    /// until it holds a beginning of what the leader holds, and never loses what both have.
+    #[test]
+    fn a_diverged_follower_comes_to_hold_what_its_leader_holds(
+        common in prop::collection::vec(0..2u8, 0..6),
+        own_log in prop::collection::vec(0..3u8, 0..6),
+        leader_end in prop::collection::vec(0..3u8, 0..6),
+    ) {
+        select_mutant();
+        let mut epoch = 0;
+        let common: Vec<Record> = (1000..).zip(common).map(|(value, step)| {
+            epoch += i32::from(step);
+            (LeaderEpoch(epoch), value)
+        }).collect();
+        let (mut follower, mut leader) = (diverged_log(&common, &own_log, 0), diverged_log(&common, &leader_end, 1));
+        leader.epoch_started(LeaderEpoch(100), leader.end());
+
+        truncate_to_leader(&mut follower, &leader).map_err(TestCaseError::fail)?;
+
+        let current = follower.records.len();
+        prop_assert!(common.len() <= current, "what both have was cut off");
+        prop_assert!(
+            leader.records.get(..current) == Some(&follower.records[..]),
+            "a follower holds what its leader does not have"
+        );
+    }
+
+    /// A-12 as ruled: answers leave in order, a barrier stands alone, no batch overtakes another, nothing is forgotten.
+    #[test]
+    fn a_connection_keeps_its_order(script in connection::script(120)) {
+        connection::check(&script).map_err(TestCaseError::fail)?;
+    }
+}

@@ -1,0 +1,222 @@
+//! When a log is to be compacted, and how far (L-35, L-36).
+//!
+//! Must not: read more than a header of each segment, and that once: it is asked of every log, all the time.
+
+use std::ops::Range;
+
+use host::WallMs;
+
+use super::Log;
+use super::append::SyncAction;
+use super::cleaner_state::DeleteHorizon;
+use crate::cleaner::{
+    CancelToken, CleanerLimits, CleanerStats, CleaningPass, CleaningPlan, SourceSegment, TombstonePolicy,
+};
+use crate::errors::LogFault;
+use ids::Offset;
+
+/// Why a log is to be cleaned now; the more urgent, the greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CleaningReason {
+    /// Tombstones or markers have been kept for `delete.retention.ms`.
+    DeleteHorizon,
+    /// More of it than `min.cleanable.dirty.ratio` is dirty.
+    DirtyRatio,
+    /// A record has waited longer than `max.compaction.lag.ms`.
+    MaxLag,
+}
+
+/// How much there is to clean in a log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "LogToClean")]
+pub struct CleanableRange {
+    /// What was never cleaned, and may be.
+    pub dirty: Range<Offset>,
+    /// Of the segments with such records.
+    pub dirty_bytes: u64,
+    /// Of those before them.
+    pub clean_bytes: u64,
+    /// By how much the oldest of them is over `max.compaction.lag.ms`.
+    pub overdue_ms: u64,
+    /// Whether it is time.
+    pub reason: Option<CleaningReason>,
+}
+
+impl CleanableRange {
+    /// The dirty part of both, in millionths.
+    pub fn dirty_ratio_ppm(&self) -> u32 {
+        let total = u128::from(self.dirty_bytes + self.clean_bytes);
+        (u128::from(self.dirty_bytes) * 1_000_000).div_ceil(total.max(1)) as u32
+    }
+}
+
+impl Log {
+    /// What a checkpoint says of a log that is being opened. One that speaks of more than is there says nothing (L-35).
+    pub(crate) fn restore_cleaner_state(&mut self, upto: Offset, now: WallMs) {
+        if upto <= self.recovery_point {
+            self.cleaner_state.first_dirty_offset = upto;
+            self.cleaner_state.delete_horizon = DeleteHorizon::SetBefore(now);
+        }
+    }
+
+    /// Before this no key has two records; for the checkpoint.
+    pub fn first_dirty_offset(&self) -> Offset {
+        self.cleaner_state.first_dirty_offset
+    }
+
+    /// Ends the segment that is written if it holds a record older than `max.compaction.lag.ms`, though nothing is appended.
+    /// Says whether a cleaning waits for a sync.
+    ///
+    /// # Errors
+    /// Faults of the disk.
+    pub fn prepare_cleaning(&mut self, now: WallMs) -> Result<SyncAction, LogFault> {
+        self.apply_pending_renames()?;
+        if !self.config.cleanup.compacts() {
+            return Ok(SyncAction::None);
+        }
+        if 0 < self.overdue_ms(self.segments.len() - 1, now)? {
+            self.roll(self.bounds.log_end, now)?;
+        }
+        Ok(match self.recovery_point < self.active_segment().base {
+            true => SyncAction::Background,
+            false => SyncAction::None,
+        })
+    }
+
+    /// How much there is to clean; nothing where `cleanup.policy` does not compact.
+    ///
+    /// # Errors
+    /// Faults of the disk.
+    pub fn cleanable_range(
+        &self,
+        now: WallMs,
+        tombstones: TombstonePolicy,
+    ) -> Result<Option<CleanableRange>, LogFault> {
+        if !self.config.cleanup.compacts() {
+            return Ok(None);
+        }
+        let from = self.cleaner_state.first_dirty_offset.max(self.bounds.log_start);
+        let first = self
+            .segments
+            .partition_point(|segment| segment.base <= from)
+            .saturating_sub(1);
+        let mut end = first;
+        while self.is_cleanable(end, now)? {
+            end += 1;
+        }
+        let size = |indexes: Range<usize>| self.segments[indexes].iter().map(|s| u64::from(s.size())).sum();
+        let mut cleanable = CleanableRange {
+            dirty: from..self.segments[end].base.max(from),
+            dirty_bytes: size(first..end),
+            clean_bytes: size(0..first),
+            overdue_ms: 0,
+            reason: None,
+        };
+        if let Some(oldest) = (first..end).find(|index| 0 < self.segments[*index].size()) {
+            cleanable.overdue_ms = self.overdue_ms(oldest, now)?;
+        }
+        cleanable.reason = if 0 < cleanable.overdue_ms {
+            Some(CleaningReason::MaxLag)
+        } else if self.config.compaction.min_dirty_ppm < cleanable.dirty_ratio_ppm() {
+            Some(CleaningReason::DirtyRatio)
+        } else {
+            let is_cleanable =
+                from <= self.segments[end].base && 0 < cleanable.clean_bytes + cleanable.dirty_bytes;
+            let can_delete =
+                tombstones == TombstonePolicy::Expire && self.delete_horizon().is_some_and(|at| at <= now);
+            (is_cleanable && can_delete).then_some(CleaningReason::DeleteHorizon)
+        };
+        Ok(Some(cleanable))
+    }
+
+    fn delete_horizon(&self) -> Option<WallMs> {
+        match self.cleaner_state.delete_horizon {
+            DeleteHorizon::At(horizon) => Some(horizon),
+            DeleteHorizon::SetBefore(time)
+                if self.bounds.log_start < self.cleaner_state.first_dirty_offset =>
+            {
+                Some(self.config.compaction.delete_horizon(time))
+            }
+            DeleteHorizon::SetBefore(_) | DeleteHorizon::None => None,
+        }
+    }
+
+    /// L-35. And it is durable: a power loss must not take a record for whose sake an older one went.
+    fn is_cleanable(&self, index: usize, now: WallMs) -> Result<bool, LogFault> {
+        let Some(next) = self.segments.get(index + 1) else {
+            return Ok(false);
+        };
+        let stable = self.bounds.last_stable;
+        #[cfg(feature = "mutants")]
+        let stable = match crate::mutants::cleaned_past_watermark() {
+            true => self.bounds.log_end,
+            false => stable,
+        };
+        if stable.min(self.recovery_point) < next.base {
+            return Ok(false);
+        }
+        let (segment, lag_ms) = (&self.segments[index], self.config.compaction.min_lag_ms);
+        Ok(lag_ms == 0 || segment.size() == 0 || lag_ms <= age_ms(segment.largest_timestamp()?, now))
+    }
+
+    fn overdue_ms(&self, index: usize, now: WallMs) -> Result<u64, LogFault> {
+        let segment = &self.segments[index];
+        match self.config.compaction.max_lag_ms.filter(|_| 0 < segment.size()) {
+            Some(lag_ms) => Ok(age_ms(segment.first_timestamp()?, now).saturating_sub(lag_ms)),
+            None => Ok(0),
+        }
+    }
+
+    /// Hands out a cleaning if one is due and none is on its way. Until it is dropped, no segment is deleted.
+    ///
+    /// # Errors
+    /// Faults of the disk.
+    pub fn start_cleaning(
+        &mut self,
+        now: WallMs,
+        tombstones: TombstonePolicy,
+        limits: CleanerLimits,
+    ) -> Result<Option<CleaningPass>, LogFault> {
+        self.apply_pending_renames()?;
+        let cleanable = self.cleanable_range(now, tombstones)?;
+        let Some(cleanable) = cleanable
+            .filter(|cleanable| cleanable.reason.is_some() && !self.cleaner_state.is_being_cleaned())
+        else {
+            return Ok(None);
+        };
+        let sources = self.segments.windows(2).map(|pair| SourceSegment {
+            segment: pair[0].clone(),
+            end: pair[1].base,
+        });
+        Ok(Some(CleaningPass::new(CleaningPlan {
+            host: self.host.clone(),
+            dir: self.dir.clone(),
+            config: self.config.clone(),
+            limits,
+            now,
+            tombstones,
+            segments: self.segments.clone().into(),
+            sources: sources
+                .take_while(|source| source.end <= cleanable.dirty.end)
+                .collect(),
+            dirty: cleanable.dirty,
+            producers: self.producers.retained_batches(self.bounds.high_watermark),
+            epochs: self.epochs.clone(),
+            cancel_token: self.cleaner_state.cancel_token.clone(),
+        })))
+    }
+
+    /// Takes note of a cleaning that is over, unless it was called off meanwhile.
+    pub fn finish_cleaning(&mut self, token: &CancelToken, stats: &CleanerStats) {
+        if self.cleaner_state.is_current(token) {
+            self.cleaner_state.first_dirty_offset = stats.end_offset;
+            self.cleaner_state.delete_horizon = stats
+                .delete_horizon
+                .map_or(DeleteHorizon::None, DeleteHorizon::At);
+        }
+    }
+}
+
+fn age_ms(time: i64, now: WallMs) -> u64 {
+    u64::try_from(now.0.saturating_sub(time)).unwrap_or(0)
+}

@@ -1,0 +1,277 @@
+//! Moving a log to another log directory while it is used: its files are copied beside it, and it goes on in the copy.
+//!
+//! Any thread copies, piece by piece, whatever the log holds just then; what was cut or cleaned meanwhile is copied again. The
+//! owner copies the last bit. Only then does the copy say whose it is, so no start takes a part of a log for one (L-1).
+//! Must not: write to the directory that the log leaves, which may be full.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use host::{File, OpenMode};
+
+use super::view::{LogSnapshot, ReadView};
+use super::{IdentityState, Log, SidecarState, UnsyncedFiles};
+use crate::checkpoint;
+use crate::errors::LogFault;
+use crate::files::{
+    EPOCH_CHECKPOINT, LogHost, PARTITION_METADATA, file_name, read_if_exists, remove_if_exists,
+};
+use crate::producer_state::snapshot;
+use crate::segment::Segment;
+use ids::{Offset, TopicId};
+
+/// What the owner copies itself at most; its other logs wait meanwhile.
+const FINAL_COPY_BYTES: u64 = 4 << 20;
+/// A copy leaves so much room on its disk, or as much as it has taken.
+const RESERVED_DISK_BYTES: u64 = 64 << 20;
+
+/// The copy of a log, as far as it has come.
+#[derive(Debug)]
+pub struct FutureLog {
+    host: LogHost,
+    dir: PathBuf,
+    segments: BTreeMap<Offset, CopiedSegment>,
+}
+
+#[derive(Debug)]
+struct CopiedSegment {
+    /// One that was cut or cleaned is another one.
+    original: Arc<Segment>,
+    size: u32,
+    /// It is not written any more, and all its files are durable in the copy.
+    is_complete: bool,
+}
+
+/// How far a copy has come.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct CopyProgress {
+    /// Bytes that this step copied.
+    pub step_bytes: u64,
+    /// Bytes of the copy.
+    pub size_bytes: u64,
+    /// About where it ends: at the beginning of the segment that is being copied.
+    pub upto: Offset,
+    /// It has all that the log had, durably: time for [`Log::complete_copy`].
+    pub has_caught_up: bool,
+}
+
+impl FutureLog {
+    /// Nothing is copied yet into `dir`, which exists and is empty.
+    pub fn new(host: &LogHost, dir: &Path) -> FutureLog {
+        FutureLog {
+            host: host.clone(),
+            dir: dir.to_owned(),
+            segments: BTreeMap::new(),
+        }
+    }
+
+    /// Copies up to `size_bytes_max` more. Blocks as long as the disks take; may run on any thread.
+    ///
+    /// # Errors
+    /// Faults of either disk. The copy is of no use then.
+    pub fn advance(&mut self, log: &ReadView, max_bytes: u32) -> Result<CopyProgress, LogFault> {
+        let current = log.current.load_full();
+        match self.step(&current, max_bytes) {
+            // What could not be read is no part of the log any more.
+            Err(fault) if !fault.path().starts_with(&self.dir) && log.newer_than(&current).is_some() => {
+                Ok(self.progress(&current, 0))
+            }
+            result => result,
+        }
+    }
+
+    fn step(&mut self, log: &LogSnapshot, max_bytes: u32) -> Result<CopyProgress, LogFault> {
+        self.remove_stale_segments(log)?;
+        let is_complete = |segment: &Arc<Segment>| {
+            self.segments
+                .get(&segment.base)
+                .is_some_and(|item| item.is_complete)
+        };
+        let index = log.segments.iter().position(|segment| !is_complete(segment));
+        let index = index.unwrap_or(log.segments.len() - 1);
+        let (segment, end) = (&log.segments[index], log.segment_size(index));
+        let copied = self
+            .segments
+            .entry(segment.base)
+            .or_insert_with(|| CopiedSegment {
+                original: segment.clone(),
+                size: 0,
+                is_complete: false,
+            });
+        let (from, to) = (copied.size, end.min(copied.size.saturating_add(max_bytes)));
+        let file = self.copy_records(segment, from, to)?;
+        let is_last = index + 1 == log.segments.len();
+        if to == end {
+            self.sync_records(segment, &*file)?;
+        }
+        if to == end && !is_last {
+            self.copy_sidecar_files(segment)?;
+        }
+        let copied = self
+            .segments
+            .get_mut(&segment.base)
+            .expect("it was entered above");
+        (copied.size, copied.is_complete) = (to, to == end && !is_last);
+        Ok(CopyProgress {
+            has_caught_up: to == end && is_last,
+            ..self.progress(log, u64::from(to - from))
+        })
+    }
+
+    fn progress(&self, log: &LogSnapshot, step_bytes: u64) -> CopyProgress {
+        let upto = self.segments.keys().next_back().copied().unwrap_or_default();
+        CopyProgress {
+            step_bytes,
+            size_bytes: self.size_bytes(),
+            upto: upto.max(log.bounds.log_start),
+            has_caught_up: false,
+        }
+    }
+
+    fn size_bytes(&self) -> u64 {
+        self.segments.values().map(|copied| u64::from(copied.size)).sum()
+    }
+
+    fn remove_stale_segments(&mut self, log: &LogSnapshot) -> Result<(), LogFault> {
+        let is_stale = |base: &Offset, copied: &mut CopiedSegment| {
+            !Arc::ptr_eq(&log.segments[log.segment_index(*base)], &copied.original)
+        };
+        for (base, _) in self.segments.extract_if(.., is_stale) {
+            let snapshot = self.dir.join(file_name(base, ".snapshot"));
+            for path in Segment::paths(&self.dir, base).iter().chain([&snapshot]) {
+                remove_if_exists(&*self.host.disk, path)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn copy_records(&self, segment: &Segment, from: u32, to: u32) -> Result<Arc<dyn File>, LogFault> {
+        let mut chunk = vec![0; (to - from) as usize];
+        (segment.log.get_uncached()?)
+            .read_exact_at(&mut chunk, from.into())
+            .map_err(LogFault::io("read", segment.log.path()))?;
+        let path = self.dir.join(file_name(segment.base, ".log"));
+        let free = (self.host.disk.free_bytes(&self.dir)).map_err(LogFault::io("look at", &self.dir))?;
+        if free < chunk.len() as u64 + self.size_bytes().min(RESERVED_DISK_BYTES) {
+            return Err(LogFault::DiskFull { path });
+        }
+        let file = self.host.disk.open(&path, OpenMode::CreateOrWrite);
+        let file = file.map_err(LogFault::io("open", &path))?;
+        (file.write_at(&chunk, from.into())).map_err(LogFault::io("write to", &path))?;
+        file.start_writeback(from.into(), chunk.len() as u64);
+        Ok(file)
+    }
+
+    /// With their time: retention may go by it.
+    fn sync_records(&self, segment: &Segment, file: &dyn File) -> Result<(), LogFault> {
+        let modified = segment.log.get_uncached()?.modified();
+        let modified = modified.map_err(LogFault::io("look at", segment.log.path()))?;
+        (file.set_modified(modified).and_then(|()| file.sync_all()))
+            .map_err(LogFault::io("sync a file of", &self.dir))
+    }
+
+    /// Its indexes, and the producers as they were where it begins.
+    fn copy_sidecar_files(&self, segment: &Segment) -> Result<(), LogFault> {
+        for (suffix, bytes) in segment.index_contents()? {
+            self.write_synced(&file_name(segment.base, suffix), &bytes)?;
+        }
+        let snapshot = file_name(segment.base, ".snapshot");
+        match read_if_exists(&self.host, &segment.log.path().with_file_name(&snapshot))? {
+            Some(bytes) => self.write_synced(&snapshot, &bytes),
+            None => Ok(()),
+        }
+    }
+
+    fn write_synced(&self, name: &str, bytes: &[u8]) -> Result<(), LogFault> {
+        let path = self.dir.join(name);
+        let write = || {
+            let file = self.host.disk.open(&path, OpenMode::CreateOrWrite)?;
+            file.set_len(0)?;
+            file.write_at(bytes, 0)?;
+            file.sync_data()
+        };
+        write().map_err(LogFault::io("write", &path))
+    }
+}
+
+/// Proof that a copy is the log, durably, as long as nothing is done to the log. Give it to [`Log::switch_to_future`].
+#[derive(Debug)]
+#[must_use = "the log has not moved yet"]
+pub struct CompletedCopy(());
+
+impl Log {
+    /// Copies what is left, unless that has become much again.
+    ///
+    /// # Errors
+    /// Faults of either disk. The copy is of no use then, and must be removed.
+    pub fn complete_copy(
+        &mut self,
+        copy: &mut FutureLog,
+        topic: TopicId,
+    ) -> Result<Option<CompletedCopy>, LogFault> {
+        self.apply_pending_renames()?;
+        let current = self.published.load_full();
+        copy.remove_stale_segments(&current)?;
+        if copy.size_bytes() + FINAL_COPY_BYTES < self.view().size_bytes() {
+            return Ok(None);
+        }
+        self.cleaner_state.abort();
+        while !copy.step(&current, u32::MAX)?.has_caught_up {}
+        copy.copy_sidecar_files(self.active_segment())?;
+        copy.write_synced(
+            &file_name(self.bounds.log_end, ".snapshot"),
+            &snapshot::encode(&self.producers),
+        )?;
+        copy.write_synced(
+            EPOCH_CHECKPOINT,
+            checkpoint::format_epochs(self.epochs.entries()).as_bytes(),
+        )?;
+        let metadata = checkpoint::format_partition_metadata(topic);
+        let path = copy.dir.join(PARTITION_METADATA);
+        let disk = &*copy.host.disk;
+        disk.sync_dir(&copy.dir)
+            .map_err(LogFault::io("sync", &copy.dir))?;
+        host::replace_file(disk, &path, metadata.as_bytes()).map_err(LogFault::io("write", &path))?;
+        Ok(Some(CompletedCopy(())))
+    }
+
+    /// Goes on in a copy, which `rename` gives the path `dir`, taking the present one away. Readers wait meanwhile where they
+    /// find a file missing.
+    ///
+    /// # Errors
+    /// Those of `rename`, which must have undone what it did. The log is then where it was.
+    pub fn switch_to_future(
+        &mut self,
+        _: CompletedCopy,
+        dir: &Path,
+        rename: impl FnOnce() -> Result<(), LogFault>,
+    ) -> Result<(), LogFault> {
+        let renaming = self.rename_lock.clone();
+        let _renaming = renaming.lock().expect("nobody panics while renaming");
+        let renamed = rename();
+        if renamed.is_ok() {
+            for segment in &mut self.segments {
+                segment.retire();
+                *segment = Arc::new(segment.relocated(&self.host.disk, dir));
+            }
+            self.dir = dir.to_owned();
+            self.mark_all_durable();
+        }
+        // Whoever missed a file asks again, also where all is as it was.
+        self.publish_segments(self.segments.clone().into());
+        renamed
+    }
+
+    /// Whatever was owed to the disk, or is on its way there, concerns files that are left.
+    fn mark_all_durable(&mut self) {
+        self.generation += 1;
+        self.sync_state = Arc::default();
+        self.unsynced = UnsyncedFiles::default();
+        self.recovery_point = self.bounds.log_end;
+        self.snapshot_offset = Some(self.bounds.log_end);
+        (self.identity_state, self.sidecar_state) = (IdentityState::Durable, SidecarState::Trusted);
+        self.txn_checksums.clear();
+        self.active.has_partial_write = false;
+    }
+}

@@ -1,0 +1,99 @@
+//! The small files beside the segments, as a log writes them: the producers at an offset, and all of them again where nobody
+//! knows whether the disk has them.
+//!
+//! Must not: sync. What is written here is noted, and the next sync job has it.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use host::{Disk, OpenMode};
+
+use super::leader_epoch_checkpoint::write_epochs;
+use super::{IdentityState, Log, SidecarState};
+use crate::errors::LogFault;
+use crate::files::{PARTITION_METADATA, file_name, replace_unsynced};
+use crate::producer_state::{ProducerStateTable, snapshot};
+use crate::segment::txn_index_checkpoint;
+
+/// The producers that a file remembers; `None` if it is missing or not as it was written.
+pub(crate) fn read_snapshot(disk: &dyn Disk, path: &Path) -> Result<Option<ProducerStateTable>, LogFault> {
+    match disk.read_file(path, snapshot::MAX_SNAPSHOT_BYTES) {
+        Ok(bytes) => Ok(snapshot::decode(&bytes)),
+        Err(e)
+            if [
+                io::ErrorKind::NotFound,
+                io::ErrorKind::UnexpectedEof,
+                io::ErrorKind::InvalidData,
+            ]
+            .contains(&e.kind()) =>
+        {
+            Ok(None)
+        }
+        Err(e) => Err(LogFault::io("read", path)(e)),
+    }
+}
+
+impl Log {
+    /// Writes the producers down as they are at the log end (T-10).
+    pub(super) fn take_producer_snapshot(&mut self) -> Result<(), LogFault> {
+        let path = self.dir.join(file_name(self.bounds.log_end, ".snapshot"));
+        let bytes = snapshot::encode(&self.producers);
+        replace_unsynced(&*self.host.disk, &path, &bytes)?;
+        self.mark_unsynced(path);
+        self.snapshot_offset = Some(self.bounds.log_end);
+        Ok(())
+    }
+
+    /// Writes down by what the next start knows the indexes of aborted transactions again. It can do without.
+    pub(crate) fn checkpoint_txn_indexes(&mut self) -> Result<(), LogFault> {
+        let result = txn_index_checkpoint::compute(&self.segments).and_then(|current| {
+            if current != self.txn_checksums {
+                txn_index_checkpoint::write(&*self.host.disk, &self.dir, &current)?;
+                self.txn_checksums = current;
+            }
+            Ok(())
+        });
+        match result {
+            Err(fault) if fault.is_retriable() => Ok(()),
+            result => result,
+        }
+    }
+
+    /// Writes everything again that the next start would read below the recovery point, if that is in doubt.
+    pub(super) fn rewrite_sidecar_files(&mut self) -> Result<(), LogFault> {
+        // With a log that has no record nothing is lost, and its first one sees to the rest.
+        if self.sidecar_state == SidecarState::Trusted || self.identity_state == IdentityState::Written {
+            return Ok(());
+        }
+        self.rewrite_sidecar_file(self.dir.join(PARTITION_METADATA))?;
+        let epochs = write_epochs(&*self.host.disk, &self.dir, &self.epochs)?;
+        self.mark_unsynced(epochs);
+        for offset in self.snapshot_offsets()? {
+            // Older ones were synced before the recovery point passed them.
+            if self.recovery_point <= offset {
+                self.rewrite_sidecar_file(self.dir.join(file_name(offset, ".snapshot")))?;
+            }
+        }
+        self.sidecar_state = SidecarState::Trusted;
+        Ok(())
+    }
+
+    /// Writes a file again with its own contents, so that the next sync cannot skip it. The write is in place: a renamed
+    /// copy is empty after a power loss, and a log without its topic ID is treated as a stray.
+    pub(super) fn rewrite_sidecar_file(&mut self, path: PathBuf) -> Result<(), LogFault> {
+        let disk = &*self.host.disk;
+        let bytes = match disk.read_file(&path, snapshot::MAX_SNAPSHOT_BYTES) {
+            Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
+            read => read.map_err(LogFault::io("read", &path))?,
+        };
+        let file = disk
+            .open(&path, OpenMode::Write)
+            .map_err(LogFault::io("open", &path))?;
+        // A length of zero means the whole file.
+        file.evict_page_cache(0, 0)
+            .and_then(|()| file.write_at(&bytes, 0))
+            .map_err(LogFault::io("write again", &path))?;
+        self.mark_unsynced(path);
+        Ok(())
+    }
+}

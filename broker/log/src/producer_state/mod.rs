@@ -1,0 +1,546 @@
+//! What each producer wrote last: duplicates, sequences and open transactions (T-1 to T-9).
+//!
+//! One partition's own knowledge, derived from its batches alone: replaying the same batches gives the same state on
+//! every replica. Must not: ask a coordinator.
+
+mod rebuild;
+mod recent_batches;
+pub(crate) mod snapshot;
+mod verification;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use host::WallMs;
+use wire::batch::BatchHeader;
+
+use crate::errors::AppendRefusal;
+use crate::types::{CoordinatorEpoch, ProducerEpoch};
+use ids::{Offset, ProducerId};
+
+pub(crate) use self::rebuild::{replay, replay_from};
+pub(crate) use self::verification::VerificationGuards;
+pub use self::verification::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
+
+/// Batches remembered per producer: a client has at most five requests in flight (T-1).
+const NUM_BATCHES_TO_RETAIN: usize = 5;
+
+/// One remembered batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct BatchMetadata {
+    pub first_sequence: i32,
+    pub last_sequence: i32,
+    pub first_offset: Offset,
+    pub last_offset: Offset,
+    /// The batch's largest time.
+    pub timestamp: i64,
+}
+
+/// One producer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ProducerStateEntry {
+    pub epoch: ProducerEpoch,
+    /// Of the current epoch, oldest first.
+    pub batches: VecDeque<BatchMetadata>,
+    /// Of the last marker.
+    pub coordinator_epoch: Option<CoordinatorEpoch>,
+    /// Largest time of the last batch, or time of the marker.
+    pub last_timestamp: i64,
+    /// First record of the transaction that is open.
+    pub txn_first_offset: Option<Offset>,
+}
+
+/// A transaction that a marker ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct CompletedTxn {
+    pub producer: ProducerId,
+    pub first_offset: Offset,
+    /// The marker.
+    pub last_offset: Offset,
+    pub result: TransactionResult,
+}
+
+/// What a marker says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TransactionResult {
+    Aborted,
+    Committed,
+}
+
+/// The batches from which a producer goes on: they stay, if only as headers (L-40).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(alias = "LastRecord")]
+pub(crate) enum RetainedBatches {
+    /// The one that ends at `last` has its last sequence. It may still repeat those from `first` on, unless their transaction has ended,
+    /// and a replica that copies the cleaned log must know them again.
+    Records { first: Offset, last: Offset },
+    /// It wrote nothing in this epoch, which its markers tell.
+    Markers(ProducerEpoch),
+    /// All that is remembered of it may still be cut off, and any batch before may be the last then.
+    Undecided,
+}
+
+impl RetainedBatches {
+    /// Whether this batch of that producer is one of them.
+    pub(crate) fn contains(self, header: &BatchHeader) -> bool {
+        match self {
+            RetainedBatches::Records { last, .. } if header.attributes.is_transactional() => {
+                header.last_offset() == last.0
+            }
+            RetainedBatches::Records { first, last } => (first.0..=last.0).contains(&header.last_offset()),
+            RetainedBatches::Markers(epoch) => {
+                header.attributes.is_control() && header.producer_epoch == epoch.0
+            }
+            RetainedBatches::Undecided => true,
+        }
+    }
+}
+
+/// All producers of one partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "ProducerStateManager")]
+pub(crate) struct ProducerStateTable {
+    by_id: BTreeMap<ProducerId, ProducerStateEntry>,
+    /// Where each open transaction begins: asked whenever the watermark moves, of however many producers.
+    ongoing_txns: BTreeSet<(Offset, ProducerId)>,
+    /// Ended, but readers below the marker must still wait for it: first offset → marker (F-7).
+    unreplicated_txns: BTreeMap<Offset, Offset>,
+}
+
+impl ProducerStateTable {
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (ProducerId, &ProducerStateEntry)> {
+        self.by_id.iter().map(|(id, producer)| (*id, producer))
+    }
+
+    pub(crate) fn with_open_transaction(&self) -> impl Iterator<Item = (ProducerId, &ProducerStateEntry)> {
+        self.ongoing_txns.iter().map(|(_, id)| (*id, &self.by_id[id]))
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.by_id.len()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.iter().next().is_none()
+    }
+
+    /// As of what is committed: a replica that copies the cleaned log may never get the rest.
+    pub(crate) fn retained_batches(&self, high_watermark: Offset) -> BTreeMap<ProducerId, RetainedBatches> {
+        let retained = |producer: &ProducerStateEntry| match producer
+            .batches
+            .iter()
+            .rfind(|batch| batch.last_offset < high_watermark)
+        {
+            Some(batch) => RetainedBatches::Records {
+                first: producer.batches[0].first_offset,
+                last: batch.last_offset,
+            },
+            None if producer.batches.is_empty() => RetainedBatches::Markers(producer.epoch),
+            None => RetainedBatches::Undecided,
+        };
+        self.iter()
+            .map(|(id, producer)| (id, retained(producer)))
+            .collect()
+    }
+
+    /// What is said later of a producer counts; of what was said before, the batches of the same epoch stay remembered.
+    pub(crate) fn load_entry(&mut self, id: ProducerId, mut producer: ProducerStateEntry) {
+        self.close_txn(id);
+        self.ongoing_txns
+            .extend(producer.txn_first_offset.map(|first| (first, id)));
+        if let Some(before) = self.by_id.remove(&id)
+            && before.epoch == producer.epoch
+        {
+            for batch in before.batches.into_iter().rev() {
+                if producer.batches.len() < NUM_BATCHES_TO_RETAIN {
+                    producer.batches.push_front(batch);
+                }
+            }
+        }
+        self.by_id.insert(id, producer);
+    }
+
+    /// The producer has no transaction open any more; where the one began that it had.
+    fn close_txn(&mut self, id: ProducerId) -> Option<Offset> {
+        let first = self.by_id.get_mut(&id)?.txn_first_offset.take()?;
+        self.ongoing_txns.remove(&(first, id));
+        Some(first)
+    }
+
+    /// Whether one batch is all that is known of somebody who wrote more.
+    fn lacks_recent_batches(&self) -> bool {
+        let is_only = |producer: &ProducerStateEntry| {
+            producer.batches.len() == 1 && producer.batches.iter().all(|batch| batch.first_sequence != 0)
+        };
+        self.by_id.values().any(is_only)
+    }
+
+    /// Takes the batches before the last one of each producer from `others`, which saw the same log.
+    fn fill_batches_from(&mut self, others: &ProducerStateTable) {
+        for (id, producer) in &mut self.by_id {
+            let Some(other) = others.by_id.get(id).filter(|other| other.epoch == producer.epoch) else {
+                continue;
+            };
+            let is_same = |last: &BatchMetadata| {
+                producer
+                    .batches
+                    .back()
+                    .is_some_and(|current| current.last_offset == last.last_offset)
+            };
+            if other.batches.back().is_some_and(is_same) && producer.batches.len() < other.batches.len() {
+                producer.batches.clone_from(&other.batches);
+            }
+        }
+    }
+
+    /// The batch in the log that this one repeats: same epoch, same bounds of sequence (T-2).
+    pub(crate) fn find_duplicate(&self, header: &BatchHeader) -> Option<BatchMetadata> {
+        #[cfg(feature = "mutants")]
+        if crate::mutants::duplicate_sequence_accepted() {
+            return None;
+        }
+        self.find_batch(header)
+    }
+
+    fn find_batch(&self, header: &BatchHeader) -> Option<BatchMetadata> {
+        let (id, epoch) = producer_id_and_epoch(header)?;
+        let producer = self.by_id.get(&id).filter(|producer| producer.epoch == epoch)?;
+        let bounds = (header.base_sequence, last_sequence(header));
+        producer
+            .batches
+            .iter()
+            .copied()
+            .find(|batch| (batch.first_sequence, batch.last_sequence) == bounds)
+    }
+
+    /// Whether a client's data batch may follow what the producer wrote (T-3, T-4, T-7).
+    pub(crate) fn check(&self, header: &BatchHeader) -> Result<(), AppendRefusal> {
+        let Some((id, actual)) = producer_id_and_epoch(header) else {
+            return Ok(());
+        };
+        #[cfg(feature = "mutants")]
+        if crate::mutants::duplicate_sequence_accepted() && self.find_batch(header).is_some() {
+            return Ok(());
+        }
+        // Nothing is known: any first sequence will do, for the records before may be gone.
+        let Some(producer) = self.by_id.get(&id) else {
+            return Ok(());
+        };
+        self.check_epoch(id, actual)?;
+        let current = producer.epoch;
+        let last = producer.batches.back().map(|batch| batch.last_sequence);
+        let expected = match last {
+            Some(last) if actual == current => increment_sequence(last, 1),
+            _ => 0,
+        };
+        let unknown_epoch = current.0 < 0;
+        if header.base_sequence != expected && !unknown_epoch {
+            let current = last.filter(|_| actual == current);
+            return Err(AppendRefusal::OutOfOrderSequence {
+                producer: id,
+                current,
+                actual: header.base_sequence,
+            });
+        }
+        if producer.txn_first_offset.is_some() && !header.attributes.is_transactional() {
+            return Err(AppendRefusal::TransactionOpen { producer: id });
+        }
+        Ok(())
+    }
+
+    /// Whether no newer incarnation of the producer has written (T-3).
+    fn check_epoch(&self, id: ProducerId, actual: ProducerEpoch) -> Result<(), AppendRefusal> {
+        match self.by_id.get(&id) {
+            Some(producer) if actual < producer.epoch => Err(AppendRefusal::StaleProducerEpoch {
+                producer: id,
+                current: producer.epoch,
+                actual,
+            }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Takes note of a data batch that is in the log.
+    pub(crate) fn replay_data(&mut self, header: &BatchHeader) {
+        let Some((id, epoch)) = producer_id_and_epoch(header) else {
+            return;
+        };
+        let producer = self
+            .by_id
+            .entry(id)
+            .or_insert_with(|| ProducerStateEntry::new(epoch));
+        producer.update_epoch(epoch);
+        if producer.batches.len() == NUM_BATCHES_TO_RETAIN {
+            producer.batches.pop_front();
+        }
+        producer.batches.push_back(BatchMetadata {
+            first_sequence: header.base_sequence,
+            last_sequence: last_sequence(header),
+            first_offset: Offset(header.base_offset),
+            last_offset: Offset(header.last_offset()),
+            timestamp: header.max_timestamp,
+        });
+        producer.last_timestamp = header.max_timestamp;
+        if header.attributes.is_transactional() && producer.txn_first_offset.is_none() {
+            producer.txn_first_offset = Some(Offset(header.base_offset));
+            self.ongoing_txns.insert((Offset(header.base_offset), id));
+        }
+    }
+
+    /// Takes note of a marker that is in the log; the transaction that it ended, if one was open (T-6).
+    pub(crate) fn replay_marker(
+        &mut self,
+        header: &BatchHeader,
+        result: TransactionResult,
+        coordinator_epoch: CoordinatorEpoch,
+    ) -> Option<CompletedTxn> {
+        let (id, epoch) = producer_id_and_epoch(header)?;
+        let producer = self
+            .by_id
+            .entry(id)
+            .or_insert_with(|| ProducerStateEntry::new(epoch));
+        producer.update_epoch(epoch);
+        producer.coordinator_epoch = Some(coordinator_epoch);
+        producer.last_timestamp = header.max_timestamp;
+        let first = self.close_txn(id)?;
+        let last = Offset(header.base_offset);
+        self.unreplicated_txns.insert(first, last);
+        Some(CompletedTxn {
+            producer: id,
+            first_offset: first,
+            last_offset: last,
+            result,
+        })
+    }
+
+    /// First offset that a read-committed reader may not pass while the watermark is `high_watermark` (F-7).
+    pub(crate) fn first_unstable_offset(&self, high_watermark: Offset) -> Option<Offset> {
+        let ended = self
+            .unreplicated_txns
+            .iter()
+            .find(|(_, marker)| high_watermark <= **marker)
+            .map(|(first, _)| *first);
+        self.first_undecided_offset().into_iter().chain(ended).min()
+    }
+
+    /// First record of the earliest transaction that is open.
+    pub(crate) fn first_undecided_offset(&self) -> Option<Offset> {
+        self.ongoing_txns.first().map(|(first, _)| *first)
+    }
+
+    /// Forgets ended transactions whose marker is under the watermark.
+    pub(crate) fn on_high_watermark(&mut self, high_watermark: Offset) {
+        if !self.unreplicated_txns.is_empty() {
+            self.unreplicated_txns
+                .retain(|_, marker| high_watermark <= *marker);
+        }
+    }
+
+    /// Forgets producers without an open transaction that have been silent for `silent_ms` (T-9).
+    pub(crate) fn expire(&mut self, now: WallMs, expiration_ms: u64) -> usize {
+        let before = self.by_id.len();
+        let expiration_ms = i64::try_from(expiration_ms).unwrap_or(i64::MAX);
+        self.by_id.retain(|_, producer| {
+            producer.txn_first_offset.is_some()
+                || now.0.saturating_sub(producer.last_timestamp) < expiration_ms
+        });
+        before - self.by_id.len()
+    }
+}
+
+impl ProducerStateEntry {
+    fn new(epoch: ProducerEpoch) -> ProducerStateEntry {
+        ProducerStateEntry {
+            epoch,
+            batches: VecDeque::new(),
+            coordinator_epoch: None,
+            last_timestamp: -1,
+            txn_first_offset: None,
+        }
+    }
+
+    /// Sequences begin anew with each epoch (T-3).
+    fn update_epoch(&mut self, epoch: ProducerEpoch) {
+        if self.epoch != epoch {
+            self.epoch = epoch;
+            self.batches.clear();
+        }
+    }
+}
+
+fn producer_id_and_epoch(header: &BatchHeader) -> Option<(ProducerId, ProducerEpoch)> {
+    (0 <= header.producer_id).then_some((
+        ProducerId(header.producer_id),
+        ProducerEpoch(header.producer_epoch),
+    ))
+}
+
+/// The sequence of a batch's last record.
+pub(crate) fn last_sequence(header: &BatchHeader) -> i32 {
+    increment_sequence(header.base_sequence, header.last_offset_delta)
+}
+
+/// Sequences go from the largest i32 to 0.
+pub(crate) fn increment_sequence(sequence: i32, delta: i32) -> i32 {
+    let sum = i64::from(sequence) + i64::from(delta);
+    i32::try_from(if i64::from(i32::MAX) < sum {
+        sum - i64::from(i32::MAX) - 1
+    } else {
+        sum
+    })
+    .unwrap_or(0)
+}
+
+/// The inverse of [`increment_sequence`].
+pub(crate) fn decrement_sequence(sequence: i32, delta: i32) -> i32 {
+    let difference = i64::from(sequence) - i64::from(delta);
+    i32::try_from(if difference < 0 {
+        difference + i64::from(i32::MAX) + 1
+    } else {
+        difference
+    })
+    .unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+
+    use super::*;
+    use wire::batch::{Batch, BatchBuilder, ProducerState};
+    use wire::codec::Codec;
+
+    fn header(epoch: i16, sequence: i32, count: usize, base_offset: i64) -> BatchHeader {
+        let mut builder = BatchBuilder::new(Codec::None)
+            .base_offset(base_offset)
+            .producer(ProducerState {
+                id: 9,
+                epoch,
+                base_sequence: sequence,
+            });
+        for _ in 0..count {
+            builder.append(1_000 + base_offset, None, Some(b"v"), &[]);
+        }
+        Batch::parse(&builder.build()).unwrap().header
+    }
+
+    fn transactional(header: BatchHeader) -> BatchHeader {
+        BatchHeader {
+            attributes: header.attributes.transactional(),
+            ..header
+        }
+    }
+
+    #[test]
+    fn the_same_bounds_of_sequence_are_a_duplicate() {
+        let mut producers = ProducerStateTable::default();
+        producers.replay_data(&header(0, 0, 3, 10));
+        producers.replay_data(&header(0, 3, 2, 13));
+
+        let found = producers.find_duplicate(&header(0, 0, 3, 0)).unwrap();
+        assert_eq!(
+            (found.first_offset, found.last_offset, found.timestamp),
+            (Offset(10), Offset(12), 1_010)
+        );
+        assert_eq!(producers.find_duplicate(&header(0, 0, 2, 0)), None);
+        assert_eq!(producers.find_duplicate(&header(1, 0, 3, 0)), None);
+    }
+
+    #[test]
+    fn a_duplicate_older_than_five_batches_is_out_of_order() {
+        let mut producers = ProducerStateTable::default();
+        for n in 0..6 {
+            producers.replay_data(&header(0, n, 1, i64::from(n)));
+        }
+        assert!(producers.find_duplicate(&header(0, 1, 1, 0)).is_some());
+        assert_eq!(producers.find_duplicate(&header(0, 0, 1, 0)), None);
+        assert_eq!(
+            producers.check(&header(0, 0, 1, 0)),
+            Err(AppendRefusal::OutOfOrderSequence {
+                producer: ProducerId(9),
+                current: Some(5),
+                actual: 0
+            })
+        );
+    }
+
+    #[test]
+    fn an_older_epoch_is_refused_and_a_newer_one_begins_at_zero() {
+        let mut producers = ProducerStateTable::default();
+        producers.replay_data(&header(4, 7, 1, 0));
+        let stale = |current, actual| {
+            Err(AppendRefusal::StaleProducerEpoch {
+                producer: ProducerId(9),
+                current: ProducerEpoch(current),
+                actual: ProducerEpoch(actual),
+            })
+        };
+        assert_eq!(producers.check(&header(3, 8, 1, 0)), stale(4, 3));
+        assert_eq!(
+            producers.check(&header(5, 8, 1, 0)),
+            Err(AppendRefusal::OutOfOrderSequence {
+                producer: ProducerId(9),
+                current: None,
+                actual: 8
+            })
+        );
+        assert_eq!(producers.check(&header(5, 0, 1, 0)), Ok(()));
+    }
+
+    #[test]
+    fn an_unknown_producer_may_begin_anywhere() {
+        assert_eq!(ProducerStateTable::default().check(&header(3, 77, 1, 0)), Ok(()));
+    }
+
+    #[test]
+    fn sequences_wrap_to_zero() {
+        let mut producers = ProducerStateTable::default();
+        producers.replay_data(&header(0, i32::MAX, 1, 0));
+        assert_eq!(producers.check(&header(0, 0, 1, 0)), Ok(()));
+        assert_eq!(increment_sequence(i32::MAX - 1, 3), 1);
+        assert_eq!(decrement_sequence(1, 3), i32::MAX - 1);
+    }
+
+    #[test]
+    fn plain_records_are_refused_while_a_transaction_is_open() {
+        let mut producers = ProducerStateTable::default();
+        producers.replay_data(&transactional(header(0, 0, 1, 5)));
+
+        assert_eq!(
+            producers.check(&header(0, 1, 1, 0)),
+            Err(AppendRefusal::TransactionOpen {
+                producer: ProducerId(9)
+            })
+        );
+        assert_eq!(producers.check(&transactional(header(0, 1, 1, 0))), Ok(()));
+    }
+
+    #[test]
+    fn readers_wait_for_open_transactions_and_for_markers_above_the_watermark() {
+        let mut producers = ProducerStateTable::default();
+        producers.replay_data(&transactional(header(0, 0, 1, 5)));
+        assert_eq!(producers.first_unstable_offset(Offset(9)), Some(Offset(5)));
+
+        let marker = header(1, -1, 1, 8);
+        let ended = producers
+            .replay_marker(&marker, TransactionResult::Aborted, CoordinatorEpoch(2))
+            .unwrap();
+        assert_eq!((ended.first_offset, ended.last_offset), (Offset(5), Offset(8)));
+        assert_eq!(producers.first_unstable_offset(Offset(8)), Some(Offset(5)));
+        assert_eq!(producers.first_unstable_offset(Offset(9)), None);
+        producers.on_high_watermark(Offset(9));
+        assert_eq!(producers.unreplicated_txns.len(), 0);
+        // The marker raised the epoch: its data begins at sequence 0.
+        assert_eq!(producers.check(&header(1, 0, 1, 0)), Ok(()));
+    }
+
+    #[test]
+    fn silent_producers_expire_by_the_time_of_their_records() {
+        let mut producers = ProducerStateTable::default();
+        producers.replay_data(&header(0, 0, 1, 0));
+        assert_eq!(producers.expire(WallMs(1_999), 1_000), 0);
+        assert_eq!(producers.expire(WallMs(2_000), 1_000), 1);
+        assert_eq!(producers.iter().count(), 0);
+
+        producers.replay_data(&transactional(header(0, 0, 1, 0)));
+        assert_eq!(producers.expire(WallMs(i64::MAX), 0), 0);
+    }
+}

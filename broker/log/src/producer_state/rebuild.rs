@@ -1,0 +1,145 @@
+//! What the batches of a log say of its producers and their transactions.
+//!
+//! A marker that aborts a transaction also goes into the index of its segment.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use wire::batch::{Batch, BatchHeader, EndTxnMarker};
+
+use super::recent_batches::reload_recent_batches;
+use super::{ProducerStateTable, TransactionResult};
+use crate::errors::LogFault;
+use crate::segment::{AbortedTxn, ReadAhead, ScanError, Segment};
+use crate::types::CoordinatorEpoch;
+use ids::{Offset, ProducerId};
+
+/// Tells the producers about all batches at or behind `from`; those at or behind `index_from` also fill the indexes of
+/// aborted transactions.
+pub(crate) fn replay_from(
+    segments: &[Arc<Segment>],
+    producers: &mut ProducerStateTable,
+    from: Offset,
+    index_from: Offset,
+) -> Result<(), LogFault> {
+    reload_recent_batches(segments, producers, from)?;
+    close_compacted_txns(segments, producers, from)?;
+    let first = segments
+        .partition_point(|segment| segment.base <= from)
+        .saturating_sub(1);
+    for segment in &segments[first..] {
+        let fault = |error: ScanError| error.into_fault();
+        let Some(start) = segment.find(from, segment.size()).map_err(fault)? else {
+            continue;
+        };
+        // A replay that fills one index passes the segments behind it too.
+        let index_from = segment
+            .txn_index
+            .last_entry()?
+            .map_or(index_from, |entry| entry.last_offset.next().max(index_from));
+        let mut scanner = segment.scan(start.position, segment.size(), ReadAhead::Small)?;
+        loop {
+            let before = scanner.position();
+            let Some(found) = scanner.next_header().map_err(fault)? else {
+                break;
+            };
+            if found.header.base_offset < from.0 {
+                continue;
+            }
+            let marker = match found.header.attributes.is_control() {
+                false => None,
+                true => {
+                    let mut marker_scanner = segment.scan(before as u32, segment.size(), ReadAhead::Small)?;
+                    marker_scanner
+                        .next_batch()
+                        .map_err(fault)?
+                        .map(|(_, batch)| batch)
+                }
+            };
+            let index = (index_from.0 <= found.header.base_offset).then_some(&**segment);
+            #[cfg(feature = "mutants")]
+            let index = index.filter(|_| !crate::mutants::aborted_not_indexed_again());
+            replay(producers, &found.header, marker.as_ref(), index)?;
+        }
+    }
+    Ok(())
+}
+
+/// A snapshot may be older than a cleaning, which took the batches of a transaction that was open then, and after them its marker.
+/// Nothing would end that transaction any more.
+fn close_compacted_txns(
+    segments: &[Arc<Segment>],
+    producers: &mut ProducerStateTable,
+    offset: Offset,
+) -> Result<(), LogFault> {
+    for (first, id) in producers.ongoing_txns.clone() {
+        if segments[0].base <= first
+            && !has_producer_batch(segments, id, first..offset).map_err(ScanError::into_fault)?
+        {
+            producers.close_txn(id);
+        }
+    }
+    Ok(())
+}
+
+fn has_producer_batch(
+    segments: &[Arc<Segment>],
+    id: ProducerId,
+    range: Range<Offset>,
+) -> Result<bool, ScanError> {
+    let first = segments.partition_point(|segment| segment.base <= range.start) - 1;
+    for segment in segments[first..]
+        .iter()
+        .take_while(|segment| segment.base < range.end)
+    {
+        let Some(start) = segment.find(range.start, segment.size())? else {
+            continue;
+        };
+        let scanner = segment.scan(start.position, segment.size(), ReadAhead::Small);
+        let mut scanner = scanner.map_err(ScanError::Fault)?;
+        while let Some(found) = scanner.next_header()?
+            && found.header.base_offset < range.end.0
+        {
+            if found.header.producer_id == id.0 {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
+/// Tells the producers about a batch that is in the log; a transaction that it aborts goes into the segment's index.
+pub(crate) fn replay(
+    producers: &mut ProducerStateTable,
+    header: &BatchHeader,
+    marker: Option<&Batch>,
+    index: Option<&Segment>,
+) -> Result<(), LogFault> {
+    if !header.attributes.is_control() {
+        if 0 <= header.producer_id {
+            producers.replay_data(header);
+        }
+        return Ok(());
+    }
+    let Some(marker) = marker.and_then(EndTxnMarker::from_batch) else {
+        return Ok(());
+    };
+    let result = match marker.committed {
+        true => TransactionResult::Committed,
+        false => TransactionResult::Aborted,
+    };
+    let completed = producers.replay_marker(header, result, CoordinatorEpoch(marker.coordinator_epoch));
+    if let (Some(completed), Some(segment)) = (completed, index)
+        && completed.result == TransactionResult::Aborted
+    {
+        segment.txn_index.append(AbortedTxn {
+            producer: completed.producer,
+            first_offset: completed.first_offset,
+            last_offset: completed.last_offset,
+            last_stable: producers
+                .first_undecided_offset()
+                .unwrap_or(completed.last_offset.next()),
+        })?;
+    }
+    Ok(())
+}

@@ -1,0 +1,99 @@
+//! What follows from the segments that are left: where the log starts, its leader epochs and its producers (L-19 to L-21).
+
+use std::sync::Arc;
+
+use host::WallMs;
+
+use super::check::save_and_unload;
+use super::report::OpenOptions;
+use super::segments::LogLoader;
+use crate::errors::LogFault;
+use crate::files::{file_name, remove_if_exists};
+use crate::leader_epoch_cache::EpochChange;
+use crate::log::{EpochCheckpointState, read_snapshot, write_epochs};
+use crate::producer_state::{ProducerStateTable, replay_from};
+use crate::segment::Segment;
+use ids::Offset;
+
+impl LogLoader<'_> {
+    /// L-19, L-20: a log that ends before its own start begins anew there.
+    pub(super) fn recover_log_start(&mut self, options: OpenOptions) -> Result<Offset, LogFault> {
+        let never_written = self.segments.is_empty();
+        if never_written || self.log_end < options.log_start {
+            for segment in self.segments.drain(..) {
+                for path in Segment::paths(self.dir, segment.base) {
+                    remove_if_exists(&*self.host.disk, &path)?;
+                }
+            }
+            let first = Segment::create(&self.host.disk, self.dir, options.log_start)?;
+            self.segments.push(Arc::new(first));
+            self.log_end = options.log_start;
+            self.epochs.clear();
+            self.stale_txn_indexes.clear();
+        }
+        Ok(options.log_start.max(self.segments[0].base))
+    }
+
+    /// Where a full disk has no room for the file, it is told with the next record, and the next start does this again.
+    pub(super) fn recover_epochs(&mut self, log_start: Offset) -> Result<EpochCheckpointState, LogFault> {
+        // An epoch in which nothing was written goes, as in Kafka: whoever leads next decides anew (L-20).
+        let end_change = self.epochs.truncate_from_end(self.log_end);
+        let start_change = self.epochs.truncate_from_start(log_start);
+        let rebuilt = self.rebuild_epochs && !self.epochs.entries().is_empty();
+        if rebuilt || end_change == EpochChange::Changed || start_change == EpochChange::Changed {
+            match write_epochs(&*self.host.disk, self.dir, &self.epochs) {
+                Err(fault) if fault.is_retriable() => return Ok(EpochCheckpointState::Stale),
+                written => drop(written?),
+            }
+        }
+        Ok(EpochCheckpointState::Current)
+    }
+
+    /// L-21: the newest snapshot that can be used, and what was written behind it.
+    pub(super) fn rebuild_producer_state(
+        &self,
+        snapshots: &[Offset],
+        log_start: Offset,
+        checked_from: Offset,
+        now: WallMs,
+    ) -> Result<(ProducerStateTable, Option<Offset>), LogFault> {
+        #[cfg(feature = "mutants")]
+        if crate::mutants::producer_state_not_rebuilt() {
+            return Ok((ProducerStateTable::default(), None));
+        }
+        let disk = &*self.host.disk;
+        let mut usable: Vec<Offset> = Vec::new();
+        for offset in snapshots {
+            let newest_stray =
+                self.segments.iter().all(|s| s.base != *offset) && *offset < checked_from.min(self.log_end);
+            let superseded = newest_stray
+                && snapshots
+                    .iter()
+                    .any(|other| offset < other && *other <= checked_from);
+            if self.log_end < *offset || superseded {
+                remove_if_exists(disk, &self.dir.join(file_name(*offset, ".snapshot")))?;
+            } else if *offset <= checked_from && log_start <= *offset {
+                usable.push(*offset);
+            }
+        }
+        // What was checked is replayed too, so that the indexes of aborted transactions are whole again.
+        let (mut producers, mut from) = (ProducerStateTable::default(), self.segments[0].base);
+        let mut snapshot_offset = None;
+        for offset in usable.iter().rev() {
+            let path = self.dir.join(file_name(*offset, ".snapshot"));
+            if let Some(loaded) = read_snapshot(disk, &path)? {
+                (producers, from) = (loaded, *offset);
+                snapshot_offset = Some(*offset);
+                break;
+            }
+            remove_if_exists(disk, &path)?;
+        }
+        producers.expire(now, self.config.producer_id_expiration_ms);
+        replay_from(&self.segments, &mut producers, from, checked_from)?;
+        for segment in &self.stale_txn_indexes {
+            segment.txn_index.flush_and_sync()?;
+            save_and_unload(segment)?;
+        }
+        Ok((producers, snapshot_offset))
+    }
+}

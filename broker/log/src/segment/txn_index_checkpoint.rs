@@ -1,0 +1,61 @@
+//! `txnindex-checkpoint`: size and checksum of each index of aborted transactions, as they were when the file was written.
+//!
+//! ```text
+//! base offset, bytes, CRC-32C        one segment a line; segments without aborted transactions have none
+//! ```
+//! An index has no checksum of its own, and one that is missing looks like that of a segment without aborted transactions: either
+//! way readers would be given aborted records. A start makes an index anew from the log where it differs from its line, or has
+//! none. So this file is never relied on: where it is old, torn or gone, a start takes longer. Must not: be synced for.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::path::Path;
+use std::sync::Arc;
+
+use host::Disk;
+
+use super::Segment;
+use super::txn_index::IndexChecksum;
+use crate::errors::LogFault;
+use crate::files::{LogHost, read_text, remove_if_exists, replace_unsynced};
+use ids::Offset;
+
+/// The name of the file.
+pub(crate) const TXN_INDEX_CHECKPOINT: &str = "txnindex-checkpoint";
+
+/// What the file says, by base offset.
+pub(crate) type TxnIndexChecksums = BTreeMap<Offset, IndexChecksum>;
+
+pub(crate) fn read(host: &LogHost, dir: &Path) -> Result<TxnIndexChecksums, LogFault> {
+    let text = read_text(host, &dir.join(TXN_INDEX_CHECKPOINT))?.unwrap_or_default();
+    Ok(text.lines().filter_map(parse).collect())
+}
+
+fn parse(line: &str) -> Option<(Offset, IndexChecksum)> {
+    let mut fields = line.split(' ');
+    let base = Offset(fields.next()?.parse().ok()?);
+    let (size_bytes, crc) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+    Some((base, IndexChecksum { size_bytes, crc }))
+}
+
+/// What is to be said of these segments.
+pub(crate) fn compute(segments: &[Arc<Segment>]) -> Result<TxnIndexChecksums, LogFault> {
+    let indexed = segments
+        .iter()
+        .filter(|segment| segment.txn_index.size_bytes() != 0);
+    indexed
+        .map(|segment| Ok((segment.base, segment.txn_index.checksum()?)))
+        .collect()
+}
+
+pub(crate) fn write(disk: &dyn Disk, dir: &Path, checksums: &TxnIndexChecksums) -> Result<(), LogFault> {
+    if checksums.is_empty() {
+        return remove_if_exists(disk, &dir.join(TXN_INDEX_CHECKPOINT));
+    }
+    let mut text = String::new();
+    for (base, IndexChecksum { size_bytes, crc }) in checksums {
+        // Writing to a string cannot fail.
+        let _ = writeln!(text, "{base} {size_bytes} {crc}");
+    }
+    replace_unsynced(disk, &dir.join(TXN_INDEX_CHECKPOINT), text.as_bytes())
+}

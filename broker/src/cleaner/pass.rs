@@ -1,0 +1,144 @@
+//! One cleaning of one log, on a thread of the cleaner.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::thread::{Scope, ScopedJoinHandle};
+use std::time::Duration;
+
+use metadata::config::CleanerSettings;
+use partition_log::{
+    CancelToken, CleanableRange, CleanerLimits, CleanerStats, CleaningError, CleaningPass, CleaningProgress,
+    LogFault, OffsetMapSize, ReplacedFiles, SegmentReplacement,
+};
+use tokio::sync::oneshot;
+use tracing::info;
+
+use crate::node::Node;
+use crate::storage::cleaning::CleaningStep;
+use crate::storage::event::Event;
+use crate::storage::partition_handle::PartitionHandle;
+
+/// A cleaning that takes longer says so often how far it is.
+const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(30);
+
+/// A log that is to be cleaned.
+pub(super) struct LogToClean {
+    pub handle: Arc<PartitionHandle>,
+    pub cleanable: CleanableRange,
+}
+
+pub(super) enum CleaningOutcome {
+    Cleaned,
+    /// It was not due any more, or was called off.
+    Skipped,
+    Failed(CleaningError),
+}
+
+/// Cleans it; `pace` is told of the bytes that are read and written.
+pub(super) fn clean(
+    node: &Node,
+    due: &LogToClean,
+    settings: &CleanerSettings,
+    throttler: impl Fn(u64, &CancelToken) -> ControlFlow<()>,
+) -> CleaningOutcome {
+    let handle = &due.handle;
+    let limits = CleanerLimits {
+        offset_map: OffsetMapSize {
+            size_bytes: settings.dedupe_buffer_bytes,
+            load_percent: settings.load_percent,
+        },
+        buffer_bytes: settings.buffer_bytes,
+    };
+    let mut cleaning = match call_lane(handle, |reply| CleaningStep::Begin(limits, reply)) {
+        Ok(Ok(Some(cleaning))) => cleaning,
+        Ok(Err(fault)) => return CleaningOutcome::Failed(fault.into()),
+        Ok(Ok(None)) | Err(_) => return CleaningOutcome::Skipped,
+    };
+    let (started, cancel_token) = (node.clock.now(), cleaning.cancel_token().clone());
+    let (mut last_logged, mut moved_bytes) = (started, 0);
+    let result = run_cleaning(handle, &mut cleaning, &mut |size_bytes| {
+        node.metrics.cleaner.io.inc_by(size_bytes);
+        moved_bytes += size_bytes;
+        let now = node.clock.now();
+        if PROGRESS_LOG_INTERVAL <= now.since(last_logged) {
+            last_logged = now;
+            info!(partition = %handle.name, moved_bytes, dirty_bytes = due.cleanable.dirty_bytes,
+                clean_bytes = due.cleanable.clean_bytes, "a log is being cleaned");
+        }
+        throttler(size_bytes, &cancel_token)
+    });
+    match result {
+        Ok(cleaned) => {
+            handle
+                .lane
+                .send(Event::Clean(handle.id, CleaningStep::End(cancel_token, cleaned)));
+            let elapsed = node.clock.now().since(started);
+            node.metrics.cleaner.record_cleaning(&cleaned, elapsed);
+            node.dirs.request_checkpoint();
+            info!(partition = %handle.name, upto = cleaned.end_offset.0, keys = cleaned.keys, before_bytes = cleaned.before_bytes,
+                after_bytes = cleaned.after_bytes, written_bytes = cleaned.written_bytes, took_ms = elapsed.as_millis(),
+                "log cleaned");
+            CleaningOutcome::Cleaned
+        }
+        Err(stop) if cancel_token.is_cancelled() || matches!(stop, CleaningError::Cancelled) => {
+            info!(partition = %handle.name, "the cleaning of a log is called off");
+            CleaningOutcome::Skipped
+        }
+        Err(stop) => CleaningOutcome::Failed(stop),
+    }
+}
+
+fn run_cleaning(
+    handle: &PartitionHandle,
+    cleaning: &mut CleaningPass,
+    pacer: partition_log::ThrottleFn<'_>,
+) -> Result<CleanerStats, CleaningError> {
+    std::thread::scope(|scope| {
+        let mut removing = None;
+        loop {
+            let progress = cleaning.advance(pacer);
+            // Before the next replacement, whose old files may get the same names.
+            removing.take().map_or(Ok(()), join_removal)?;
+            match progress? {
+                CleaningProgress::Done(cleaned) => return Ok(cleaned),
+                CleaningProgress::Replace(replacement) => {
+                    let (old, replaced) =
+                        call_lane(handle, |reply| CleaningStep::Replace(replacement, reply))?;
+                    removing = Some(spawn_removal(scope, replaced?, old)?);
+                }
+            }
+        }
+    })
+}
+
+type RemovalHandle<'a> = ScopedJoinHandle<'a, Result<(), LogFault>>;
+
+/// Giving back the room of large files takes about as long as sieving the next ones.
+fn spawn_removal<'a>(
+    scope: &'a Scope<'a, '_>,
+    replaced: ReplacedFiles,
+    old: SegmentReplacement,
+) -> Result<RemovalHandle<'a>, CleaningError> {
+    let thread = std::thread::Builder::new().name("cleaner-remove".to_owned());
+    let removing = thread.spawn_scoped(scope, move || {
+        drop(old);
+        replaced.remove()
+    });
+    // What stays behind goes at the next start.
+    removing.map_err(|_| CleaningError::Cancelled)
+}
+
+fn join_removal(removing: RemovalHandle<'_>) -> Result<(), LogFault> {
+    removing
+        .join()
+        .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+fn call_lane<T>(
+    handle: &PartitionHandle,
+    step: impl FnOnce(oneshot::Sender<T>) -> CleaningStep,
+) -> Result<T, CleaningError> {
+    let (reply, receiver) = oneshot::channel();
+    handle.lane.send(Event::Clean(handle.id, step(reply)));
+    receiver.blocking_recv().map_err(|_| CleaningError::Cancelled)
+}

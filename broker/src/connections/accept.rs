@@ -1,0 +1,155 @@
+//! Accepts the connections of clients, each a task of its own.
+//!
+//! Must not: read a byte of a connection.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use host::FdHeadroom;
+use net::Listener;
+use observe::Acceptor;
+use tls::Peer;
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+use tracing::debug;
+
+use super::connection::{CloseReason, Transport};
+use super::listener::{AcceptedConnection, ClientListener};
+use super::{connection, reserved_connections};
+use crate::handlers::context::ConnectionContext;
+use crate::net::socket::Socket;
+use crate::node::Node;
+
+/// Where somebody has come in.
+#[derive(Clone)]
+struct ListenerContext {
+    listener: Arc<ClientListener>,
+    node: Arc<Node>,
+    stopping: watch::Receiver<bool>,
+}
+
+/// Accepts connections until the node stops.
+pub async fn accept(
+    client_listener: ClientListener,
+    listener: Listener,
+    node: Arc<Node>,
+    mut stopping: watch::Receiver<bool>,
+) {
+    let mut acceptor = Acceptor::new(&client_listener.name, listener);
+    let ctx = ListenerContext {
+        listener: Arc::new(client_listener),
+        node,
+        stopping: stopping.clone(),
+    };
+    loop {
+        let (stream, peer, headroom) = tokio::select! {
+            accepted = acceptor.accept() => accepted,
+            _ = stopping.wait_for(|stopping| *stopping) => return,
+        };
+        let host = peer.ip();
+        let throttle = ctx.node.record_connection(&ctx.listener.name);
+        if !throttle.is_zero() {
+            tokio::select! {
+                () = tokio::time::sleep(throttle) => {}
+                _ = stopping.wait_for(|stopping| *stopping) => return,
+            }
+        }
+        if headroom == FdHeadroom::Available
+            && let Err(wait) = ctx.node.check_ip_connection_rate(&ctx.listener.name, host)
+        {
+            ctx.throttle_connection(stream, host, wait);
+            continue;
+        }
+        match headroom {
+            FdHeadroom::Available if ctx.listener.is_plaintext() => ctx.spawn_connection(
+                AcceptedConnection::without_sasl(Socket::Plain(stream), Peer::anonymous()),
+                host,
+            ),
+            FdHeadroom::Available => drop(tokio::spawn(ctx.clone().handshake_and_serve(stream, host))),
+            FdHeadroom::Reserved => {
+                acceptor.warn_out_of_fds();
+                tokio::spawn(ctx.clone().serve_if_internal(stream, host));
+            }
+            FdHeadroom::Exhausted => acceptor.warn_out_of_fds(),
+        }
+    }
+}
+
+impl ListenerContext {
+    /// Has somebody show who he is, and serves him then. Those who do not say a word take nobody's place among the clients.
+    async fn handshake_and_serve(self, stream: TcpStream, host: IpAddr) {
+        let limits = self.node.connection_limits(host);
+        if !self.node.connections.has_capacity(host, limits) {
+            return self.log_limit_reached(host);
+        }
+        if let Some(accepted) = self.listener.handshake(&self.node, stream, host).await {
+            self.spawn_connection(accepted, host);
+        }
+    }
+
+    /// Lets in those alone without whom the cluster cannot do. Gives back whoever else said something.
+    async fn serve_if_internal(self, stream: TcpStream, host: IpAddr) -> Option<AcceptedConnection> {
+        let mut accepted = self
+            .listener
+            .handshake_with_timeout(&self.node, stream, host)
+            .await?;
+        if !reserved_connections::is_internal_client(&mut accepted.socket).await {
+            return Some(accepted);
+        }
+        self.spawn_connection(accepted, host);
+        None
+    }
+
+    /// Closes a connection of an address that has made too many, and not at once: whoever tries again as soon as he can would
+    /// do so even more often.
+    fn throttle_connection(&self, stream: TcpStream, host: IpAddr, wait: Duration) {
+        let reason = "its address makes more connections than its connection_creation_rate allows";
+        let (client_listener, ctx) = (&self.listener, self.clone());
+        client_listener.record_rejection(host, "rate", &reason);
+        let Ok(permit) = Arc::clone(&client_listener.throttled_permits).try_acquire_owned() else {
+            return;
+        };
+        tokio::spawn(async move {
+            let delay = tokio::time::sleep(wait);
+            let closed = ctx.serve_if_internal(stream, host).await;
+            if closed.is_some() {
+                delay.await;
+            }
+            drop((closed, permit));
+        });
+    }
+
+    fn spawn_connection(&self, accepted: AcceptedConnection, host: IpAddr) {
+        let node = Arc::clone(&self.node);
+        let Some(admitted) = node.connections.try_acquire(host, node.connection_limits(host)) else {
+            return self.log_limit_reached(host);
+        };
+        node.metrics.connections.inc();
+        let client = ConnectionContext {
+            listener: Arc::clone(&self.listener.name),
+            host,
+            session: Arc::new(accepted.session),
+            authorization_cache: Arc::default(),
+            pipelined_errors: Arc::default(),
+        };
+        let transport = Transport {
+            socket: accepted.socket,
+            frame_reader: accepted.frame_reader,
+            authenticator: self.listener.authenticator.clone(),
+        };
+        let (stopping, client_listener) = (self.stopping.clone(), Arc::clone(&self.listener));
+        tokio::spawn(async move {
+            match connection::serve(transport, node, client, stopping).await {
+                Ok(CloseReason::UnexpectedTls) => client_listener.record_unexpected_tls(host),
+                Ok(ended) => debug!(%host, ?ended, "connection ended"),
+                Err(error) => debug!(%host, %error, "connection broke"),
+            }
+            drop(admitted);
+        });
+    }
+
+    fn log_limit_reached(&self, host: IpAddr) {
+        debug!(%host, listener = %self.listener.name, "too many connections; one is closed at once");
+    }
+}

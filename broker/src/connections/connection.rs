@@ -1,0 +1,586 @@
+//! One connection: frames in, answers out. What may start when, and which answer leaves next, is decided by
+//! [`broker_core::pipeline`]; here it is carried out.
+//!
+//! Must not: know an API beyond whether it is Produce, or keep memory while nothing happens.
+
+use std::collections::VecDeque;
+use std::future::pending;
+use std::io;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::pipeline::{
+    Effect, Event, Pipeline, PipelineLimits, Pipelining, RequestId, RequestKind, RequestOutcome,
+};
+use broker_core::sasl::SessionDecision;
+use bytes::Bytes;
+use futures::FutureExt;
+use ids::Moment;
+use net::NodeSecurity;
+use smallvec::{SmallVec, smallvec};
+use socket2::SockRef;
+use tokio::sync::watch;
+use tracing::debug;
+use wire::{ApiKey, Reader, RequestHeader};
+
+use super::authenticator::SaslAuthenticator;
+use super::idle_timeout::IdleTimer;
+use super::request_timer::{StepReport, TimedStep, charge_cpu_time};
+use super::sasl_exchange::UnauthenticatedPeer;
+use crate::handlers;
+use crate::handlers::context::ConnectionContext;
+use crate::handlers::response::{HandlerResult, HandlerState, HandlerStep};
+use crate::metrics::{GaugeGuard, RequestTimings, SentResponse};
+use crate::net::memory_pool::{Reservation, SMALL_REQUEST_BYTES};
+use crate::net::reader::{FrameReader, ReadOutcome};
+use crate::net::response::{Response, ResponsePart};
+use crate::net::socket::Socket;
+use crate::net::writer;
+use crate::node::Node;
+use crate::quotas::{self, ClientQuotas, QuotaMeter};
+use crate::replication::broker_client;
+use crate::sleep;
+use crate::small_future_set::SmallFutureSet;
+
+/// After so much work for what it has read a connection lets others go first. It appends on its own thread, and one whose client
+/// never pauses would else never wait: not even the fetches that it has woken would get their turn.
+const YIELD_AFTER: Duration = Duration::from_micros(500);
+
+/// Why a connection ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CloseReason {
+    /// The peer closed it, or sent what no client sends.
+    PeerClosed,
+    /// The peer speaks TLS, and was told that it is not spoken here.
+    UnexpectedTls,
+    /// Nothing came or went for too long.
+    Idle,
+    /// This node is stopping.
+    Stopping,
+}
+
+/// A request that was read and not started.
+struct QueuedRequest {
+    id: RequestId,
+    first_byte: Moment,
+    received_at: Moment,
+    /// Nothing when the bytes are no request: it ends the connection in its turn.
+    request: Option<(RequestHeader, Reader)>,
+    /// Kept until the answer is there, where decoding makes copies: their room is that of the frame.
+    frame: Option<Bytes>,
+    /// What it is charged.
+    meter: QuotaMeter,
+    /// Shows that it waits.
+    _queued: GaugeGuard,
+}
+
+/// A connection as it comes from the entrance.
+pub struct Transport {
+    /// The socket.
+    pub socket: Socket,
+    /// What came over it already, where the client had to log in.
+    pub frame_reader: Option<FrameReader>,
+    /// Where he logs in again.
+    pub authenticator: Option<Arc<SaslAuthenticator>>,
+}
+
+#[doc(alias = "KafkaChannel")]
+struct Connection {
+    socket: Socket,
+    node: Arc<Node>,
+    client: ConnectionContext,
+    authenticator: Option<Arc<SaslAuthenticator>>,
+    quotas: ClientQuotas,
+    frame_reader: FrameReader,
+    pipeline: Pipeline,
+    queued: VecDeque<QueuedRequest>,
+    in_flight: SmallFutureSet<TimedStep>,
+    /// Requests whose time is counted: those that were started and have no answer sent.
+    timings: Vec<(RequestId, RequestTimings, QuotaMeter)>,
+    responses: Vec<(RequestId, Response)>,
+    /// Answers whose turn has come. They leave together when nothing more can be done without waiting.
+    send_queue: Vec<(RequestId, Response)>,
+    /// When bytes were read last, and when the first of those that are in the inbox were.
+    read_at: Moment,
+    first_byte: Option<Moment>,
+    /// How much of its turn it has used.
+    busy_time: Duration,
+    idle_timer: IdleTimer,
+    /// The frame of the request that is at work alone, if it is large.
+    frame: Option<Bytes>,
+    /// Room for its answer, if that may be long.
+    response_reservation: Option<Reservation>,
+    peer_closed: bool,
+    /// Until then nothing is read: the client was told to wait, and may not have listened.
+    muted_until: Option<Moment>,
+}
+
+enum Wakeup {
+    Read(io::Result<ReadOutcome>),
+    Reports(Vec<StepReport>),
+    Unmuted,
+    Idle,
+    Stopping,
+}
+
+/// Serves a connection until it ends.
+///
+/// # Errors
+/// The socket's.
+pub async fn serve(
+    transport: Transport,
+    node: Arc<Node>,
+    client: ConnectionContext,
+    mut stopping: watch::Receiver<bool>,
+) -> io::Result<CloseReason> {
+    let Transport {
+        socket,
+        frame_reader,
+        authenticator,
+    } = transport;
+    let limits = &node.settings.limits;
+    let (idle, pool) = (limits.idle_timeout, Arc::clone(&node.memory_pool));
+    let frame_bytes_max = pool.request_bytes_max.min(limits.request_bytes_max as usize);
+    if let Some(size) = pool.socket_bytes {
+        let buffers = SockRef::from(socket.tcp());
+        buffers.set_recv_buffer_size(size)?;
+        buffers.set_send_buffer_size(size)?;
+    }
+    let mut stopped = pin!(async move { drop(stopping.wait_for(|stopping| *stopping).await) });
+    let mut connection = Connection {
+        idle_timer: IdleTimer::new(idle),
+        read_at: node.clock.now(),
+        first_byte: None,
+        busy_time: Duration::ZERO,
+        send_queue: Vec::new(),
+        socket,
+        node,
+        client,
+        authenticator,
+        frame_reader: frame_reader
+            .unwrap_or_else(|| FrameReader::with_pool(frame_bytes_max, pool))
+            .with_frame_limit(frame_bytes_max),
+        quotas: ClientQuotas::default(),
+        pipeline: Pipeline::new(Pipelining::Produce(PipelineLimits::default())),
+        queued: VecDeque::new(),
+        in_flight: SmallFutureSet::new(),
+        timings: Vec::new(),
+        responses: Vec::new(),
+        frame: None,
+        response_reservation: None,
+        peer_closed: false,
+        muted_until: None,
+    };
+    loop {
+        let start = connection.node.clock.now();
+        if connection.process_buffered().await?.is_closed() {
+            if connection.frame_reader.begins_with_tls()
+                && let Socket::Plain(stream) = connection.socket
+            {
+                net::reject_tls(stream).await;
+                return Ok(CloseReason::UnexpectedTls);
+            }
+            return Ok(CloseReason::PeerClosed);
+        }
+        if connection.peer_closed && connection.pipeline.pending() == 0 {
+            return Ok(CloseReason::PeerClosed);
+        }
+        connection.maybe_yield(start).await;
+        match connection.next_wakeup(stopped.as_mut()).await {
+            Wakeup::Read(Ok(ReadOutcome::Data)) => connection.read_at = connection.node.clock.now(),
+            Wakeup::Read(Ok(ReadOutcome::Eof)) => connection.peer_closed = true,
+            Wakeup::Read(Err(error)) => return Err(error),
+            Wakeup::Reports(reports) => {
+                if connection.on_reports(reports).await?.is_closed() {
+                    return Ok(CloseReason::PeerClosed);
+                }
+            }
+            Wakeup::Unmuted => connection.muted_until = None,
+            Wakeup::Idle => return Ok(CloseReason::Idle),
+            Wakeup::Stopping => return Ok(CloseReason::Stopping),
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ConnectionState {
+    Open,
+    Closed,
+}
+
+impl ConnectionState {
+    fn is_closed(self) -> bool {
+        self == ConnectionState::Closed
+    }
+}
+
+impl Connection {
+    /// Takes in the requests that are here, as far as the order wants them, and sends what is answered.
+    async fn process_buffered(&mut self) -> io::Result<ConnectionState> {
+        loop {
+            let state = match self.next_request() {
+                Some(event) => self.step(event).await?,
+                None if self.send_queue.is_empty() => return Ok(ConnectionState::Open),
+                None => self.flush_responses().await?,
+            };
+            if state.is_closed() {
+                return Ok(state);
+            }
+        }
+    }
+
+    async fn maybe_yield(&mut self, start: Moment) {
+        self.busy_time += self.node.clock.now().since(start);
+        if YIELD_AFTER <= self.busy_time {
+            self.busy_time = Duration::ZERO;
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// The next request, if it is here and wanted.
+    fn next_request(&mut self) -> Option<Event> {
+        if self.frame_reader.is_empty() {
+            return None;
+        }
+        let first_byte = *self.first_byte.get_or_insert(self.read_at);
+        if self.muted_until.is_some() || !self.pipeline.can_read_request() {
+            return None;
+        }
+        let (mut retained, mut size) = (None, 0);
+        let request = match self.frame_reader.take_frame().transpose()? {
+            Ok(frame) => {
+                size = frame.len();
+                retained = (SMALL_REQUEST_BYTES < size).then(|| frame.clone());
+                self.parse(frame)
+            }
+            Err(error) => {
+                debug!(%error, host = %self.client.host, "no frame has this length");
+                self.peer_closed = true;
+                None
+            }
+        };
+        self.first_byte = None;
+        let is_produce = request
+            .as_ref()
+            .is_some_and(|(header, _)| header.api_key == ApiKey::Produce);
+        let kind = if is_produce {
+            RequestKind::Produce
+        } else {
+            RequestKind::Barrier
+        };
+        let bytes = request.as_ref().map_or(0, |(_, body)| body.remaining());
+        let mut meter = request
+            .as_ref()
+            .map_or_else(QuotaMeter::default, |(header, _)| self.meter(header));
+        if is_produce {
+            self.mute(meter.record_produce(size));
+        }
+        self.queued.push_back(QueuedRequest {
+            id: self.pipeline.next_request(),
+            first_byte,
+            received_at: self.read_at,
+            request,
+            frame: retained.filter(|_| kind == RequestKind::Barrier),
+            meter,
+            _queued: self.node.metrics.purgatory.queued(),
+        });
+        Some(Event::Arrived { kind, bytes })
+    }
+
+    fn parse(&self, frame: Bytes) -> Option<(RequestHeader, Reader)> {
+        let mut reader = Reader::new(frame);
+        match RequestHeader::decode(&mut reader) {
+            Ok(header) => Some((header, reader)),
+            Err(error) => {
+                debug!(%error, host = %self.client.host, "no request has this header");
+                None
+            }
+        }
+    }
+
+    /// What counts what a request takes. Without any quota in the cluster this is all that is done for them.
+    fn meter(&mut self, header: &RequestHeader) -> QuotaMeter {
+        let published = self.node.published.load();
+        if published.image.security.quotas.is_empty() || quotas::is_exempt(header.api_key) {
+            return QuotaMeter::default();
+        }
+        let (peer, client_id) = (self.client.session.peer(), header.client_id.as_deref());
+        // Brokers come in where they speak to each other, and nowhere else: a client may call itself like one.
+        let is_inter_broker = *self.client.listener == *self.node.settings.inter_broker_listener;
+        let may_be_node = |node_security: &NodeSecurity| node_security.authorize_peer(&peer).is_ok();
+        let node_security = self.node.node_security.as_ref();
+        if client_id == Some(broker_client::CLIENT_ID)
+            && is_inter_broker
+            && node_security.is_none_or(may_be_node)
+        {
+            return QuotaMeter::default();
+        }
+        let user = &peer.principal.name;
+        let client_id = client_id.unwrap_or_default();
+        self.quotas
+            .meter(&self.node.quotas, &published.image, user, client_id)
+    }
+
+    /// Reports an event to the order and does what it asks for.
+    async fn step(&mut self, event: Event) -> io::Result<ConnectionState> {
+        let mut events: SmallVec<[Event; 4]> = smallvec![event];
+        while !events.is_empty() {
+            for effect in self.pipeline.step(events.remove(0)) {
+                match effect {
+                    Effect::Start(id) => {
+                        if let Some(outcome) = self.maybe_reauthenticate().await? {
+                            events.push(Event::Completed(id, outcome));
+                            continue;
+                        }
+                        self.reserve_response_memory().await;
+                        events.extend(self.start(id));
+                    }
+                    Effect::Send(id) => {
+                        let index = self
+                            .responses
+                            .iter()
+                            .position(|(response_id, _)| *response_id == id);
+                        let index = index.expect("an answer is sent once, after its request ended");
+                        self.send_queue.push(self.responses.swap_remove(index));
+                    }
+                    Effect::Close => return Ok(ConnectionState::Closed),
+                }
+            }
+        }
+        Ok(ConnectionState::Open)
+    }
+
+    /// How the next request ends where it is a matter of its client's login, and of no handler.
+    async fn maybe_reauthenticate(&mut self) -> io::Result<Option<RequestOutcome>> {
+        let (Some(sasl_session), Some(authenticator)) =
+            (self.client.session.sasl_session(), &self.authenticator)
+        else {
+            return Ok(None);
+        };
+        let next = self.queued.front().and_then(|next| next.request.as_ref());
+        let is_handshake = next.is_some_and(|(header, _)| header.api_key == ApiKey::SaslHandshake);
+        match sasl_session.check_request(is_handshake, self.node.now()) {
+            SessionDecision::Serve => Ok(None),
+            SessionDecision::Expired => {
+                authenticator.record_expired();
+                self.queued.pop_front();
+                Ok(Some(RequestOutcome::Close))
+            }
+            SessionDecision::Reauthenticate => {
+                let request = self.queued.pop_front().and_then(|next| next.request);
+                let request = request.expect("it is a handshake");
+                let mut peer = UnauthenticatedPeer {
+                    socket: &mut self.socket,
+                    frame_reader: &mut self.frame_reader,
+                    node: &self.node,
+                    client: &self.client,
+                };
+                let Some(session) = authenticator.reauthenticate(&mut peer, request).await? else {
+                    return Ok(Some(RequestOutcome::Close));
+                };
+                self.client.session = Arc::new(session);
+                Ok(Some(RequestOutcome::NoResponse))
+            }
+        }
+    }
+
+    async fn flush_responses(&mut self) -> io::Result<ConnectionState> {
+        let send_queue = std::mem::take(&mut self.send_queue);
+        let start = self.node.clock.now();
+        match send_queue.as_slice() {
+            [(id, only)] => self.send(*id, only.parts()).await?,
+            several => {
+                let parts = several.iter().flat_map(|(_, response)| response.parts());
+                let parts: Vec<ResponsePart> = parts.cloned().collect();
+                self.send(several[0].0, &parts).await?;
+            }
+        }
+        let ended = self.node.clock.now();
+        self.response_reservation = None;
+        for (id, response) in send_queue {
+            self.mute(response.throttle);
+            let sent = SentResponse {
+                started: start,
+                finished: ended,
+                errors: response.errors(),
+                throttle: response.throttle,
+            };
+            self.record_completion(id, Some(&sent));
+            if self.step(Event::Sent(id)).await?.is_closed() {
+                return Ok(ConnectionState::Closed);
+            }
+        }
+        Ok(ConnectionState::Open)
+    }
+
+    /// The work is charged to this request.
+    async fn send(&mut self, id: RequestId, parts: &[ResponsePart]) -> io::Result<()> {
+        let holds_memory = self.response_reservation.is_some()
+            || self.frame_reader.holds_reservation()
+            || !self.queued.is_empty();
+        let pool = holds_memory.then_some(&*self.node.memory_pool);
+        let idle = self.node.settings.limits.idle_timeout;
+        let started = self.timings.iter().find(|(started, ..)| *started == id);
+        let meter = started
+            .map(|(.., meter)| meter)
+            .filter(|meter| meter.has_request_quota());
+        let sending = writer::send_parts(&mut self.socket, parts, idle, pool);
+        let mut sending = pin!(charge_cpu_time(sending, &*self.node.clock, meter));
+        match sending.as_mut().now_or_never() {
+            Some(sent) => sent,
+            None => {
+                // Nobody would come to take the room that it is given meanwhile.
+                self.frame_reader.cancel_pending_reservation();
+                sending.await
+            }
+        }
+    }
+
+    /// Waits until there is room for the answer of the request that starts next, where it may be long. It is then the only
+    /// one of this connection.
+    async fn reserve_response_memory(&mut self) {
+        let next = self.queued.front().and_then(|next| next.request.as_ref());
+        if next.is_some_and(|(header, _)| handlers::has_large_response(header.api_key)) {
+            self.response_reservation = Some(self.node.memory_pool.reserve_response().await);
+        }
+    }
+
+    /// Hands a request to its handler. Returns how far it came at once.
+    fn start(&mut self, id: RequestId) -> Option<Event> {
+        let queued = self.queued.pop_front().expect("only what arrived is started");
+        assert!(queued.id == id, "requests start in the order of arrival");
+        let Some((header, body)) = queued.request else {
+            return Some(Event::Completed(id, RequestOutcome::Close));
+        };
+        self.frame = queued.frame;
+        let mut timings = RequestTimings::arrived(header.api_key, header.api_version, queued.received_at);
+        timings.first_byte = queued.first_byte;
+        timings.started = Some(self.node.clock.now());
+        self.timings.push((id, timings, queued.meter.clone()));
+        let state = handlers::start(&self.node, &self.client, &header, body, queued.meter);
+        match state {
+            HandlerState::Completed(result) => Some(self.on_completed(id, result)),
+            HandlerState::Appended(end) => {
+                self.in_flight.push(TimedStep::new(id, end, &self.node.clock));
+                Some(self.on_appended(id))
+            }
+            HandlerState::InFlight(steps) => {
+                for step in steps {
+                    self.in_flight.push(TimedStep::new(id, step, &self.node.clock));
+                }
+                None
+            }
+        }
+    }
+
+    async fn on_reports(&mut self, reports: Vec<StepReport>) -> io::Result<ConnectionState> {
+        for StepReport {
+            id,
+            step,
+            first_yield: waited,
+        } in reports
+        {
+            let event = match step {
+                HandlerStep::Appended => self.on_appended(id),
+                HandlerStep::Completed(result) => {
+                    self.update_timings(id, |timings| {
+                        timings.local_done = timings.local_done.or(Some(waited))
+                    });
+                    self.on_completed(id, result)
+                }
+            };
+            if self.step(event).await?.is_closed() {
+                return Ok(ConnectionState::Closed);
+            }
+        }
+        Ok(ConnectionState::Open)
+    }
+
+    fn on_appended(&mut self, id: RequestId) -> Event {
+        let now = self.node.clock.now();
+        self.update_timings(id, |timings| timings.local_done = Some(now));
+        Event::Appended(id)
+    }
+
+    fn update_timings(&mut self, id: RequestId, update: impl FnOnce(&mut RequestTimings)) {
+        if let Some((_, timings, _)) = self.timings.iter_mut().find(|(started, ..)| *started == id) {
+            update(timings);
+        }
+    }
+
+    /// Nothing more is done for the request.
+    fn record_completion(&mut self, id: RequestId, sent: Option<&SentResponse<'_>>) {
+        if let Some(index) = self.timings.iter().position(|(started, ..)| *started == id) {
+            let (_, timings, meter) = self.timings.swap_remove(index);
+            meter.record_request_time(timings.local_time());
+            self.node.metrics.requests.record(&timings, sent);
+        }
+    }
+
+    fn on_completed(&mut self, id: RequestId, result: HandlerResult) -> Event {
+        let now = self.node.clock.now();
+        self.update_timings(id, |timings| timings.completed = Some(now));
+        self.frame = None;
+        match result {
+            HandlerResult::Send(response) => {
+                if let Some(pool) = &mut self.response_reservation {
+                    self.node
+                        .memory_pool
+                        .resize_response(pool, response.bytes_in_memory());
+                }
+                self.update_timings(id, |timings| {
+                    timings.requester = response.requester;
+                    timings.append_timings = response.append_timings.as_deref().copied();
+                });
+                self.responses.push((id, response));
+                Event::Completed(id, RequestOutcome::Respond)
+            }
+            HandlerResult::NoResponse => {
+                self.record_completion(id, None);
+                Event::Completed(id, RequestOutcome::NoResponse)
+            }
+            HandlerResult::Close => Event::Completed(id, RequestOutcome::Close),
+        }
+    }
+
+    /// Does not hear the client for a while. He has his answers all the same.
+    fn mute(&mut self, throttle: Duration) {
+        if !throttle.is_zero() {
+            let until = self.node.clock.now().after(throttle);
+            self.muted_until = self.muted_until.max(Some(until));
+        }
+    }
+
+    async fn next_wakeup(&mut self, stopped: Pin<&mut impl Future<Output = ()>>) -> Wakeup {
+        let now = self.node.clock.now();
+        let muted = self.muted_until.map(|until| until.since(now));
+        let is_muted = muted.is_some();
+        let may_read = !self.peer_closed && (is_muted || self.pipeline.can_read_request());
+        let is_drained = self.pipeline.pending() == 0;
+        tokio::select! {
+            biased;
+            reports = self.in_flight.next_completed() => Wakeup::Reports(reports),
+            read = read_or_detect_close(&mut self.frame_reader, &mut self.socket, is_muted), if may_read => Wakeup::Read(read),
+            () = sleep::sleep_or_pending(muted), if is_muted => Wakeup::Unmuted,
+            // Also while something is at work: it may be a wait of weeks for a peer that has gone.
+            () = self.idle_timer.expired(now, &*self.node.clock), if !is_muted => Wakeup::Idle,
+            () = stopped, if is_drained => Wakeup::Stopping,
+        }
+    }
+}
+
+/// Reads more. Of a client that is muted it is only found out whether it has gone: others would wait for its turn too.
+async fn read_or_detect_close(
+    frame_reader: &mut FrameReader,
+    socket: &mut Socket,
+    is_muted: bool,
+) -> io::Result<ReadOutcome> {
+    if !is_muted {
+        return frame_reader.fill(socket).await;
+    }
+    if frame_reader.is_empty() && socket.peek(&mut [0]).await? == 0 {
+        return Ok(ReadOutcome::Eof);
+    }
+    pending().await
+}

@@ -1,0 +1,43 @@
+//! What users log in with, as the newest metadata have it: whoever was deleted does not come in again.
+//!
+//! Must not: keep any of it.
+
+use std::sync::Arc;
+
+use metadata::security::{ScramCredential, ScramMechanism};
+use sasl::{CredentialProvider, FetchFn, SaslError, SaslServer};
+
+use super::authenticator::SaslAuthenticator;
+use crate::node::Node;
+
+struct MetadataCredentials(Arc<Node>);
+
+impl CredentialProvider for MetadataCredentials {
+    fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
+        let published = self.0.published.load();
+        published.image.security.scram.get(user, mechanism).cloned()
+    }
+}
+
+/// Where clients log in, of each listener in their order.
+///
+/// # Errors
+/// What is wrong with the settings of one.
+pub fn build_authenticators(
+    node: &Arc<Node>,
+    fetch: &FetchFn,
+) -> Result<Vec<Option<Arc<SaslAuthenticator>>>, SaslError> {
+    let listeners = node.settings.listeners.iter().map(|listener| {
+        let Some(settings) = &listener.sasl else {
+            return Ok(None);
+        };
+        let credentials = Arc::new(MetadataCredentials(Arc::clone(node)));
+        let server = SaslServer::open(settings, credentials, fetch)?;
+        Ok(Some(SaslAuthenticator::new(
+            &listener.bind.name,
+            server,
+            &node.metrics,
+        )))
+    });
+    listeners.collect()
+}

@@ -1,0 +1,80 @@
+//! The work of a connection with a clock beside it: when a handler first had to wait, and how long a thread worked.
+//!
+//! Must not: know what the work is.
+
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use broker_core::pipeline::RequestId;
+use host::Clock;
+use ids::Moment;
+
+use crate::handlers::response::{HandlerStep, PendingStep};
+use crate::quotas::QuotaMeter;
+
+/// What a request at work reports.
+pub struct StepReport {
+    /// Which.
+    pub id: RequestId,
+    /// What.
+    pub step: HandlerStep,
+    /// When its handler first had to wait for something, or ended.
+    pub first_yield: Moment,
+}
+
+/// A report that is still to come.
+pub struct TimedStep {
+    id: RequestId,
+    step: PendingStep<HandlerStep>,
+    clock: Arc<dyn Clock>,
+    first_yield: Option<Moment>,
+}
+
+impl TimedStep {
+    /// Of this request.
+    pub fn new(id: RequestId, step: PendingStep<HandlerStep>, clock: &Arc<dyn Clock>) -> TimedStep {
+        TimedStep {
+            id,
+            step,
+            clock: Arc::clone(clock),
+            first_yield: None,
+        }
+    }
+}
+
+impl Future for TimedStep {
+    type Output = StepReport;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<StepReport> {
+        let TimedStep {
+            id,
+            step,
+            clock,
+            first_yield,
+        } = self.get_mut();
+        let polled = step.as_mut().poll(context);
+        let (id, first_yield) = (*id, *first_yield.get_or_insert_with(|| clock.now()));
+        polled.map(|step| StepReport {
+            id,
+            step,
+            first_yield,
+        })
+    }
+}
+
+/// Counts how long a thread works for a future; waits are not in it.
+pub async fn charge_cpu_time<F: Future>(work: F, clock: &dyn Clock, meter: Option<&QuotaMeter>) -> F::Output {
+    let mut work = pin!(work);
+    let Some(meter) = meter else {
+        return work.await;
+    };
+    poll_fn(|context| {
+        let start = clock.now();
+        let polled = work.as_mut().poll(context);
+        meter.record_request_time(clock.now().since(start));
+        polled
+    })
+    .await
+}

@@ -1,0 +1,71 @@
+//! Who is served while clients hold all the connections that they may: the other brokers, without whom records are not
+//! replicated, and the operator's command, which shows what is the matter.
+//!
+//! Must not: take a byte from a connection; it only looks at those that wait there.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use wire::{Reader, RequestHeader};
+
+use crate::net::socket::Socket;
+use crate::replication::broker_client;
+
+/// What the operator's command calls itself.
+const CLI_CLIENT_ID: &str = "millrace";
+/// Both say at once who they are.
+const PEEK_TIMEOUT: Duration = Duration::from_secs(1);
+/// The length before a request.
+const PREFIX_BYTES: usize = 4;
+/// Enough for the header of what they ask first.
+const HEADER_BYTES_MAX: usize = 128;
+
+/// Whether the peer is one of them, as its first request says.
+pub async fn is_internal_client(socket: &mut Socket) -> bool {
+    let mut first = [0; HEADER_BYTES_MAX];
+    let peeked = tokio::time::timeout(PEEK_TIMEOUT, socket.peek(&mut first)).await;
+    matches!(peeked, Ok(Ok(count)) if has_internal_client_id(&first[..count]))
+}
+
+fn has_internal_client_id(request: &[u8]) -> bool {
+    let header = request.get(PREFIX_BYTES..).unwrap_or_default();
+    let header = RequestHeader::decode(&mut Reader::new(Bytes::copy_from_slice(header)));
+    header.is_ok_and(|header| {
+        matches!(
+            header.client_id.as_deref(),
+            Some(CLI_CLIENT_ID | broker_client::CLIENT_ID)
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::messages::api_versions::ApiVersionsRequest;
+    use wire::messages::fetch::FetchRequest;
+    use wire::{ApiVersion, CorrelationId, frame};
+
+    use super::*;
+
+    #[test]
+    fn brokers_and_the_operators_command_are_known_by_their_first_request() {
+        let hello = |name| {
+            let request = ApiVersionsRequest::default();
+            frame::request(ApiVersion(4), CorrelationId(1), name, &request)
+                .unwrap()
+                .into_bytes()
+        };
+        let fetch = frame::request(
+            ApiVersion(13),
+            CorrelationId(1),
+            Some("millrace-replica"),
+            &FetchRequest::default(),
+        );
+        assert!(has_internal_client_id(&hello(Some("millrace"))));
+        assert!(has_internal_client_id(&fetch.unwrap().into_bytes()));
+        for other in [None, Some(""), Some("millrace-bench"), Some("orders")] {
+            assert!(!has_internal_client_id(&hello(other)), "{other:?}");
+        }
+        assert!(!has_internal_client_id(b"GET / HTTP/1.1\r\n\r\n"));
+        assert!(!has_internal_client_id(b"\0\0"));
+    }
+}

@@ -1,0 +1,429 @@
+//! Carries out [`broker_core::lifecycle`]: the session stream with the active controller, from the registration to the
+//! last word.
+//!
+//! Must not: decide when to ask, or what an answer means.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::lifecycle::{
+    BrokerHeartbeat, BrokerLifecycle, DesiredState, Effect, Event, Fencing, HeartbeatResult,
+    LifecycleRefusal, ProbeOutcome, StopCause, is_peer_shutting_down,
+};
+use broker_core::log_reports;
+use ids::{BrokerEpoch, ControllerId, DirectoryId, IncarnationId, MetadataOffset};
+use metadata::feature::RequiredLevel;
+use metadata::image::Image;
+use metadata::witness_report::WitnessReport;
+use millrace_proto::v1::session_client::SessionClient;
+use millrace_proto::v1::{self, RefusalKind, broker_says::Says, controller_says};
+use tokio::sync::mpsc::{Sender, UnboundedReceiver, UnboundedSender, channel, unbounded_channel};
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+use tokio_stream::wrappers::ReceiverStream;
+use tracing::{debug, info, warn};
+
+use super::MESSAGE_BYTES_MAX;
+use super::events::LifecycleInput;
+use super::metadata_loader::followed_lineage;
+use crate::node::Node;
+
+/// Words that may wait to be sent; one question is open at a time, and a goodbye may follow it.
+const SEND_QUEUE_CAPACITY: usize = 4;
+
+/// How long the last word may take to reach the controller.
+const GOODBYE_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// What the rest of the node hears of this broker's life.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LifecycleStatus {
+    /// Nothing to be done yet.
+    Starting,
+    /// Unfenced for the first time: serve clients.
+    Serving,
+    /// Close the logs and end.
+    Stopped(StopCause),
+}
+
+enum Incoming {
+    /// Of the stream with this number.
+    Stream(u64, Event),
+    Input(LifecycleInput),
+    /// What the look for controllers showed.
+    Probed(ProbeOutcome),
+}
+
+struct SessionStream {
+    outbound: Sender<v1::BrokerSays>,
+    reader: JoinHandle<()>,
+}
+
+/// The session until the broker's life ends.
+#[doc(alias = "BrokerLifecycleManager")]
+pub struct LifecycleManager {
+    node: Arc<Node>,
+    lifecycle: BrokerLifecycle,
+    incarnation: IncarnationId,
+    status: watch::Sender<LifecycleStatus>,
+    sender: UnboundedSender<Incoming>,
+    incoming: UnboundedReceiver<Incoming>,
+    stream: Option<SessionStream>,
+    streams_opened: u64,
+    is_orphaned: bool,
+    /// The newest image that every lane has applied.
+    applied: Arc<Image>,
+    witness_reports: Vec<WitnessReport>,
+}
+
+impl LifecycleManager {
+    /// A life that has not begun, and the way to tell it something.
+    pub fn new(
+        node: Arc<Node>,
+        lifecycle: BrokerLifecycle,
+        incarnation: IncarnationId,
+        status: watch::Sender<LifecycleStatus>,
+    ) -> LifecycleManager {
+        let (sender, incoming) = unbounded_channel();
+        LifecycleManager {
+            node,
+            lifecycle,
+            incarnation,
+            status,
+            sender,
+            incoming,
+            stream: None,
+            streams_opened: 0,
+            is_orphaned: false,
+            applied: Arc::default(),
+            witness_reports: Vec::new(),
+        }
+    }
+
+    /// Passes on what the node tells.
+    pub fn forward_inputs(&self, mut input: UnboundedReceiver<LifecycleInput>) {
+        let sender = self.sender.clone();
+        tokio::spawn(async move {
+            while let Some(input) = input.recv().await {
+                if sender.send(Incoming::Input(input)).is_err() {
+                    return;
+                }
+            }
+        });
+    }
+
+    /// Lives.
+    pub async fn run(mut self) {
+        let mut events = vec![Event::Tick];
+        loop {
+            while let Some(event) = events.pop() {
+                let now = self.node.now();
+                for effect in self.lifecycle.step(event, now) {
+                    if let Some(event) = self.apply_effect(effect).await {
+                        events.push(event);
+                    }
+                }
+                if let Some(epoch) = self.lifecycle.epoch() {
+                    self.node.set_epoch(epoch);
+                }
+                self.node.health.set_phase(self.lifecycle.phase());
+            }
+            let Some(next) = self.lifecycle.next_tick() else {
+                return;
+            };
+            let event = tokio::select! {
+                incoming = self.incoming.recv() => match incoming {
+                    Some(Incoming::Stream(number, event)) if number == self.streams_opened => event,
+                    Some(Incoming::Stream(..)) => continue,
+                    Some(Incoming::Input(LifecycleInput::Applied(offset))) => {
+                        // Behind the one that is pushed last.
+                        events.extend(self.event_for_applied(offset));
+                        Event::Applied(offset)
+                    }
+                    Some(Incoming::Input(LifecycleInput::DirectoryFailed(directory))) => Event::DirectoryFailed(directory),
+                    Some(Incoming::Input(LifecycleInput::DirectoriesFull(full))) => Event::DirectoriesFull(full),
+                    Some(Incoming::Input(LifecycleInput::AllDirectoriesFailed)) => Event::EveryDirectoryFailed,
+                    Some(Incoming::Input(LifecycleInput::ActiveChanged(active))) => Event::ActiveControllerChanged(active),
+                    Some(Incoming::Input(LifecycleInput::WitnessReports { witness_reports, is_urgent })) => {
+                        self.witness_reports = witness_reports;
+                        if is_urgent { Event::HeartbeatNeeded } else { continue }
+                    }
+                    Some(Incoming::Input(LifecycleInput::ShutdownRequested)) => Event::ShutdownRequested,
+                    Some(Incoming::Probed(probe_result)) => Event::ControllersProbed(probe_result),
+                    None => return,
+                },
+                () = tokio::time::sleep(next.since(self.node.now())) => Event::Tick,
+            };
+            events.push(event);
+        }
+    }
+
+    /// What the controller must hear at once, now that every lane has applied the metadata below an offset.
+    fn event_for_applied(&mut self, offset: MetadataOffset) -> Option<Event> {
+        let (node, image) = (&self.node, Arc::clone(&self.node.published.load().image));
+        let peer_leaving = is_peer_shutting_down(&image, node.id).then_some(Event::PeerShuttingDown);
+        if offset < image.next_offset {
+            return peer_leaving;
+        }
+        let before = std::mem::replace(&mut self.applied, Arc::clone(&image));
+        let cordoned = node.cordoned_dirs_to_report(&image);
+        let cordon_changed = cordoned != node.cordoned_dirs_to_report(&before);
+        let is_ineffective = !cordoned.is_empty()
+            && !RequiredLevel::FOR_DIRECTORY_CORDONS
+                .iter()
+                .all(|need| need.is_met(&image));
+        if is_ineffective && before.features != image.features {
+            warn!(
+                "cordoned.log.dirs keeps no replica away until the levels are finalised: `millrace features upgrade`"
+            );
+        }
+        peer_leaving.or(
+            (cordon_changed || log_reports::needs_immediate_report(&before, &image, node.id))
+                .then_some(Event::HeartbeatNeeded),
+        )
+    }
+
+    async fn apply_effect(&mut self, effect: Effect) -> Option<Event> {
+        match effect {
+            Effect::OpenSession(prefer) => self.open(prefer),
+            Effect::CloseSession => self.close(),
+            Effect::ProbeControllers => self.probe_controllers(),
+            Effect::Register => self.send(Says::Register(self.build_registration())).await,
+            Effect::Heartbeat(heartbeat) if heartbeat.desired_state == DesiredState::ShutDown => {
+                let led = self.node.partitions.leader_count();
+                info!(led, "waiting to be let go");
+                self.send(Says::Heartbeat(self.build_heartbeat(&heartbeat))).await;
+            }
+            Effect::Heartbeat(heartbeat) => {
+                self.send(Says::Heartbeat(self.build_heartbeat(&heartbeat))).await
+            }
+            // The lanes open and recover their logs with the first image; only then is anything applied.
+            Effect::RecoverLogs => return Some(Event::LogsRecovered),
+            Effect::Serve => self.set_status(LifecycleStatus::Serving),
+            Effect::Fenced(Fencing::Fenced) => {
+                self.node.metrics.fenced.inc();
+                warn!("fenced by the controller");
+            }
+            Effect::Fenced(Fencing::Unfenced) => info!("unfenced by the controller"),
+            Effect::Orphaned => {
+                if !std::mem::replace(&mut self.is_orphaned, true) {
+                    warn!(
+                        "this broker's registration is gone; stop it if it was drained, else restart it to register again"
+                    );
+                }
+            }
+            Effect::Goodbye => {
+                self.send(Says::Goodbye(v1::Goodbye {})).await;
+                self.close_gracefully().await;
+            }
+            Effect::Stop(cause) => self.set_status(LifecycleStatus::Stopped(cause)),
+        }
+        None
+    }
+
+    fn set_status(&self, status: LifecycleStatus) {
+        self.status.send_replace(status);
+    }
+
+    async fn send(&self, message: Says) {
+        if let Some(stream) = &self.stream {
+            // A stream that is gone is noticed by its reader.
+            let _ = stream.outbound.send(v1::BrokerSays { says: Some(message) }).await;
+        }
+    }
+
+    fn probe_controllers(&self) {
+        let (node, sender) = (Arc::clone(&self.node), self.sender.clone());
+        tokio::spawn(async move {
+            let probe_result = node.controllers.probe().await;
+            // The session has ended where nobody listens any more.
+            let _ = sender.send(Incoming::Probed(probe_result));
+        });
+    }
+
+    fn close(&mut self) {
+        if let Some(stream) = self.stream.take() {
+            stream.reader.abort();
+        }
+    }
+
+    /// Lets the last word out: the stream ends when the controller has taken it.
+    async fn close_gracefully(&mut self) {
+        if let Some(SessionStream { outbound, reader }) = self.stream.take() {
+            drop(outbound);
+            // A controller that hangs is not waited for.
+            let _ = tokio::time::timeout(GOODBYE_TIMEOUT, reader).await;
+        }
+    }
+
+    fn open(&mut self, prefer: Option<ControllerId>) {
+        self.close();
+        self.streams_opened += 1;
+        let number = self.streams_opened;
+        let (outbound, message) = channel(SEND_QUEUE_CAPACITY);
+        let (node, sender) = (Arc::clone(&self.node), self.sender.clone());
+        let reader = tokio::spawn(async move {
+            let address = node.controllers.session_address(prefer);
+            if let Err(status) = run_stream(&node, &address, number, message, &sender).await {
+                debug!(%address, %status, "session ended");
+                node.controllers
+                    .record_unreachable(&address, &super::describe_status(&status), node.now());
+            }
+            node.controllers.forget_active(&address, None);
+            let _ = sender.send(Incoming::Stream(number, Event::SessionClosed));
+        });
+        self.stream = Some(SessionStream { outbound, reader });
+    }
+
+    fn build_registration(&self) -> v1::Register {
+        let endpoint = |endpoint: &metadata::record::Endpoint| v1::BrokerEndpoint {
+            listener: endpoint.listener.clone(),
+            host: endpoint.host.clone(),
+            port: u32::from(endpoint.port),
+            security: 0,
+        };
+        let clean_shutdown = self.node.dirs.clean_shutdown_marker();
+        v1::Register {
+            broker: self.node.id.0,
+            cluster_id: self.node.known_cluster_id(),
+            incarnation: self.incarnation.to_string(),
+            endpoints: self.node.endpoints.iter().map(endpoint).collect(),
+            features: millrace_proto::convert::supported_features(),
+            rack: self.node.settings.rack.clone(),
+            directories: self.node.dirs.ids().iter().map(ToString::to_string).collect(),
+            previous_epoch: clean_shutdown.as_ref().map(|stop| stop.epoch.0),
+            unserved: clean_shutdown
+                .iter()
+                .flat_map(|stop| &stop.unserved)
+                .map(ToString::to_string)
+                .collect(),
+            followed: followed_lineage(&self.node),
+        }
+    }
+
+    fn build_heartbeat(&self, heartbeat: &BrokerHeartbeat) -> v1::Heartbeat {
+        let (node, image) = (&self.node, &self.node.published.load().image);
+        let texts = |ids: Vec<DirectoryId>| v1::Directories {
+            ids: ids.iter().map(ToString::to_string).collect(),
+        };
+        // One that is not ready may look at an old image, and asks a hundred times a second.
+        let is_ready = heartbeat.desired_state != DesiredState::StayFenced;
+        let requested = is_ready.then(|| log_reports::partitions_to_report(image, node.id));
+        let logs = requested
+            .into_iter()
+            .flatten()
+            .filter_map(|id| Some((id, node.partitions.get(id)?.log_report()).into()));
+        v1::Heartbeat {
+            cordoned: is_ready.then(|| texts(node.cordoned_dirs_to_report(image))),
+            logs: logs.collect(),
+            testimony: self.witness_reports.iter().copied().map(Into::into).collect(),
+            broker: self.node.id.0,
+            epoch: heartbeat.epoch.0,
+            applied_end: heartbeat.applied_end.map_or(-1, |offset| offset.0),
+            want_fence: heartbeat.desired_state == DesiredState::StayFenced,
+            want_shutdown: heartbeat.desired_state == DesiredState::ShutDown,
+            offline_directories: heartbeat
+                .offline_directories
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
+            full_directories: heartbeat
+                .full_directories
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
+        }
+    }
+}
+
+async fn run_stream(
+    node: &Node,
+    address: &str,
+    number: u64,
+    outbound_rx: tokio::sync::mpsc::Receiver<v1::BrokerSays>,
+    sender: &UnboundedSender<Incoming>,
+) -> Result<(), tonic::Status> {
+    let channel = node.controllers.channel(address);
+    let mut client = SessionClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+    let mut responses = client.open(ReceiverStream::new(outbound_rx)).await?.into_inner();
+    let emit = |event| {
+        sender
+            .send(Incoming::Stream(number, event))
+            .map_err(|_| tonic::Status::cancelled("stopping"))
+    };
+    emit(Event::SessionOpened)?;
+    while let Some(response) = responses.message().await? {
+        let Some(message) = response.into_message() else {
+            continue;
+        };
+        emit(convert_response(node, address, message))?;
+    }
+    Ok(())
+}
+
+/// The one word that an answer carries.
+trait SessionMessage {
+    fn into_message(self) -> Option<controller_says::Says>;
+}
+
+impl SessionMessage for v1::ControllerSays {
+    fn into_message(self) -> Option<controller_says::Says> {
+        self.says
+    }
+}
+
+fn convert_response(node: &Node, address: &str, message: controller_says::Says) -> Event {
+    use controller_says::Says as Answer;
+    match message {
+        Answer::Registered(registered) => {
+            node.controllers.record_reachable();
+            Event::Registered(BrokerEpoch(registered.epoch))
+        }
+        Answer::Heartbeat(reply) => {
+            node.controllers.record_reachable();
+            let timeout = node.settings.session_timeout;
+            node.health.record_controller_response(node.clock.now(), timeout);
+            Event::HeartbeatResponse(HeartbeatResult {
+                is_caught_up: reply.is_caught_up,
+                is_fenced: reply.is_fenced,
+                should_shut_down: reply.should_shut_down,
+            })
+        }
+        Answer::Refused(refusal) => Event::Rejected(convert_refusal(node, address, &refusal)),
+        Answer::Moved(moved) => {
+            node.controllers.forget_active(address, moved.active.as_ref());
+            Event::ControllerMoved(moved.active.map(|active| ControllerId(active.id)))
+        }
+    }
+}
+
+fn convert_refusal(node: &Node, address: &str, refusal: &v1::Refusal) -> LifecycleRefusal {
+    match refusal.kind() {
+        RefusalKind::NotActive => {
+            node.controllers.forget_active(address, refusal.active.as_ref());
+            let reason = "it is not the active controller";
+            node.controllers.record_unreachable(address, reason, node.now());
+            LifecycleRefusal::NotActive {
+                active: refusal.active.as_ref().map(|active| ControllerId(active.id)),
+            }
+        }
+        RefusalKind::StaleBrokerEpoch | RefusalKind::BrokerNotRegistered => {
+            LifecycleRefusal::StaleBrokerEpoch
+        }
+        RefusalKind::DuplicateBrokerRegistration => {
+            warn!(why = %refusal.message, "another process holds this broker's id");
+            LifecycleRefusal::DuplicateRegistration
+        }
+        RefusalKind::Unavailable => {
+            node.controllers
+                .record_unreachable(address, &refusal.message, node.now());
+            LifecycleRefusal::Unexpected
+        }
+        RefusalKind::InconsistentClusterId
+        | RefusalKind::InvalidRegistration
+        | RefusalKind::UnsupportedVersion => LifecycleRefusal::Fatal(refusal.message.clone()),
+        _ => {
+            warn!(kind = ?refusal.kind(), why = %refusal.message, "the controller refuses");
+            LifecycleRefusal::Unexpected
+        }
+    }
+}

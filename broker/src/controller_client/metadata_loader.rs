@@ -1,0 +1,298 @@
+//! Carries out [`broker_core::follow`]: opens the stream of committed metadata, publishes images, hands their
+//! differences to the lanes.
+//!
+//! Must not: decide what may be published, or wait for a lane.
+
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+use broker_core::metadata_loader::{
+    ChunkPosition, Effect, Event, Lineage, LoaderFault, MetadataLoader, SnapshotChunk, StreamId,
+};
+use broker_core::replica_changes;
+use ids::{ControllerId, MetadataOffset, Term};
+use metadata::batch::MetadataBatch;
+use metadata::image::Image;
+use metadata::record::Record;
+use metadata::snapshot::SnapshotHeader;
+use millrace_proto::v1;
+use millrace_proto::v1::metadata_client::MetadataClient;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::task::JoinHandle;
+use tracing::{debug, error, info};
+
+use super::MESSAGE_BYTES_MAX;
+use super::events::LifecycleInput;
+use super::lineage::LineageFile;
+use crate::node::Node;
+use crate::node::stop::StopReason;
+use crate::storage::event::{Event as LaneEvent, LaneHandle};
+use crate::storage::shared::configured_min_isr;
+
+/// What reaches the task beside the clock.
+enum Incoming {
+    Core(Event),
+    Undecodable(metadata::codec::DecodeError),
+}
+
+/// Follows the metadata until the node stops.
+pub struct MetadataStream {
+    node: Arc<Node>,
+    loader: MetadataLoader,
+    lanes: Vec<LaneHandle>,
+    lane_count: NonZeroUsize,
+    session: UnboundedSender<LifecycleInput>,
+    /// Who was followed last.
+    last_address: String,
+    sender: UnboundedSender<Incoming>,
+    incoming: UnboundedReceiver<Incoming>,
+    stream: Option<JoinHandle<()>>,
+    is_first_image: bool,
+}
+
+impl MetadataStream {
+    /// A follower that has not begun. The session is told how far every lane is, and who is active.
+    pub fn new(
+        node: Arc<Node>,
+        loader: MetadataLoader,
+        lanes: Vec<LaneHandle>,
+        session: UnboundedSender<LifecycleInput>,
+    ) -> MetadataStream {
+        let (sender, incoming) = unbounded_channel();
+        let lane_count = NonZeroUsize::new(lanes.len()).expect("there is a lane at least");
+        MetadataStream {
+            node,
+            loader,
+            lanes,
+            lane_count,
+            session,
+            last_address: String::new(),
+            sender,
+            incoming,
+            stream: None,
+            is_first_image: true,
+        }
+    }
+
+    /// Follows. Ends when the node cannot go on.
+    pub async fn run(mut self) {
+        let mut event = Event::Tick;
+        loop {
+            let now = self.node.now();
+            for effect in self.loader.step(event, now) {
+                if self.apply_effect(effect).is_err() {
+                    return;
+                }
+            }
+            let pause = self.loader.next_tick().since(self.node.now());
+            event = tokio::select! {
+                incoming = self.incoming.recv() => match incoming {
+                    Some(Incoming::Core(event)) => event,
+                    Some(Incoming::Undecodable(reason)) => {
+                        error!(why = %reason, "committed metadata cannot be read; this release is older than the cluster's");
+                        self.node.stop.request(StopReason::Metadata(reason.to_string()));
+                        return;
+                    }
+                    None => return,
+                },
+                () = tokio::time::sleep(pause) => Event::Tick,
+            };
+        }
+    }
+
+    fn apply_effect(&mut self, effect: Effect) -> Result<(), LoaderFault> {
+        match effect {
+            Effect::Open {
+                stream,
+                next_offset,
+                last_term,
+            } => self.open(stream, next_offset, last_term),
+            Effect::Close { .. } => self.close(),
+            Effect::ClusterIdLearned(cluster_id) => info!(%cluster_id, "cluster known"),
+            Effect::Publish { before, after } => self.publish(&before, &after),
+            // Whoever listens lives as long as the node.
+            Effect::Applied(offset) => {
+                self.node.set_applied_offset(offset);
+                let _ = self.session.send(LifecycleInput::Applied(offset));
+            }
+            Effect::ActiveController(active) => debug!(%active, "active controller"),
+            Effect::ActiveControllerChanged(active) => {
+                drop(self.session.send(LifecycleInput::ActiveChanged(active)))
+            }
+            Effect::LineageDiffers { current: held } => {
+                error!(
+                    next_offset = held.next_offset.0,
+                    term = held.last_term.0,
+                    "the metadata held here was never committed by these controllers; theirs is taken over"
+                );
+            }
+            Effect::Stop(fault) => {
+                error!(%fault, "the metadata cannot be followed");
+                self.node.stop.request(StopReason::Metadata(fault.to_string()));
+                return Err(fault);
+            }
+        }
+        Ok(())
+    }
+
+    fn close(&mut self) {
+        if let Some(stream) = self.stream.take() {
+            stream.abort();
+        }
+    }
+
+    fn open(&mut self, stream: StreamId, next_offset: MetadataOffset, last_term: Term) {
+        self.close();
+        let (node, sender) = (Arc::clone(&self.node), self.sender.clone());
+        let request = v1::FollowRequest {
+            cluster_id: self.node.known_cluster_id(),
+            next_offset: next_offset.0,
+            last_term: last_term.0,
+            broker: Some(self.node.id.0),
+            followed: followed_lineage(&self.node),
+            history: false,
+        };
+        let address = node.controllers.any_except(&self.last_address);
+        self.last_address.clone_from(&address);
+        self.stream = Some(tokio::spawn(async move {
+            if let Err(status) = read_stream(&node, &address, stream, request, &sender).await {
+                debug!(%address, %status, "metadata stream ended");
+                if status.code() == tonic::Code::FailedPrecondition {
+                    node.health.set_metadata_refusal(Some(status.message()));
+                    node.controllers
+                        .record_unreachable(&address, status.message(), node.now());
+                }
+            }
+            let _ = sender.send(Incoming::Core(Event::Closed { stream }));
+        }));
+    }
+
+    fn publish(&mut self, before: &Arc<Image>, after: &Arc<Image>) {
+        if std::mem::take(&mut self.is_first_image) {
+            self.node.rename_stray_logs(after);
+        }
+        if !before.configs.ptr_eq(&after.configs) {
+            self.node.update_throttles(after);
+        }
+        let configured = configured_min_isr(&self.node.config);
+        let mut actions_by_lane: Vec<Vec<replica_changes::ReplicaChange>> =
+            vec![Vec::new(); self.lanes.len()];
+        for action in replica_changes::replica_changes(before, after, self.node.id, configured) {
+            actions_by_lane[replica_changes::lane_for(action.partition(), self.lane_count)].push(action);
+        }
+        for (index, actions) in actions_by_lane.into_iter().enumerate() {
+            let (sender, next_offset) = (self.sender.clone(), after.next_offset);
+            let done = Box::new(move || {
+                // The receiver lives as long as the node.
+                let _ = sender.send(Incoming::Core(Event::LaneApplied {
+                    lane: index,
+                    next_offset,
+                }));
+            });
+            self.lanes[index].send(LaneEvent::Metadata {
+                actions,
+                image: Arc::clone(after),
+                done,
+            });
+        }
+        let topics_changed = !before.topics.ptr_eq(&after.topics);
+        lineage_file(&self.node).advance(after.snapshot_header(), topics_changed);
+        // Lanes first: whoever sees this image and sends a lane something finds the lane ahead of it.
+        self.node.publish(Arc::clone(after));
+    }
+}
+
+fn lineage_file(node: &Node) -> &Arc<LineageFile> {
+    node.controllers
+        .lineage(&node.dirs.host().disk, &node.settings.log_dirs)
+}
+
+/// The history that the logs here go back to. Without logs there is nothing to lose with another one.
+pub(super) fn followed_lineage(node: &Node) -> Option<v1::Followed> {
+    let followed = lineage_file(node).followed()?;
+    (!node.dirs.partitions_on_disk().is_empty()).then_some(followed)
+}
+
+async fn read_stream(
+    node: &Node,
+    address: &str,
+    stream: StreamId,
+    request: v1::FollowRequest,
+    sender: &UnboundedSender<Incoming>,
+) -> Result<(), tonic::Status> {
+    let channel = node.controllers.channel(address);
+    let mut client = MetadataClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
+    let mut events = client.follow(request).await?.into_inner();
+    while let Some(event) = events.message().await? {
+        let Some(event) = event.event else { continue };
+        if let v1::follow_event::Event::Hello(hello) = &event {
+            node.health.set_metadata_refusal(None);
+            lineage_file(node).set_bootstrap_id(hello.founding.clone()).await;
+        }
+        let incoming = convert_event(node, stream, event);
+        let is_fatal = matches!(incoming, Incoming::Undecodable(_));
+        if sender.send(incoming).is_err() || is_fatal {
+            break;
+        }
+    }
+    Ok(())
+}
+
+fn convert_event(node: &Node, stream: StreamId, event: v1::follow_event::Event) -> Incoming {
+    use v1::follow_event::Event as Said;
+    match event {
+        Said::Hello(hello) => {
+            node.set_cluster_id(&hello.cluster_id);
+            let lineage = if hello.lineage_differs {
+                Lineage::Differs
+            } else {
+                Lineage::Same
+            };
+            Incoming::Core(Event::Hello {
+                stream,
+                cluster_id: hello.cluster_id,
+                lineage,
+            })
+        }
+        Said::Snapshot(chunk) => {
+            let header = SnapshotHeader {
+                next_offset: MetadataOffset(chunk.next_offset),
+                last_term: Term(chunk.last_term),
+            };
+            let records: Result<Vec<Record>, _> =
+                chunk.records.iter().map(|bytes| Record::decode(bytes)).collect();
+            let position = if chunk.last {
+                ChunkPosition::Last
+            } else {
+                ChunkPosition::Intermediate
+            };
+            match records {
+                Ok(records) => Incoming::Core(Event::Snapshot {
+                    stream,
+                    chunk: SnapshotChunk {
+                        header,
+                        records,
+                        position,
+                    },
+                }),
+                Err(error) => Incoming::Undecodable(error),
+            }
+        }
+        Said::Batch(bytes) => match MetadataBatch::decode(&bytes) {
+            Ok(batch) => Incoming::Core(Event::Batch { stream, batch }),
+            Err(error) => Incoming::Undecodable(error),
+        },
+        Said::Progress(progress) => {
+            node.controllers.update_voters(&progress.voters);
+            if let Some(active) = &progress.active {
+                node.controllers.set_active(active);
+            }
+            Incoming::Core(Event::Progress {
+                stream,
+                committed_end: MetadataOffset(progress.committed_end),
+                term: Term(progress.term),
+                active: progress.active.map(|active| ControllerId(active.id)),
+            })
+        }
+    }
+}

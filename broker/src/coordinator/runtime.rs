@@ -1,0 +1,180 @@
+//! One post on its lane: who waits for it, and how what it wants is carried out.
+//!
+//! Must not: wait, or decide.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::coordinator::{
+    CoordinatorContext, CoordinatorType, CoordinatorUnavailable, Effect, Reply, Request, WriteEntry,
+};
+use broker_core::group::ExpiredOffsets;
+use broker_core::produce::Acks;
+use broker_core::shard::{Now, ReplyId, WriteError, WriteId, WriteOutcome};
+use broker_core::transaction::{TxnNotice, TxnResult};
+use partition_log::AppendOrigin;
+use tokio::sync::oneshot;
+use tracing::{info, warn};
+use wire::codec::Codec;
+
+use super::batches::BatchAccumulator;
+use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices};
+use super::writes::PendingAppend;
+use crate::metrics::BrokerMetrics;
+use crate::storage::delayed_produce::DelayedProduce;
+use crate::storage::event::{AppendOptions, Event as StorageEvent};
+use crate::storage::partition_handle::PartitionHandle;
+
+/// Where an answer goes.
+pub type ReplySender = oneshot::Sender<Result<Reply, CoordinatorUnavailable>>;
+
+/// A partition that this broker leads.
+pub struct CoordinatorRuntime {
+    pub kind: CoordinatorType,
+    pub handle: Arc<PartitionHandle>,
+    pub context: CoordinatorContext,
+    pub services: Arc<dyn CoordinatorServices>,
+    pub coordinator: CoordinatorHandle,
+    pub metrics: Arc<BrokerMetrics>,
+    /// Who waits for an answer. When the post ends they see their channels close.
+    pub pending_replies: HashMap<ReplyId, ReplySender>,
+    /// What is to be appended.
+    pub pending_writes: Vec<(WriteId, WriteEntry)>,
+}
+
+impl CoordinatorRuntime {
+    pub fn handle_request(&mut self, now: Now, reply_id: ReplyId, request: Request, reply_tx: ReplySender) {
+        self.provide_producer_id(Some(&request));
+        match self.context.handle_request(reply_id, request, now) {
+            Ok(effects) => {
+                self.pending_replies.insert(reply_id, reply_tx);
+                self.apply_effects(effects);
+            }
+            // Whoever asked may have gone.
+            Err(reason) => drop(reply_tx.send(Err(reason))),
+        }
+    }
+
+    pub fn handle_report(&mut self, now: Now, report: CoordinatorReport) {
+        let effects = match report {
+            CoordinatorReport::Loaded(shard) => self.context.on_loaded(shard, now),
+            CoordinatorReport::Written(writes, outcome) => {
+                let written = |write| self.context.on_write_completed(write, outcome, now);
+                writes.into_iter().flat_map(written).collect()
+            }
+            CoordinatorReport::MarkersWritten(marker_result) => {
+                self.provide_producer_id(None);
+                self.context.on_markers_written(marker_result, now)
+            }
+        };
+        self.apply_effects(effects);
+    }
+
+    pub fn tick(&mut self, now: Now) {
+        if self.context.is_due(now.now) {
+            self.provide_producer_id(None);
+            let effects = self.context.tick(now);
+            self.apply_effects(effects);
+        }
+    }
+
+    fn provide_producer_id(&mut self, request: Option<&Request>) {
+        if self.kind == CoordinatorType::Transactions {
+            self.context
+                .provide_producer_id(&self.services.image(), request, || {
+                    self.services.next_producer_id()
+                });
+        }
+    }
+
+    pub fn apply_effects(&mut self, effects: Vec<Effect>) {
+        for effect in effects {
+            match effect {
+                Effect::Append(write, entry) => self.pending_writes.push((write, entry)),
+                Effect::Reply(reply_id, reply) => {
+                    if let Some(reply_tx) = self.pending_replies.remove(&reply_id) {
+                        // Whoever asked may have gone.
+                        let _ = reply_tx.send(Ok(reply));
+                    }
+                }
+                Effect::WriteMarkers(marker_request) => self
+                    .services
+                    .send_markers(marker_request, self.coordinator.clone()),
+                Effect::Expired(ExpiredOffsets {
+                    group,
+                    offsets,
+                    group_deleted: with_group,
+                }) => {
+                    self.metrics.offset_expirations.inc_by(offsets as u64);
+                    info!(group = group.as_str(), offsets, with_group, "offsets expire");
+                }
+                Effect::Notice(notice) => self.record_notice(notice),
+            }
+        }
+    }
+
+    fn record_notice(&self, notice: TxnNotice) {
+        let metrics = &self.metrics.transactions;
+        match notice {
+            TxnNotice::Prepared(TxnResult::Commit) => metrics.committed.inc(),
+            TxnNotice::Prepared(TxnResult::Abort) => metrics.aborted.inc(),
+            TxnNotice::TimedOut(id, timeout_ms) => {
+                metrics.timed_out.inc();
+                warn!(
+                    transactional_id = id.as_str(),
+                    timeout_ms,
+                    "a transaction is aborted: it was open for longer than its transaction.timeout.ms"
+                );
+            }
+            TxnNotice::Stuck(id, partitions) => {
+                let first = partitions
+                    .first()
+                    .map(|(topic, index)| format!("{topic}-{index}"));
+                warn!(
+                    transactional_id = id.as_str(),
+                    partitions = partitions.len(),
+                    first,
+                    "a transaction is decided, and its markers cannot be written yet: that takes a leader with \
+                     min.insync.replicas in sync. `millrace status` says what is missing"
+                );
+            }
+            TxnNotice::Expired(ids) => info!(partition = %self.handle.name, ids, "transactional ids expire"),
+        }
+    }
+
+    /// Sends off what was decided since, in its order. Must be called inside the runtime.
+    pub fn flush(&mut self, codec: Codec, wall_ms: i64, timeout: Duration) {
+        let mut batches = BatchAccumulator::new(codec, wall_ms);
+        for (write, entry) in self.pending_writes.drain(..) {
+            if let Err(error) = batches.push(write, &entry) {
+                warn!(partition = %self.handle.name, %error, "a coordinator's record cannot be written");
+                self.coordinator.report(CoordinatorReport::Written(
+                    vec![write],
+                    WriteOutcome::Failed(WriteError::Invalid),
+                ));
+            }
+        }
+        for built in batches.finish() {
+            let delayed = Arc::new(DelayedProduce::new(vec![self.handle.id]));
+            self.handle.lane.send(StorageEvent::Append {
+                partition: self.handle.id,
+                batch: built.batch,
+                options: AppendOptions {
+                    acks: Acks::All,
+                    origin: AppendOrigin::Coordinator,
+                    leader_epoch: Some(self.context.leader_epoch()),
+                    transaction: built.transaction,
+                },
+                delayed_produce: (Arc::clone(&delayed), 0),
+            });
+            let pending = PendingAppend {
+                handle: Arc::clone(&self.handle),
+                writes: built.writes,
+                timeout,
+                coordinator: self.coordinator.clone(),
+            };
+            tokio::spawn(pending.run(delayed));
+        }
+    }
+}

@@ -1,0 +1,213 @@
+//! Puts the answer of a fetch together: numbers around slices of files.
+//!
+//! Must not: read.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::fetch_session::{
+    PartitionKey, PartitionReadResult, RecordsPresent as HasRecords, ResponseHint, SessionId, TopicKey,
+};
+use broker_core::leader_hint;
+use bytes::Bytes;
+use ids::BrokerId;
+use partition_log::AbortedTransaction as Aborted;
+use wire::messages::fetch::{
+    AbortedTransaction, EpochEndOffset, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch,
+    NodeEndpoint, PartitionData,
+};
+use wire::{ErrorCode, Records, RequestHeader, frame};
+
+use super::fetch_read::{PartitionFetchError, PartitionRead, Resolved};
+use crate::handlers::context::RequestContext;
+use crate::handlers::response::{HandlerResult, throttle_time_ms};
+use crate::metrics::Requester;
+use crate::net::response::{FileSlice, Response};
+
+/// First version whose clients take leader hints.
+const LEADER_HINTS_MIN_VERSION: i16 = 16;
+
+/// What the session must know of an answer.
+pub fn session_summary(read: &Result<PartitionRead, PartitionFetchError>) -> PartitionReadResult {
+    match read {
+        Err(_) => PartitionReadResult::Failed,
+        Ok(read) => PartitionReadResult::Read {
+            records: if read.size() == 0 {
+                HasRecords::No
+            } else {
+                HasRecords::Yes
+            },
+            high_watermark: read.high_watermark,
+            log_start: read.log_start,
+            hint: match (read.diverging, read.preferred_read_replica) {
+                (Some(_), _) => ResponseHint::Diverging,
+                (None, Some(replica)) => ResponseHint::PreferredReplica(replica),
+                (None, None) => ResponseHint::None,
+            },
+        },
+    }
+}
+
+/// The whole answer.
+pub fn encode_response<'a>(
+    ctx: &RequestContext,
+    header: &RequestHeader,
+    session: Option<SessionId>,
+    listed: impl Iterator<Item = (&'a PartitionKey, Result<PartitionRead, PartitionFetchError>)>,
+    requester: Requester,
+) -> HandlerResult {
+    let (mut response, slices) = build_response(ctx, session, listed);
+    let encode = |response: &FetchResponse| {
+        frame::response(header.api_key, ctx.version, header.correlation_id, response)
+    };
+    let mut throttle = Duration::ZERO;
+    let mut encoded = encode(&response);
+    if let (Requester::Client, Ok(whole)) = (requester, &encoded) {
+        throttle = ctx
+            .meter
+            .record_fetch(whole.size())
+            .max(ctx.meter.throttle_time());
+        if !throttle.is_zero() {
+            response.throttle_time_ms = throttle_time_ms(throttle);
+            encoded = encode(&response);
+        }
+    }
+    match encoded {
+        Ok(encoded) => {
+            let response = Response::with_slices(encoded, &slices).requester(requester);
+            HandlerResult::Send(response.with_throttle(throttle))
+        }
+        Err(error) => {
+            tracing::error!(%error, "a fetch cannot be answered");
+            HandlerResult::Close
+        }
+    }
+}
+
+/// The message, and the slices that its slots stand for.
+pub fn build_response<'a>(
+    ctx: &RequestContext,
+    session: Option<SessionId>,
+    listed: impl Iterator<Item = (&'a PartitionKey, Result<PartitionRead, PartitionFetchError>)>,
+) -> (FetchResponse, Vec<FileSlice>) {
+    let mut slices = Vec::new();
+    let mut leaders = BTreeSet::new();
+    let mut responses: Vec<FetchableTopicResponse> = Vec::new();
+    let mut last: Option<&TopicKey> = None;
+    for (key, read) in listed {
+        let partition = match read {
+            Ok(read) => partition_data(key.index.0, read, &mut slices),
+            Err(failure) => error_result(ctx, key.index.0, &failure, &mut leaders),
+        };
+        if last != Some(&key.topic) {
+            responses.push(topic_response(&key.topic));
+            last = Some(&key.topic);
+        }
+        if let Some(topic) = responses.last_mut() {
+            topic.partitions.push(partition);
+        }
+    }
+    let response = FetchResponse {
+        session_id: session.map_or(0, |session| session.0),
+        responses,
+        node_endpoints: node_endpoints(ctx, &leaders),
+        ..Default::default()
+    };
+    (response, slices)
+}
+
+fn topic_response(key: &TopicKey) -> FetchableTopicResponse {
+    match key {
+        TopicKey::Name(name) => FetchableTopicResponse {
+            topic: name.to_string(),
+            ..Default::default()
+        },
+        TopicKey::Id(id) => FetchableTopicResponse {
+            topic_id: id.0,
+            ..Default::default()
+        },
+    }
+}
+
+fn partition_data(index: i32, read: PartitionRead, slices: &mut Vec<FileSlice>) -> PartitionData {
+    let records = match read.slice {
+        Some(slice) => {
+            let id = u32::try_from(slices.len()).expect("a request has fewer partitions than 2^32");
+            let size = slice.size_bytes as usize;
+            slices.push(FileSlice {
+                file: slice.file,
+                position: slice.position,
+                size,
+            });
+            Records::Slot { id, size }
+        }
+        None => Records::Bytes(Bytes::new()),
+    };
+    let aborted = |transaction: Aborted| AbortedTransaction {
+        producer_id: transaction.producer.0,
+        first_offset: transaction.first_offset.0,
+    };
+    PartitionData {
+        partition_index: index,
+        high_watermark: read.high_watermark.0.0,
+        last_stable_offset: read.last_stable.0,
+        log_start_offset: read.log_start.0.0,
+        diverging_epoch: read
+            .diverging
+            .map(|end| EpochEndOffset {
+                epoch: end.epoch.0,
+                end_offset: end.end.0,
+            })
+            .unwrap_or_default(),
+        aborted_transactions: read.aborted.map(|all| all.into_iter().map(aborted).collect()),
+        preferred_read_replica: read.preferred_read_replica.map_or(-1, |replica| replica.0),
+        records,
+        ..Default::default()
+    }
+}
+
+fn error_result(
+    ctx: &RequestContext,
+    index: i32,
+    failure: &PartitionFetchError,
+    leaders: &mut BTreeSet<BrokerId>,
+) -> PartitionData {
+    let needs_leader_hint = matches!(
+        failure.code,
+        ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::FENCED_LEADER_EPOCH
+    );
+    let hint = failure
+        .hint
+        .filter(|_| needs_leader_hint && LEADER_HINTS_MIN_VERSION <= ctx.version.0);
+    leaders.extend(hint.and_then(|hint| hint.leader));
+    PartitionData {
+        partition_index: index,
+        error_code: failure.code,
+        high_watermark: -1,
+        current_leader: hint.map_or_else(LeaderIdAndEpoch::default, |hint| LeaderIdAndEpoch {
+            leader_id: hint.leader.map_or(-1, |leader| leader.0),
+            leader_epoch: hint.epoch.0,
+        }),
+        aborted_transactions: match failure.resolved {
+            Resolved::Yes => None,
+            Resolved::No => Some(Vec::new()),
+        },
+        records: Records::Bytes(Bytes::new()),
+        ..Default::default()
+    }
+}
+
+fn node_endpoints(ctx: &RequestContext, leaders: &BTreeSet<BrokerId>) -> Vec<NodeEndpoint> {
+    let image = Arc::clone(&ctx.node.published.load().image);
+    let endpoint = |leader: &BrokerId| {
+        let (endpoint, rack) = leader_hint::leader_endpoint(&image, *leader, &ctx.listener)?;
+        Some(NodeEndpoint {
+            node_id: leader.0,
+            host: endpoint.host.clone(),
+            port: i32::from(endpoint.port),
+            rack: rack.map(str::to_owned),
+        })
+    };
+    leaders.iter().filter_map(endpoint).collect()
+}

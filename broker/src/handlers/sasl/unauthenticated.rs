@@ -1,0 +1,68 @@
+//! What somebody is told who asks for something before he has logged in, where his client may show it to him.
+//!
+//! Must not: tell anything of the cluster.
+
+use wire::messages::metadata::MetadataResponseTopic;
+use wire::messages::{
+    ApiVersionsResponse, MetadataRequest, MetadataResponse, SaslAuthenticateResponse, SaslHandshakeResponse,
+};
+use wire::{ApiKey, ErrorCode, Message, Reader, RequestHeader};
+
+use crate::handlers::response::{HandlerResult, respond};
+
+const CODE: ErrorCode = ErrorCode::ILLEGAL_SASL_STATE;
+
+/// Refuses a request in its own shape, if it is one of those that clients begin with; everything else has no answer.
+pub fn reject_unauthenticated(header: &RequestHeader, body: Reader) -> HandlerResult {
+    let version = header.api_version;
+    if !header.api_key.versions().contains(&version) {
+        return HandlerResult::Close;
+    }
+    match header.api_key {
+        ApiKey::ApiVersions => {
+            let rejected = ApiVersionsResponse {
+                error_code: CODE,
+                ..Default::default()
+            };
+            respond(header, version, &rejected)
+        }
+        ApiKey::Metadata => reject_metadata(header, body),
+        ApiKey::SaslHandshake => {
+            let rejected = SaslHandshakeResponse {
+                error_code: CODE,
+                ..Default::default()
+            };
+            respond(header, version, &rejected)
+        }
+        ApiKey::SaslAuthenticate => {
+            let rejected = SaslAuthenticateResponse {
+                error_code: CODE,
+                error_message: Some("a login begins with a SaslHandshake".to_owned()),
+                ..Default::default()
+            };
+            respond(header, version, &rejected)
+        }
+        _ => HandlerResult::Close,
+    }
+}
+
+/// Says it of every topic that is named.
+fn reject_metadata(header: &RequestHeader, mut body: Reader) -> HandlerResult {
+    let Ok(request) = MetadataRequest::decode(header.api_version, &mut body) else {
+        return HandlerResult::Close;
+    };
+    let topics = request.topics.into_iter().flatten();
+    let rejected = topics.map(|topic| MetadataResponseTopic {
+        error_code: CODE,
+        name: Some(topic.name.unwrap_or_default()),
+        topic_id: topic.topic_id,
+        ..Default::default()
+    });
+    let rejected = MetadataResponse {
+        topics: rejected.collect(),
+        cluster_id: None,
+        error_code: CODE,
+        ..Default::default()
+    };
+    respond(header, header.api_version, &rejected)
+}

@@ -1,0 +1,78 @@
+//! The APIs of delegation tokens, which are not offered: answered as Kafka does where it has no secret key for them (R4.60).
+
+use metadata::principal::Principal;
+use wire::ErrorCode;
+use wire::messages::create_delegation_token::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
+use wire::messages::describe_delegation_token::{
+    DescribeDelegationTokenRequest, DescribeDelegationTokenResponse,
+};
+use wire::messages::expire_delegation_token::{ExpireDelegationTokenRequest, ExpireDelegationTokenResponse};
+use wire::messages::renew_delegation_token::{RenewDelegationTokenRequest, RenewDelegationTokenResponse};
+
+use crate::handlers::context::{ErrorResponse, RequestContext};
+
+/// No time, where there is no token.
+const NO_TIMESTAMP: i64 = -1;
+
+/// Refuses any of them.
+pub fn handle<R: ErrorResponse>(ctx: &RequestContext, request: &R) -> R::Response
+where
+    R::Response: Default,
+{
+    // Whoever did not say who he is could not have a token in Kafka either.
+    let code = match ctx.peer.principal == Principal::anonymous() {
+        true => ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
+        false => ErrorCode::DELEGATION_TOKEN_AUTH_DISABLED,
+    };
+    request.error_response(ctx, code).unwrap_or_default()
+}
+
+impl ErrorResponse for CreateDelegationTokenRequest {
+    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<CreateDelegationTokenResponse> {
+        let requester = &ctx.peer.principal;
+        let named = |provided: &Option<String>, fallback: &String| match provided.as_deref() {
+            None | Some("") => fallback.clone(),
+            Some(provided) => provided.to_owned(),
+        };
+        Some(CreateDelegationTokenResponse {
+            error_code: code,
+            principal_type: named(&self.owner_principal_type, &requester.kind),
+            principal_name: named(&self.owner_principal_name, &requester.name),
+            token_requester_principal_type: requester.kind.clone(),
+            token_requester_principal_name: requester.name.clone(),
+            issue_timestamp_ms: NO_TIMESTAMP,
+            expiry_timestamp_ms: NO_TIMESTAMP,
+            max_timestamp_ms: NO_TIMESTAMP,
+            ..Default::default()
+        })
+    }
+}
+
+impl ErrorResponse for RenewDelegationTokenRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<RenewDelegationTokenResponse> {
+        Some(RenewDelegationTokenResponse {
+            error_code: code,
+            expiry_timestamp_ms: NO_TIMESTAMP,
+            ..Default::default()
+        })
+    }
+}
+
+impl ErrorResponse for ExpireDelegationTokenRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ExpireDelegationTokenResponse> {
+        Some(ExpireDelegationTokenResponse {
+            error_code: code,
+            expiry_timestamp_ms: NO_TIMESTAMP,
+            ..Default::default()
+        })
+    }
+}
+
+impl ErrorResponse for DescribeDelegationTokenRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeDelegationTokenResponse> {
+        Some(DescribeDelegationTokenResponse {
+            error_code: code,
+            ..Default::default()
+        })
+    }
+}

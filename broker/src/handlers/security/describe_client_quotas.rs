@@ -1,0 +1,138 @@
+//! DescribeClientQuotas: the quotas that a filter finds in this broker's image (R4.30, R4.42).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use metadata::security::{EntityKind, EntityName, Operation, QuotaEntity, QuotaKey, Rate, canonical_ip};
+use wire::ErrorCode;
+use wire::messages::describe_client_quotas::{
+    ComponentData, DescribeClientQuotasRequest, DescribeClientQuotasResponse, EntityData, EntryData,
+    ValueData,
+};
+
+use super::{ApiError, check_cluster_access};
+use crate::handlers::context::{ErrorResponse, RequestContext};
+
+/// Kafka's number for a part with a certain name.
+const EXACT: i8 = 0;
+/// For the part of whoever has no quota of his own.
+const DEFAULT: i8 = 1;
+/// For a part with any name.
+const ANY: i8 = 2;
+
+/// What a part of an entity must be.
+enum EntityMatch {
+    Exact(EntityName),
+    Any,
+    /// It names what cannot be there.
+    Never,
+}
+
+/// Answers the request.
+pub fn handle(ctx: &RequestContext, request: &DescribeClientQuotasRequest) -> DescribeClientQuotasResponse {
+    if let Some(error) = check_cluster_access(ctx, Operation::DescribeConfigs) {
+        return error_response(error);
+    }
+    let filter = match parse_filter(&request.components) {
+        Ok(filter) => filter,
+        Err((code, error)) => return error_response((code, Some(error))),
+    };
+    let stored = ctx.image.security.quotas.iter();
+    let found = stored.filter(|(entity, _)| matches_filter(entity, &filter, request.strict));
+    DescribeClientQuotasResponse {
+        entries: Some(
+            found
+                .map(|(entity, limits)| describe_entry(entity, limits))
+                .collect(),
+        ),
+        ..Default::default()
+    }
+}
+
+fn parse_filter(
+    components: &[ComponentData],
+) -> Result<BTreeMap<EntityKind, EntityMatch>, (ErrorCode, String)> {
+    let invalid = |error: String| Err((ErrorCode::INVALID_REQUEST, error));
+    let mut filter = BTreeMap::new();
+    let mut seen = BTreeSet::new();
+    for component in components {
+        let (entity_type, name) = (&component.entity_type, component.r#match.as_deref());
+        if entity_type.is_empty() {
+            return invalid("a part of the filter does not say of what".to_owned());
+        }
+        if !seen.insert(entity_type) {
+            return invalid(format!("{entity_type:?} is given more than once"));
+        }
+        let kind = EntityKind::from_name(entity_type).ok_or_else(|| {
+            let error = format!("{entity_type:?} is nothing that a quota is for: give user, client-id or ip");
+            (ErrorCode::UNSUPPORTED_VERSION, error)
+        })?;
+        let part = match (component.match_type, name) {
+            (EXACT, Some(name)) if kind == EntityKind::Ip => canonical_ip(name)
+                .map_or(EntityMatch::Never, |name| {
+                    EntityMatch::Exact(EntityName::Named(name))
+                }),
+            (EXACT, Some(name)) => EntityMatch::Exact(EntityName::Named(name.to_owned())),
+            (DEFAULT, None) => EntityMatch::Exact(EntityName::Default),
+            (ANY, None) => EntityMatch::Any,
+            (EXACT, None) => return invalid(format!("{entity_type}: a name is missing")),
+            (DEFAULT | ANY, Some(_)) => return invalid(format!("{entity_type}: there is a name too much")),
+            (unknown, _) => {
+                return invalid(format!(
+                    "{entity_type}: there is no way {unknown} to compare names"
+                ));
+            }
+        };
+        filter.insert(kind, part);
+    }
+    match filter.contains_key(&EntityKind::Ip) && filter.len() > 1 {
+        true => invalid("an ip goes with no user and no client-id".to_owned()),
+        false => Ok(filter),
+    }
+}
+
+/// Every part that is asked for must be there; strictly, no other may.
+fn matches_filter(entity: &QuotaEntity, filter: &BTreeMap<EntityKind, EntityMatch>, is_strict: bool) -> bool {
+    EntityKind::ALL
+        .into_iter()
+        .all(|kind| match (filter.get(&kind), entity.component(kind)) {
+            (Some(EntityMatch::Exact(name)), Some(stored)) => name == stored,
+            (Some(EntityMatch::Any), Some(_)) | (None, None) => true,
+            (Some(_), _) => false,
+            (None, Some(_)) => !is_strict,
+        })
+}
+
+fn describe_entry(entity: &QuotaEntity, limits: &BTreeMap<QuotaKey, Rate>) -> EntryData {
+    let parts = EntityKind::ALL.into_iter().filter_map(|kind| {
+        Some(EntityData {
+            entity_type: kind.name().to_owned(),
+            entity_name: match entity.component(kind)? {
+                EntityName::Default => None,
+                EntityName::Named(name) => Some(name.clone()),
+            },
+        })
+    });
+    let values = limits.iter().map(|(key, rate)| ValueData {
+        key: key.name().to_owned(),
+        value: rate.get(),
+    });
+    EntryData {
+        entity: parts.collect(),
+        values: values.collect(),
+    }
+}
+
+fn error_response((error_code, error_message): ApiError) -> DescribeClientQuotasResponse {
+    DescribeClientQuotasResponse {
+        error_code,
+        error_message,
+        entries: None,
+        ..Default::default()
+    }
+}
+
+impl ErrorResponse for DescribeClientQuotasRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeClientQuotasResponse> {
+        Some(error_response((code, None)))
+    }
+}

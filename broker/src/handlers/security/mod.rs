@@ -1,0 +1,58 @@
+//! Who may do what, and how much: rules, quotas and credentials. What is changed goes to the controller, what is asked is told from
+//! this broker's image. Must not decide on a change.
+
+pub mod alter_client_quotas;
+pub mod alter_user_scram_credentials;
+pub mod create_acls;
+pub mod delegation_tokens;
+pub mod delete_acls;
+pub mod describe_acls;
+pub mod describe_client_quotas;
+pub mod describe_user_scram_credentials;
+
+use metadata::security::Operation;
+use millrace_proto::v1::Refusal;
+use wire::ErrorCode;
+
+use crate::controller_client::forwarding::ControllerRequest;
+use crate::errors;
+use crate::handlers::context::RequestContext;
+
+/// How long the answer waits for this broker's own image: none of these requests names a time.
+const METADATA_WAIT_TIMEOUT_MS: i32 = 10_000;
+/// Kafka's number for a word that nobody knows: it ends the connection.
+const UNKNOWN: i8 = 0;
+
+/// A code, and the words that go with it.
+type ApiError = (ErrorCode, Option<String>);
+
+/// Has a command carried out, and waits until this broker shows what came of it.
+async fn forward_and_wait<C: ControllerRequest>(
+    ctx: &RequestContext,
+    command: C,
+    visible_at: fn(&C::Reply) -> i64,
+) -> Result<C::Reply, ApiError> {
+    let reply = ctx.node.forward_with_default_timeout(command).await;
+    let reply = reply.map_err(|error| (errors::code_for_forward_error(error), Some(error.to_string())))?;
+    if let Some(refusal) = C::refusal(&reply) {
+        return Err(to_api_error(Some(refusal)));
+    }
+    ctx.node
+        .wait_until_visible(visible_at(&reply), METADATA_WAIT_TIMEOUT_MS)
+        .await;
+    Ok(reply)
+}
+
+/// What a client is told of the outcome of one thing that he asked for.
+fn to_api_error(rejected: Option<&Refusal>) -> ApiError {
+    match rejected {
+        None => (ErrorCode::NONE, None),
+        Some(refusal) => (errors::code_for_refusal(refusal), Some(refusal.message.clone())),
+    }
+}
+
+/// Why a client may not see what the cluster holds, if he may not.
+fn check_cluster_access(ctx: &RequestContext, operation: Operation) -> Option<ApiError> {
+    let error = || format!("{operation} on the cluster is needed");
+    (!ctx.authorize_cluster(operation)).then(|| (ErrorCode::CLUSTER_AUTHORIZATION_FAILED, Some(error())))
+}

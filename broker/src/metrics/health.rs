@@ -1,0 +1,239 @@
+//! What probes are told: whether this broker serves, whether the next one may go, and if not, why.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::lifecycle::{BrokerState, Fencing};
+use broker_core::readiness::OutOfSyncReplicas;
+use host::Clock;
+use ids::{BrokerId, Moment};
+use metadata::image::Image;
+use observe::{HealthSource, Metrics, NotReady};
+use parking_lot::Mutex;
+
+use super::counters::BrokerMetrics;
+use crate::storage::recovery::RecoveryProgress;
+
+/// Where the broker is in its life.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(alias = "BrokerState")]
+pub enum HealthStatus {
+    /// Its directories are being opened.
+    Opening,
+    /// It asks for its registration.
+    Registering,
+    /// It reads the metadata and recovers its logs.
+    Recovering,
+    /// The controller has not unfenced it yet.
+    Unfencing,
+    /// It serves.
+    Serving,
+    /// It served, and the controller fenced it.
+    Fenced,
+    /// It hands its leaderships over.
+    ShuttingDown,
+    /// It closes its logs.
+    Closing,
+}
+
+impl HealthStatus {
+    /// Kafka's number for it, as `BrokerState` shows it.
+    fn kafka_code(&self) -> u8 {
+        match self {
+            HealthStatus::Opening | HealthStatus::Registering => 1,
+            HealthStatus::Recovering | HealthStatus::Unfencing => 2,
+            HealthStatus::Serving | HealthStatus::Fenced => 3,
+            HealthStatus::ShuttingDown => 6,
+            HealthStatus::Closing => 7,
+        }
+    }
+
+    fn not_serving_reason(&self) -> Option<&'static str> {
+        match self {
+            HealthStatus::Opening => Some("starting: the log directories are being opened"),
+            HealthStatus::Registering => Some("starting: no controller has taken the registration yet"),
+            HealthStatus::Recovering => Some("starting: the metadata is read and the logs are opened"),
+            HealthStatus::Unfencing => Some("starting: the controller has not unfenced this broker yet"),
+            HealthStatus::Serving => None,
+            HealthStatus::Fenced => Some("fenced by the controller"),
+            HealthStatus::ShuttingDown => Some("stopping: leaderships are handed over"),
+            HealthStatus::Closing => Some("stopping: the logs are being closed"),
+        }
+    }
+}
+
+/// The broker's own view of its health, told by those who know and read by probes.
+#[derive(Debug)]
+pub struct Health {
+    inner: Mutex<HealthState>,
+}
+
+#[derive(Debug)]
+struct HealthState {
+    state: HealthStatus,
+    /// Of logs that were not closed in order.
+    recovery: Option<Arc<RecoveryProgress>>,
+    /// Whether clients can connect; a broker is unfenced a moment before.
+    is_listening: bool,
+    /// The last answer of a controller, and how long none may come before this broker counts as fenced.
+    last_response: Option<(Moment, Duration)>,
+    /// This broker, and the newest metadata. None is published before it has this process's registration, so what an earlier
+    /// process was in sync with does not count.
+    metadata: Option<(BrokerId, Arc<Image>)>,
+    /// Why controllers do not let this broker follow the metadata: it cannot know then what it is in sync with.
+    metadata_refusal: Option<String>,
+}
+
+impl Default for Health {
+    fn default() -> Health {
+        Health {
+            inner: Mutex::new(HealthState {
+                state: HealthStatus::Opening,
+                recovery: None,
+                is_listening: false,
+                last_response: None,
+                metadata: None,
+                metadata_refusal: None,
+            }),
+        }
+    }
+}
+
+impl Health {
+    /// The broker has come this far.
+    pub fn set_state(&self, state: HealthStatus) {
+        self.inner.lock().state = state;
+    }
+
+    /// The session with the controllers is in this phase.
+    pub fn set_phase(&self, phase: &BrokerState) {
+        let state = match phase {
+            BrokerState::Registering { .. } => HealthStatus::Registering,
+            BrokerState::CatchingUp(_) | BrokerState::Recovering(_) => HealthStatus::Recovering,
+            BrokerState::Unfencing(_) => HealthStatus::Unfencing,
+            BrokerState::Running(_, Fencing::Unfenced) => HealthStatus::Serving,
+            BrokerState::Running(_, Fencing::Fenced) => HealthStatus::Fenced,
+            BrokerState::ShuttingDown { .. } => HealthStatus::ShuttingDown,
+            BrokerState::Stopped => HealthStatus::Closing,
+        };
+        self.set_state(state);
+    }
+
+    /// Logs are recovered, as this tells.
+    pub fn set_recovery(&self, progress: Arc<RecoveryProgress>) {
+        self.inner.lock().recovery = Some(progress);
+    }
+
+    /// Clients can connect.
+    pub fn set_listening(&self) {
+        self.inner.lock().is_listening = true;
+    }
+
+    /// A controller answered; after `timeout` without another answer it will have fenced this broker.
+    pub fn record_controller_response(&self, now: Moment, timeout: Duration) {
+        self.inner.lock().last_response = Some((now, timeout));
+    }
+
+    /// The metadata says this now.
+    pub fn set_image(&self, broker_id: BrokerId, image: Arc<Image>) {
+        self.inner.lock().metadata = Some((broker_id, image));
+    }
+
+    /// A controller refuses the metadata for this reason, or gives it.
+    pub fn set_metadata_refusal(&self, reason: Option<&str>) {
+        self.inner.lock().metadata_refusal = reason.map(str::to_owned);
+    }
+
+    fn out_of_sync(&self) -> Option<OutOfSyncReplicas> {
+        let (broker_id, image) = self.inner.lock().metadata.clone()?;
+        OutOfSyncReplicas::for_broker(&image, broker_id)
+    }
+
+    fn not_serving_reason(&self, now: Moment) -> Option<String> {
+        let inner = self.inner.lock();
+        if let Some(cause) = &inner.metadata_refusal {
+            return Some(format!("the controllers refuse the metadata: {cause}"));
+        }
+        if let (HealthStatus::Recovering, Some(recovery)) = (&inner.state, &inner.recovery)
+            && 0 < recovery.remaining()
+        {
+            let (left, of) = (recovery.remaining(), recovery.total());
+            return Some(format!(
+                "starting: logs are being recovered, {left} of {of} are left"
+            ));
+        }
+        if let Some(reason) = inner.state.not_serving_reason() {
+            return Some(reason.to_owned());
+        }
+        if !inner.is_listening {
+            return Some("starting: the listeners are being opened".to_owned());
+        }
+        let (at, timeout) = inner.last_response?;
+        let silent = now.since(at);
+        (timeout < silent).then(|| {
+            let silent_s = silent.as_secs();
+            format!("no controller has answered for {silent_s} s, so this broker is probably fenced")
+        })
+    }
+}
+
+/// What the endpoint asks.
+pub struct BrokerMonitor {
+    /// Counts.
+    pub metrics: Arc<BrokerMetrics>,
+    /// State.
+    pub health: Arc<Health>,
+    /// Time.
+    pub clock: Arc<dyn Clock>,
+}
+
+impl BrokerMonitor {
+    /// A broker that begins. Its state is one of its metrics.
+    #[must_use]
+    pub fn new(clock: Arc<dyn Clock>) -> BrokerMonitor {
+        let monitor = BrokerMonitor {
+            metrics: BrokerMetrics::new(Arc::clone(&clock)),
+            health: Arc::default(),
+            clock,
+        };
+        register_state_gauges(&monitor.metrics.metrics, Arc::clone(&monitor.health));
+        monitor
+    }
+}
+
+fn register_state_gauges(metrics: &Metrics, health: Arc<Health>) {
+    metrics.register_collector(move |collected| {
+        let number = health.inner.lock().state.kafka_code();
+        collected.gauge(
+            "kafka_server_kafkaserver_brokerstate",
+            "1 starting, 2 recovering, 3 running, 6 handing leaderships over, 7 closing its logs.",
+            f64::from(number),
+        );
+        collected.gauge(
+            "millrace_replicas_out_of_sync",
+            "Replicas here that are counted on and are not in the ISR. The broker is not ready while there are any.",
+            health.out_of_sync().map_or(0, |found| found.count) as f64,
+        );
+    });
+}
+
+impl HealthSource for BrokerMonitor {
+    fn metrics(&self) -> Result<String, String> {
+        self.metrics.metrics.encode()
+    }
+
+    fn ready(&self) -> Result<(), NotReady> {
+        self.serving()?;
+        match self.health.out_of_sync() {
+            None => Ok(()),
+            Some(found) => Err(NotReady(found.to_string())),
+        }
+    }
+
+    fn serving(&self) -> Result<(), NotReady> {
+        match self.health.not_serving_reason(self.clock.now()) {
+            None => Ok(()),
+            Some(reason) => Err(NotReady(reason)),
+        }
+    }
+}

@@ -1,0 +1,444 @@
+//! Reads frames from a socket. Memory grows with the bytes that came, never with the bytes that were announced; a large
+//! request is read when there is room for all of it.
+//!
+//! Must not: look into a frame, except for whether it is a Produce.
+
+use std::fmt;
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use tokio::time::Sleep;
+use wire::ApiKey;
+use wire::frame::{self, BadLength};
+
+use super::memory_pool::{MemoryPool, PendingReservation, RequestClass, Reservation, SMALL_REQUEST_BYTES};
+use super::socket::Socket;
+
+/// What is reserved for a connection that has just begun to speak, in bytes: a small request fits. So much of a large
+/// frame must have come before its announced size is believed, and is copied into a buffer of its own.
+const INITIAL_READ_BYTES: usize = 4 * 1024;
+/// Frames up to this size are not large: a batch as producers send it by default fits, with what is around it.
+const SHARED_BUFFER_BYTES_MAX: usize = 20 * 1024;
+/// A buffer that is larger than this is given back when it is empty.
+const RETAINED_BYTES_MAX: usize = 64 * 1024;
+/// What must come each second of a request for whose room others wait, in bytes.
+const MIN_BYTES_PER_SECOND: u128 = 10_000;
+
+/// The receiving half of a connection.
+#[doc(alias = "NetworkReceive")]
+pub struct FrameReader {
+    buffer: BytesMut,
+    frame_bytes_max: usize,
+    /// Where requests need room; answers of other brokers were asked for.
+    memory_pool: Option<Arc<MemoryPool>>,
+    /// Room for the frame at the head.
+    reservation: Option<Reservation>,
+    /// The turn of the frame at the head.
+    pending_reservation: Option<PendingReservation>,
+    /// The time within which a part of the frame at the head must come, and how many bytes of it came.
+    progress: Option<ProgressWindow>,
+}
+
+struct ProgressWindow {
+    window: Duration,
+    deadline: Pin<Box<Sleep>>,
+    received: usize,
+}
+
+impl ProgressWindow {
+    fn new(time: Duration) -> ProgressWindow {
+        ProgressWindow {
+            window: time,
+            deadline: Box::pin(tokio::time::sleep(time)),
+            received: 0,
+        }
+    }
+
+    fn meets_min_rate(&self) -> bool {
+        MIN_BYTES_PER_SECOND * self.window.as_millis() < self.received as u128 * 1000
+    }
+}
+
+/// What reading brought.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReadOutcome {
+    /// More bytes, or room for those that are here.
+    Data,
+    /// The peer will send nothing more.
+    Eof,
+}
+
+/// A frame and its room.
+struct ReservedFrame {
+    frame: Bytes,
+    _reservation: Reservation,
+}
+
+impl AsRef<[u8]> for ReservedFrame {
+    fn as_ref(&self) -> &[u8] {
+        &self.frame
+    }
+}
+
+impl FrameReader {
+    /// An empty inbox that accepts frames up to a size.
+    pub fn new(frame_bytes_max: usize) -> FrameReader {
+        FrameReader {
+            buffer: BytesMut::new(),
+            frame_bytes_max,
+            memory_pool: None,
+            reservation: None,
+            pending_reservation: None,
+            progress: None,
+        }
+    }
+
+    /// An empty inbox for requests, which need room.
+    pub fn with_pool(frame_bytes_max: usize, pool: Arc<MemoryPool>) -> FrameReader {
+        FrameReader {
+            memory_pool: Some(pool),
+            ..FrameReader::new(frame_bytes_max)
+        }
+    }
+
+    /// The same with what has come so far, for frames up to another size.
+    pub fn with_frame_limit(self, frame_bytes_max: usize) -> FrameReader {
+        FrameReader {
+            frame_bytes_max,
+            ..self
+        }
+    }
+
+    /// The next whole frame without its prefix, if it is here and has room. It holds that as long as a part of it is
+    /// alive.
+    ///
+    /// # Errors
+    /// When a length is announced that no frame has: the connection must be closed.
+    pub fn take_frame(&mut self) -> Result<Option<Bytes>, BadLength> {
+        let Some(size) = self.frame_size()? else {
+            return Ok(None);
+        };
+        if self.buffer.len() < frame::PREFIX + size {
+            return Ok(None);
+        }
+        if let Some(class) = self.needed_reservation(size) {
+            let pool = self
+                .memory_pool
+                .as_ref()
+                .filter(|_| self.pending_reservation.is_none());
+            self.reservation = pool.and_then(|pool| pool.try_reserve(class));
+            if self.reservation.is_none() {
+                return Ok(None);
+            }
+        }
+        if let (Some(_), Some(pool)) = (self.progress.take(), &self.memory_pool) {
+            pool.record_progress();
+        }
+        let total = frame::PREFIX + size;
+        let mut frame = if total == self.buffer.len() && RETAINED_BYTES_MAX < total {
+            // What is split off keeps all of the buffer alive.
+            std::mem::take(&mut self.buffer).freeze()
+        } else {
+            self.buffer.split_to(total).freeze()
+        };
+        if self.buffer.is_empty() && RETAINED_BYTES_MAX < self.buffer.capacity() {
+            self.buffer = BytesMut::new();
+        }
+        let frame = frame.split_off(frame::PREFIX);
+        Ok(Some(match self.reservation.take() {
+            Some(pool) => Bytes::from_owner(ReservedFrame {
+                frame,
+                _reservation: pool,
+            }),
+            None => frame,
+        }))
+    }
+
+    /// Whether what is here, and is no frame, is how a client begins to speak TLS.
+    pub fn begins_with_tls(&self) -> bool {
+        self.buffer.starts_with(&[22, 3])
+    }
+
+    /// Whether nothing has come that was not taken.
+    pub fn is_empty(&self) -> bool {
+        self.buffer.is_empty()
+    }
+
+    /// Whether a request that has begun holds room.
+    pub fn holds_reservation(&self) -> bool {
+        self.reservation.is_some()
+    }
+
+    /// Gives up the turn of a request that waits for room; it will wait anew.
+    pub fn cancel_pending_reservation(&mut self) {
+        self.pending_reservation = None;
+    }
+
+    fn frame_size(&self) -> Result<Option<usize>, BadLength> {
+        let Some(prefix) = self.buffer.first_chunk::<{ frame::PREFIX }>() else {
+            return Ok(None);
+        };
+        frame::length(*prefix, self.frame_bytes_max).map(Some)
+    }
+
+    /// What room the frame at the head still needs, given its size.
+    fn needed_reservation(&self, size: usize) -> Option<RequestClass> {
+        if self.memory_pool.is_none() || self.reservation.is_some() {
+            return None;
+        }
+        let key = self.buffer.get(frame::PREFIX..)?.first_chunk::<2>()?;
+        if i16::from_be_bytes(*key) == ApiKey::Produce as i16 {
+            return Some(RequestClass::Produce(size));
+        }
+        (SMALL_REQUEST_BYTES < size).then_some(RequestClass::Other(size))
+    }
+
+    /// Reads what the socket has. May be dropped while it waits: nothing is lost.
+    ///
+    /// # Errors
+    /// The socket's; `TimedOut` when the peer is too slow with a request for whose room others wait.
+    pub async fn fill(&mut self, socket: &mut Socket) -> io::Result<ReadOutcome> {
+        loop {
+            if let Ok(Some(size)) = self.frame_size()
+                && reservation_threshold(size) <= self.buffer.len()
+            {
+                self.reserve_frame(size).await;
+                if frame::PREFIX + size <= self.buffer.len() {
+                    return Ok(ReadOutcome::Data);
+                }
+            }
+            if self.buffer.is_empty() {
+                socket.readable().await?;
+            }
+            self.reserve();
+            match socket.try_read_buf(&mut self.buffer) {
+                Ok(0) => return Ok(ReadOutcome::Eof),
+                Ok(received) => {
+                    if let Some(progress) = &mut self.progress {
+                        progress.received += received;
+                    }
+                    return Ok(ReadOutcome::Data);
+                }
+                Err(e) if e.kind() == io::ErrorKind::WouldBlock => self.readable(socket).await?,
+                Err(e) => return Err(e),
+            }
+        }
+    }
+
+    /// Waits for the turn of the frame at the head, and makes a buffer for all of it.
+    async fn reserve_frame(&mut self, size: usize) {
+        if let Some(class) = self.needed_reservation(size)
+            && let Some(pool) = &self.memory_pool
+        {
+            let reservation = match self.pending_reservation.take() {
+                None => pool.try_reserve(class),
+                waiting => {
+                    self.pending_reservation = waiting;
+                    None
+                }
+            };
+            let reservation = match reservation {
+                Some(reservation) => reservation,
+                None => {
+                    self.pending_reservation
+                        .get_or_insert_with(|| pool.reserve(class))
+                        .await
+                }
+            };
+            self.pending_reservation = None;
+            self.reservation = Some(reservation);
+        }
+        let total = frame::PREFIX + size;
+        if self.buffer.len() < total && self.buffer.capacity() < total {
+            let mut exact = BytesMut::with_capacity(total);
+            exact.extend_from_slice(&self.buffer);
+            self.buffer = exact;
+        }
+    }
+
+    async fn readable(&mut self, socket: &Socket) -> io::Result<()> {
+        let (Some(reservation), Some(pool)) = (&self.reservation, &self.memory_pool) else {
+            return socket.readable().await;
+        };
+        loop {
+            let progress = self
+                .progress
+                .get_or_insert_with(|| ProgressWindow::new(pool.stall_timeout()));
+            tokio::select! {
+                biased;
+                readable = socket.readable() => return readable,
+                () = progress.deadline.as_mut() => {}
+            }
+            if !progress.meets_min_rate() && reservation.has_waiters() {
+                pool.record_stall();
+                let reason = "others wait for the room of a request that does not come";
+                return Err(io::Error::new(io::ErrorKind::TimedOut, reason));
+            }
+            self.progress = None;
+        }
+    }
+
+    /// Makes room in the buffer. That of a large frame has enough.
+    fn reserve(&mut self) {
+        let buffered = self.buffer.len();
+        let needed = match self.frame_size() {
+            Ok(Some(size)) => reservation_threshold(size).saturating_sub(buffered).max(1),
+            _ => INITIAL_READ_BYTES,
+        };
+        if self.buffer.capacity() - buffered < needed {
+            self.buffer.reserve(needed.max(INITIAL_READ_BYTES));
+        }
+    }
+}
+
+/// How much must be here before a frame of this size gets room.
+fn reservation_threshold(size: usize) -> usize {
+    match frame::PREFIX + size {
+        total if total <= SHARED_BUFFER_BYTES_MAX => total,
+        _ => INITIAL_READ_BYTES,
+    }
+}
+
+impl fmt::Debug for FrameReader {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FrameReader")
+            .field("held", &self.buffer.len())
+            .finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use tokio::io::AsyncWriteExt;
+    use tokio::net::{TcpListener, TcpStream};
+
+    use super::*;
+
+    const KIB: usize = 1024;
+    const REQUEST: usize = 300 * KIB;
+
+    /// Both ends of a connection.
+    async fn connection() -> (TcpStream, Socket) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        (client, Socket::Plain(listener.accept().await.unwrap().0))
+    }
+
+    fn memory_pool(kib: usize) -> Arc<MemoryPool> {
+        let timeout = Duration::from_millis(10);
+        Arc::new(MemoryPool::with_stall_timeout(
+            Some((kib * KIB) as i64),
+            None,
+            timeout,
+        ))
+    }
+
+    /// A frame that begins as a request to this API does.
+    fn request(api: ApiKey, size: usize) -> Vec<u8> {
+        let mut frame = (size as u32).to_be_bytes().to_vec();
+        frame.extend((api as i16).to_be_bytes());
+        frame.resize(frame::PREFIX + size, 7);
+        frame
+    }
+
+    async fn next(frame_reader: &mut FrameReader, stream: &mut Socket) -> io::Result<Bytes> {
+        loop {
+            if let Some(frame) = frame_reader.take_frame().unwrap() {
+                return Ok(frame);
+            }
+            if frame_reader.fill(stream).await? == ReadOutcome::Eof {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn all_requests_come_and_never_more_at_a_time_than_there_is_room_for() {
+        // Half of it is for Produce: three of them.
+        let pool = memory_pool(2000);
+        let buffered = Arc::new(AtomicUsize::new(0));
+        let mut connections = Vec::new();
+        for _ in 0..20 {
+            let (mut client, mut stream) = connection().await;
+            tokio::spawn(async move {
+                for part in request(ApiKey::Produce, REQUEST).chunks(10 * KIB) {
+                    client.write_all(part).await.unwrap();
+                    tokio::task::yield_now().await;
+                }
+                std::future::pending::<()>().await;
+            });
+            let (mut frame_reader, buffered) = (
+                FrameReader::with_pool(REQUEST, Arc::clone(&pool)),
+                Arc::clone(&buffered),
+            );
+            connections.push(tokio::spawn(async move {
+                let frame = next(&mut frame_reader, &mut stream).await.unwrap();
+                let now = buffered.fetch_add(1, Ordering::SeqCst) + 1;
+                for _ in 0..5 {
+                    tokio::task::yield_now().await;
+                }
+                buffered.fetch_sub(1, Ordering::SeqCst);
+                assert_eq!(frame.len(), REQUEST);
+                now
+            }));
+        }
+        for connection in connections {
+            assert!(connection.await.unwrap() <= 3);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_request_that_does_not_go_on_loses_its_room_to_those_that_wait() {
+        let pool = memory_pool(700);
+        let (mut silent, mut silent_stream) = connection().await;
+        silent
+            .write_all(&request(ApiKey::Produce, REQUEST)[..50 * KIB])
+            .await
+            .unwrap();
+        let mut first = FrameReader::with_pool(REQUEST, Arc::clone(&pool));
+        while first.reservation.is_none() {
+            first.fill(&mut silent_stream).await.unwrap();
+        }
+        let (mut client, mut stream) = connection().await;
+        client.write_all(&request(ApiKey::Heartbeat, 100)).await.unwrap();
+        tokio::spawn(async move {
+            client
+                .write_all(&request(ApiKey::Produce, REQUEST))
+                .await
+                .unwrap();
+            std::future::pending::<()>().await;
+        });
+        let mut second = FrameReader::with_pool(REQUEST, pool);
+        assert_eq!(
+            next(&mut second, &mut stream).await.unwrap().len(),
+            100,
+            "small ones wait for nobody"
+        );
+
+        let waits = tokio::spawn(async move { next(&mut second, &mut stream).await.unwrap().len() });
+        let lost = next(&mut first, &mut silent_stream).await.unwrap_err();
+        assert_eq!(lost.kind(), io::ErrorKind::TimedOut);
+        drop(first);
+        assert_eq!(waits.await.unwrap(), REQUEST);
+    }
+
+    #[tokio::test]
+    async fn a_frame_that_was_taken_keeps_its_room_until_its_last_part_is_gone() {
+        let pool = memory_pool(700);
+        let (mut client, mut stream) = connection().await;
+        client
+            .write_all(&request(ApiKey::Produce, 100 * KIB))
+            .await
+            .unwrap();
+        let mut frame_reader = FrameReader::with_pool(REQUEST, Arc::clone(&pool));
+        let part = next(&mut frame_reader, &mut stream).await.unwrap().slice(5..9);
+        assert!(pool.try_reserve(RequestClass::Produce(REQUEST)).is_none());
+        drop(part);
+        assert!(pool.try_reserve(RequestClass::Produce(REQUEST)).is_some());
+    }
+}

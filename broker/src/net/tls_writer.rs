@@ -1,0 +1,166 @@
+//! Sends answers by TLS: bytes and file slices are gathered into whole records, a few at a time.
+//!
+//! Must not: seal more before what is sealed has left, or a peer that reads slowly would take memory.
+
+use std::io::{self, IoSlice};
+
+use super::page_cache::{is_cold, prefetch};
+use super::response::ResponsePart;
+use super::tls_stream::{CHUNK_MAX, TlsConnection, with_scratch_buffer};
+use super::write_timeout::WriteTimeout;
+
+/// Sends all parts, as [`super::outbox::send`] does.
+pub async fn send(
+    tls_conn: &mut TlsConnection,
+    parts: &[ResponsePart],
+    timeout: WriteTimeout<'_>,
+) -> io::Result<()> {
+    for part in parts {
+        if let ResponsePart::File(slice) = part
+            && 0 < slice.size
+            && is_cold(slice)
+        {
+            prefetch(slice).await?;
+        }
+    }
+    let mut next = Cursor::default();
+    while next.part < parts.len() || tls_conn.has_pending_writes() {
+        if !tls_conn.has_pending_writes() {
+            next = with_scratch_buffer(|scratch| encrypt_chunk(tls_conn, parts, next, scratch))?;
+        }
+        timeout.run(tls_conn.send()).await?;
+    }
+    Ok(())
+}
+
+/// How far an answer is sealed.
+#[derive(Clone, Copy, Default)]
+struct Cursor {
+    part: usize,
+    /// Bytes of that part.
+    offset: usize,
+}
+
+/// Seals the next piece. Returns where the one after it begins.
+fn encrypt_chunk(
+    tls_conn: &mut TlsConnection,
+    parts: &[ResponsePart],
+    mut next: Cursor,
+    scratch: &mut [u8],
+) -> io::Result<Cursor> {
+    let mut chunks = Vec::new();
+    let (mut remaining, mut free) = (CHUNK_MAX, scratch);
+    while let Some(part) = parts.get(next.part).filter(|_| 0 < remaining) {
+        let size = part.size();
+        let len = remaining.min(size - next.offset);
+        match part {
+            ResponsePart::Bytes(bytes) => chunks.push(IoSlice::new(&bytes[next.offset..next.offset + len])),
+            ResponsePart::File(slice) => {
+                let (chunk, rest) = free.split_at_mut(len);
+                slice
+                    .file
+                    .read_exact_at(chunk, slice.position + next.offset as u64)?;
+                chunks.push(IoSlice::new(chunk));
+                free = rest;
+            }
+        }
+        remaining -= len;
+        next.offset += len;
+        if next.offset == size {
+            next = Cursor {
+                part: next.part + 1,
+                offset: 0,
+            };
+        }
+    }
+    tls_conn.encrypt(&chunks)?;
+    Ok(next)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    use bytes::{Bytes, BytesMut};
+    use host::{Disk as _, OpenMode, OsDisk};
+    use metadata::config::TlsVersion;
+
+    use super::super::response::FileSlice;
+    use super::super::testing::tls_pair;
+    use super::*;
+
+    const NO_TIMEOUT: WriteTimeout<'_> = WriteTimeout {
+        idle: None,
+        memory_pool: None,
+    };
+
+    #[tokio::test]
+    async fn an_answer_comes_as_it_is_across_the_borders_of_records_and_pieces() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = OsDisk
+            .open(&dir.path().join("segment"), OpenMode::CreateNew)
+            .unwrap();
+        let written: Vec<u8> = (0..500_000_u32).map(|at| ((at * 31) >> 3) as u8).collect();
+        file.write_at(&written, 0).unwrap();
+        let slice = |at: usize, size: usize| {
+            ResponsePart::File(FileSlice {
+                file: Arc::clone(&file),
+                position: at as u64,
+                size,
+            })
+        };
+        let parts = vec![
+            ResponsePart::Bytes(Bytes::from_static(b"header")),
+            slice(7, 16 * 1024 - 6),
+            slice(0, 0),
+            slice(100, 1),
+            ResponsePart::Bytes(Bytes::from(written.clone())),
+            slice(3, 200_000),
+            ResponsePart::Bytes(Bytes::new()),
+            slice(499_999, 1),
+        ];
+        let expected = [
+            b"header",
+            &written[7..16 * 1024 + 1],
+            &written[100..101],
+            &written[..],
+            &written[3..200_003],
+            &written[499_999..],
+        ]
+        .concat();
+
+        let (mut server, mut client) = tls_pair(TlsVersion::V1_3).await;
+        let sent = tokio::spawn(async move {
+            send(&mut server, &parts, NO_TIMEOUT).await.unwrap();
+        });
+        let mut received = BytesMut::with_capacity(expected.len());
+        loop {
+            client.readable().await.unwrap();
+            match client.try_read_buf(&mut received) {
+                Ok(0) => break,
+                Ok(_) => {}
+                Err(error) => assert_eq!(error.kind(), io::ErrorKind::WouldBlock),
+            }
+        }
+        sent.await.unwrap();
+        assert!(
+            received == expected,
+            "{} of {} bytes",
+            received.len(),
+            expected.len()
+        );
+    }
+
+    #[tokio::test]
+    async fn whoever_takes_nothing_in_is_given_up() {
+        let (mut server, _silent) = tls_pair(TlsVersion::V1_3).await;
+        let parts = vec![ResponsePart::Bytes(Bytes::from(vec![7; 1 << 20])); 100];
+        let timeout = WriteTimeout {
+            idle: Some(Duration::from_millis(10)),
+            memory_pool: None,
+        };
+        let lost = send(&mut server, &parts, timeout).await.unwrap_err();
+        assert_eq!(lost.kind(), io::ErrorKind::TimedOut);
+    }
+}

@@ -1,0 +1,41 @@
+//! How long the other end of a connection may take nothing in.
+//!
+//! Must not: send.
+
+use std::io;
+use std::time::Duration;
+
+use super::memory_pool::MemoryPool;
+use crate::sleep;
+
+/// How long the other end may take nothing in.
+#[derive(Clone, Copy)]
+pub struct WriteTimeout<'a> {
+    pub(super) idle: Option<Duration>,
+    pub(super) memory_pool: Option<&'a MemoryPool>,
+}
+
+impl WriteTimeout<'_> {
+    /// Waits until the other end has taken something in.
+    pub async fn run<T>(self, write: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+        tokio::select! {
+            biased;
+            write = write => write,
+            () = sleep::sleep_or_pending(self.idle) => Err(io::ErrorKind::TimedOut.into()),
+            () = self.pool_contended() => Err(io::ErrorKind::TimedOut.into()),
+        }
+    }
+
+    /// Ends when others wait for what this connection holds.
+    async fn pool_contended(self) {
+        match self.memory_pool {
+            Some(pool) => loop {
+                tokio::time::sleep(pool.stall_timeout()).await;
+                if pool.has_waiters() {
+                    return;
+                }
+            },
+            None => std::future::pending().await,
+        }
+    }
+}

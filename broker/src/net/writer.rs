@@ -1,0 +1,293 @@
+//! Sends answers: bytes gathered into one call, file slices by `sendfile` straight from the page cache. A small answer is put
+//! together first and leaves in one piece. By TLS all go through [`sealing`](super::sealing).
+//!
+//! Must not: reorder, or send half an answer and go on.
+
+use std::io::{self, IoSlice};
+use std::time::Duration;
+
+use rustix::net::{SendAncillaryBuffer, SendFlags};
+use tokio::io::Interest;
+use tokio::net::TcpStream;
+
+use super::memory_pool::MemoryPool;
+use super::page_cache::{is_cold, prefetch, read_if_cached};
+use super::response::{FileSlice, Response, ResponsePart};
+use super::socket::Socket;
+use super::tls_stream::{CHUNK_MAX, with_scratch_buffer};
+use super::tls_writer;
+use super::write_timeout::WriteTimeout;
+
+/// Most parts gathered into one call.
+const VECTORED_PARTS_MAX: usize = 64;
+/// Up to this size one copy of an answer costs less than sending its parts: each slice would take four calls, and be a packet of its
+/// own that wakes the other end.
+const SMALL_BYTES: usize = CHUNK_MAX;
+
+/// Sends the whole answer. A peer that takes nothing in for as long as `idle` is given up, and sooner when others wait for
+/// `room`, of which the connection holds some.
+///
+/// # Errors
+/// The socket's, `TimedOut`, or `UnexpectedEof` when a file is shorter than its slice. The connection is then good for
+/// nothing.
+pub async fn send(
+    socket: &mut Socket,
+    response: &Response,
+    idle: Option<Duration>,
+    pool: Option<&MemoryPool>,
+) -> io::Result<()> {
+    send_parts(socket, response.parts(), idle, pool).await
+}
+
+/// The same for the parts of several answers.
+///
+/// # Errors
+/// The same.
+pub async fn send_parts(
+    socket: &mut Socket,
+    parts: &[ResponsePart],
+    idle: Option<Duration>,
+    pool: Option<&MemoryPool>,
+) -> io::Result<()> {
+    let timeout = WriteTimeout {
+        idle,
+        memory_pool: pool,
+    };
+    let stream = match socket {
+        Socket::Plain(stream) => &*stream,
+        Socket::Tls(tls_conn) => return tls_writer::send(tls_conn, parts, timeout).await,
+    };
+    let writer = TimedWriter { stream, timeout };
+    let size = parts.iter().map(ResponsePart::size).sum();
+    match send_if_small(stream, parts, size)? {
+        sent if sent == size => Ok(()),
+        0 => send_each(writer, parts).await,
+        sent => send_each(writer, &skip_bytes(parts, sent)).await,
+    }
+}
+
+/// Returns how many bytes the socket took. Waits for nothing, so that no copy is kept for a peer that is slow.
+fn send_if_small(stream: &TcpStream, parts: &[ResponsePart], size: usize) -> io::Result<usize> {
+    if SMALL_BYTES < size {
+        return Ok(0);
+    }
+    with_scratch_buffer(|scratch| {
+        let mut free = &mut scratch[..size];
+        for part in parts {
+            let (target, rest) = free.split_at_mut(part.size());
+            match part {
+                ResponsePart::Bytes(bytes) => target.copy_from_slice(bytes),
+                ResponsePart::File(slice) if read_if_cached(slice, target) => {}
+                ResponsePart::File(_) => return Ok(0),
+            }
+            free = rest;
+        }
+        match stream.try_write(&scratch[..size]) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(0),
+            sent => sent,
+        }
+    })
+}
+
+/// What is left behind so many bytes.
+fn skip_bytes(parts: &[ResponsePart], mut sent: usize) -> Vec<ResponsePart> {
+    let rest = parts.iter().map(|part| {
+        let skipped = sent.min(part.size());
+        sent -= skipped;
+        part.skip(skipped)
+    });
+    rest.filter(|part| 0 < part.size()).collect()
+}
+
+async fn send_each(writer: TimedWriter<'_>, parts: &[ResponsePart]) -> io::Result<()> {
+    let mut next = 0;
+    while next < parts.len() {
+        let bytes = parts[next..]
+            .iter()
+            .take(VECTORED_PARTS_MAX)
+            .take_while(|part| matches!(part, ResponsePart::Bytes(_)))
+            .count();
+        if 0 < bytes {
+            let more = next + bytes < parts.len();
+            send_bytes(
+                writer,
+                &parts[next..next + bytes],
+                if more { SendFlags::MORE } else { SendFlags::empty() },
+            )
+            .await?;
+            next += bytes;
+        } else if let ResponsePart::File(slice) = &parts[next] {
+            send_slice(writer, slice).await?;
+            next += 1;
+        }
+    }
+    Ok(())
+}
+
+/// The socket, and the patience with its other end.
+#[derive(Clone, Copy)]
+struct TimedWriter<'a> {
+    stream: &'a TcpStream,
+    timeout: WriteTimeout<'a>,
+}
+
+impl TimedWriter<'_> {
+    /// Sends as much as the socket takes, as soon as it takes something.
+    async fn write_with<T>(self, send: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+        self.timeout
+            .run(self.stream.async_io(Interest::WRITABLE, send))
+            .await
+    }
+}
+
+async fn send_bytes(writer: TimedWriter<'_>, parts: &[ResponsePart], flags: SendFlags) -> io::Result<()> {
+    let mut slices: Vec<IoSlice<'_>> = parts
+        .iter()
+        .filter_map(|part| match part {
+            ResponsePart::Bytes(bytes) => Some(IoSlice::new(bytes)),
+            ResponsePart::File(_) => None,
+        })
+        .collect();
+    let mut remaining = slices.as_mut_slice();
+    IoSlice::advance_slices(&mut remaining, 0);
+    while !remaining.is_empty() {
+        let sent = writer
+            .write_with(|| {
+                let mut no_ancillary = SendAncillaryBuffer::default();
+                let flags = flags | SendFlags::NOSIGNAL;
+                rustix::net::sendmsg(writer.stream, remaining, &mut no_ancillary, flags)
+                    .map_err(io::Error::from)
+            })
+            .await?;
+        IoSlice::advance_slices(&mut remaining, sent);
+    }
+    Ok(())
+}
+
+async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice) -> io::Result<()> {
+    if slice.size == 0 {
+        return Ok(());
+    }
+    if is_cold(slice) {
+        prefetch(slice).await?;
+    }
+    if slice.file.as_fd().is_none() {
+        return send_copied(writer, slice).await;
+    }
+    let mut at = slice.position;
+    let end = slice.position + slice.size as u64;
+    while at < end {
+        let size = usize::try_from(end - at).unwrap_or(usize::MAX);
+        let sent = writer
+            .write_with(|| {
+                let file = slice.file.as_fd().ok_or(io::ErrorKind::Unsupported)?;
+                let mut from = at;
+                rustix::fs::sendfile(writer.stream, file, Some(&mut from), size).map_err(io::Error::from)
+            })
+            .await?;
+        if sent == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        at += sent as u64;
+    }
+    Ok(())
+}
+
+/// For files without a descriptor.
+async fn send_copied(writer: TimedWriter<'_>, slice: &FileSlice) -> io::Result<()> {
+    let mut bytes = vec![0; slice.size];
+    slice.file.read_exact_at(&mut bytes, slice.position)?;
+    let part = [ResponsePart::Bytes(bytes.into())];
+    send_bytes(writer, &part, SendFlags::empty()).await
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+    use host::{Disk as _, OpenMode, OsDisk};
+    use tokio::io::AsyncReadExt as _;
+    use tokio::net::TcpListener;
+    use wire::messages::ListGroupsResponse;
+    use wire::messages::list_groups::ListedGroup;
+    use wire::{ApiKey, ApiVersion, CorrelationId, frame};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn small_answers_come_whole_also_where_the_socket_takes_a_part_of_one() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = OsDisk
+            .open(&dir.path().join("segment"), OpenMode::CreateNew)
+            .unwrap();
+        let written: Vec<u8> = (0..60_000_u32).map(|at| ((at * 31) >> 3) as u8).collect();
+        file.write_at(&written, 0).unwrap();
+        let bytes = |from: usize, to: usize| ResponsePart::Bytes(written[from..to].to_vec().into());
+        let (at, size) = (17_000, 30_000);
+        let parts = [
+            bytes(0, 17_000),
+            ResponsePart::File(FileSlice {
+                file,
+                position: at,
+                size,
+            }),
+            bytes(47_000, 60_000),
+        ];
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let stream = listener.accept().await.unwrap().0;
+        // Less than an answer.
+        socket2::SockRef::from(&stream)
+            .set_send_buffer_size(8192)
+            .unwrap();
+        let sent = async {
+            let mut socket = Socket::Plain(stream);
+            for _ in 0..20 {
+                send_parts(&mut socket, &parts, None, None).await.unwrap();
+            }
+        };
+        let mut received = Vec::new();
+        tokio::join!(sent, client.read_to_end(&mut received)).1.unwrap();
+        assert!(received == written.repeat(20), "{} bytes", received.len());
+
+        for cut in [0, 1, 17_000, 17_001, 59_999] {
+            let rest = skip_bytes(&parts, cut);
+            assert_eq!(
+                rest.iter().map(ResponsePart::size).sum::<usize>(),
+                written.len() - cut
+            );
+            let Some(ResponsePart::File(slice)) = rest.first() else {
+                continue;
+            };
+            assert_eq!(slice.position, cut as u64);
+        }
+    }
+
+    #[tokio::test]
+    async fn whoever_does_not_read_a_long_answer_is_given_up_when_others_wait() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let silent = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let mut socket = Socket::Plain(listener.accept().await.unwrap().0);
+        // More than the buffers of two sockets take.
+        let group = ListedGroup {
+            group_id: "g".repeat(30_000),
+            ..Default::default()
+        };
+        let list = ListGroupsResponse {
+            groups: vec![group; 4000],
+            ..Default::default()
+        };
+        let list = frame::response(ApiKey::ListGroups, ApiVersion(4), CorrelationId(1), &list).unwrap();
+        let list = Response::new(list);
+
+        let pool = MemoryPool::with_stall_timeout(Some(1 << 20), None, Duration::from_millis(10));
+        let mut taken = pool.reserve_response().await;
+        pool.resize_response(&mut taken, list.bytes_in_memory());
+        let mut next = Box::pin(pool.reserve_response());
+        assert!(next.as_mut().now_or_never().is_none(), "others wait");
+        let lost = send(&mut socket, &list, None, Some(&pool)).await.unwrap_err();
+        assert_eq!(lost.kind(), io::ErrorKind::TimedOut);
+        drop(taken);
+        next.await;
+        drop(silent);
+    }
+}

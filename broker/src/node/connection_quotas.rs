@@ -1,0 +1,92 @@
+//! Who may still connect. Every key for it can change while this broker runs (R4.22).
+//!
+//! Must not: count connections.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use metadata::config::{Value, broker_value, listener_value, parse_per_ip_limits};
+use metadata::image::Image;
+use metadata::record::ConfigResource;
+
+use super::Node;
+use crate::net::connection_limits::ConnectionLimits;
+use crate::quotas::ConnectionRateLimits;
+
+const RATE: &str = "max.connection.creation.rate";
+
+/// What was set while brokers run, for one of them or for all.
+type Overrides<'a> = Option<&'a BTreeMap<String, String>>;
+
+impl Node {
+    /// How many connections there may be now, in all and from this address.
+    pub fn connection_limits(&self, host: IpAddr) -> ConnectionLimits {
+        let image = &self.published.load().image;
+        let (broker_config, cluster) = self.dynamic_configs(image);
+        let value = |key| broker_value(key, &self.config, &broker_config, &cluster);
+        let overrides = value("max.connections.per.ip.overrides").text();
+        let overrides = parse_per_ip_limits(&overrides.unwrap_or_default()).unwrap_or_default();
+        let ip_override = overrides.get(&host.to_canonical()).copied();
+        ConnectionLimits {
+            total: count(&value("max.connections")),
+            per_ip: ip_override
+                .map_or_else(|| count(&value("max.connections.per.ip")), |limit| limit as usize),
+        }
+    }
+
+    /// One more connection has come to a listener: for how long nobody else is let in there.
+    pub fn record_connection(&self, listener: &str) -> Duration {
+        let image = &self.published.load().image;
+        let (broker_config, cluster) = self.dynamic_configs(image);
+        let rate = |value: Value| {
+            let rate = value.integer().and_then(|rate| u32::try_from(rate).ok());
+            rate.filter(|rate| *rate < i32::MAX as u32)
+        };
+        let rates = ConnectionRateLimits {
+            listener: rate(listener_value(
+                RATE,
+                listener,
+                &self.config,
+                &broker_config,
+                &cluster,
+            )),
+            broker: match self.is_dedicated_inter_broker(listener) {
+                true => None,
+                false => rate(broker_value(RATE, &self.config, &broker_config, &cluster)),
+            },
+        };
+        self.quotas.record_connection(listener, rates)
+    }
+
+    /// Whether one more connection may come from an address.
+    ///
+    /// # Errors
+    /// How long it is kept waiting before it is closed.
+    pub fn check_ip_connection_rate(&self, listener: &str, host: IpAddr) -> Result<(), Duration> {
+        match self.is_dedicated_inter_broker(listener) {
+            true => Ok(()),
+            false => self
+                .quotas
+                .check_ip_connection_rate(&self.published.load().image, host),
+        }
+    }
+
+    /// Whether clients have listeners of their own, and this is the brokers'.
+    fn is_dedicated_inter_broker(&self, listener: &str) -> bool {
+        1 < self.settings.listeners.len() && listener == self.settings.inter_broker_listener
+    }
+
+    fn dynamic_configs<'a>(&self, image: &'a Image) -> (Overrides<'a>, Overrides<'a>) {
+        let overrides = |resource| image.configs.get(&resource).map(AsRef::as_ref);
+        (
+            overrides(ConfigResource::Broker(self.id)),
+            overrides(ConfigResource::ClusterDefault),
+        )
+    }
+}
+
+fn count(value: &Value) -> usize {
+    let count = value.integer().and_then(|count| usize::try_from(count).ok());
+    count.unwrap_or(usize::MAX)
+}

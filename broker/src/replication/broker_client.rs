@@ -1,0 +1,334 @@
+//! A connection to another broker: one request at a time, by the Kafka protocol.
+//!
+//! Must not: retry, or remember an address that was resolved.
+
+use std::io;
+use std::time::Duration;
+
+use broker_core::replica_fetcher::FetchSessionHandler;
+use futures::FutureExt;
+use host::Clock;
+use ids::{BrokerId, Moment};
+use metadata::image::Image;
+use net::NodeSecurity;
+use sasl::SaslClient;
+use wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
+use wire::{ApiVersion, CorrelationId, Request, frame};
+
+use crate::net::reader::{FrameReader, ReadOutcome};
+use crate::net::response::Response;
+use crate::net::socket::Socket;
+use crate::net::writer;
+use crate::node::identity::verify_broker;
+
+/// What this broker calls itself.
+pub const CLIENT_ID: &str = "millrace-replica";
+/// Frames between brokers have no limit but the protocol's: one batch may be larger than what was asked for.
+const FRAME_BYTES_MAX: usize = i32::MAX as usize;
+/// How long a dial of one address may take.
+const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long both ends may take to show who they are.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The version of SaslHandshake after which tokens come as requests, and that of those: it tells how long the login lasts.
+const SASL_HANDSHAKE_VERSION: ApiVersion = ApiVersion(1);
+const SASL_AUTHENTICATE_VERSION: ApiVersion = ApiVersion(2);
+
+/// Where a broker is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BrokerAddress {
+    /// Which.
+    pub broker: BrokerId,
+    /// A name or an address.
+    pub host: String,
+    /// Its port.
+    pub port: u16,
+}
+
+impl BrokerAddress {
+    /// Where a broker is under a listener, if it has that.
+    pub fn from_image(image: &Image, broker: BrokerId, listener: &str) -> Option<BrokerAddress> {
+        let endpoint = image.brokers.get(&broker)?.endpoint(listener)?;
+        Some(BrokerAddress {
+            broker,
+            host: endpoint.host.clone(),
+            port: endpoint.port,
+        })
+    }
+}
+
+/// An open connection.
+#[derive(Debug)]
+#[doc(alias = "BrokerBlockingSender")]
+pub struct BrokerClient {
+    socket: Socket,
+    frame_reader: Box<FrameReader>,
+    address: BrokerAddress,
+    next_correlation_id: i32,
+    /// When another one is to take its place, because the login over it ends soon.
+    reconnect_at: Option<Moment>,
+    /// What its peer was told to fetch over it.
+    pub fetch_session: FetchSessionHandler,
+}
+
+impl BrokerClient {
+    /// Dials. Where brokers speak TLS, the other end must show that it is this one; where they log in, this one does.
+    ///
+    /// # Errors
+    /// The socket's; `TimedOut` when nobody answers; why the other end is no broker, or does not let this one in.
+    pub async fn connect(
+        address: BrokerAddress,
+        node_security: Option<&NodeSecurity>,
+        clock: &dyn Clock,
+    ) -> io::Result<BrokerClient> {
+        let stream = net::dial(&address.host, address.port, DIAL_TIMEOUT).await?;
+        let Some(node_security) = node_security else {
+            return Ok(BrokerClient::new(Socket::Plain(stream), address));
+        };
+        let handshake = async {
+            let (stream, peer) = node_security.connect_tls(stream, &address.host).await?;
+            let Some(sasl_client) = node_security.sasl_client() else {
+                verify_broker(node_security, &peer, address.broker).map_err(denied)?;
+                return Ok(BrokerClient::new(stream.into(), address));
+            };
+            let mut client = BrokerClient::new(stream.into(), address);
+            let duration = client.authenticate(sasl_client).await?;
+            client.reconnect_at = duration.map(|duration| clock.now().after(duration / 4 * 3));
+            Ok(client)
+        };
+        let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await;
+        handshake.map_err(|_| io::ErrorKind::TimedOut)?
+    }
+
+    fn new(socket: Socket, address: BrokerAddress) -> BrokerClient {
+        BrokerClient {
+            socket,
+            frame_reader: Box::new(FrameReader::new(FRAME_BYTES_MAX)),
+            address,
+            next_correlation_id: 0,
+            reconnect_at: None,
+            fetch_session: FetchSessionHandler::default(),
+        }
+    }
+
+    /// Logs in as this broker does everywhere; gives how long that lasts.
+    async fn authenticate(&mut self, sasl_client: &SaslClient) -> io::Result<Option<Duration>> {
+        let request = SaslHandshakeRequest {
+            mechanism: sasl_client.mechanism().to_owned(),
+        };
+        let offered = self.exchange(SASL_HANDSHAKE_VERSION, &request).await?;
+        if offered.error_code.is_error() {
+            let (broker, offered) = (self.address.broker, offered.mechanisms.join(", "));
+            return Err(denied(format!(
+                "sasl.mechanism.inter.broker.protocol={}: broker {broker} has {offered} in sasl.enabled.mechanisms",
+                request.mechanism
+            )));
+        }
+        let (mut exchange, mut token) = sasl_client.start().await.map_err(denied)?;
+        loop {
+            let message = SaslAuthenticateRequest {
+                auth_bytes: token.into(),
+            };
+            let response = self.exchange(SASL_AUTHENTICATE_VERSION, &message).await?;
+            if response.error_code.is_error() {
+                let reason = response.error_message.unwrap_or_default();
+                return Err(denied(format!("the login is refused: {reason}")));
+            }
+            match exchange
+                .evaluate_challenge(&response.auth_bytes)
+                .map_err(denied)?
+            {
+                Some(next) => token = next,
+                None => {
+                    let duration = u64::try_from(response.session_lifetime_ms).unwrap_or(0);
+                    return Ok((duration != 0).then(|| Duration::from_millis(duration)));
+                }
+            }
+        }
+    }
+
+    /// Whether it still leads to this address, and the login over it does not end soon: no fetch may meet its end.
+    pub fn is_usable_for(&self, address: &BrokerAddress, now: Moment) -> bool {
+        self.address == *address && self.reconnect_at.is_none_or(|reconnect_at| now < reconnect_at)
+    }
+
+    /// Whether the other end has closed it while nothing was asked, as a broker does that stops or finds it idle.
+    pub fn is_closed(&mut self) -> bool {
+        self.frame_reader.fill(&mut self.socket).now_or_never().is_some()
+    }
+
+    /// Sends a request and waits for its response. After an error the connection is good for nothing.
+    ///
+    /// # Errors
+    /// The socket's; `TimedOut`; `InvalidData` when the peer does not speak the protocol.
+    pub async fn call<R: Request>(
+        &mut self,
+        version: ApiVersion,
+        request: &R,
+        timeout: Duration,
+    ) -> io::Result<R::Response> {
+        let response = tokio::time::timeout(timeout, self.exchange(version, request)).await;
+        response.map_err(|_| io::ErrorKind::TimedOut)?
+    }
+
+    async fn exchange<R: Request>(&mut self, version: ApiVersion, request: &R) -> io::Result<R::Response> {
+        let correlation = CorrelationId(self.next_correlation_id);
+        self.next_correlation_id = self.next_correlation_id.wrapping_add(1);
+        let encoded = frame::request(version, correlation, Some(CLIENT_ID), request).map_err(invalid)?;
+        writer::send(&mut self.socket, &Response::new(encoded), None, None).await?;
+        loop {
+            if let Some(frame) = self.frame_reader.take_frame().map_err(invalid)? {
+                let (result, response) = frame::parse_response::<R>(version, frame).map_err(invalid)?;
+                if result != correlation {
+                    return Err(invalid("an answer to another request"));
+                }
+                return Ok(response);
+            }
+            if self.frame_reader.fill(&mut self.socket).await? == ReadOutcome::Eof {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+        }
+    }
+}
+
+fn denied(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
+    io::Error::new(io::ErrorKind::PermissionDenied, error)
+}
+
+fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, error)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+    use std::sync::Arc;
+
+    use host::{SimClock, WallMs};
+    use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
+    use metadata::security::{ScramCredential, ScramMechanism};
+    use sasl::{CredentialProvider, FetchFn, SaslServer, SaslStep};
+    use tokio::net::{TcpListener, TcpStream};
+    use wire::messages::{SaslAuthenticateResponse, SaslHandshakeResponse};
+    use wire::{ErrorCode, Message, Reader, RequestHeader};
+
+    use super::*;
+
+    struct NoCredentials;
+
+    impl CredentialProvider for NoCredentials {
+        fn scram(&self, _: &str, _: ScramMechanism) -> Option<ScramCredential> {
+            None
+        }
+    }
+
+    fn fetch() -> FetchFn {
+        Arc::new(|_| panic!("passwords need nothing from elsewhere"))
+    }
+
+    /// This broker, which logs in as itself.
+    fn node_security(password: &str) -> NodeSecurity {
+        let sasl_client = SaslClientSettings {
+            mechanism: SaslMechanism::Plain,
+            credentials: SaslCredentials::Password {
+                user: "broker".into(),
+                password: Secret::new(password),
+            },
+        };
+        NodeSecurity::new(None, &[]).with_sasl_client(&sasl_client, &fetch())
+    }
+
+    async fn next<R: Request>(frame_reader: &mut FrameReader, socket: &mut Socket) -> (RequestHeader, R) {
+        loop {
+            if let Some(frame) = frame_reader.take_frame().unwrap() {
+                let mut reader = Reader::new(frame);
+                let header = RequestHeader::decode(&mut reader).unwrap();
+                let request = R::decode(header.api_version, &mut reader).unwrap();
+                return (header, request);
+            }
+            assert_eq!(frame_reader.fill(socket).await.unwrap(), ReadOutcome::Data);
+        }
+    }
+
+    async fn send_response<M: Message>(socket: &mut Socket, header: &RequestHeader, response: &M) {
+        let request = frame::response(
+            header.api_key,
+            header.api_version,
+            header.correlation_id,
+            response,
+        );
+        writer::send(socket, &Response::new(request.unwrap()), None, None)
+            .await
+            .unwrap();
+    }
+
+    /// Another broker, at which a login lasts for so long.
+    async fn fake_broker(stream: TcpStream, session_lifetime_ms: i64) {
+        let settings = SaslServerSettings {
+            prefix: String::new(),
+            mechanisms: vec![SaslMechanism::Plain],
+            plain_users: BTreeMap::from([("broker".to_owned(), Secret::new("right"))]),
+            oauth: None,
+            session_lifetimes: BTreeMap::new(),
+            receive_bytes_max: 1000,
+            failure_delay: Duration::ZERO,
+        };
+        let server = SaslServer::open(&settings, Arc::new(NoCredentials), &fetch()).unwrap();
+        let (mut socket, mut frame_reader) = (Socket::Plain(stream), FrameReader::new(1000));
+        let (header, request) = next::<SaslHandshakeRequest>(&mut frame_reader, &mut socket).await;
+        let mut exchange = server.start(&request.mechanism).unwrap();
+        send_response(&mut socket, &header, &SaslHandshakeResponse::default()).await;
+        let (header, message) = next::<SaslAuthenticateRequest>(&mut frame_reader, &mut socket).await;
+        let response = match exchange.evaluate_response(&message.auth_bytes, WallMs(0)) {
+            SaslStep::Authenticated(last, _) => SaslAuthenticateResponse {
+                error_message: None,
+                auth_bytes: last.into(),
+                session_lifetime_ms,
+                ..Default::default()
+            },
+            SaslStep::Rejected(refusal) => SaslAuthenticateResponse {
+                error_code: ErrorCode::SASL_AUTHENTICATION_FAILED,
+                error_message: Some(refusal.client_message),
+                ..Default::default()
+            },
+            SaslStep::Challenge(_) => panic!("PLAIN has one token"),
+        };
+        send_response(&mut socket, &header, &response).await;
+    }
+
+    async fn open(password: &str, session_lifetime_ms: i64, clock: &SimClock) -> io::Result<BrokerClient> {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = BrokerAddress {
+            broker: BrokerId(2),
+            host: "127.0.0.1".to_owned(),
+            port: listener.local_addr().unwrap().port(),
+        };
+        let security = node_security(password);
+        let other = async { fake_broker(listener.accept().await.unwrap().0, session_lifetime_ms).await };
+        tokio::join!(BrokerClient::connect(address, Some(&security), clock), other).0
+    }
+
+    #[tokio::test]
+    async fn a_link_is_replaced_before_the_login_over_it_ends() {
+        let clock = SimClock::new(WallMs(0));
+        let client = open("right", 4000, &clock).await.unwrap();
+        let address = client.address.clone();
+        clock.advance(Duration::from_millis(2999));
+        assert!(client.is_usable_for(&address, clock.now()));
+        clock.advance(Duration::from_millis(1));
+        assert!(!client.is_usable_for(&address, clock.now()));
+
+        let endless = open("right", 0, &clock).await.unwrap();
+        clock.advance(Duration::from_secs(1_000_000));
+        assert!(endless.is_usable_for(&endless.address.clone(), clock.now()));
+    }
+
+    #[tokio::test]
+    async fn a_broker_that_is_not_let_in_hears_why() {
+        let refused = open("wrong", 0, &SimClock::new(WallMs(0))).await.unwrap_err();
+        assert_eq!(refused.kind(), io::ErrorKind::PermissionDenied);
+        assert!(
+            refused.to_string().contains("Invalid username or password"),
+            "{refused}"
+        );
+    }
+}

@@ -1,0 +1,505 @@
+//! Fetches from one leader: carries out [`broker_core::fetcher`] over two connections.
+//!
+//! ```text
+//!  orders of the lanes ─► Fetcher ─► Fetch (Kafka) ─► leader
+//!                            ▲                           │
+//!        lane: append, cut ──┴───────── effects ◄── answer
+//! ```
+//! Must not: touch a log; its lane does.
+
+use std::collections::{BTreeMap, HashMap};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
+use broker_core::replica_fetcher::{
+    Effect, FetchAction, FetchPlan, FetchRequestId, LogWriteOutcome, PartitionError, PartitionResponse,
+    ReplicaFetcher,
+};
+use bytes::Bytes;
+use futures::StreamExt;
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
+use partition_log::TopicPartition;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::oneshot;
+use tracing::{debug, info, warn};
+use wire::messages::fetch::FetchResponse;
+use wire::{ErrorCode, Records};
+
+use super::broker_client::{BrokerAddress, BrokerClient};
+use super::fetcher_command::FetcherCommand;
+use super::request;
+use crate::node::Node;
+use crate::sleep;
+use crate::small_future_set::SmallFutureSet;
+use crate::storage::event::Event;
+use crate::storage::fetched_data::{FetchedData, FollowerOp};
+
+/// How soon what a throttle holds back is looked at again.
+const THROTTLE_BACKOFF: Duration = Duration::from_millis(50);
+
+/// What became of a fetch.
+type FetchResult = (FetchRequestId, io::Result<(FetchResponse, BrokerClient)>);
+
+/// What became of something about one partition, under the leadership for which it was asked.
+type PartitionCompletion = (PartitionId, LeaderEpoch, Completion);
+
+/// What was asked about one partition.
+enum Completion {
+    /// Nothing became of it where the lane has taken up another role: it gives another order.
+    Applied(LogOpKind, Option<LogWriteOutcome>),
+    LeaderEndOffset(Result<Offset, PartitionError>),
+    LeaderStartOffset(Result<Offset, PartitionError>),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum LogOpKind {
+    Append,
+    Truncate,
+}
+
+/// Why nothing comes from the leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ConnectFailure {
+    Unreachable,
+    AuthenticationFailed,
+    NotAuthorized,
+}
+
+#[doc(alias = "ReplicaFetcherThread")]
+struct FetcherTask {
+    node: Arc<Node>,
+    id: BrokerId,
+    fetcher: ReplicaFetcher,
+    /// The names of the partitions that are followed.
+    followed: HashMap<PartitionId, TopicPartition>,
+    clients: Vec<BrokerClient>,
+    fetches: SmallFutureSet<BoxFuture<'static, FetchResult>>,
+    in_flight: FuturesUnordered<BoxFuture<'static, PartitionCompletion>>,
+    /// Records of the answer that is being taken in.
+    records: BTreeMap<PartitionId, Bytes>,
+    /// What keeps this broker from the leader, as it was told last.
+    last_failure: Option<ConnectFailure>,
+}
+
+/// Fetches until the node stops.
+pub async fn run(node: Arc<Node>, id: BrokerId, mut commands: UnboundedReceiver<FetcherCommand>) {
+    let fetcher = ReplicaFetcher::new(id, node.settings.replica_fetch.backoff);
+    let mut leader = FetcherTask {
+        node,
+        id,
+        fetcher,
+        followed: HashMap::new(),
+        clients: Vec::new(),
+        fetches: SmallFutureSet::new(),
+        in_flight: FuturesUnordered::new(),
+        records: BTreeMap::new(),
+        last_failure: None,
+    };
+    loop {
+        while let Ok(command) = commands.try_recv() {
+            leader.handle_command(command);
+        }
+        let pause = leader.send_due_fetches();
+        let has_in_flight = !leader.in_flight.is_empty();
+        tokio::select! {
+            command = commands.recv() => match command {
+                Some(command) => leader.handle_command(command),
+                None => return,
+            },
+            fetched = leader.fetches.next_completed() => fetched.into_iter().for_each(|fetched| leader.on_fetch_result(fetched)),
+            Some((partition, leader_epoch, completion)) = leader.in_flight.next(), if has_in_flight => {
+                leader.on_completion(partition, leader_epoch, completion);
+            }
+            () = sleep::sleep_or_pending(pause) => {}
+        }
+    }
+}
+
+impl FetcherTask {
+    fn handle_command(&mut self, command: FetcherCommand) {
+        match command {
+            FetcherCommand::Start {
+                partition,
+                name,
+                leader,
+                leader_epoch,
+                log,
+                high_watermark,
+            } => {
+                info!(partition = %name, %leader, %leader_epoch, from = log.end.0.0, "following");
+                self.followed.insert(partition, name);
+                let effects = self
+                    .fetcher
+                    .add_partition(partition, leader_epoch, log, high_watermark);
+                self.apply_effects(effects);
+            }
+            FetcherCommand::Stop(partition) => {
+                self.followed.remove(&partition);
+                self.fetcher.remove_partition(partition);
+                if self.fetcher.is_idle() {
+                    self.clients.clear();
+                }
+            }
+        }
+    }
+
+    /// Sends what is due; then how long nothing is.
+    fn send_due_fetches(&mut self) -> Option<Duration> {
+        loop {
+            match self.next_action() {
+                FetchAction::Send(plan) => self.send(plan),
+                FetchAction::WaitUntil(moment) => return Some(moment.since(self.node.now())),
+                FetchAction::Wait => return None,
+            }
+        }
+    }
+
+    fn next_action(&mut self) -> FetchAction {
+        let (node, now) = (&self.node, self.node.now());
+        if node.follower_throttle.lock().is_disabled() {
+            return self.fetcher.next_action(now);
+        }
+        let (throttle, published) = (node.follower_throttle.lock(), node.published.load());
+        let mut any_throttled = false;
+        let next = self.fetcher.next_action_excluding(now, |partition, end| {
+            let replica = (partition, node.id);
+            let is_throttled = throttle.is_throttled(&published.image, replica)
+                && throttle.is_quota_exceeded(replica, end.0, 0, now);
+            any_throttled |= is_throttled;
+            is_throttled
+        });
+        match next {
+            FetchAction::WaitUntil(moment) if any_throttled => {
+                FetchAction::WaitUntil(moment.min(now.after(THROTTLE_BACKOFF)))
+            }
+            FetchAction::Wait if any_throttled => FetchAction::WaitUntil(now.after(THROTTLE_BACKOFF)),
+            next => next,
+        }
+    }
+
+    /// Charges what came of a log that is committed so far, if it is throttled.
+    fn record_throttled_bytes(&self, partition: PartitionId, bytes: usize, high_watermark: HighWatermark) {
+        let (mut throttle, replica) = (self.node.follower_throttle.lock(), (partition, self.node.id));
+        if throttle.is_throttled(&self.node.published.load().image, replica) {
+            throttle.record(replica, bytes as u64, high_watermark.0, self.node.now());
+        }
+    }
+
+    fn send(&mut self, plan: FetchPlan) {
+        let client = self.take_client(&plan);
+        let address = self.address();
+        let node = Arc::clone(&self.node);
+        let timeout = node.settings.replica_fetch.socket_timeout;
+        let FetchPlan { request, fetches } = plan;
+        self.fetches.push(Box::pin(async move {
+            let result = async {
+                let mut client = reuse_or_connect(client, address, &node).await?;
+                let fetch = request::fetch(&node, &client.fetch_session.build_request(&fetches));
+                let response = client.call(request::FETCH_VERSION, &fetch, timeout).await?;
+                match response.error_code.is_error() {
+                    true => client.fetch_session.on_error(),
+                    false => client.fetch_session.on_response(request::session_id(&response)),
+                }
+                io::Result::Ok((response, client))
+            };
+            (request, result.await)
+        }));
+    }
+
+    /// The connection over which the least is to be said.
+    fn take_client(&mut self, plan: &FetchPlan) -> Option<BrokerClient> {
+        let clients = self.clients.iter().enumerate();
+        let best = clients.max_by_key(|(_, client)| client.fetch_session.count_unchanged(&plan.fetches));
+        let index = best.map(|(index, _)| index)?;
+        Some(self.clients.swap_remove(index))
+    }
+
+    /// Where the leader is now, by the newest image.
+    fn address(&self) -> Option<BrokerAddress> {
+        let published = self.node.published.load();
+        BrokerAddress::from_image(
+            &published.image,
+            self.id,
+            &self.node.settings.inter_broker_listener,
+        )
+    }
+
+    fn on_fetch_result(&mut self, (request, result): FetchResult) {
+        match result {
+            Ok((response, client)) if response.error_code != ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
+                if self.last_failure.take().is_some() {
+                    info!(leader = %self.id, "the leader can be reached again");
+                }
+                self.clients.push(client);
+                self.process_response(request, response);
+            }
+            result => {
+                self.log_failure(result.map(|_| ()));
+                self.fetcher.unreachable(request, self.node.now());
+            }
+        }
+    }
+
+    /// Tells what keeps this broker from its leader, and again when that becomes something else: one that was away may come back
+    /// and not let this broker in.
+    fn log_failure(&mut self, result: io::Result<()>) {
+        let kind = match &result {
+            Ok(()) => ConnectFailure::NotAuthorized,
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                ConnectFailure::AuthenticationFailed
+            }
+            Err(_) => ConnectFailure::Unreachable,
+        };
+        if self.last_failure.replace(kind) == Some(kind) {
+            return;
+        }
+        match result {
+            Ok(()) => warn!(
+                leader = %self.id,
+                "the leader does not take this broker for one, and nothing is replicated from it; add the principal \
+                 of this broker to its super.users"
+            ),
+            Err(error) if kind == ConnectFailure::AuthenticationFailed => {
+                let reason = tls::describe_error(&error);
+                warn!(leader = %self.id, why = reason, "this broker and the leader do not let each other in, and nothing is replicated from it");
+            }
+            Err(error) => {
+                info!(leader = %self.id, error = tls::describe_error(&error), "the leader cannot be reached");
+            }
+        }
+    }
+
+    fn on_completion(&mut self, partition: PartitionId, leader_epoch: LeaderEpoch, completion: Completion) {
+        let (fetcher, now) = (&mut self.fetcher, self.node.now());
+        let effects = match completion {
+            Completion::Applied(_, None) => Vec::new(),
+            Completion::Applied(LogOpKind::Append, Some(outcome)) => {
+                fetcher.on_appended(partition, leader_epoch, outcome, now);
+                Vec::new()
+            }
+            Completion::Applied(LogOpKind::Truncate, Some(outcome)) => {
+                fetcher.on_truncated(partition, leader_epoch, outcome, now);
+                Vec::new()
+            }
+            Completion::LeaderEndOffset(end) => {
+                fetcher.on_latest_offset(partition, leader_epoch, end.map(LogEnd), now)
+            }
+            Completion::LeaderStartOffset(start) => {
+                fetcher.on_earliest_offset(partition, leader_epoch, start.map(LogStart), now)
+            }
+        };
+        self.apply_effects(effects);
+    }
+
+    fn process_response(&mut self, request: FetchRequestId, response: FetchResponse) {
+        let mut responses = BTreeMap::new();
+        self.records.clear();
+        if response.error_code.is_error() {
+            debug!(leader = %self.id, error = %response.error_code, "the leader refuses a fetch");
+            self.fetcher.unreachable(request, self.node.now());
+            return;
+        }
+        for topic in response.responses {
+            let id = ids::TopicId(topic.topic_id);
+            for data in topic.partitions {
+                let partition = PartitionId {
+                    topic: id,
+                    index: PartitionIndex(data.partition_index),
+                };
+                let result = match data.error_code {
+                    // An end that no log can have: to be asked again.
+                    ErrorCode::NONE
+                        if data.diverging_epoch.epoch != -1 && data.diverging_epoch.end_offset < 0 =>
+                    {
+                        PartitionResponse::Error(PartitionError::Retriable)
+                    }
+                    ErrorCode::NONE if data.diverging_epoch.epoch != -1 => {
+                        let epoch = LeaderEpoch(data.diverging_epoch.epoch);
+                        let theirs = EpochEndOffset {
+                            epoch,
+                            end: Offset(data.diverging_epoch.end_offset),
+                        };
+                        PartitionResponse::Diverging {
+                            leader_end: theirs,
+                            local_end: self.local_epoch_end(partition, epoch),
+                        }
+                    }
+                    ErrorCode::NONE => PartitionResponse::Records {
+                        high_watermark: HighWatermark(Offset(data.high_watermark)),
+                        log_start: LogStart(Offset(data.log_start_offset)),
+                    },
+                    error => PartitionResponse::Error(classify_error(error)),
+                };
+                if let Records::Bytes(bytes) = data.records {
+                    self.records.insert(partition, bytes);
+                }
+                responses.insert(partition, result);
+            }
+        }
+        let effects = self.fetcher.on_response(request, &responses, self.node.now());
+        self.apply_effects(effects);
+    }
+
+    fn local_epoch_end(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<EpochEndOffset> {
+        let handle = self.node.partitions.get(partition)?;
+        match handle.log.end_offset_for_epoch(epoch) {
+            partition_log::EpochEnd::Undefined => None,
+            partition_log::EpochEnd::At { epoch, end } => Some(EpochEndOffset { epoch, end }),
+        }
+    }
+
+    fn apply_effects(&mut self, effects: Vec<Effect>) {
+        for effect in effects {
+            match effect {
+                Effect::Append {
+                    partition,
+                    leader_epoch,
+                    at: index,
+                    high_watermark,
+                    log_start,
+                } => {
+                    let batches = self.records.remove(&partition).unwrap_or_default();
+                    self.record_throttled_bytes(partition, batches.len(), high_watermark);
+                    let op = FollowerOp::Append {
+                        from: index.0,
+                        batches,
+                        high_watermark,
+                        log_start,
+                    };
+                    self.submit_to_lane(partition, leader_epoch, op, LogOpKind::Append);
+                }
+                Effect::TruncateTo {
+                    partition,
+                    leader_epoch,
+                    to,
+                } => {
+                    self.submit_to_lane(
+                        partition,
+                        leader_epoch,
+                        FollowerOp::Truncate(to.0),
+                        LogOpKind::Truncate,
+                    );
+                }
+                Effect::TruncateFullyAndStartAt {
+                    partition,
+                    leader_epoch,
+                    start,
+                } => {
+                    self.submit_to_lane(
+                        partition,
+                        leader_epoch,
+                        FollowerOp::Restart(start),
+                        LogOpKind::Truncate,
+                    );
+                }
+                Effect::FetchLatestOffset {
+                    partition,
+                    leader_epoch,
+                } => {
+                    self.query_leader_offset(
+                        partition,
+                        leader_epoch,
+                        request::LATEST,
+                        Completion::LeaderEndOffset,
+                    );
+                }
+                Effect::FetchEarliestOffset {
+                    partition,
+                    leader_epoch,
+                } => {
+                    self.query_leader_offset(
+                        partition,
+                        leader_epoch,
+                        request::EARLIEST,
+                        Completion::LeaderStartOffset,
+                    );
+                }
+            }
+        }
+    }
+
+    fn submit_to_lane(
+        &mut self,
+        partition: PartitionId,
+        leader_epoch: LeaderEpoch,
+        op: FollowerOp,
+        kind: LogOpKind,
+    ) {
+        let (done, mut outcome) = oneshot::channel();
+        let part = FetchedData {
+            partition,
+            leader_epoch,
+            op,
+            done,
+        };
+        match self.node.partitions.get(partition) {
+            Some(handle) => handle.lane.send_or_run_inline(Event::Fetched(part)),
+            None => part.discard(),
+        }
+        match outcome.try_recv() {
+            Err(oneshot::error::TryRecvError::Empty) => {}
+            done => return self.on_completion(partition, leader_epoch, Completion::Applied(kind, done.ok())),
+        }
+        self.in_flight.push(Box::pin(async move {
+            (
+                partition,
+                leader_epoch,
+                Completion::Applied(kind, outcome.await.ok()),
+            )
+        }));
+    }
+
+    fn query_leader_offset(
+        &mut self,
+        partition: PartitionId,
+        leader_epoch: LeaderEpoch,
+        timestamp: i64,
+        completion: fn(Result<Offset, PartitionError>) -> Completion,
+    ) {
+        let Some(name) = self.followed.get(&partition) else {
+            return;
+        };
+        let list_offsets = request::list_offsets(self.node.id, name, leader_epoch, timestamp);
+        let (client, address) = (self.clients.pop(), self.address());
+        let node = Arc::clone(&self.node);
+        let timeout = node.settings.replica_fetch.socket_timeout;
+        self.in_flight.push(Box::pin(async move {
+            let result = async {
+                let mut client = reuse_or_connect(client, address, &node).await?;
+                client
+                    .call(request::LIST_OFFSETS_VERSION, &list_offsets, timeout)
+                    .await
+            };
+            let offset = match result.await {
+                Ok(response) => request::parse_offset(&response),
+                Err(_) => Err(PartitionError::Retriable),
+            };
+            (partition, leader_epoch, completion(offset))
+        }));
+    }
+}
+
+/// A connection to where the leader is now: the old one, if it leads there.
+async fn reuse_or_connect(
+    client: Option<BrokerClient>,
+    address: Option<BrokerAddress>,
+    node: &Node,
+) -> io::Result<BrokerClient> {
+    let address = address.ok_or_else(|| io::Error::other("the leader has no address"))?;
+    match client.filter(|client| client.is_usable_for(&address, node.clock.now())) {
+        Some(client) => Ok(client),
+        None => BrokerClient::connect(address, node.node_security.as_ref(), &*node.clock).await,
+    }
+}
+
+fn classify_error(error: ErrorCode) -> PartitionError {
+    match error {
+        ErrorCode::OFFSET_OUT_OF_RANGE => PartitionError::OutOfRange,
+        ErrorCode::FENCED_LEADER_EPOCH => PartitionError::FencedLeaderEpoch,
+        _ => PartitionError::Retriable,
+    }
+}

@@ -1,0 +1,43 @@
+//! Hands the orders of the lanes to the task of each leader.
+//!
+//! Must not: fetch itself.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use ids::{BrokerId, PartitionId};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+
+use super::fetcher;
+use super::fetcher_command::FetcherCommand;
+use crate::critical_task;
+use crate::node::Node;
+
+/// Takes orders of the lanes until the node stops.
+pub async fn run(node: Arc<Node>, mut commands: UnboundedReceiver<FetcherCommand>) {
+    let mut leaders: HashMap<BrokerId, UnboundedSender<FetcherCommand>> = HashMap::new();
+    let mut followed: HashMap<PartitionId, BrokerId> = HashMap::new();
+    while let Some(command) = commands.recv().await {
+        let partition = command.partition();
+        let next = match &command {
+            FetcherCommand::Start { leader, .. } => Some(*leader),
+            FetcherCommand::Stop(_) => None,
+        };
+        if let Some(before) = followed.remove(&partition)
+            && Some(before) != next
+            && let Some(task) = leaders.get(&before)
+        {
+            // The task lives as long as its sender.
+            let _ = task.send(FetcherCommand::Stop(partition));
+        }
+        if let Some(leader) = next {
+            followed.insert(partition, leader);
+            let task = leaders.entry(leader).or_insert_with(|| {
+                let (sender, commands) = unbounded_channel();
+                critical_task::spawn("fetcher", fetcher::run(Arc::clone(&node), leader, commands));
+                sender
+            });
+            let _ = task.send(command);
+        }
+    }
+}

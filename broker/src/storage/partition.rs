@@ -1,0 +1,236 @@
+//! One partition as its lane owns it: the log, the replica that decides, and how its decisions are carried out.
+//!
+//! What may happen to a partition stands below, a file for each subject. Must not: decide by itself what an event means, or
+//! be named by anyone but its lane.
+
+mod append_cost;
+mod appending;
+mod cleaning;
+mod following;
+mod lifecycle;
+mod moving;
+mod retention;
+mod role;
+mod syncing;
+mod transactions;
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use broker_core::fetch::WakeReason;
+use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
+use broker_core::produce::Acks;
+use broker_core::replica::{Effect, Replica, Role};
+use broker_core::replica_fetcher::LocalLog;
+use ids::Moment;
+use partition_log::{AppendInfo, Log, LogFault, ReadError};
+use tracing::{error, info};
+
+pub use self::append_cost::AppendCost;
+pub use self::lifecycle::OpenFailure;
+use super::delayed_produce::DelayedProduce;
+use super::dirs::DirIndex;
+use super::partition_handle::{PartitionHandle, ReplicaSnapshot};
+use super::shared::LaneContext;
+use super::waiter::Waiters;
+use crate::replication::FetcherCommand;
+
+/// An append that is answered after a sync.
+struct UnsyncedAppend {
+    appended: AppendInfo,
+    acks: Acks,
+    delayed_produce: (Arc<DelayedProduce>, usize),
+}
+
+/// One partition and its log.
+#[doc(alias = "Partition")]
+pub struct LocalPartition {
+    replica: Replica,
+    log: Log,
+    dir: DirIndex,
+    /// No recovery point above this one is written down, or on its way there.
+    checkpointed_point: ids::Offset,
+    handle: Arc<PartitionHandle>,
+    unsynced_appends: VecDeque<UnsyncedAppend>,
+    last_used: Moment,
+    files_are_open: bool,
+    /// When everything was durable, or on its way there, for the last time.
+    synced_at: Moment,
+    /// What is there must be durable before anything else is written, or told of.
+    needs_sync: bool,
+    /// Since when what is there could not be made durable.
+    not_synced_since: Option<Moment>,
+    /// When a sync is tried again for which something had run out.
+    retry_sync_at: Option<Moment>,
+    /// Up to here it was handed over to be synced when it fell idle.
+    idle_synced_to: ids::Offset,
+    /// Where the oldest open transaction began when last looked at.
+    first_unstable_offset: Option<ids::Offset>,
+}
+
+impl LocalPartition {
+    fn touch(&mut self, shared: &LaneContext) {
+        self.last_used = shared.now();
+        self.files_are_open = true;
+    }
+
+    /// Gives its files back.
+    fn release_files(&mut self, shared: &LaneContext, release: fn(&mut Log) -> Result<(), LogFault>) {
+        if let Err(fault) = release(&mut self.log) {
+            self.report_fault(shared, "an idle log cannot be put away", &fault);
+        }
+        self.files_are_open = false;
+    }
+
+    /// The log as a fetcher must know it.
+    fn local_log(&self) -> LocalLog {
+        let bounds = self.log.bounds();
+        LocalLog {
+            start: LogStart(bounds.log_start),
+            end: LogEnd(bounds.log_end),
+            last_epoch: self.log.latest_epoch(),
+        }
+    }
+
+    fn high_watermark(&self) -> HighWatermark {
+        match self.replica.role() {
+            Role::Offline(_) => HighWatermark(self.log.bounds().high_watermark),
+            Role::Leader(leading) => leading.log().high_watermark,
+            Role::Follower(following) => following.log().high_watermark,
+        }
+    }
+
+    fn apply_effects(&mut self, shared: &LaneContext, waiters: &mut Waiters, effects: Vec<Effect>) {
+        for effect in effects {
+            match effect {
+                Effect::EpochStarted {
+                    leader_epoch,
+                    at: index,
+                } => {
+                    info!(partition = %self.handle.name, %leader_epoch, log_end = index.0.0, "leading");
+                    self.log.assign_epoch_start(leader_epoch);
+                }
+                Effect::StartFetching {
+                    leader, leader_epoch, ..
+                } => {
+                    let (partition, name) = (self.handle.id, self.handle.name.clone());
+                    let (log, high_watermark) = (self.local_log(), self.high_watermark());
+                    self.send_to_fetcher(
+                        shared,
+                        FetcherCommand::Start {
+                            partition,
+                            name,
+                            leader,
+                            leader_epoch,
+                            log,
+                            high_watermark,
+                        },
+                    );
+                }
+                Effect::StopFetching => self.send_to_fetcher(shared, FetcherCommand::Stop(self.handle.id)),
+                Effect::HighWatermarkMoved { to } => {
+                    self.publish_high_watermark(to);
+                    self.handle.delayed_fetches.wake(WakeReason::HighWatermarkMoved);
+                }
+                Effect::LogStartMoved { to } => {
+                    if let Err(error) = self.log.increment_log_start(to.0) {
+                        self.on_log_start_error(shared, waiters, &error);
+                    }
+                }
+                Effect::ProposeIsr(proposal) => {
+                    // The other end lives as long as the node.
+                    let _ = shared.proposals.send(proposal);
+                }
+                Effect::IsrChanged { isr } => {
+                    self.record_isr_change(shared, isr.len());
+                    self.publish_role();
+                    let members: Vec<i32> = isr.iter().map(|broker| broker.0).collect();
+                    info!(partition = %self.handle.name, ?members, "in-sync set changed");
+                }
+                Effect::Completed { waiter, outcome } => {
+                    if let Some(pending) = waiters.remove(&waiter) {
+                        pending.complete(outcome);
+                    }
+                }
+                Effect::RoleChanged => {
+                    self.publish_role();
+                    self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
+                }
+            }
+        }
+    }
+
+    /// What was published last is the set before the change.
+    fn record_isr_change(&self, shared: &LaneContext, members: usize) {
+        let before = self.handle.snapshot.load().assignment.state.isr.len();
+        let counts = &shared.metrics.isr;
+        match members.cmp(&before) {
+            std::cmp::Ordering::Less => counts.shrinks.inc(),
+            std::cmp::Ordering::Greater => counts.expands.inc(),
+            std::cmp::Ordering::Equal => {}
+        }
+    }
+
+    fn send_to_fetcher(&self, shared: &LaneContext, command: FetcherCommand) {
+        // The other end lives as long as the node.
+        let _ = shared.fetcher_commands.send(command);
+    }
+
+    fn publish_role(&self) {
+        let led = self.handle.snapshot.load().last_leader_epoch;
+        self.handle
+            .snapshot
+            .store(Arc::new(ReplicaSnapshot::new(&self.replica, led)));
+    }
+
+    fn publish_high_watermark(&mut self, to: HighWatermark) {
+        let high_watermark = to.0;
+        let last_stable = self.log.last_stable_offset(high_watermark);
+        self.log.publish(high_watermark, last_stable);
+    }
+
+    /// The disk would not do something. Where that fails the directory, the log serves nothing any more, and the heartbeat
+    /// tells the controller.
+    fn handle_fault(
+        &mut self,
+        shared: &LaneContext,
+        waiters: &mut Waiters,
+        operation: &'static str,
+        fault: &LogFault,
+    ) {
+        self.report_fault(shared, operation, fault);
+        if fault.is_log_dir_failure() {
+            self.go_offline(shared, waiters);
+        }
+    }
+
+    fn report_fault(&self, shared: &LaneContext, operation: &'static str, fault: &LogFault) {
+        // Where the next topic of this name has taken it, the files went with the name, and the disk is well.
+        if shared.dirs.owns_name(&self.handle.name, self.handle.id.topic) {
+            shared
+                .dirs
+                .report_fault(self.dir, operation, &self.handle.name, fault);
+        }
+    }
+
+    fn on_log_start_error(&mut self, shared: &LaneContext, waiters: &mut Waiters, error: &ReadError) {
+        let operation = "the log start cannot be raised";
+        match error {
+            ReadError::Fault(fault) => self.handle_fault(shared, waiters, operation, fault),
+            ReadError::OffsetOutOfRange { .. } => {
+                error!(partition = %self.handle.name, %error, what = operation)
+            }
+        }
+    }
+
+    fn go_offline(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
+        self.fail_unsynced_appends(shared, waiters);
+        let effects = self.replica.on_log_failed();
+        self.apply_effects(shared, waiters, effects);
+        self.publish_role();
+    }
+
+    fn is_offline(&self) -> bool {
+        matches!(self.replica.role(), Role::Offline(_))
+    }
+}

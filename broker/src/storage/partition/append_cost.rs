@@ -1,0 +1,61 @@
+//! What an append will take, known before it is begun: a thread of the network does only what takes a moment.
+//!
+//! Must not: change anything.
+
+use partition_log::StoredCompression;
+use wire::batch::Batch;
+use wire::codec::Codec;
+
+use super::super::fetched_data::FollowerOp;
+use super::LocalPartition;
+
+/// So many bytes are checked and written in about the time that a few hand-overs between threads take.
+const SMALL_BYTES: usize = 256 * 1024;
+/// What a compressed byte counts for: every record is looked at.
+const COMPRESSED_COST_FACTOR: usize = 8;
+
+/// What something takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AppendCost {
+    /// No file is touched.
+    InMemory,
+    /// One small write into the page cache.
+    SingleWrite,
+    /// A sync, files that are opened, or much work.
+    Blocking,
+}
+
+impl LocalPartition {
+    /// Of appending a producer's batch.
+    pub fn batch_cost(&self, batch: &Batch) -> AppendCost {
+        let size = batch.header.size();
+        match (self.log.config().compression, batch.header.attributes.codec()) {
+            (StoredCompression::Producer, Some(Codec::None)) => self.write_cost(size),
+            (StoredCompression::Producer, _) => self.write_cost(size.saturating_mul(COMPRESSED_COST_FACTOR)),
+            _ => AppendCost::Blocking,
+        }
+    }
+
+    /// Of what a fetch brought.
+    pub fn follower_op_cost(&self, op: &FollowerOp) -> AppendCost {
+        let start = self.log.log_start().0;
+        match op {
+            // A new log start may have to be written down.
+            FollowerOp::Append { log_start, .. } if start < log_start.0.0 || self.needs_sync => {
+                AppendCost::Blocking
+            }
+            FollowerOp::Append { batches, .. } if batches.is_empty() => AppendCost::InMemory,
+            FollowerOp::Append { batches, .. } => self.write_cost(batches.len()),
+            FollowerOp::Truncate(_) | FollowerOp::Restart(_) => AppendCost::Blocking,
+        }
+    }
+
+    fn write_cost(&self, size: usize) -> AppendCost {
+        let has_pending_work =
+            self.needs_sync || self.awaits_sync() || self.log.recovery_point() < self.checkpointed_point;
+        match size <= SMALL_BYTES && !has_pending_work && self.log.is_single_write(size) {
+            true => AppendCost::SingleWrite,
+            false => AppendCost::Blocking,
+        }
+    }
+}

@@ -1,0 +1,196 @@
+//! A partition that leads: what producers, and this broker's own coordinators, append to its log, and their answers.
+//!
+//! Must not: decide who may append; [`broker_core::replica`] does.
+
+use std::sync::Arc;
+
+use broker_core::fetch::WakeReason;
+use broker_core::offsets::LogEnd;
+use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
+use ids::LeaderEpoch;
+use partition_log::{
+    AppendError, AppendInfo, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, SyncAction,
+};
+use wire::batch::Batch;
+
+use super::super::delayed_produce::{AppendState, DelayedProduce};
+use super::super::event::AppendOptions;
+use super::super::shared::LaneContext;
+use super::super::waiter::{Waiter, Waiters};
+use super::{LocalPartition, UnsyncedAppend};
+
+impl LocalPartition {
+    /// Appends a producer's batch.
+    pub fn append(
+        &mut self,
+        shared: &LaneContext,
+        waiters: &mut Waiters,
+        batch: &Batch,
+        options: AppendOptions,
+        delayed: (Arc<DelayedProduce>, usize),
+    ) {
+        let (acks, start) = (options.acks, shared.clock.now());
+        let leader_epoch = match self.check_append(batch, options) {
+            Ok(epoch) => epoch,
+            Err(refusal) => {
+                self.handle.traffic.produce_rejected();
+                let log_start = Some(self.log.log_start());
+                delayed
+                    .0
+                    .report(delayed.1, AppendState::Rejected { refusal, log_start });
+                return;
+            }
+        };
+        self.touch(shared);
+        let params = LeaderAppendParams {
+            leader_epoch,
+            now: shared.wall(),
+            origin: options.origin,
+        };
+        let appended = self
+            .ensure_recovery_point(shared)
+            .map_err(AppendError::Fault)
+            .and_then(|()| self.log.append_as_leader(options.transaction, batch, params));
+        delayed.0.add_write_time(shared.clock.now().since(start));
+        match appended {
+            Ok(appended) => {
+                self.record_append(appended);
+                let pending = UnsyncedAppend {
+                    appended,
+                    acks,
+                    delayed_produce: delayed,
+                };
+                match appended.sync {
+                    // Order among the answers of one log is the order of its offsets.
+                    SyncAction::None | SyncAction::Background if self.unsynced_appends.is_empty() => {
+                        self.complete_append(shared, waiters, pending);
+                    }
+                    _ => self.unsynced_appends.push_back(pending),
+                }
+                self.write_back(shared);
+                if appended.sync == SyncAction::Background {
+                    self.sync_in_background(shared);
+                }
+            }
+            Err(error) => {
+                self.record_append_failure(&error, batch);
+                let log_start = self.log.log_start();
+                if let AppendError::Fault(fault) = &error {
+                    self.handle_fault(shared, waiters, "an append failed", fault);
+                }
+                delayed
+                    .0
+                    .report(delayed.1, AppendState::Failed { error, log_start });
+            }
+        }
+    }
+
+    fn record_append(&self, appended: AppendInfo) {
+        match appended.outcome {
+            AppendOutcome::Written => {
+                let records = appended.last_offset.next().0 - appended.first_offset.0;
+                let bytes = u64::from(appended.size_bytes);
+                self.handle
+                    .traffic
+                    .produced(u64::try_from(records).unwrap_or(0), bytes);
+            }
+            AppendOutcome::Duplicate => self.handle.traffic.produce_rejected(),
+        }
+    }
+
+    /// As Kafka, only what no client expects counts as a failure.
+    fn record_append_failure(&self, error: &AppendError, batch: &Batch) {
+        let traffic = &self.handle.traffic;
+        match error {
+            AppendError::Rejected(AppendRefusal::BatchTooLarge { .. }) => {
+                traffic.too_large(batch.header.size() as u64);
+            }
+            AppendError::Rejected(_) => traffic.produce_failed(),
+            AppendError::Fault(_) => traffic.produce_rejected(),
+        }
+    }
+
+    fn check_append(&self, batch: &Batch, options: AppendOptions) -> Result<LeaderEpoch, ProduceRefusal> {
+        let is_duplicate = || options.origin == AppendOrigin::Client && self.log.is_duplicate(batch);
+        match options.leader_epoch {
+            Some(leader_epoch) => {
+                self.replica
+                    .validate_append_in_epoch(leader_epoch, options.acks, is_duplicate)
+            }
+            None => self.replica.validate_append(options.acks, is_duplicate),
+        }
+    }
+
+    /// Whether there are appends that are answered after a sync.
+    pub fn awaits_sync(&self) -> bool {
+        !self.unsynced_appends.is_empty()
+    }
+
+    /// Syncs, then answers what waited for it. Where something had run out, that goes on waiting.
+    pub fn sync_and_respond(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
+        if self.retry_sync_at.is_some_and(|index| shared.now() < index) {
+            return;
+        }
+        let start = shared.clock.now();
+        if let Err(fault) = self.make_durable(shared) {
+            return self.on_sync_failed(shared, waiters, &fault);
+        }
+        let elapsed = shared.clock.now().since(start);
+        while let Some(pending) = self.unsynced_appends.pop_front() {
+            pending.delayed_produce.0.add_write_time(elapsed);
+            self.complete_append(shared, waiters, pending);
+        }
+    }
+
+    /// What waits for a sync is not told that it is durable any more: whoever sent it asks again. It is in the log all the same.
+    pub(super) fn fail_unsynced_appends(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
+        while let Some(UnsyncedAppend {
+            appended,
+            delayed_produce: delayed,
+            ..
+        }) = self.unsynced_appends.pop_front()
+        {
+            let error = AppendError::Fault(self.pending_sync_fault());
+            let log_start = self.log.log_start();
+            delayed
+                .0
+                .report(delayed.1, AppendState::Failed { error, log_start });
+            self.on_log_appended(shared, waiters, appended);
+        }
+    }
+
+    /// The leader holds it: tell the replica, and whoever wants to know no more than that.
+    fn complete_append(&mut self, shared: &LaneContext, waiters: &mut Waiters, pending: UnsyncedAppend) {
+        let UnsyncedAppend {
+            appended,
+            acks,
+            delayed_produce: (delayed, index),
+        } = pending;
+        let end = appended.last_offset.next();
+        if acks == Acks::All {
+            let waiter = shared.new_waiter_id();
+            waiters.insert(waiter, Waiter::Produce(Arc::clone(&delayed), index));
+            delayed.report(index, AppendState::Waiting { appended, waiter });
+            self.on_log_appended(shared, waiters, appended);
+            let effects = match appended.outcome {
+                AppendOutcome::Written => self.replica.await_replication(waiter, end),
+                AppendOutcome::Duplicate => self.replica.await_duplicate_replication(waiter, end),
+            };
+            self.apply_effects(shared, waiters, effects);
+        } else {
+            let outcome = WaitOutcome::Replicated;
+            delayed.report(index, AppendState::Appended { appended, outcome });
+            self.on_log_appended(shared, waiters, appended);
+        }
+    }
+
+    fn on_log_appended(&mut self, shared: &LaneContext, waiters: &mut Waiters, appended: AppendInfo) {
+        if appended.outcome != AppendOutcome::Written {
+            return;
+        }
+        let end = LogEnd(appended.last_offset.next());
+        let effects = self.replica.on_appended(end, shared.now());
+        self.apply_effects(shared, waiters, effects);
+        self.handle.delayed_fetches.wake(WakeReason::Appended);
+    }
+}

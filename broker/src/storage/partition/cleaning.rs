@@ -1,0 +1,74 @@
+//! A partition that is compacted: the work is the cleaner's, its lane only hands it out and takes the result.
+//!
+//! Must not: tell of a fault. The cleaner does, once for each.
+
+use ids::PartitionId;
+use partition_log::{
+    CleanableRange, CleanerLimits, CleaningError, CleaningPass, LogFault, SyncAction, TombstonePolicy,
+};
+
+use super::super::cleaning::CleaningStep;
+use super::super::shared::LaneContext;
+use super::super::waiter::Waiters;
+use super::LocalPartition;
+
+impl LocalPartition {
+    /// How much there is to clean; nothing where nothing is compacted.
+    pub fn cleanable_range(
+        &mut self,
+        shared: &LaneContext,
+    ) -> Option<(PartitionId, Result<CleanableRange, LogFault>)> {
+        if self.is_offline() {
+            return None;
+        }
+        let (id, now) = (self.handle.id, shared.wall());
+        match self.log.prepare_cleaning(now) {
+            Ok(SyncAction::None) => {}
+            Ok(SyncAction::Background | SyncAction::BeforeResponse) => self.sync_in_background(shared),
+            Err(fault) => return Some((id, Err(fault))),
+        }
+        Some((
+            id,
+            self.log
+                .cleanable_range(now, self.tombstone_policy())
+                .transpose()?,
+        ))
+    }
+
+    fn tombstone_policy(&self) -> TombstonePolicy {
+        let state = &self.replica.assignment().state;
+        TombstonePolicy::for_isr(state.isr.len(), state.replicas.len())
+    }
+
+    /// Whoever asks may have gone: what it would have got is dropped then.
+    pub fn clean(&mut self, shared: &LaneContext, waiters: &mut Waiters, step: CleaningStep) {
+        match step {
+            CleaningStep::Begin(limits, reply) => {
+                drop(reply.send(self.begin_cleaning(shared, waiters, limits)))
+            }
+            CleaningStep::Replace(mut replacement, reply) => {
+                let (name, topic) = (&self.handle.name, self.handle.id.topic);
+                let is_online = !self.is_offline();
+                let replace = || is_online.then(|| self.log.replace_segments(&mut replacement));
+                let replaced = shared.dirs.with_name_owned(name, topic, replace).flatten();
+                drop(reply.send((replacement, replaced.unwrap_or(Err(CleaningError::Cancelled)))));
+            }
+            CleaningStep::End(cleaning, cleaned) => self.log.finish_cleaning(&cleaning, &cleaned),
+        }
+    }
+
+    fn begin_cleaning(
+        &mut self,
+        shared: &LaneContext,
+        waiters: &mut Waiters,
+        limits: CleanerLimits,
+    ) -> Result<Option<CleaningPass>, LogFault> {
+        // Nothing is deleted during a cleaning, and one may follow the other.
+        self.apply_retention(shared, waiters);
+        if self.is_offline() {
+            return Ok(None);
+        }
+        self.log
+            .start_cleaning(shared.wall(), self.tombstone_policy(), limits)
+    }
+}

@@ -1,0 +1,151 @@
+//! A partition that follows: what a fetch brought goes into its log.
+//!
+//! Must not: decide what is to be done to the log; [`broker_core::fetcher`] has.
+
+use std::sync::atomic::Ordering;
+
+use broker_core::fetch::WakeReason;
+use broker_core::offsets::{HighWatermark, LogEnd};
+use broker_core::replica_fetcher::LogWriteOutcome;
+use bytes::Bytes;
+use ids::{LeaderEpoch, Offset};
+use partition_log::{AppendError, FollowerAppendInfo, LogFault, SyncAction};
+use tracing::{info, warn};
+
+use super::super::fetched_data::{FetchedData, FollowerOp};
+use super::super::shared::LaneContext;
+use super::super::waiter::Waiters;
+use super::LocalPartition;
+
+impl LocalPartition {
+    /// This broker fetched from the leader.
+    pub fn on_fetched(&mut self, shared: &LaneContext, waiters: &mut Waiters, part: FetchedData) {
+        if self.replica.check_follower_epoch(part.leader_epoch).is_err() {
+            part.discard();
+            return;
+        }
+        // An answer without records touches no file, and there are two a second for each idle replica.
+        if !part.op.is_empty() {
+            self.touch(shared);
+        }
+        let outcome = self
+            .apply_follower_op(shared, waiters, part.op, part.leader_epoch)
+            .unwrap_or_else(|fault| {
+                self.handle_fault(shared, waiters, "following failed", &fault);
+                match fault.is_retriable() {
+                    true => LogWriteOutcome::DiskFull,
+                    false => LogWriteOutcome::Failed,
+                }
+            });
+        // Whoever fetched may have been told to stop meanwhile.
+        let _ = part.done.send(outcome);
+    }
+
+    fn apply_follower_op(
+        &mut self,
+        shared: &LaneContext,
+        waiters: &mut Waiters,
+        op: FollowerOp,
+        leader_epoch: LeaderEpoch,
+    ) -> Result<LogWriteOutcome, LogFault> {
+        // The leader takes whatever it is asked for next as a sign that the rest is safe here.
+        self.ensure_synced(shared)?;
+        match op {
+            FollowerOp::Append {
+                from,
+                batches,
+                high_watermark,
+                log_start,
+            } => {
+                if self.log.log_end() != from {
+                    return Ok(LogWriteOutcome::OffsetMismatch(self.local_log()));
+                }
+                if !batches.is_empty() {
+                    match self.append_fetched(shared, &batches, leader_epoch) {
+                        Ok(appended) => {
+                            self.handle.traffic.replicated_in(u64::from(appended.size_bytes));
+                            let end = LogEnd(appended.log_end);
+                            let effects = self.replica.on_appended(end, shared.now());
+                            self.apply_effects(shared, waiters, effects);
+                            self.write_back(shared);
+                            self.sync_as_needed(appended.sync, shared)?;
+                        }
+                        Err(AppendError::Rejected(refusal)) => {
+                            warn!(partition = %self.handle.name, %refusal, "fetched batches do not fit");
+                            return Ok(LogWriteOutcome::CorruptRecords);
+                        }
+                        Err(AppendError::Fault(fault)) => {
+                            // An empty log may have begun anew, at an offset before its end.
+                            self.replica.on_truncated(LogEnd(self.log.log_end()));
+                            return Err(fault);
+                        }
+                    }
+                }
+                self.publish_lag(high_watermark);
+                let effects = self.replica.apply_leader_offsets(high_watermark, log_start);
+                self.apply_effects(shared, waiters, effects);
+            }
+            FollowerOp::Truncate(end) => self.truncate(shared, end)?,
+            FollowerOp::Restart(start) => {
+                self.checkpoint_truncation(shared, start.0)?;
+                let truncated = self.log.truncate_fully_and_start_at(start.0);
+                self.replica.on_truncated_fully(start);
+                self.sync_as_needed(truncated?, shared)?;
+                info!(partition = %self.handle.name, log_start = start.0.0, "begun anew at the leader's log start");
+                self.publish_high_watermark(self.high_watermark());
+                self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
+            }
+        }
+        Ok(LogWriteOutcome::Done(self.local_log()))
+    }
+
+    fn truncate(&mut self, shared: &LaneContext, end: Offset) -> Result<(), LogFault> {
+        self.checkpoint_truncation(shared, end)?;
+        let committed = self.log.bounds().high_watermark.0;
+        let truncated = self.log.truncate_to(end);
+        // However far that came, the replica knows where the log ends.
+        let new_end = self.log.log_end();
+        self.replica.on_truncated(LogEnd(new_end));
+        if let Ok(records @ 1..) = u64::try_from(committed - new_end.0) {
+            shared.metrics.committed_truncated.inc_by(records);
+            warn!(partition = %self.handle.name, records, from = new_end.0, "committed records are cut off: an unclean election has given them up");
+        }
+        let sync = truncated?;
+        // Whole batches go.
+        self.checkpoint_truncation(shared, new_end)?;
+        self.sync_as_needed(sync, shared)?;
+        info!(partition = %self.handle.name, log_end = new_end.0, "truncated to the leader's history");
+        self.publish_high_watermark(self.high_watermark());
+        self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
+        Ok(())
+    }
+
+    fn append_fetched(
+        &mut self,
+        shared: &LaneContext,
+        batches: &Bytes,
+        leader_epoch: LeaderEpoch,
+    ) -> Result<FollowerAppendInfo, AppendError> {
+        self.ensure_recovery_point(shared).map_err(AppendError::Fault)?;
+        let epoch = leader_epoch;
+        self.log.append_as_follower(batches, epoch, shared.wall())
+    }
+
+    fn sync_as_needed(&mut self, need: SyncAction, shared: &LaneContext) -> Result<(), LogFault> {
+        match need {
+            SyncAction::None => Ok(()),
+            SyncAction::Background => {
+                self.sync_in_background(shared);
+                Ok(())
+            }
+            SyncAction::BeforeResponse => self.make_durable(shared),
+        }
+    }
+
+    /// How much of what is committed is still missing here.
+    fn publish_lag(&self, leader_hwm: HighWatermark) {
+        let missing = leader_hwm.0.0.saturating_sub(self.log.log_end().0);
+        let missing = u64::try_from(missing).unwrap_or(0);
+        self.handle.lag.store(missing, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,63 @@
+//! A partition whose log goes on in another log directory. Its role stays what it is, and nobody outside notices.
+
+use ids::Offset;
+use partition_log::{FutureLog, LogFault};
+
+use super::super::moves::{FinishMove, LogMove};
+use super::super::shared::{LaneContext, PendingDeletion};
+use super::super::waiter::Waiters;
+use super::LocalPartition;
+
+impl LocalPartition {
+    /// The last step of a move.
+    pub fn finish_move(&mut self, shared: &LaneContext, waiters: &mut Waiters, step: FinishMove) {
+        let FinishMove {
+            log_move,
+            mut copy,
+            reply,
+        } = step;
+        if self.is_offline() {
+            return;
+        }
+        let moved = self.switch_to_future_log(shared, &log_move, &mut copy);
+        if self.awaits_sync() || self.needs_sync {
+            self.sync_and_respond(shared, waiters);
+        }
+        // The broker may be stopping.
+        drop(reply.send((copy, moved)));
+    }
+
+    fn switch_to_future_log(
+        &mut self,
+        shared: &LaneContext,
+        log_move: &LogMove,
+        copy: &mut FutureLog,
+    ) -> Result<bool, LogFault> {
+        let Some(complete) = self.log.complete_copy(copy, self.handle.id.topic)? else {
+            return Ok(false);
+        };
+        let (from, mut old_path) = (self.dir, None);
+        let path = log_move
+            .future_dir
+            .path
+            .with_file_name(self.handle.name.to_string());
+        self.log.switch_to_future(complete, &path, || {
+            old_path = Some(shared.dirs.swap_future_log(
+                self.handle.id,
+                from,
+                log_move.to,
+                &log_move.future_dir,
+            )?);
+            Ok(())
+        })?;
+        (self.dir, self.checkpointed_point) = (log_move.to, Offset::ZERO);
+        self.handle.set_dir(log_move.to);
+        if let Some(old_path) = old_path {
+            shared.remove_later(
+                self.log.config().file_delete_delay,
+                PendingDeletion::Partition(from, old_path),
+            );
+        }
+        Ok(true)
+    }
+}

@@ -1,0 +1,76 @@
+//! What goes from the start of a log: records that a client deletes, and segments that are old enough.
+
+use broker_core::offsets::LogStart;
+use partition_log::CleanupPolicy;
+use tokio::sync::oneshot;
+use tracing::info;
+
+use super::super::event::{DelayedDeleteRecords, DeletionFailure};
+use super::super::shared::{LaneContext, PendingDeletion};
+use super::super::waiter::{Waiter, Waiters};
+use super::LocalPartition;
+
+impl LocalPartition {
+    /// Moves the log start up to `before`, −1 being the watermark, and waits for the replicas (L-27).
+    ///
+    /// # Errors
+    /// Why not.
+    pub fn delete_records(
+        &mut self,
+        shared: &LaneContext,
+        waiters: &mut Waiters,
+        before: i64,
+    ) -> Result<DelayedDeleteRecords, DeletionFailure> {
+        let start = self
+            .replica
+            .validate_delete_records(before)
+            .map_err(DeletionFailure::Refused)?;
+        if self.log.config().cleanup == CleanupPolicy::Compact {
+            return Err(DeletionFailure::PolicyViolation);
+        }
+        if let Err(error) = self.log.increment_log_start(start.0) {
+            self.on_log_start_error(shared, waiters, &error);
+            return Err(DeletionFailure::Fault);
+        }
+        info!(partition = %self.handle.name, log_start = start.0.0, "records deleted");
+        let moved = self.replica.on_log_start_moved(start);
+        self.apply_effects(shared, waiters, moved);
+        let waiter = shared.new_waiter_id();
+        let (sender, outcome) = oneshot::channel();
+        waiters.insert(waiter, Waiter::DeleteRecords(sender));
+        let effects = self.replica.await_low_watermark(waiter, start);
+        self.apply_effects(shared, waiters, effects);
+        if shared.dirs.is_any_full() {
+            // Whoever deletes now does it for the room.
+            self.apply_retention(shared, waiters);
+        }
+        Ok(DelayedDeleteRecords { waiter, outcome })
+    }
+
+    /// Where the logs of all replicas that are alive start at the latest.
+    pub fn low_watermark(&self) -> Option<LogStart> {
+        self.replica.low_watermark()
+    }
+
+    /// Deletes what retention allows, and forgets silent producers.
+    pub fn apply_retention(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
+        if self.is_offline() {
+            return;
+        }
+        let now = shared.wall();
+        self.log.expire_producers(now);
+        match self.log.delete_old_segments(now) {
+            Ok(deleted) if deleted.is_empty() => {}
+            Ok(deleted) => {
+                let start = LogStart(self.log.log_start());
+                let moved = self.replica.on_log_start_moved(start);
+                self.apply_effects(shared, waiters, moved);
+                info!(partition = %self.handle.name, segments = deleted.len(), log_start = self.log.log_start().0,
+                    "old segments go");
+                let paths = deleted.into_iter().flat_map(|segment| segment.paths).collect();
+                shared.remove_later(self.log.config().file_delete_delay, PendingDeletion::Files(paths));
+            }
+            Err(fault) => self.handle_fault(shared, waiters, "old segments cannot be deleted", &fault),
+        }
+    }
+}

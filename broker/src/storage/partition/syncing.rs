@@ -1,0 +1,239 @@
+//! What of a log is durable, when the rest will be, and what the checkpoints may say of it.
+//!
+//! Must not: answer anybody.
+
+use std::time::Duration;
+
+use ids::Moment;
+use partition_log::{LogFault, OpenReport, SyncReceipt};
+
+use super::super::dirs::CheckpointOffsets;
+use super::super::shared::LaneContext;
+use super::super::sync::{self, SyncRequest};
+use super::super::waiter::Waiters;
+use super::LocalPartition;
+
+/// So many bytes that were checked again make it worth while to sync a log at its start.
+const RECOVERY_SYNC_MIN_BYTES: u64 = 1 << 20;
+/// Pause between two attempts at a sync for which something had run out.
+const SYNC_RETRY_BACKOFF: Duration = Duration::from_millis(400);
+
+impl LocalPartition {
+    /// Syncs, and waits for it.
+    ///
+    /// # Errors
+    /// Why nothing more is durable. It is owed from then on: see [`LocalPartition::ensure_synced`].
+    pub(super) fn make_durable(&mut self, shared: &LaneContext) -> Result<(), LogFault> {
+        let result = self.sync(shared);
+        self.needs_sync = result.is_err();
+        if result.is_ok() {
+            self.not_synced_since = None;
+        }
+        self.retry_sync_at = result.is_err().then(|| shared.now().after(SYNC_RETRY_BACKOFF));
+        result
+    }
+
+    fn sync(&mut self, shared: &LaneContext) -> Result<(), LogFault> {
+        if self.log.needs_rewrite() {
+            return self.log.rewrite_unsynced();
+        }
+        let Some(job) = self.log.sync_job()? else {
+            return Ok(());
+        };
+        self.log.finish_sync(sync::run_sync(&job, &shared.metrics)?);
+        Ok(())
+    }
+
+    /// Before anything is written, or a leader hears of what is here: a sync that is owed comes first.
+    pub(super) fn ensure_synced(&mut self, shared: &LaneContext) -> Result<(), LogFault> {
+        match self.needs_sync {
+            false => Ok(()),
+            true if self.retry_sync_at.is_some_and(|index| shared.now() < index) => {
+                Err(self.pending_sync_fault())
+            }
+            true => self.make_durable(shared),
+        }
+    }
+
+    pub(super) fn pending_sync_fault(&self) -> LogFault {
+        LogFault::Exhausted {
+            operation: "write to",
+            path: self.log.dir().to_owned(),
+            source: std::io::Error::other("what is there is not synced yet"),
+        }
+    }
+
+    /// A sync failed. Where something ran out, it is tried again; of any other failure nobody knows what it leaves.
+    pub(super) fn on_sync_failed(&mut self, shared: &LaneContext, waiters: &mut Waiters, fault: &LogFault) {
+        let since = *self.not_synced_since.get_or_insert(shared.now());
+        let broken = shared
+            .dirs
+            .backing_store_fault(self.dir, fault, shared.now().since(since));
+        let fault = broken.as_ref().unwrap_or(fault);
+        self.report_fault(shared, "a sync failed", fault);
+        if !fault.is_retriable() {
+            self.go_offline(shared, waiters);
+        }
+    }
+
+    pub(super) fn maybe_retry_sync(&mut self, shared: &LaneContext, waiters: &mut Waiters, now: Moment) {
+        if self.retry_sync_at.is_none_or(|index| now < index) {
+            return;
+        }
+        match self.needs_sync {
+            true => self.sync_and_respond(shared, waiters),
+            false => {
+                self.retry_sync_at = None;
+                self.sync_in_background(shared);
+            }
+        }
+    }
+
+    /// Nobody writes to it: what it has is made durable while its files are open.
+    pub(super) fn sync_idle(&mut self, shared: &LaneContext) {
+        let end = self.log.log_end();
+        if self.idle_synced_to != end && self.log.recovery_point() < end && shared.syncs.has_capacity() {
+            self.idle_synced_to = end;
+            self.submit_sync(shared);
+        }
+    }
+
+    /// What it took long to recover is made durable at once, so that the work is not lost when the process is killed before
+    /// it serves. Where it took no time, it can as well be done again.
+    pub(super) fn checkpoint_recovery(
+        &mut self,
+        shared: &LaneContext,
+        waiters: &mut Waiters,
+        report: &OpenReport,
+    ) {
+        if report.scanned_bytes < RECOVERY_SYNC_MIN_BYTES {
+            return;
+        }
+        if let Err(fault) = self.make_durable(shared) {
+            return self.on_sync_failed(shared, waiters, &fault);
+        }
+        let point = self.log.recovery_point();
+        self.checkpointed_point = self.checkpointed_point.max(point);
+        if let Err(fault) = shared
+            .dirs
+            .record_recovered(&self.handle.name, self.dir, point, shared.wall())
+        {
+            self.report_fault(shared, "the recovery point cannot be written", &fault);
+        }
+    }
+
+    /// `flush.ms`: nothing is left unsynced for longer.
+    pub(super) fn sync_when_due(&mut self, shared: &LaneContext, now: Moment) {
+        let Some(interval) = self.log.config().flush_interval else {
+            return;
+        };
+        if self.log.recovery_point() == self.log.log_end() {
+            self.synced_at = now;
+        } else if interval <= now.since(self.synced_at) {
+            self.synced_at = now;
+            self.sync_in_background(shared);
+        }
+    }
+
+    /// After an append.
+    pub(super) fn write_back(&mut self, shared: &LaneContext) {
+        if let Some(chunk) = self.log.next_writeback() {
+            shared.syncs.write_back(self.dir, chunk);
+        }
+    }
+
+    pub(super) fn sync_in_background(&mut self, shared: &LaneContext) {
+        if self.submit_sync(shared) {
+            // Its files are open again.
+            self.touch(shared);
+        }
+    }
+
+    /// Hands over to be synced what is not durable. Returns whether there is any.
+    fn submit_sync(&mut self, shared: &LaneContext) -> bool {
+        match self.log.sync_job() {
+            Ok(Some(job)) => {
+                let (partition, lane) = (self.handle.id, self.handle.lane.clone());
+                shared.syncs.sync(self.dir, SyncRequest { partition, job, lane });
+                true
+            }
+            Ok(None) => false,
+            Err(fault) => {
+                self.report_fault(shared, "nothing can be synced", &fault);
+                self.retry_sync_at = Some(shared.now().after(SYNC_RETRY_BACKOFF));
+                self.needs_sync |= self.log.needs_rewrite();
+                false
+            }
+        }
+    }
+
+    /// The log was synced, or was not.
+    pub fn on_synced(
+        &mut self,
+        shared: &LaneContext,
+        waiters: &mut Waiters,
+        done: Result<SyncReceipt, LogFault>,
+    ) {
+        match done {
+            Ok(synced) => self.log.finish_sync(synced),
+            Err(fault) => {
+                self.retry_sync_at = Some(shared.now().after(SYNC_RETRY_BACKOFF));
+                self.needs_sync |= self.log.needs_rewrite();
+                self.on_sync_failed(shared, waiters, &fault);
+            }
+        }
+    }
+
+    /// Before the log is cut back to an offset: what is appended there is not durable, and the checkpoints must not say that
+    /// it is. Where they do not, nothing is written; where that is not possible, nothing is cut.
+    pub(super) fn checkpoint_truncation(
+        &mut self,
+        shared: &LaneContext,
+        to: ids::Offset,
+    ) -> Result<(), LogFault> {
+        // Where the next topic of this name has taken it, the marks are that one's.
+        if !shared.dirs.owns_name(&self.handle.name, self.handle.id.topic) {
+            return Ok(());
+        }
+        let point = self.log.recovery_point().min(to);
+        if to < self.log.log_start() {
+            shared.dirs.forget_offsets(&self.handle.name, self.dir)?;
+        } else if point < self.checkpointed_point {
+            shared
+                .dirs
+                .lower_recovery_point(&self.handle.name, self.dir, point)?;
+        }
+        self.checkpointed_point = self.checkpointed_point.min(point);
+        Ok(())
+    }
+
+    /// Before anything is appended to a log that was found shorter than its recovery point on a disk that had no room to
+    /// write that down: what comes now is not durable.
+    pub(super) fn ensure_recovery_point(&mut self, shared: &LaneContext) -> Result<(), LogFault> {
+        self.ensure_synced(shared)?;
+        let point = self.log.recovery_point();
+        if point < self.checkpointed_point {
+            self.checkpoint_truncation(shared, point)?;
+        }
+        Ok(())
+    }
+
+    /// What is written into the checkpoints; nothing when the name is another topic's by now.
+    pub fn checkpoint_offsets(&mut self, shared: &LaneContext) -> Option<CheckpointOffsets> {
+        // Counted before the name is looked at: whoever takes it then makes these marks void.
+        let truncations = shared.dirs.truncation_count();
+        if !shared.dirs.owns_name(&self.handle.name, self.handle.id.topic) {
+            return None;
+        }
+        self.checkpointed_point = self.checkpointed_point.max(self.log.recovery_point());
+        Some(CheckpointOffsets {
+            partition: self.handle.name.clone(),
+            dir: self.dir,
+            recovery_point: self.log.recovery_point(),
+            log_start: self.log.log_start(),
+            high_watermark: self.log.bounds().high_watermark,
+            cleaned_upto: self.log.first_dirty_offset(),
+            truncations,
+        })
+    }
+}

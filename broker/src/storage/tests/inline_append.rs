@@ -1,0 +1,108 @@
+//! Whoever brings a small append to an idle lane does it himself; nothing else, and never out of turn.
+
+use std::sync::Arc;
+use std::sync::mpsc::{Sender, channel};
+
+use broker_core::offsets::{HighWatermark, LogStart};
+use broker_core::replica_changes::ReplicaChange;
+use broker_core::replica_fetcher::LogWriteOutcome;
+use bytes::Bytes;
+use host::SimDisk;
+use ids::Offset;
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use super::super::event::{Event, InlineLane, LaneHandle};
+use super::super::fetched_data::{FetchedData, FollowerOp};
+use super::super::testing::{EPOCH, Follower, ORDERS, batch, image};
+
+const NEVER: &str = "9223372036854775807";
+
+fn fetched(from: i64, batches: Bytes) -> (Event, oneshot::Receiver<LogWriteOutcome>) {
+    let (done, outcome) = oneshot::channel();
+    let op = FollowerOp::Append {
+        from: Offset(from),
+        batches,
+        high_watermark: HighWatermark(Offset(0)),
+        log_start: LogStart(Offset(0)),
+    };
+    let part = FetchedData {
+        partition: ORDERS,
+        leader_epoch: EPOCH,
+        op,
+        done,
+    };
+    (Event::Fetched(part), outcome)
+}
+
+fn following(flush_messages: &str) -> Follower {
+    let follower = Follower::with_disk(SimDisk::new());
+    follower.apply_metadata(&image(flush_messages), ReplicaChange::Create);
+    follower
+}
+
+/// Whether a thread of the network would append this itself; it is appended either way.
+fn is_handled_inline(follower: &Follower, from: i64, batches: Bytes) -> bool {
+    let (event, outcome) = fetched(from, batches);
+    let left = follower
+        .lane
+        .inline_lane()
+        .unwrap()
+        .lock()
+        .try_handle_inline(event);
+    let is_taken = left.is_none();
+    left.into_iter().for_each(|event| follower.lane.send(event));
+    assert!(matches!(outcome.blocking_recv(), Ok(LogWriteOutcome::Done(_))));
+    is_taken
+}
+
+#[test]
+fn only_one_small_write_is_done_at_once() {
+    let follower = following(NEVER);
+    let many = |from: i64| -> Bytes { (0..1000).flat_map(|n| batch(from + 3 * n, 1)).collect() };
+    assert!(
+        !is_handled_inline(&follower, 0, batch(0, 1)),
+        "the first one syncs the directory"
+    );
+    let (_, syncs) = follower.disk.writes_and_syncs();
+    assert!(is_handled_inline(&follower, 3, batch(3, 1)));
+    assert_eq!(follower.disk.writes_and_syncs().1, syncs);
+    assert!(!is_handled_inline(&follower, 6, many(6)), "it is large");
+
+    let follower = following("1");
+    follower.append(0, 1, 1);
+    assert!(!is_handled_inline(&follower, 3, batch(3, 1)), "it is synced");
+}
+
+/// Takes everything at once, and says so.
+struct AlwaysInline(Sender<()>);
+
+impl InlineLane for AlwaysInline {
+    fn try_handle_inline(&mut self, _: Event) -> Option<Event> {
+        self.0.send(()).unwrap();
+        None
+    }
+}
+
+#[test]
+fn nothing_overtakes_what_was_sent_and_is_not_done_and_nobody_waits_for_a_busy_lane() {
+    let ((handle, queue), (takes, taken)) = (LaneHandle::channel(), channel());
+    let lane: Arc<Mutex<dyn InlineLane>> = Arc::new(Mutex::new(AlwaysInline(takes)));
+    handle.attach(Arc::downgrade(&lane));
+    let brought = || {
+        handle.send_or_run_inline(Event::ApplyRetention);
+        (taken.try_iter().count(), queue.try_iter().count())
+    };
+    assert_eq!(brought(), (1, 0));
+
+    let busy = lane.lock();
+    assert_eq!(brought(), (0, 1));
+    drop(busy);
+    assert_eq!(
+        brought(),
+        (0, 1),
+        "the one before is out of the queue, and not done"
+    );
+    handle.mark_processed(2);
+    assert_eq!(brought(), (1, 0));
+}

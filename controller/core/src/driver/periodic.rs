@@ -1,0 +1,133 @@
+//! What the controller does without being asked.
+
+use metadata::batch::Provenance;
+use metadata::feature::bootstrap_records;
+use metadata::record::Record;
+
+use super::Driver;
+use super::event::Effect;
+use crate::command::{Command, Reply};
+use crate::decision::Decision;
+use crate::leaders::preferred::ELECTIONS_MAX;
+use crate::liveness::FenceCause;
+use crate::mutation_quota::MutationQuota;
+use crate::time::Now;
+
+/// The actor of what the controller decides by itself.
+const CONTROLLER_ACTOR: &str = "controller";
+
+impl Driver {
+    fn provenance(now: Now) -> Provenance {
+        Provenance {
+            actor: CONTROLLER_ACTOR.to_owned(),
+            wall_time_ms: now.wall_time_ms,
+            ..Provenance::default()
+        }
+    }
+
+    /// Proposes what nobody asked for.
+    fn propose_internal(&mut self, now: Now, records: Vec<Record>, effects: &mut Vec<Effect>) {
+        let decision = Decision {
+            records,
+            ..Decision::new(Reply::Done)
+        };
+        self.propose(now, &decision, &Self::provenance(now), None, effects)
+            .expect("a few records of our own that always replay fit into a batch");
+    }
+
+    pub(super) fn propose_no_op(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        self.propose_internal(now, vec![Record::NoOp], effects);
+    }
+
+    pub(super) fn propose_bootstrap(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        let records = bootstrap_records(self.settings.min_isr(), &self.settings.initial_levels);
+        self.propose_internal(now, records, effects);
+    }
+
+    /// Writes the credentials that the configuration begins a cluster with. It happens once: a user that was deleted since does
+    /// not come back, and one who has a credential by now keeps it.
+    pub(super) fn propose_initial_credentials(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        let current = &self.decided.security.scram;
+        let configured = self.settings.initial_credentials.iter();
+        let missing = configured.filter(|(user, mechanism, _)| current.get(user, *mechanism).is_none());
+        let set = missing.map(|(user, mechanism, credential)| Record::ScramCredentialSet {
+            user: user.clone(),
+            mechanism: *mechanism,
+            credential: Some(credential.clone()),
+        });
+        let records = set.chain([Record::AccessBegun]).collect();
+        self.propose_internal(now, records, effects);
+    }
+
+    /// Decides a command of its own and proposes what comes of it: how many records, or nothing where it failed.
+    fn run_internal_command(
+        &mut self,
+        now: Now,
+        command: &Command,
+        reason: String,
+        effects: &mut Vec<Effect>,
+    ) -> Option<usize> {
+        let provenance = Provenance {
+            reason,
+            ..Self::provenance(now)
+        };
+        let decided = self.decide_safely(&self.decided, now, None, MutationQuota::default(), command);
+        let proposed = decided.and_then(|result| {
+            let decision = result.map_err(|refusal| refusal.to_string())?;
+            self.propose(now, &decision, &provenance, None, effects)
+                .map_err(|refusal| refusal.to_string())?;
+            Ok(decision.records.len())
+        });
+        proposed
+            .map_err(|message| self.decision_failed(command, message, effects))
+            .ok()
+    }
+
+    /// Gives leadership back to preferred replicas when it is time for that, and goes on at the next tick when there was
+    /// more to do than one run may (R3.72).
+    pub(super) fn elect_preferred_leaders(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        let is_due = |interval| now.at.since(self.last_preferred_election) >= interval;
+        if self.settings.leader_imbalance_check_interval.is_some_and(is_due)
+            && self.run_internal_command(now, &Command::ElectPreferredLeaders, String::new(), effects)
+                != Some(ELECTIONS_MAX)
+        {
+            self.last_preferred_election = now.at;
+        }
+    }
+
+    /// Fences every broker that is not heard any more, each on what fencing the ones before has left.
+    pub(super) fn fence_expired_brokers(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        for expired in self.liveness.find_expired(&self.decided, &self.settings, now.at) {
+            let (broker, epoch) = (expired.broker, expired.epoch);
+            let command = match expired.cause {
+                FenceCause::SessionLapsed => Command::SessionExpired { broker, epoch },
+                FenceCause::StreamBroken => Command::StreamBroken { broker, epoch },
+                FenceCause::TookLeave => Command::SessionClosed { broker, epoch },
+                FenceCause::ClosedPort | FenceCause::Silence => Command::WitnessedFailure { broker, epoch },
+            };
+            if self
+                .run_internal_command(now, &command, expired.evidence(), effects)
+                .is_some()
+            {
+                effects.push(Effect::BrokerFenced(expired));
+            }
+        }
+    }
+
+    /// Holds the unclean elections whose candidates have spoken, or had their time (R3.73), and looks again at commands that wait
+    /// for the same.
+    pub(super) fn elect_unclean_leaders(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        for request in std::mem::take(&mut self.awaiting_log_reports) {
+            self.decide(now, request, effects);
+        }
+        let ready = self.pending_elections.take_ready(
+            &self.decided,
+            &self.settings,
+            &self.liveness.log_reports,
+            now.at,
+        );
+        if !ready.is_empty() {
+            self.run_internal_command(now, &Command::ElectUncleanLeaders(ready), String::new(), effects);
+        }
+    }
+}

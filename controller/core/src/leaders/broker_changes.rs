@@ -1,0 +1,235 @@
+//! What a broker's coming and going does to its partitions (R1.6, R1.32, R3.80).
+//!
+//! Only partition changes: whoever calls adds the registration's own record, before or after.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use ids::{BrokerEpoch, BrokerId, DirectoryId, PartitionId};
+use metadata::image::{Image, Partition};
+use metadata::record::{BrokerRegistrationChanged, Record};
+
+use super::election::{BrokerOverrides, PartitionChangeBuilder};
+use crate::directories::DirectoryLoad;
+use crate::election_config::ElectionConfigCache;
+use crate::mutants::{self, Mutant};
+use crate::settings::Settings;
+
+/// A broker leaves in order, or is not heard any more: out of every in-sync set, leaderships elsewhere.
+#[must_use]
+pub fn remove_from_isrs(image: &Image, settings: &Settings, broker: BrokerId) -> Vec<Record> {
+    let overrides = BrokerOverrides {
+        leaving: Some(broker),
+        ..BrokerOverrides::default()
+    };
+    partition_changes(image, settings, overrides, image.lookup().with_isr_member(broker))
+}
+
+/// How the former process of a broker ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ShutdownKind {
+    /// In order: what it had counts.
+    Clean,
+    /// Not in order: what it had is not trusted.
+    Unclean,
+}
+
+/// A new process takes the place of a broker's former one: it is in no in-sync set, and after an unclean stop in no
+/// eligible set either (R1.6).
+///
+/// A replica in a directory that the new process does not have gets another one, that with the fewest (R3.80), or it
+/// would join in-sync sets and could never lead (R3.12). It begins empty there, so however orderly the stop was, it is
+/// not eligible. So does one that was placed while the broker had no directory left. One that is `UNASSIGNED` stays so:
+/// nobody here knows where it lies.
+#[must_use]
+pub fn handle_broker_restart(
+    image: &Image,
+    settings: &Settings,
+    broker: BrokerId,
+    shutdown: ShutdownKind,
+    directories: &[DirectoryId],
+) -> Vec<Record> {
+    let mut load = DirectoryLoad::new(image, broker, directories);
+    let is_displaced = |partition: &Partition| {
+        let directory = partition.directory_on(broker);
+        directory.is_some_and(|it| it != DirectoryId::UNASSIGNED && !directories.contains(&it))
+    };
+    let lookup = image.lookup();
+    let mut partitions: BTreeSet<PartitionId> = lookup.with_isr_member(broker).collect();
+    if shutdown == ShutdownKind::Unclean {
+        partitions.extend(lookup.with_elr_member(broker));
+    }
+    let displaced = |id: &PartitionId| image.partition(*id).is_some_and(|it| is_displaced(it));
+    partitions.extend(lookup.assigned_to(broker).filter(displaced));
+    let leaving = BrokerOverrides {
+        leaving: Some(broker),
+        ..BrokerOverrides::default()
+    };
+    let unclean = BrokerOverrides {
+        unclean_shutdown: Some(broker),
+        ..BrokerOverrides::default()
+    };
+    build_changes(image, settings, partitions.into_iter(), |change, partition| {
+        if is_displaced(partition) {
+            return change
+                .with_overrides(unclean)
+                .with_empty_directory(broker, load.assign_least_loaded());
+        }
+        change.with_overrides(match shutdown {
+            ShutdownKind::Clean => leaving,
+            ShutdownKind::Unclean => unclean,
+        })
+    })
+}
+
+/// A broker becomes active: it may lead what has no leader.
+#[must_use]
+pub fn handle_broker_unfenced(image: &Image, settings: &Settings, broker: BrokerId) -> Vec<Record> {
+    let overrides = BrokerOverrides {
+        unfencing: Some(broker),
+        ..BrokerOverrides::default()
+    };
+    partition_changes(image, settings, overrides, image.lookup().leaderless())
+}
+
+/// The rules have changed: what has no leader may get one.
+#[must_use]
+pub fn elect_leaderless(image: &Image, settings: &Settings) -> Vec<Record> {
+    partition_changes(
+        image,
+        settings,
+        BrokerOverrides::default(),
+        image.lookup().leaderless(),
+    )
+}
+
+/// Fencing: partitions first, the fence last. A long list is split over several batches, and every prefix must be a
+/// state that the cluster can live in (R1.32).
+#[must_use]
+pub fn handle_broker_fenced(
+    image: &Image,
+    settings: &Settings,
+    broker: BrokerId,
+    epoch: BrokerEpoch,
+) -> Vec<Record> {
+    let mut records = remove_from_isrs(image, settings, broker);
+    let fence = registration_change(broker, epoch, |change| change.fenced = Some(true));
+    match mutants::is_selected(Mutant::FenceBeforeMovingLeaders) {
+        true => records.insert(0, fence),
+        false => records.push(fence),
+    }
+    records
+}
+
+/// Directories of a broker went offline: the registration forgets them, and their partitions lose the broker
+/// (R3.82).
+#[must_use]
+pub fn handle_directories_offline(
+    image: &Image,
+    settings: &Settings,
+    broker: BrokerId,
+    offline: &[DirectoryId],
+) -> Vec<Record> {
+    let Some(registration) = image.brokers.get(&broker) else {
+        return Vec::new();
+    };
+    let is_lost = |directory: &DirectoryId| offline.contains(directory);
+    if !registration.directories.iter().any(is_lost) {
+        return Vec::new();
+    }
+    let online = registration.directories.iter().copied().filter(|it| !is_lost(it));
+    let online: Vec<DirectoryId> = online.collect();
+    let mut records = vec![registration_change(broker, registration.epoch, |change| {
+        change.directories = Some(online);
+    })];
+    if mutants::is_selected(Mutant::LostDirectoryKeepsItsReplicas) {
+        return records;
+    }
+    let overrides = BrokerOverrides {
+        leaving: Some(broker),
+        ..BrokerOverrides::default()
+    };
+    let is_in_directory = |id: &PartitionId| {
+        image
+            .partition(*id)
+            .and_then(|partition| partition.directory_on(broker))
+            .is_some_and(|directory| is_lost(&directory))
+    };
+    let partitions = image.lookup().assigned_to(broker).filter(is_in_directory);
+    records.extend(partition_changes(image, settings, overrides, partitions));
+    records
+}
+
+/// Replicas of a broker lie in other directories than was known. Where that one has failed meanwhile, they are lost with it
+/// (R3.81).
+#[must_use]
+pub fn handle_directory_assignments(
+    image: &Image,
+    settings: &Settings,
+    broker: BrokerId,
+    replicas: &BTreeMap<PartitionId, DirectoryId>,
+) -> Vec<Record> {
+    let online = image.brokers.get(&broker).map_or(&[][..], |it| &it.directories);
+    let moved = replicas.iter().filter(|(id, directory)| {
+        let known = image.partition(**id).and_then(|it| it.directory_on(broker));
+        known.is_some_and(|known| known != **directory)
+    });
+    let records = moved.flat_map(|(id, directory)| {
+        let overrides = BrokerOverrides {
+            leaving: Some(broker).filter(|_| !online.contains(directory)),
+            ..BrokerOverrides::default()
+        };
+        build_changes(image, settings, [*id].into_iter(), |change, _| {
+            change
+                .with_overrides(overrides)
+                .with_directory(broker, *directory)
+        })
+    });
+    records.collect()
+}
+
+/// A record that changes a registration in place.
+#[must_use]
+pub fn registration_change(
+    broker: BrokerId,
+    epoch: BrokerEpoch,
+    set: impl FnOnce(&mut BrokerRegistrationChanged),
+) -> Record {
+    let mut change = BrokerRegistrationChanged {
+        broker,
+        epoch,
+        fenced: None,
+        in_controlled_shutdown: None,
+        directories: None,
+    };
+    set(&mut change);
+    Record::BrokerRegistrationChanged(change)
+}
+
+fn partition_changes(
+    image: &Image,
+    settings: &Settings,
+    overrides: BrokerOverrides,
+    partitions: impl Iterator<Item = PartitionId>,
+) -> Vec<Record> {
+    build_changes(image, settings, partitions, |change, _| {
+        change.with_overrides(overrides)
+    })
+}
+
+fn build_changes(
+    image: &Image,
+    settings: &Settings,
+    partitions: impl Iterator<Item = PartitionId>,
+    mut configure: impl for<'a> FnMut(PartitionChangeBuilder<'a>, &Partition) -> PartitionChangeBuilder<'a>,
+) -> Vec<Record> {
+    let mut config = ElectionConfigCache::new(image, settings);
+    partitions
+        .filter_map(|id| {
+            let topic = image.topics.get(&id.topic)?;
+            let partition = topic.partitions.get(&id.index)?;
+            let change = PartitionChangeBuilder::new(id, partition, image, config.for_topic(topic));
+            configure(change, partition).build()
+        })
+        .map(Record::PartitionChanged)
+        .collect()
+}

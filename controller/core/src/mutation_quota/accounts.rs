@@ -1,0 +1,171 @@
+//! Who owes how much, for having changed the metadata.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use metadata::security::{EntityName, QuotaEntity, QuotaKey, Quotas, Rate};
+
+use super::{MutationQuota, RateLimit};
+use crate::requester::Requester;
+use ids::Moment;
+
+/// Debts that are kept. Clients choose what they call themselves, so there could be any number.
+const ACCOUNTS_MAX: usize = 10_000;
+
+/// What clients owe; who is not in it owes nothing.
+#[derive(Clone, Debug, Default)]
+#[doc(alias = "ControllerMutationQuotaManager")]
+pub struct MutationAccounts(BTreeMap<QuotaEntity, MutationAccount>);
+
+#[derive(Clone, Copy, Debug)]
+struct MutationAccount {
+    /// What a partition cost. Under another limit one begins anew: the old debt could take for ever to pay.
+    cost_per_partition: Duration,
+    /// Time has paid for it then.
+    repaid_at: Moment,
+}
+
+impl MutationAccounts {
+    /// What a client may change now. Nodes that ask for themselves have no quota.
+    #[must_use]
+    pub fn quota_for(
+        &self,
+        quotas: &Quotas,
+        requester: Option<&Requester>,
+        window: Duration,
+        now: Moment,
+    ) -> MutationQuota {
+        let limit = requester.and_then(|requester| find_limit(quotas, requester));
+        let limit = limit.map(|(entity, cost_per_partition)| RateLimit {
+            cost_per_partition,
+            debt: self.debt(&entity, cost_per_partition, now),
+            window,
+        });
+        MutationQuota { limit, granted: None }
+    }
+
+    /// He has changed so many partitions.
+    pub fn charge(&mut self, quotas: &Quotas, requester: &Requester, partitions: u32, now: Moment) {
+        let Some((entity, cost_per_partition)) = find_limit(quotas, requester).filter(|_| 0 < partitions)
+        else {
+            return;
+        };
+        let owed = self.debt(&entity, cost_per_partition, now);
+        let paid_at = now
+            .after(owed)
+            .after(cost_per_partition.saturating_mul(partitions));
+        if ACCOUNTS_MAX <= self.0.len() {
+            self.0.retain(|_, account| now < account.repaid_at);
+        }
+        if ACCOUNTS_MAX <= self.0.len() && !self.0.contains_key(&entity) {
+            // Whoever is first to have paid is let off.
+            let soonest = self.0.iter().min_by_key(|(_, account)| account.repaid_at);
+            if let Some(soonest) = soonest.map(|(entity, _)| entity.clone()) {
+                self.0.remove(&soonest);
+            }
+        }
+        self.0.insert(
+            entity,
+            MutationAccount {
+                cost_per_partition,
+                repaid_at: paid_at,
+            },
+        );
+    }
+
+    fn debt(&self, entity: &QuotaEntity, cost_per_partition: Duration, now: Moment) -> Duration {
+        let account = self
+            .0
+            .get(entity)
+            .filter(|account| account.cost_per_partition == cost_per_partition);
+        account.map_or(Duration::ZERO, |account| account.repaid_at.since(now))
+    }
+}
+
+/// Who shares the limit that holds for a client, and what it makes a partition cost.
+fn find_limit(quotas: &Quotas, requester: &Requester) -> Option<(QuotaEntity, Duration)> {
+    let (user, client_id) = (&requester.principal.name, &requester.client_id);
+    let (entity, rate) = quotas.for_client(QuotaKey::ControllerMutationRate, user, client_id)?;
+    let (user, client) = (
+        EntityName::Named(user.clone()),
+        EntityName::Named(client_id.clone()),
+    );
+    // A limit for whoever has none of his own is one for each of them.
+    let shared_entity = match entity {
+        QuotaEntity::UserClient(..) => QuotaEntity::UserClient(user, client),
+        QuotaEntity::User(_) => QuotaEntity::User(user),
+        QuotaEntity::Client(_) => QuotaEntity::Client(client),
+        QuotaEntity::Ip(_) => return None,
+    };
+    Some((shared_entity, partition_cost(rate)))
+}
+
+/// Whole nanoseconds from here on: nothing is decided on fractions.
+fn partition_cost(rate: Rate) -> Duration {
+    Duration::try_from_secs_f64(rate.get().recip()).unwrap_or(Duration::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::principal::Principal;
+
+    use super::*;
+
+    const WINDOW: Duration = Duration::from_secs(11);
+
+    fn client(id: usize) -> Requester {
+        Requester {
+            principal: Principal::anonymous(),
+            host: [127, 0, 0, 1].into(),
+            client_id: id.to_string(),
+        }
+    }
+
+    fn quotas(rate: Option<Rate>) -> Quotas {
+        let mut quotas = Quotas::default();
+        let everybody = QuotaEntity::Client(EntityName::Default);
+        quotas.set(everybody, QuotaKey::ControllerMutationRate, rate);
+        quotas
+    }
+
+    fn is_refused(accounts: &MutationAccounts, quotas: &Quotas, who: usize) -> bool {
+        let quota = accounts.quota_for(quotas, Some(&client(who)), WINDOW, Moment::default());
+        quota.start(true).acquire(1).is_err()
+    }
+
+    #[test]
+    fn under_another_limit_a_client_begins_anew() {
+        let (slow, quick) = (quotas(Rate::new(0.001)), quotas(Rate::new(100.0)));
+        let mut accounts = MutationAccounts::default();
+        accounts.charge(&slow, &client(1), 1000, Moment::default());
+
+        assert!(is_refused(&accounts, &slow, 1));
+        assert!(!is_refused(&accounts, &quick, 1));
+        assert!(!is_refused(&accounts, &Quotas::default(), 1));
+    }
+
+    #[test]
+    fn rates_of_any_size_are_taken() {
+        let (least, most) = (quotas(Rate::new(1e-300)), quotas(Rate::new(1e300)));
+        let mut accounts = MutationAccounts::default();
+        accounts.charge(&most, &client(1), u32::MAX, Moment::default());
+        accounts.charge(&least, &client(2), u32::MAX, Moment::default());
+
+        assert!(!is_refused(&accounts, &most, 1));
+        assert!(is_refused(&accounts, &least, 2));
+    }
+
+    #[test]
+    fn no_more_debts_are_kept_than_there_is_room_for_and_the_largest_stay() {
+        let quotas = quotas(Rate::new(1.0));
+        let mut accounts = MutationAccounts::default();
+        accounts.charge(&quotas, &client(0), 1000, Moment::default());
+
+        for id in 1..ACCOUNTS_MAX + 10 {
+            accounts.charge(&quotas, &client(id), 1, Moment::default());
+        }
+
+        assert_eq!(accounts.0.len(), ACCOUNTS_MAX);
+        assert!(is_refused(&accounts, &quotas, 0));
+    }
+}

@@ -1,0 +1,153 @@
+//! Quotas of users, client ids and addresses (R4.30 to R4.32).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use metadata::record::Record;
+use metadata::security::{EntityKind, EntityName, Operation, QuotaEntity, QuotaKey, Rate, canonical_ip};
+
+use crate::command::{AlterClientQuotas, QuotaOp, QuotaOutcome, Reply};
+use crate::decision::{Decision, DecisionContext};
+use crate::refusal::Refusal;
+
+/// So far a limit may be from a whole number and still be taken for it.
+const INTEGER_TOLERANCE: f64 = 1e-6;
+
+/// An entity as it was given, by the kind of part.
+type EntityParts = BTreeMap<String, Option<String>>;
+
+/// Changes quotas.
+///
+/// # Errors
+/// When whoever asks may not. Refusals of single entities are in the reply.
+pub fn alter(context: &DecisionContext<'_>, command: &AlterClientQuotas) -> Result<Decision, Refusal> {
+    context.authorize_cluster(Operation::AlterConfigs)?;
+    let mut records = Vec::new();
+    let mut outcomes: Vec<QuotaOutcome> = Vec::new();
+    let mut index_by_entity: BTreeMap<EntityParts, usize> = BTreeMap::new();
+    for entry in &command.entries {
+        let parts: EntityParts = entry.entity.iter().cloned().collect();
+        // As Kafka has it: what was asked first is done, and the answer tells of the second.
+        if let Some(index) = index_by_entity.get(&parts) {
+            let reason = "the entity is given more than once: only what was asked first counts";
+            outcomes[*index].refusal = Some(Refusal::InvalidRequest(reason.to_owned()));
+            continue;
+        }
+        let result = records_for_entity(context, &parts, &entry.ops);
+        outcomes.push(QuotaOutcome {
+            entity: parts.clone().into_iter().collect(),
+            refusal: result.map(|new| records.extend(new)).err(),
+        });
+        index_by_entity.insert(parts, outcomes.len() - 1);
+    }
+    if command.validate_only {
+        records.clear();
+    }
+    Ok(Decision {
+        records,
+        ..Decision::new(Reply::QuotasAltered(outcomes))
+    })
+}
+
+/// The records of one entity: only for what becomes different.
+fn records_for_entity(
+    context: &DecisionContext<'_>,
+    parts: &EntityParts,
+    limits: &[(String, QuotaOp)],
+) -> Result<Vec<Record>, Refusal> {
+    let entity = parse_entity(parts)?;
+    let current = context.image.security.quotas.get(&entity);
+    let mut seen = BTreeSet::new();
+    let mut records = Vec::new();
+    for (name, op) in limits {
+        if !seen.insert(name) {
+            return Err(Refusal::InvalidRequest(format!(
+                "{name:?} is given more than once"
+            )));
+        }
+        let key = QuotaKey::from_name(name);
+        let rate = match op {
+            QuotaOp::Remove => None,
+            QuotaOp::Set(rate) => Some(validate_quota_value(&entity, name, key, *rate)?),
+            QuotaOp::Invalid(given) => {
+                let reason = format!("{name}: {given} is no limit: give a number above 0, or remove the key");
+                return Err(Refusal::InvalidRequest(reason));
+            }
+        };
+        // What nobody can have set can be removed all the same.
+        let Some(key) = key else { continue };
+        if current.and_then(|current| current.get(&key)).copied() != rate {
+            records.push(Record::QuotaSet {
+                entity: entity.clone(),
+                key,
+                rate,
+            });
+        }
+    }
+    Ok(records)
+}
+
+fn parse_entity(parts: &EntityParts) -> Result<QuotaEntity, Refusal> {
+    let mut names = BTreeMap::new();
+    for (kind, name) in parts {
+        let entity_kind = EntityKind::from_name(kind).ok_or_else(|| {
+            Refusal::InvalidRequest(format!(
+                "{kind:?} is nothing that a quota is for: give user, client-id, both of them, or ip"
+            ))
+        })?;
+        let name = match name.as_deref() {
+            None => EntityName::Default,
+            Some("") => {
+                let reason = format!(
+                    "the name of {kind} is empty; no name at all is for whoever has no quota of his own"
+                );
+                return Err(Refusal::InvalidRequest(reason));
+            }
+            Some(name) if entity_kind == EntityKind::Ip => {
+                let address = canonical_ip(name);
+                EntityName::Named(address.ok_or_else(|| {
+                    Refusal::InvalidRequest(format!("{name:?} is no address: give one as 10.1.2.3"))
+                })?)
+            }
+            Some(name) => EntityName::Named(name.to_owned()),
+        };
+        names.insert(entity_kind, name);
+    }
+    let mut part = |kind| names.remove(&kind);
+    let entity = QuotaEntity::from_parts(
+        part(EntityKind::User),
+        part(EntityKind::Client),
+        part(EntityKind::Ip),
+    );
+    entity.ok_or_else(|| {
+        Refusal::InvalidRequest("a quota is for a user, a client id, both of them, or an ip".to_owned())
+    })
+}
+
+/// The limit, where the entity can have it (R4.31).
+fn validate_quota_value(
+    entity: &QuotaEntity,
+    name: &str,
+    key: Option<QuotaKey>,
+    rate: Rate,
+) -> Result<Rate, Refusal> {
+    let is_address = matches!(entity, QuotaEntity::Ip(_));
+    let Some(key) = key.filter(|key| key.is_ip_quota() == is_address) else {
+        let all = QuotaKey::ALL.iter();
+        let valid_keys = all.filter(|key| key.is_ip_quota() == is_address);
+        let valid_keys: Vec<&str> = valid_keys.map(|key| key.name()).collect();
+        return Err(Refusal::InvalidRequest(format!(
+            "{name:?} is no quota of such an entity: it has {}",
+            valid_keys.join(", ")
+        )));
+    };
+    let value = rate.get();
+    if let Some(highest) = key.integer_max() {
+        let rounded = value.round();
+        let is_integer = (value - rounded).abs() <= INTEGER_TOLERANCE && 1.0 <= rounded && rounded <= highest;
+        if !is_integer {
+            let reason = format!("{name}: {value} is no whole number from 1 to {highest}");
+            return Err(Refusal::InvalidRequest(reason));
+        }
+    }
+    Ok(rate)
+}

@@ -1,0 +1,120 @@
+//! What users log in with by SCRAM (R4.40, R4.41).
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use metadata::record::Record;
+use metadata::security::{ITERATIONS_MAX, ITERATIONS_MIN, Operation, ScramMechanism};
+
+use crate::command::{AlterUserScramCredentials, Reply, ScramOutcome, ScramUpsertion};
+use crate::decision::{Decision, DecisionContext};
+use crate::refusal::Refusal;
+
+/// Changes credentials: one of each user in a request.
+///
+/// # Errors
+/// When whoever asks may not. Refusals of single users are in the reply.
+pub fn alter(
+    context: &DecisionContext<'_>,
+    command: &AlterUserScramCredentials,
+) -> Result<Decision, Refusal> {
+    context.authorize_cluster(Operation::Alter)?;
+    let mut users = UserResults::default();
+    for (user, mechanism) in &command.deletions {
+        users.validate(user, || validate_deletion(context, user, *mechanism));
+    }
+    for wish in &command.upsertions {
+        users.validate(&wish.user, || validate_upsertion(wish));
+    }
+    let mut records = Vec::new();
+    let mut outcomes = Vec::new();
+    for user in users.order {
+        let result = users.results.remove(user);
+        outcomes.push(ScramOutcome {
+            user: user.to_owned(),
+            refusal: match result {
+                Some(Err(refusal)) => Some(refusal),
+                Some(Ok(record)) => {
+                    records.push(record);
+                    None
+                }
+                None => None,
+            },
+        });
+    }
+    Ok(Decision {
+        records,
+        ..Decision::new(Reply::ScramCredentialsAltered(outcomes))
+    })
+}
+
+/// What comes of each user.
+#[derive(Default)]
+struct UserResults<'a> {
+    order: Vec<&'a str>,
+    results: BTreeMap<&'a str, Result<Record, Refusal>>,
+}
+
+impl<'a> UserResults<'a> {
+    /// The first refusal of a user stays; whoever comes again without one is refused for that.
+    fn validate(&mut self, user: &'a str, validate: impl FnOnce() -> Result<Record, Refusal>) {
+        match self.results.entry(user) {
+            Entry::Vacant(vacant) => {
+                vacant.insert(validate());
+                self.order.push(user);
+            }
+            Entry::Occupied(mut current) if current.get().is_ok() => {
+                let reason = format!(
+                    "{user:?} is given more than once: one credential of a user is changed at a time"
+                );
+                *current.get_mut() = Err(Refusal::DuplicateResource(reason));
+            }
+            Entry::Occupied(_) => {}
+        }
+    }
+}
+
+fn validate_deletion(context: &DecisionContext<'_>, user: &str, mechanism: i8) -> Result<Record, Refusal> {
+    let mechanism = validate_user_and_mechanism(user, mechanism)?;
+    if context.image.security.scram.get(user, mechanism).is_none() {
+        let reason = format!("{user:?} has no credential for {}", mechanism.name());
+        return Err(Refusal::ResourceNotFound(reason));
+    }
+    Ok(Record::ScramCredentialSet {
+        user: user.to_owned(),
+        mechanism,
+        credential: None,
+    })
+}
+
+fn validate_upsertion(upsertion: &ScramUpsertion) -> Result<Record, Refusal> {
+    let mechanism = validate_user_and_mechanism(&upsertion.user, upsertion.mechanism)?;
+    let credential = &upsertion.credential;
+    if !(ITERATIONS_MIN..=ITERATIONS_MAX).contains(&credential.iterations) {
+        return Err(Refusal::UnacceptableCredential(format!(
+            "{} iterations: {ITERATIONS_MIN} to {ITERATIONS_MAX} are taken",
+            credential.iterations
+        )));
+    }
+    // With keys of another length nobody could ever log in.
+    let has_valid_length = |key: &[u8]| key.len() == mechanism.key_bytes();
+    if !has_valid_length(&credential.stored_key) || !has_valid_length(&credential.server_key) {
+        return Err(Refusal::UnacceptableCredential(
+            "the salted password is empty".to_owned(),
+        ));
+    }
+    Ok(Record::ScramCredentialSet {
+        user: upsertion.user.clone(),
+        mechanism,
+        credential: Some(credential.clone()),
+    })
+}
+
+/// The mechanism, where there is a user and there is such a one.
+fn validate_user_and_mechanism(user: &str, mechanism: i8) -> Result<ScramMechanism, Refusal> {
+    if user.is_empty() {
+        return Err(Refusal::UnacceptableCredential("the user has no name".to_owned()));
+    }
+    ScramMechanism::from_number(mechanism)
+        .ok_or_else(|| Refusal::UnsupportedSaslMechanism(format!("there is no SCRAM mechanism {mechanism}")))
+}

@@ -1,0 +1,91 @@
+//! New rules (R4.51).
+
+use metadata::feature::RequiredLevel;
+use metadata::record::Record;
+use metadata::security::{Acl, CLUSTER_NAME, HostKind, Operation, PatternType, Permission, ResourceType};
+
+use super::authorize_acl_change;
+use crate::command::{CreateAcls, RawAcl, Reply};
+use crate::decision::{Decision, DecisionContext};
+use crate::features::gate;
+use crate::refusal::Refusal;
+
+/// Kafka's numbers for "any", and for a name that rules are to hold for: words of filters.
+const FILTER_ONLY_CODES: [i8; 2] = [1, 2];
+/// Adds rules. One that is there already is not added again, and that is no mistake.
+///
+/// # Errors
+/// When whoever asks may not, or one of the rules is about anything. Refusals of single rules are in the reply.
+pub fn create(context: &DecisionContext<'_>, command: &CreateAcls) -> Result<Decision, Refusal> {
+    authorize_acl_change(context)?;
+    if command.acls.iter().any(is_filter) {
+        let reason =
+            "a rule names one type of resource, one operation and one permission: \"any\" is for filters";
+        return Err(Refusal::InvalidRequest(reason.to_owned()));
+    }
+    let mut acls = context.image.security.acls.clone();
+    let mut records = Vec::new();
+    let mut refusals = Vec::new();
+    for raw in &command.acls {
+        refusals.push(match validate_acl(context, raw) {
+            Ok(acl) => {
+                if acls.insert(acl.clone()) {
+                    records.push(Record::AclAdded(acl));
+                }
+                None
+            }
+            Err(refusal) => Some(refusal),
+        });
+    }
+    Ok(Decision {
+        records,
+        ..Decision::new(Reply::AclsCreated(refusals))
+    })
+}
+
+fn is_filter(raw: &RawAcl) -> bool {
+    let any = FILTER_ONLY_CODES[0];
+    [raw.resource_type, raw.operation, raw.permission].contains(&any)
+        || FILTER_ONLY_CODES.contains(&raw.pattern_type)
+}
+
+fn validate_acl(context: &DecisionContext<'_>, raw: &RawAcl) -> Result<Acl, Refusal> {
+    fn require_known<T>(found: Option<T>, what: &str, number: i8) -> Result<T, Refusal> {
+        found.ok_or_else(|| Refusal::InvalidRequest(format!("there is no {what} {number}")))
+    }
+    let invalid = |reason: String| Err(Refusal::InvalidRequest(reason));
+    let acl = Acl {
+        resource_type: require_known(
+            ResourceType::numbered(raw.resource_type),
+            "type of resource",
+            raw.resource_type,
+        )?,
+        pattern_type: require_known(
+            PatternType::numbered(raw.pattern_type),
+            "type of pattern",
+            raw.pattern_type,
+        )?,
+        operation: require_known(Operation::numbered(raw.operation), "operation", raw.operation)?,
+        permission: require_known(Permission::numbered(raw.permission), "permission", raw.permission)?,
+        name: raw.name.clone(),
+        principal: raw.principal.clone(),
+        host: raw.host.clone(),
+    };
+    if acl.name.is_empty() {
+        return invalid("the resource has no name; * names all of a type".to_owned());
+    }
+    if acl.resource_type == ResourceType::Cluster && acl.name != CLUSTER_NAME {
+        return invalid(format!("a cluster has no other name than {CLUSTER_NAME}"));
+    }
+    if !acl.principal.contains(':') {
+        return invalid(format!("{:?} is no principal as User:alice is", acl.principal));
+    }
+    match HostKind::classify(&acl.host) {
+        HostKind::Malformed => invalid(format!(
+            "{:?} is no host: give *, an address, or a range as 10.0.0.0/8",
+            acl.host
+        )),
+        HostKind::Range => gate::require_levels(context.image, RequiredLevel::FOR_CIDR_ACLS).map(|()| acl),
+        HostKind::Plain => Ok(acl),
+    }
+}

@@ -1,0 +1,73 @@
+//! Rules that hold no more (R4.52).
+
+use std::collections::BTreeSet;
+
+use metadata::record::Record;
+use metadata::security::{Acl, AclFilter};
+
+use super::authorize_acl_change;
+use crate::command::{DeleteAcls, Reply};
+use crate::decision::{Decision, DecisionContext};
+use crate::refusal::Refusal;
+
+/// So many rules one request removes.
+const REMOVED_MAX: usize = 10_000;
+/// Every filter is told what it found, so the same rules may be told many times: so much text is told in all.
+const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// A filter without a name has all rules looked through: nothing else is decided meanwhile.
+const SCANNED_MAX: usize = 10_000_000;
+
+/// Removes every rule that a filter finds. What two of them find is removed once, and told to both.
+///
+/// # Errors
+/// When whoever asks may not, or it is too much for one request: then nothing is removed.
+pub fn delete(context: &DecisionContext<'_>, command: &DeleteAcls) -> Result<Decision, Refusal> {
+    authorize_acl_change(context)?;
+    let acls = &context.image.security.acls;
+    let nameless = command.filters.iter().flatten();
+    let nameless = nameless.filter(|filter| filter.name.is_none()).count();
+    if SCANNED_MAX < nameless.saturating_mul(acls.len()) {
+        return Err(Refusal::InvalidRequest(format!(
+            "{nameless} filters without the name of a resource, for {} rules, are too much for one request: nothing \
+             is removed; give fewer at a time",
+            acls.len()
+        )));
+    }
+    let mut removed = BTreeSet::new();
+    let mut response_bytes = 0;
+    let mut results = Vec::new();
+    for filter in &command.filters {
+        results.push(match filter {
+            Some(filter) => Ok(find_matching(context, filter, &mut removed, &mut response_bytes)?),
+            None => Err(Refusal::InvalidRequest(
+                "a number in the filter means nothing".to_owned(),
+            )),
+        });
+    }
+    let records = removed.into_iter().cloned().map(Record::AclRemoved);
+    Ok(Decision {
+        records: records.collect(),
+        ..Decision::new(Reply::AclsDeleted(results))
+    })
+}
+
+fn find_matching<'a>(
+    context: &DecisionContext<'a>,
+    filter: &AclFilter,
+    removed: &mut BTreeSet<&'a Acl>,
+    response_bytes: &mut usize,
+) -> Result<Vec<Acl>, Refusal> {
+    let mut matched = Vec::new();
+    for acl in context.image.security.acls.matching(filter) {
+        removed.insert(acl);
+        *response_bytes += size_of::<Acl>() + acl.name.len() + acl.principal.len() + acl.host.len();
+        if REMOVED_MAX < removed.len() || RESPONSE_BYTES_MAX < *response_bytes {
+            return Err(Refusal::InvalidRequest(format!(
+                "the filters find more than the {REMOVED_MAX} rules that one request removes, or the same ones too \
+                 often: nothing is removed; give narrower filters, one after the other"
+            )));
+        }
+        matched.push(acl.clone());
+    }
+    Ok(matched)
+}

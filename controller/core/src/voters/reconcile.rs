@@ -1,0 +1,115 @@
+//! The one change that a leader makes next, so that votes follow claims and seats follow their controllers.
+
+use ids::ControllerId;
+
+use super::members::{DesiredRole, MemberRole, MembershipView, ProbedController, QuorumMember};
+use crate::mutants::{self, Mutant};
+
+/// What a leader does next.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ReconcileStep {
+    /// This is a controller's seat from now on; `None` forgets it.
+    SetMember(ControllerId, Option<QuorumMember>),
+    /// The leader itself was removed: another one takes its vote.
+    TransferLeadership,
+}
+
+/// The next step, if any is due and safe.
+#[must_use]
+pub fn next_step(view: &MembershipView) -> Option<ReconcileStep> {
+    let mut known = view.members.iter();
+    let mut unknown = view
+        .probed
+        .iter()
+        .filter(|(id, _)| !view.members.contains_key(id));
+    let is_removed = view.members.get(&view.leader)?.desired_role != DesiredRole::Vote;
+    known
+        .find_map(|(id, member)| reconcile_member(view, *id, member))
+        .or_else(|| unknown.find_map(|(id, probed)| admit_new_controller(view, *id, probed.as_ref()?)))
+        .or_else(|| is_removed.then_some(ReconcileStep::TransferLeadership))
+}
+
+fn admit_new_controller(
+    view: &MembershipView,
+    id: ControllerId,
+    probed: &ProbedController,
+) -> Option<ReconcileStep> {
+    let member = QuorumMember {
+        address: probed.address.clone(),
+        directory: probed.directory.clone(),
+        role: MemberRole::Learner,
+        desired_role: configured_role(view, id, probed),
+    };
+    (!probed.claims_to_be_voter).then_some(ReconcileStep::SetMember(id, Some(member)))
+}
+
+/// The claim of one of whom no operator has spoken.
+fn configured_role(view: &MembershipView, id: ControllerId, probed: &ProbedController) -> DesiredRole {
+    match probed.is_static_voter || probed.auto_join || view.static_voters.contains(&id) {
+        true => DesiredRole::Vote,
+        false => DesiredRole::Observe,
+    }
+}
+
+fn reconcile_member(view: &MembershipView, id: ControllerId, member: &QuorumMember) -> Option<ReconcileStep> {
+    let can_remove = || member.role != MemberRole::Voter || view.has_majority_with(|other, _| other != id);
+    let is_unresponsive = !view.responsive.contains(&id);
+    let with_role = |role| QuorumMember {
+        role,
+        ..member.clone()
+    };
+    if member.role == MemberRole::Voter
+        && member.desired_role != DesiredRole::Vote
+        && id != view.leader
+        && can_remove()
+    {
+        return Some(ReconcileStep::SetMember(id, Some(with_role(MemberRole::Learner))));
+    }
+    let after = match view.probed.get(&id)? {
+        Some(probed) if probed.directory == member.directory => Some(update_member(view, id, member, probed)),
+        Some(probed) if is_unresponsive && !probed.claims_to_be_voter && can_remove() => {
+            Some(replace_directory(member, probed))
+        }
+        None if is_unresponsive && member.role != MemberRole::Voter => match member.desired_role {
+            DesiredRole::Vote => return None,
+            DesiredRole::Observe => None,
+            DesiredRole::Removed => Some(with_role(MemberRole::Vacant)),
+        },
+        Some(_) | None => return None,
+    };
+    (after.as_ref() != Some(member)).then_some(ReconcileStep::SetMember(id, after))
+}
+
+/// The seat of one that is there on its own disk, with one thing changed at most.
+fn update_member(
+    view: &MembershipView,
+    id: ControllerId,
+    member: &QuorumMember,
+    probed: &ProbedController,
+) -> QuorumMember {
+    let is_promotable = view.is_promotable(id) || mutants::is_selected(Mutant::SilentNewcomerCounted);
+    let mut after = member.clone();
+    match (member.role, member.desired_role) {
+        _ if member.address != probed.address => after.address.clone_from(&probed.address),
+        (MemberRole::Vacant, _) => after.role = MemberRole::Learner,
+        (MemberRole::Learner, DesiredRole::Observe) => after.desired_role = configured_role(view, id, probed),
+        (MemberRole::Learner, DesiredRole::Vote) if is_promotable => after.role = MemberRole::Voter,
+        _ => {}
+    }
+    after
+}
+
+/// A new incarnation inherits the claim, and nothing that the old one had acknowledged: the seat is vacant in between. A new disk
+/// that asks to join is a new controller (BC-030).
+fn replace_directory(member: &QuorumMember, probed: &ProbedController) -> QuorumMember {
+    QuorumMember {
+        address: probed.address.clone(),
+        directory: probed.directory.clone(),
+        role: MemberRole::Vacant,
+        desired_role: if probed.auto_join {
+            DesiredRole::Vote
+        } else {
+            member.desired_role
+        },
+    }
+}

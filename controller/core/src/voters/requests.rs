@@ -1,0 +1,154 @@
+//! What operators ask about the voters, and why not (R1.42, R5.12, R5.13).
+
+use ids::ControllerId;
+
+use super::members::{DesiredRole, MemberRole, MembershipView, QuorumMember, QuorumMembers};
+use crate::refusal::Refusal;
+
+/// What is to become of a controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VoterChange {
+    /// It gets a vote.
+    Add,
+    /// It loses its vote, until it is added.
+    Remove,
+    /// It has none, and is forgotten.
+    Unregister,
+}
+
+/// What an operator asks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VoterRequest {
+    /// What.
+    pub change: VoterChange,
+    /// Of whom.
+    pub controller: ControllerId,
+    /// Of which incarnation; `None` is the one that has the seat.
+    pub directory: Option<String>,
+}
+
+impl VoterRequest {
+    /// The controller's seat once the wish is written down.
+    ///
+    /// # Errors
+    /// Why it is not granted.
+    pub fn validate(&self, view: &MembershipView) -> Result<Option<QuorumMember>, Refusal> {
+        let (id, member) = (self.controller, view.members.get(&self.controller));
+        match self.change {
+            VoterChange::Unregister => validate_unregister(view, id, member).map(|()| None),
+            _ if member.is_none() && is_static(view) => Err(Refusal::StaticVoters(id)),
+            VoterChange::Add => self.validate_add(view, member).map(Some),
+            VoterChange::Remove => self.validate_remove(view, member).map(Some),
+        }
+    }
+
+    /// Whether it is written down, and the votes have followed.
+    #[must_use]
+    pub fn is_complete(&self, members: &QuorumMembers) -> bool {
+        let member = members.get(&self.controller);
+        match self.change {
+            VoterChange::Add => member.is_some_and(|member| {
+                (member.role, member.desired_role) == (MemberRole::Voter, DesiredRole::Vote)
+            }),
+            VoterChange::Remove => !member.is_some_and(QuorumMember::is_or_will_be_voter),
+            VoterChange::Unregister => member.is_none(),
+        }
+    }
+
+    /// Why this seat is not the one that is meant, if it is not.
+    fn directory_mismatch(&self, member: &QuorumMember) -> Option<String> {
+        let given = self
+            .directory
+            .as_ref()
+            .filter(|given| **given != member.directory)?;
+        Some(format!(
+            "controller {} has directory {}, not {given}",
+            self.controller, member.directory
+        ))
+    }
+
+    fn validate_add(
+        &self,
+        view: &MembershipView,
+        member: Option<&QuorumMember>,
+    ) -> Result<QuorumMember, Refusal> {
+        let id = self.controller;
+        if self.is_complete(&view.members) {
+            return Err(Refusal::DuplicateVoter(id));
+        }
+        let Some(member) = member.filter(|_| view.responsive.contains(&id)) else {
+            return Err(Refusal::VotersNotYet(format!(
+                "controller {id} does not follow the quorum; start it with controller.quorum.bootstrap.servers, and see its log"
+            )));
+        };
+        if let Some(reason) = self.directory_mismatch(member) {
+            return Err(Refusal::VotersNotYet(reason));
+        }
+        if member.role != MemberRole::Voter && !view.is_promotable(id) {
+            return Err(Refusal::VotersNotYet(format!(
+                "controller {id} has not caught up yet"
+            )));
+        }
+        let desired_role = DesiredRole::Vote;
+        Ok(QuorumMember {
+            desired_role,
+            ..member.clone()
+        })
+    }
+
+    fn validate_remove(
+        &self,
+        view: &MembershipView,
+        member: Option<&QuorumMember>,
+    ) -> Result<QuorumMember, Refusal> {
+        let id = self.controller;
+        let Some(member) = member.filter(|member| member.is_or_will_be_voter()) else {
+            return Err(Refusal::VoterNotFound(format!("controller {id} has no vote")));
+        };
+        if let Some(reason) = self.directory_mismatch(member) {
+            return Err(Refusal::VoterNotFound(reason));
+        }
+        if !view
+            .members
+            .iter()
+            .any(|(other, member)| *other != id && member.is_or_will_be_voter())
+        {
+            return Err(Refusal::VoterNotFound(format!(
+                "controller {id} is the only voter"
+            )));
+        }
+        if !view.has_majority_with(|other, member| other != id && member.desired_role == DesiredRole::Vote) {
+            return Err(Refusal::VotersNotYet(format!(
+                "without controller {id} no majority of the voters answers; first bring back those that are silent, or remove them"
+            )));
+        }
+        let desired_role = DesiredRole::Removed;
+        Ok(QuorumMember {
+            desired_role,
+            ..member.clone()
+        })
+    }
+}
+
+/// A quorum is what Kafka calls static until the first controller comes or goes.
+fn is_static(view: &MembershipView) -> bool {
+    view.is_static_config
+        && view.members.keys().eq(&view.static_voters)
+        && view.members.values().all(QuorumMember::is_or_will_be_voter)
+}
+
+fn validate_unregister(
+    view: &MembershipView,
+    id: ControllerId,
+    member: Option<&QuorumMember>,
+) -> Result<(), Refusal> {
+    let reason = match member.ok_or(Refusal::ControllerNotRegistered(id))? {
+        member if member.is_or_will_be_voter() => "is a voter; remove it first",
+        _ if view.responsive.contains(&id) => "still runs; stop it first",
+        _ if view.static_voters.contains(&id) => {
+            "would be counted on again; take it out of controller.quorum.voters first"
+        }
+        _ => return Ok(()),
+    };
+    Err(Refusal::InvalidRequest(format!("controller {id} {reason}")))
+}

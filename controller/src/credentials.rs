@@ -1,0 +1,169 @@
+//! What nodes log in with at a controller: the committed metadata, and before it has any the configuration.
+//!
+//! Must not: decide who is a node.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use host::Entropy;
+use metadata::config::{ControllerSettings, SaslClientSettings, SaslCredentials, SaslMechanism};
+use metadata::security::{ITERATIONS_MIN, ScramCredential, ScramMechanism};
+use sasl::CredentialProvider;
+
+use crate::initial_credentials::InitialCredentials;
+use crate::published::PublishedMetadata;
+
+/// The users that a controller knows.
+pub struct NodeCredentials {
+    initial: InitialCredentials,
+    own: Option<OwnCredential>,
+    published: OnceLock<Arc<PublishedMetadata>>,
+}
+
+/// With whom this node logs in at others.
+///
+/// Metadata come from the leader, and the leader must log in to bring them. A controller that was away while a password changed
+/// would refuse it for ever by what it knows; its own configuration has the new one.
+struct OwnCredential {
+    user: String,
+    mechanism: ScramMechanism,
+    credential: ScramCredential,
+    /// Whether it counts next, or what the metadata says: each in turn, for nobody knows which is older.
+    use_next: AtomicBool,
+}
+
+impl NodeCredentials {
+    /// Those of the configuration, for now.
+    #[must_use]
+    pub fn new(
+        initial: InitialCredentials,
+        settings: &ControllerSettings,
+        entropy: &dyn Entropy,
+    ) -> Arc<NodeCredentials> {
+        let own = settings.controller_sasl.as_ref();
+        Arc::new(NodeCredentials {
+            initial,
+            own: own.and_then(|sasl_config| OwnCredential::from_config(sasl_config, entropy)),
+            published: OnceLock::new(),
+        })
+    }
+
+    /// From now on the metadata counts as well.
+    pub fn attach_metadata(&self, published: &Arc<PublishedMetadata>) {
+        // A controller has one.
+        let _ = self.published.set(Arc::clone(published));
+    }
+
+    /// That of the metadata, or of the configuration where the metadata is not begun.
+    fn stored(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
+        let image = self.published.get().map(|published| published.image());
+        let access = image.as_ref().map(|image| &image.security);
+        let stored = access.and_then(|access| access.scram.get(user, mechanism).cloned());
+        let is_initialized = access.is_some_and(|access| access.is_bootstrapped);
+        stored.or_else(|| self.initial.get(user, mechanism).filter(|_| !is_initialized))
+    }
+}
+
+impl OwnCredential {
+    fn from_config(sasl_config: &SaslClientSettings, entropy: &dyn Entropy) -> Option<OwnCredential> {
+        let (SaslMechanism::Scram(mechanism), SaslCredentials::Password { user, password }) =
+            (sasl_config.mechanism, &sasl_config.credentials)
+        else {
+            return None;
+        };
+        let salt = sasl::generate_salt(entropy);
+        Some(OwnCredential {
+            user: user.clone(),
+            mechanism,
+            credential: sasl::derive_credential(password.reveal(), &salt, ITERATIONS_MIN, mechanism),
+            use_next: AtomicBool::new(true),
+        })
+    }
+}
+
+impl CredentialProvider for NodeCredentials {
+    fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
+        let stored = self.stored(user, mechanism);
+        let own = self.own.as_ref();
+        let Some(own) = own.filter(|own| own.user == user && own.mechanism == mechanism) else {
+            return stored;
+        };
+        let use_own = own.use_next.fetch_xor(true, Ordering::Relaxed);
+        stored
+            .filter(|_| !use_own)
+            .or_else(|| Some(own.credential.clone()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use host::OsEntropy;
+    use metadata::config::{NodeConfig, Secret};
+    use metadata::image::Image;
+
+    use super::*;
+
+    const MECHANISM: ScramMechanism = ScramMechanism::Sha256;
+
+    fn credential(password: &str) -> ScramCredential {
+        sasl::derive_credential(password, b"salt", ITERATIONS_MIN, MECHANISM)
+    }
+
+    /// A controller that logs in as `node`, and begins a cluster with alice.
+    fn users() -> Arc<NodeCredentials> {
+        let file = "process.roles=controller\nnode.id=1\ncontroller.quorum.voters=1@127.0.0.1:1\n\
+                    controller.listener.names=C\nlisteners=C://127.0.0.1:1\nlog.dirs=x\n\
+                    initial.scram.credentials=SCRAM-SHA-256=[name=alice,password=first,iterations=4096]\n";
+        let config = NodeConfig::resolve(Some(file), &[], &[]).unwrap();
+        let mut settings = ControllerSettings::from_config(&config).unwrap();
+        settings.controller_sasl = Some(SaslClientSettings {
+            mechanism: SaslMechanism::Scram(MECHANISM),
+            credentials: SaslCredentials::Password {
+                user: "node".to_owned(),
+                password: Secret::new("own"),
+            },
+        });
+        let initial = InitialCredentials::from_config(&settings.initial_credentials, &OsEntropy);
+        NodeCredentials::new(initial, &settings, &OsEntropy)
+    }
+
+    fn image(users: &[(&str, &ScramCredential)], is_initialized: bool) -> Arc<PublishedMetadata> {
+        let mut image = Image::default();
+        for (user, credential) in users {
+            image
+                .security
+                .scram
+                .set(user, MECHANISM, Some((*credential).clone()));
+        }
+        image.security.is_bootstrapped = is_initialized;
+        Arc::new(PublishedMetadata::new(image))
+    }
+
+    #[test]
+    fn those_of_the_configuration_count_until_the_metadata_is_begun() {
+        let not_begun = users();
+        assert!(not_begun.scram("alice", MECHANISM).is_some());
+        assert_eq!(not_begun.scram("bob", MECHANISM), None);
+        not_begun.attach_metadata(&image(&[], false));
+        assert!(not_begun.scram("alice", MECHANISM).is_some());
+
+        let changed = users();
+        changed.attach_metadata(&image(&[("alice", &credential("second"))], true));
+        assert_eq!(changed.scram("alice", MECHANISM), Some(credential("second")));
+
+        let deleted = users();
+        deleted.attach_metadata(&image(&[], true));
+        assert_eq!(deleted.scram("alice", MECHANISM), None);
+    }
+
+    /// The leader could not log in to tell it of the new password.
+    #[test]
+    fn a_controller_that_was_away_lets_those_in_who_log_in_as_it_does() {
+        let users = users();
+        let old = credential("old");
+        users.attach_metadata(&image(&[("node", &old)], true));
+        let offered = [(); 4].map(|()| users.scram("node", MECHANISM).unwrap() == old);
+        assert_eq!(offered, [false, true, false, true]);
+        assert_eq!(users.scram("node", ScramMechanism::Sha512), None);
+    }
+}

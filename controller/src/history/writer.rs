@@ -1,0 +1,205 @@
+//! Which files of the history there are: when the next one begins, and when the oldest goes.
+//!
+//! A file is named by the offset and the time at which it begins. It needs no other to be read.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use host::{Clock, Disk};
+use metadata::config::HistorySettings;
+use metadata::image::Image;
+use metadata::snapshot::SnapshotHeader;
+use millrace_proto::v1::Progress;
+use millrace_proto::v1::follow_event::Event;
+use tokio::sync::watch;
+
+use super::segment::{HistorySegment, SegmentReader};
+use crate::disk_space::{DiskSpace, LOW_SPACE_BYTES};
+
+/// What may be kept is kept in about so many files, so that one can go.
+const TARGET_FILE_COUNT: u64 = 4;
+/// After trouble with the disk nothing is tried for so long.
+const RETRY_BACKOFF_MS: i64 = 60_000;
+
+struct HistoryFile {
+    path: PathBuf,
+    start_ms: i64,
+    size_bytes: u64,
+}
+
+pub(super) struct HistoryWriter {
+    disk: Arc<dyn Disk>,
+    clock: Arc<dyn Clock>,
+    dir: PathBuf,
+    limits: HistorySettings,
+    space: watch::Receiver<DiskSpace>,
+    /// With when it began.
+    open: Option<(HistorySegment, i64)>,
+    /// Where the controller stands. After a restart that is behind the end of the file for a moment.
+    position: SnapshotHeader,
+    retry_at_ms: Option<i64>,
+}
+
+impl HistoryWriter {
+    pub fn open(
+        disk: Arc<dyn Disk>,
+        clock: Arc<dyn Clock>,
+        dir: PathBuf,
+        limits: HistorySettings,
+        space: watch::Receiver<DiskSpace>,
+    ) -> HistoryWriter {
+        let at = Image::default().snapshot_header();
+        let mut writer = HistoryWriter {
+            disk,
+            clock,
+            dir,
+            limits,
+            space,
+            open: None,
+            position: at,
+            retry_at_ms: None,
+        };
+        let newest = writer.list_files().unwrap_or_default().pop();
+        writer.open = newest.and_then(|it| {
+            Some((
+                HistorySegment::resume(writer.disk.as_ref(), &it.path)?,
+                it.start_ms,
+            ))
+        });
+        writer
+    }
+
+    pub fn append(&mut self, before: &Image, batch: Option<Bytes>, after: SnapshotHeader) {
+        self.position = after;
+        self.try_write(|writer| {
+            let is_due = batch.is_some() && writer.is_full();
+            let segment = writer.segment_for(before, is_due)?;
+            if segment.end < after.next_offset {
+                batch.map_or(Ok(()), |bytes| segment.append(Event::Batch(bytes)))?;
+                segment.end = after.next_offset;
+            }
+            Ok(())
+        });
+    }
+
+    pub fn checkpoint(&mut self, image: &Image) {
+        self.position = image.snapshot_header();
+        self.try_write(|writer| {
+            let segment = writer.segment_for(image, false)?;
+            let committed_end = segment.end.0;
+            segment.append(Event::Progress(Progress {
+                committed_end,
+                ..Progress::default()
+            }))?;
+            segment.writer.sync()?;
+            writer.prune()
+        });
+    }
+
+    pub fn read(&self) -> Option<(Vec<SegmentReader>, SnapshotHeader)> {
+        self.open.as_ref()?;
+        let files = self.list_files().ok()?;
+        let readable = files
+            .iter()
+            .filter_map(|it| SegmentReader::open(self.disk.as_ref(), &it.path).ok());
+        Some((readable.collect(), self.position))
+    }
+
+    fn try_write(&mut self, work: impl FnOnce(&mut HistoryWriter) -> io::Result<()>) {
+        let now_ms = self.clock.wall().0;
+        if self.retry_at_ms.is_some_and(|until| now_ms < until) {
+            return;
+        }
+        let is_off = self.limits.bytes_max == Some(0);
+        let done = match is_off || *self.space.borrow() != DiskSpace::Enough {
+            true => self
+                .disk
+                .remove_dir_all(&self.dir)
+                .and(Err(io::ErrorKind::StorageFull.into())),
+            false => work(self),
+        };
+        if let Err(fault) = &done {
+            self.open = None;
+            if self.retry_at_ms.is_none() && !is_off {
+                tracing::warn!(%fault, dir = %self.dir.display(), "no history of the metadata is kept until that is over");
+            }
+        }
+        self.retry_at_ms = done.err().map(|_| now_ms + RETRY_BACKOFF_MS);
+    }
+
+    /// The file, with everything up to this image in it: a new one where something is missing, or one is due.
+    fn segment_for(&mut self, image: &Image, is_due: bool) -> io::Result<&mut HistorySegment> {
+        let is_contiguous = |(open, _): &(HistorySegment, i64)| {
+            image.next_offset < open.end || (image.next_offset == open.end && !is_due)
+        };
+        let open = match self.open.take() {
+            Some(open) if is_contiguous(&open) => open,
+            _ => self.roll(image)?,
+        };
+        Ok(&mut self.open.insert(open).0)
+    }
+
+    fn roll(&self, image: &Image) -> io::Result<(HistorySegment, i64)> {
+        self.disk.create_dir_all(&self.dir)?;
+        // It must not be what makes room scarce.
+        if self.disk.free_bytes(&self.dir)? < 2 * LOW_SPACE_BYTES {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        let now_ms = self.clock.wall().0;
+        let path = self
+            .dir
+            .join(format!("{:020}-{now_ms:015}.history", image.next_offset.0));
+        let segment = HistorySegment::create(self.disk.as_ref(), &path, image)?;
+        self.prune()?;
+        Ok((segment, now_ms))
+    }
+
+    /// Not before its batches are as large as its image: else a large cluster would write little but images.
+    fn is_full(&self) -> bool {
+        self.open.as_ref().is_some_and(|(segment, start_ms)| {
+            let batches_bytes = segment.writer.size_bytes() - segment.base_bytes;
+            let is_large = |max: u64| (max / TARGET_FILE_COUNT).max(segment.base_bytes) <= batches_bytes;
+            self.limits.bytes_max.is_some_and(is_large)
+                || self.is_older(
+                    *start_ms,
+                    self.limits.age_max_ms.map(|max| max / TARGET_FILE_COUNT),
+                )
+        })
+    }
+
+    fn is_older(&self, time_ms: i64, age_ms: Option<u64>) -> bool {
+        let is = u64::try_from(self.clock.wall().0 - time_ms).unwrap_or(0);
+        age_ms.is_some_and(|age| age < is)
+    }
+
+    /// The newest file always stays.
+    fn prune(&self) -> io::Result<()> {
+        let files = self.list_files()?;
+        let mut size_bytes: u64 = files.iter().map(|it| it.size_bytes).sum();
+        for (oldest, next) in files.iter().zip(files.iter().skip(1)) {
+            if self.limits.bytes_max.is_none_or(|max| size_bytes <= max)
+                && !self.is_older(next.start_ms, self.limits.age_max_ms)
+            {
+                break;
+            }
+            self.disk.remove_file(&oldest.path)?;
+            size_bytes -= oldest.size_bytes;
+        }
+        Ok(())
+    }
+
+    /// Oldest first.
+    fn list_files(&self) -> io::Result<Vec<HistoryFile>> {
+        let files = self.disk.list(&self.dir)?.into_iter().filter_map(|entry| {
+            let (_, start_ms) = entry.name.strip_suffix(".history")?.split_once('-')?;
+            Some(HistoryFile {
+                start_ms: start_ms.parse().ok()?,
+                path: self.dir.join(&entry.name),
+                size_bytes: entry.size_bytes,
+            })
+        });
+        Ok(files.collect())
+    }
+}

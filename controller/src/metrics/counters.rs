@@ -1,0 +1,167 @@
+//! What is counted when it happens, under its name.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use controller_core::liveness::FenceCause;
+use host::Clock;
+use ids::Moment;
+use metadata::delta::Delta;
+use observe::{Counter, DenialLog, LatencyHistogram, Metrics, RejectedConnections};
+
+use super::window::WindowedStats;
+use crate::election::LeaderSource;
+
+/// Everything that is counted.
+#[doc(alias = "QuorumControllerMetrics")]
+pub struct ControllerMetrics {
+    /// By name, for the endpoint.
+    pub metrics: Metrics,
+    /// Controllers that became active, as far as this one saw it.
+    pub new_active_controllers: Counter,
+    /// Elections of leaders that were not in sync.
+    pub unclean_elections: Counter,
+    /// Committed records that they are known to have given up.
+    pub unclean_records_lost: Counter,
+    /// Elections of eligible replicas.
+    pub elr_elections: Counter,
+    /// Commands that were begun.
+    pub commands: Counter,
+    /// Decisions that failed, and records that cannot be replayed.
+    pub errors: Counter,
+    /// Brokers that were given up because they were silent, their stream broke, or they left without being let go.
+    pub timed_out_brokers: Counter,
+    /// The same by evidence, in the order of [`FenceCause::ALL`].
+    by_evidence: [Counter; FenceCause::ALL.len()],
+    /// How long commands wait for the driver.
+    pub queue_time: Arc<LatencyHistogram>,
+    /// How long the driver takes for one event.
+    pub processing_time: Arc<LatencyHistogram>,
+    /// Records that were committed while this controller led.
+    pub appended: WindowedStats,
+    /// Those while another did.
+    pub fetched: WindowedStats,
+    /// From a proposal to its commit.
+    pub commit_ms: WindowedStats,
+    /// Connections that were turned away.
+    pub rejected_connections: Arc<RejectedConnections>,
+    /// What clients of brokers asked for and may not do.
+    pub denials: Arc<DenialLog>,
+    clock: Arc<dyn Clock>,
+    /// When a batch was last applied, in nanoseconds of the clock.
+    applied_at: AtomicU64,
+}
+
+impl std::fmt::Debug for ControllerMetrics {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ControllerMetrics").finish_non_exhaustive()
+    }
+}
+
+impl ControllerMetrics {
+    /// Nothing is counted yet.
+    #[must_use]
+    pub fn new(clock: Arc<dyn Clock>) -> Arc<ControllerMetrics> {
+        let metrics = Metrics::new(Arc::clone(&clock));
+        let of = |kind: &str, name: &str, help: &str| {
+            metrics.counter(&format!("kafka_controller_{kind}_{name}"), help)
+        };
+        // Kafka has these as gauges; they were released as counters.
+        let of_controller = |name: &str, help: &'static str| {
+            let counter = of("kafkacontroller", &format!("{name}_total"), help);
+            let (name, same) = (
+                format!("kafka_controller_kafkacontroller_{name}"),
+                counter.clone(),
+            );
+            metrics.register_collector(move |collected| collected.gauge(&name, help, same.get() as f64));
+            counter
+        };
+        let times = |name: &str, help: &str| {
+            metrics.histogram(&format!("kafka_controller_controllereventmanager_{name}"), help)
+        };
+        Arc::new(ControllerMetrics {
+            new_active_controllers: of_controller(
+                "newactivecontrollerscount",
+                "Controllers that became active.",
+            ),
+            unclean_elections: of(
+                "controllerstats",
+                "uncleanleaderelections_total",
+                "Elections of leaders that were not in sync.",
+            ),
+            unclean_records_lost: metrics.counter(
+                "millrace_controller_unclean_records_given_up_total",
+                "Committed records that unclean elections are known to have given up; there may be more.",
+            ),
+            elr_elections: of(
+                "controllerstats",
+                "electionfromeligibleleaderreplicas_total",
+                "Elections of replicas that were not in sync, yet known to hold all committed records.",
+            ),
+            commands: of_controller("eventqueueoperationsstartedcount", "Commands begun."),
+            errors: of_controller(
+                "metadataerrorcount",
+                "Decisions that failed, and records that cannot be replayed.",
+            ),
+            timed_out_brokers: of_controller(
+                "timedoutbrokerheartbeatcount",
+                "Brokers given up because they were silent, their stream broke, or they left without being let go.",
+            ),
+            by_evidence: FenceCause::ALL.map(|cause| {
+                let help = "Brokers that this controller fenced without being asked, by evidence.";
+                metrics.counter_with_label(
+                    "millrace_controller_brokers_given_up_total",
+                    help,
+                    ("evidence", cause.label()),
+                )
+            }),
+            queue_time: times(
+                "eventqueuetimems",
+                "How long commands wait for the driver, in milliseconds.",
+            ),
+            processing_time: times(
+                "eventqueueprocessingtimems",
+                "How long the driver takes for one event, in milliseconds.",
+            ),
+            appended: WindowedStats::default(),
+            fetched: WindowedStats::default(),
+            commit_ms: WindowedStats::default(),
+            rejected_connections: Arc::new(RejectedConnections::new(&metrics, Arc::clone(&clock))),
+            denials: Arc::new(DenialLog::new(&metrics, Arc::clone(&clock))),
+            applied_at: AtomicU64::new(clock.now().as_nanos()),
+            clock,
+            metrics,
+        })
+    }
+
+    /// A broker was fenced without having asked for it.
+    pub fn record_fencing(&self, cause: FenceCause) {
+        self.timed_out_brokers.inc();
+        let counters = FenceCause::ALL.iter().zip(&self.by_evidence);
+        counters
+            .filter(|(it, _)| **it == cause)
+            .for_each(|(_, counter)| counter.inc());
+    }
+
+    /// A batch of this controller was committed. The others do not count it: a sum would be threefold, and rise with every replay.
+    pub fn record_delta(&self, delta: &Delta) {
+        for partition in delta.partitions.values() {
+            match LeaderSource::from_delta(partition) {
+                Some(LeaderSource::Unclean) => self.unclean_elections.inc(),
+                Some(LeaderSource::Elr) => self.elr_elections.inc(),
+                Some(LeaderSource::Isr) | None => {}
+            }
+        }
+    }
+
+    /// The log moves on.
+    pub fn record_progress(&self) {
+        self.applied_at
+            .store(self.clock.now().as_nanos(), Ordering::Relaxed);
+    }
+
+    /// When it last did.
+    pub fn applied_at(&self) -> Moment {
+        Moment::from_nanos(self.applied_at.load(Ordering::Relaxed))
+    }
+}

@@ -1,0 +1,138 @@
+//! What probes are told: whether this controller has its vote and the log of a quorum that makes progress, and if not, why.
+
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use host::Clock;
+use observe::{HealthSource, NotReady};
+
+use super::counters::ControllerMetrics;
+use crate::disk_space::DiskSpace;
+use crate::quorum::NotReadyReason;
+use crate::services::ServiceContext;
+
+/// The active controller writes at least so often while it has not much to say; several are missed before a controller
+/// counts as left behind.
+const MISSED_WRITES_MAX: u32 = 6;
+/// Shorter silences are a busy machine's.
+const STALL_THRESHOLD_MIN: Duration = Duration::from_secs(3);
+
+/// What the endpoint asks.
+pub struct ControllerHealth {
+    metrics: Arc<ControllerMetrics>,
+    clock: Arc<dyn Clock>,
+    /// How often the active controller writes something; nothing is expected without it.
+    idle_interval: Option<Duration>,
+    /// What there is once the log is open.
+    context: OnceLock<Weak<ServiceContext>>,
+    /// What is wrong with the log, if the others are waited for.
+    awaiting_recovery: OnceLock<String>,
+}
+
+impl ControllerHealth {
+    /// A controller that begins.
+    #[must_use]
+    pub fn new(
+        metrics: Arc<ControllerMetrics>,
+        clock: Arc<dyn Clock>,
+        idle_interval: Option<Duration>,
+    ) -> ControllerHealth {
+        ControllerHealth {
+            metrics,
+            clock,
+            idle_interval,
+            context: OnceLock::new(),
+            awaiting_recovery: OnceLock::new(),
+        }
+    }
+
+    /// The log is damaged, and can only be learnt anew from the others.
+    pub fn awaiting_recovery(&self, reason: &str) {
+        // It is opened once.
+        let _ = self.awaiting_recovery.set(reason.to_owned());
+    }
+
+    /// The log is open, and everything is at work.
+    pub fn set_running(&self, context: &Arc<ServiceContext>) {
+        // It begins once.
+        let _ = self.context.set(Arc::downgrade(context));
+    }
+
+    fn not_ready_reason(&self) -> Option<String> {
+        let Some(context) = self.context.get().and_then(Weak::upgrade) else {
+            return Some(match self.awaiting_recovery.get() {
+                None => "starting: the metadata log is being opened".into(),
+                Some(reason) => format!(
+                    "the metadata log is damaged ({reason}): waiting for the other controllers to lead without this one, to \
+                     learn everything from them"
+                ),
+            });
+        };
+        if let Some(reason) = context.quarantine.lock().as_ref() {
+            return Some(format!("the metadata log cannot be replayed further: {reason}"));
+        }
+        let status = context.quorum.status();
+        let (role, term) = (status.role.as_str(), status.term);
+        if status.leader.is_none() {
+            return Some(format!("{role}: no leader is known in term {term}"));
+        }
+        if status.leader_term().is_some() && context.inbox.active().is_none() {
+            return Some(format!(
+                "leader of term {term}, and not active: no majority has answered lately"
+            ));
+        }
+        let not_ready = context.quorum.not_ready_reason();
+        if not_ready == Some(NotReadyReason::NotVoter) {
+            let me = context.quorum.peers().controller_id();
+            return Some(
+                match context
+                    .quorum
+                    .committed_members()
+                    .get(&me)
+                    .is_none_or(|member| member.is_or_will_be_voter())
+                {
+                    true => "learner: it has no vote yet".into(),
+                    false => format!("observer: it has no vote; `millrace controller add {me}` gives it one"),
+                },
+            );
+        }
+        if let Some(disk_problem) = describe_disk_space(context.inbox.space()) {
+            return Some(format!("{role}: the disk of the metadata log is {disk_problem}"));
+        }
+        let since_applied = self.clock.now().since(self.metrics.applied_at());
+        if self
+            .idle_interval
+            .is_some_and(|idle| (idle * MISSED_WRITES_MAX).max(STALL_THRESHOLD_MIN) < since_applied)
+        {
+            return Some(format!(
+                "{role}: nothing was committed for {} ms",
+                since_applied.as_millis()
+            ));
+        }
+        not_ready.map(|_| format!("{role}: it has not caught up with a leader"))
+    }
+}
+
+/// What lack of room means for those who ask this controller.
+fn describe_disk_space(space: DiskSpace) -> Option<&'static str> {
+    match space {
+        DiskSpace::Enough => None,
+        DiskSpace::Scarce => Some("almost full: no topic and no partition is added"),
+        DiskSpace::Exhausted => {
+            Some("full: no topic and no partition is added, and another controller should lead")
+        }
+    }
+}
+
+impl HealthSource for ControllerHealth {
+    fn metrics(&self) -> Result<String, String> {
+        self.metrics.metrics.encode()
+    }
+
+    fn ready(&self) -> Result<(), NotReady> {
+        match self.not_ready_reason() {
+            None => Ok(()),
+            Some(reason) => Err(NotReady(reason)),
+        }
+    }
+}

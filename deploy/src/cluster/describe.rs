@@ -1,0 +1,369 @@
+//! Questions to a broker, and what the answers say, free of the wire's versions and sentinels.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use metadata::config::format_host_port;
+use serde::Serialize;
+use wire::ErrorCode;
+use wire::messages::describe_cluster::DescribeClusterBroker;
+use wire::messages::describe_configs::DescribeConfigsResource;
+use wire::messages::describe_topic_partitions::{
+    DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic, TopicRequest,
+};
+use wire::messages::metadata::{MetadataRequestTopic, MetadataResponsePartition, MetadataResponseTopic};
+use wire::messages::{
+    DescribeClusterRequest, DescribeConfigsRequest, DescribeTopicPartitionsRequest, MetadataRequest,
+};
+
+use super::client::Client;
+use super::errors::check_error;
+use crate::address::Address;
+use crate::error::{CliError, ClientError};
+
+/// How long the cluster may take for a change.
+pub const CHANGE_TIMEOUT_MS: i32 = 30_000;
+
+/// The brokers of a cluster, as one of them knows it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct ClusterView {
+    /// The cluster's id.
+    pub cluster_id: String,
+    /// Whether fenced brokers were asked for and are listed.
+    pub fenced_listed: bool,
+    /// By number.
+    pub brokers: Vec<BrokerView>,
+}
+
+/// One broker.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct BrokerView {
+    /// Its number.
+    pub id: i32,
+    /// Where clients find it, host:port.
+    pub endpoint: String,
+    /// Its rack.
+    pub rack: Option<String>,
+    /// Whether it is fenced: registered, but not taking part.
+    pub fenced: bool,
+    /// Whether it answers at its endpoint; absent where it was not asked.
+    pub answers: Option<bool>,
+}
+
+/// One topic and its partitions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct TopicView {
+    /// Its name.
+    pub name: String,
+    /// Its id.
+    pub id: String,
+    /// Whether it is the cluster's own.
+    pub internal: bool,
+    /// By number.
+    pub partitions: Vec<PartitionView>,
+}
+
+/// One partition. Brokers are given by number.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct PartitionView {
+    /// Its number.
+    pub partition: i32,
+    /// Its leader, where it has one.
+    pub leader: Option<i32>,
+    /// How often it has changed leaders.
+    pub leader_epoch: Option<i32>,
+    /// Who holds it.
+    pub replicas: Vec<i32>,
+    /// Whose copy is complete.
+    pub in_sync: Vec<i32>,
+    /// Who of them is not there.
+    pub offline: Vec<i32>,
+    /// Who else may lead without loss; absent where it cannot be asked.
+    pub eligible_leaders: Option<Vec<i32>>,
+    /// Who led last, while nobody does; absent where it cannot be asked.
+    pub last_known_leaders: Option<Vec<i32>>,
+}
+
+/// Who is in the cluster.
+///
+/// # Errors
+/// When the broker does not answer or refuses.
+pub async fn describe_cluster(client: &mut Client) -> Result<ClusterView, CliError> {
+    let request = DescribeClusterRequest {
+        endpoint_type: 1,
+        include_fenced_brokers: true,
+        ..Default::default()
+    };
+    let (version, response) = client.call(2, &request).await?;
+    check_error(
+        response.error_code,
+        response.error_message.as_deref(),
+        "the cluster cannot be described",
+    )?;
+    let broker = |broker: &DescribeClusterBroker| BrokerView {
+        id: broker.broker_id,
+        endpoint: format_endpoint(&broker.host, broker.port),
+        rack: broker.rack.clone(),
+        fenced: broker.is_fenced,
+        answers: None,
+    };
+    let mut brokers: Vec<BrokerView> = response.brokers.iter().map(broker).collect();
+    brokers.sort_by_key(|broker| broker.id);
+    Ok(ClusterView {
+        cluster_id: response.cluster_id,
+        fenced_listed: version.0 >= 2,
+        brokers,
+    })
+}
+
+/// A port that is none is shown as it is told.
+fn format_endpoint(host: &str, port: i32) -> String {
+    match u16::try_from(port) {
+        Ok(port) => format_host_port(host, port),
+        Err(_) => format!("{host}:{port}"),
+    }
+}
+
+/// All topics, by name.
+///
+/// # Errors
+/// When the broker does not answer or refuses.
+pub async fn describe_all_topics(client: &mut Client) -> Result<Vec<TopicView>, CliError> {
+    let request = MetadataRequest {
+        topics: None,
+        allow_auto_topic_creation: false,
+        ..Default::default()
+    };
+    let (_, response) = client.call(12, &request).await?;
+    let mut topics = Vec::new();
+    for topic in &response.topics {
+        check_topic_error(topic.error_code, topic.name.as_deref())?;
+        topics.push(from_metadata(topic));
+    }
+    topics.sort_by(|item: &TopicView, other| item.name.cmp(&other.name));
+    Ok(topics)
+}
+
+/// These topics, by name, with all that the broker can tell about their partitions.
+///
+/// # Errors
+/// When the broker does not answer, or a topic does not exist.
+pub async fn describe_topics(client: &mut Client, names: &[String]) -> Result<Vec<TopicView>, CliError> {
+    let requested: BTreeSet<&String> = names.iter().collect();
+    let mut request = DescribeTopicPartitionsRequest {
+        topics: requested
+            .into_iter()
+            .map(|name| TopicRequest { name: name.clone() })
+            .collect(),
+        ..Default::default()
+    };
+    let mut found: BTreeMap<String, TopicView> = BTreeMap::new();
+    loop {
+        let response = match client.call(0, &request).await {
+            Ok((_, response)) => response,
+            Err(ClientError::UnsupportedApi { .. }) => {
+                return describe_topics_by_metadata(client, names).await;
+            }
+            Err(error) => return Err(error.into()),
+        };
+        for topic in &response.topics {
+            check_topic_error(topic.error_code, topic.name.as_deref())?;
+            // A topic that a page cuts in two comes again on the next.
+            let view = from_partitions(topic);
+            match found.get_mut(&view.name) {
+                Some(existing) => existing.partitions.extend(view.partitions),
+                None => drop(found.insert(view.name.clone(), view)),
+            }
+        }
+        match response.next_cursor {
+            Some(next) => {
+                if request.cursor.as_ref() == Some(&next) {
+                    return Err(CliError::Failed(
+                        "the broker gives the same page again and again".to_owned(),
+                    ));
+                }
+                request.cursor = Some(next);
+            }
+            None => return Ok(found.into_values().collect()),
+        }
+    }
+}
+
+async fn describe_topics_by_metadata(
+    client: &mut Client,
+    names: &[String],
+) -> Result<Vec<TopicView>, CliError> {
+    let topic = |name: &String| MetadataRequestTopic {
+        name: Some(name.clone()),
+        ..Default::default()
+    };
+    let topics = Some(names.iter().map(topic).collect());
+    let request = MetadataRequest {
+        topics,
+        allow_auto_topic_creation: false,
+        ..Default::default()
+    };
+    let (_, response) = client.call(12, &request).await?;
+    let mut found = Vec::new();
+    for topic in &response.topics {
+        check_topic_error(topic.error_code, topic.name.as_deref())?;
+        found.push(from_metadata(topic));
+    }
+    Ok(found)
+}
+
+/// One configuration value, with the number of its source (R4.23).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct ConfigView {
+    /// The value; absent where nothing holds.
+    pub value: Option<String>,
+    /// Whether the topic itself says so.
+    pub overridden: bool,
+}
+
+/// Configurations of topics: per topic, per key. `keys` none means all.
+///
+/// # Errors
+/// When the broker does not answer or refuses.
+pub async fn topic_configs(
+    client: &mut Client,
+    names: &[String],
+    keys: Option<&[&str]>,
+) -> Result<BTreeMap<String, BTreeMap<String, ConfigView>>, CliError> {
+    const TOPIC: i8 = 2;
+    const DYNAMIC_TOPIC_CONFIG: i8 = 1;
+    let keys = keys.map(|keys| keys.iter().map(|key| (*key).to_owned()).collect::<Vec<String>>());
+    let resource = |name: &String| DescribeConfigsResource {
+        resource_type: TOPIC,
+        resource_name: name.clone(),
+        configuration_keys: keys.clone(),
+    };
+    let request = DescribeConfigsRequest {
+        resources: names.iter().map(resource).collect(),
+        ..Default::default()
+    };
+    let (_, response) = client.call(4, &request).await?;
+    let mut found = BTreeMap::new();
+    for result in &response.results {
+        let what = format!("configuration of {}", result.resource_name);
+        check_error(result.error_code, result.error_message.as_deref(), &what)?;
+        let view = |value: &Option<String>, source| ConfigView {
+            value: value.clone(),
+            overridden: source == DYNAMIC_TOPIC_CONFIG,
+        };
+        let configs = result
+            .configs
+            .iter()
+            .map(|item| (item.name.clone(), view(&item.value, item.config_source)));
+        found.insert(result.resource_name.clone(), configs.collect());
+    }
+    Ok(found)
+}
+
+/// Where the controllers are, as the broker at the other end was told. `None` where it does not say.
+///
+/// # Errors
+/// When the broker does not answer.
+pub async fn controller_addresses(
+    client: &mut Client,
+    brokers: &[BrokerView],
+) -> Result<Option<Vec<Address>>, CliError> {
+    const BROKER: i8 = 4;
+    const KEYS: [&str; 2] = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
+    // A broker describes itself only, and its address need not be the one that it was reached by.
+    for broker in brokers {
+        let resource = DescribeConfigsResource {
+            resource_type: BROKER,
+            resource_name: broker.id.to_string(),
+            configuration_keys: Some(KEYS.map(str::to_owned).into()),
+        };
+        let request = DescribeConfigsRequest {
+            resources: vec![resource],
+            ..Default::default()
+        };
+        let response = match client.call(4, &request).await {
+            Ok((_, response)) => response,
+            Err(ClientError::UnsupportedApi { .. }) => return Ok(None),
+            Err(error) => return Err(error.into()),
+        };
+        let voters = response
+            .results
+            .iter()
+            .flat_map(|result| &result.configs)
+            .find_map(|config| config.value.as_ref().filter(|value| !value.is_empty()));
+        let address = |voter: &str| voter.parse().ok();
+        let addresses: Vec<Address> = voters
+            .into_iter()
+            .flat_map(|text| text.split(',').filter_map(address))
+            .collect();
+        if !addresses.is_empty() {
+            return Ok(Some(addresses));
+        }
+    }
+    Ok(None)
+}
+
+fn check_topic_error(code: ErrorCode, name: Option<&str>) -> Result<(), CliError> {
+    // A topic without leaders is still described.
+    if code == ErrorCode::LEADER_NOT_AVAILABLE {
+        return Ok(());
+    }
+    check_error(code, None, name.unwrap_or("a topic"))
+}
+
+fn from_metadata(topic: &MetadataResponseTopic) -> TopicView {
+    let partition = |item: &MetadataResponsePartition| PartitionView {
+        partition: item.partition_index,
+        leader: non_negative(item.leader_id),
+        leader_epoch: non_negative(item.leader_epoch),
+        replicas: item.replica_nodes.clone(),
+        in_sync: item.isr_nodes.clone(),
+        offline: item.offline_replicas.clone(),
+        eligible_leaders: None,
+        last_known_leaders: None,
+    };
+    topic_view(
+        topic.name.as_deref(),
+        topic.topic_id,
+        topic.is_internal,
+        topic.partitions.iter().map(partition).collect(),
+    )
+}
+
+fn from_partitions(topic: &DescribeTopicPartitionsResponseTopic) -> TopicView {
+    let partition = |item: &DescribeTopicPartitionsResponsePartition| PartitionView {
+        partition: item.partition_index,
+        leader: non_negative(item.leader_id),
+        leader_epoch: non_negative(item.leader_epoch),
+        replicas: item.replica_nodes.clone(),
+        in_sync: item.isr_nodes.clone(),
+        offline: item.offline_replicas.clone(),
+        eligible_leaders: Some(item.eligible_leader_replicas.clone().unwrap_or_default()),
+        last_known_leaders: Some(item.last_known_elr.clone().unwrap_or_default()),
+    };
+    topic_view(
+        topic.name.as_deref(),
+        topic.topic_id,
+        topic.is_internal,
+        topic.partitions.iter().map(partition).collect(),
+    )
+}
+
+fn topic_view(
+    name: Option<&str>,
+    id: ids::Uuid,
+    internal: bool,
+    mut partitions: Vec<PartitionView>,
+) -> TopicView {
+    partitions.sort_by_key(|partition| partition.partition);
+    TopicView {
+        name: name.unwrap_or_default().to_owned(),
+        id: id.to_string(),
+        internal,
+        partitions,
+    }
+}
+
+/// A number that the wire writes as -1 where there is none.
+fn non_negative(number: i32) -> Option<i32> {
+    (0 <= number).then_some(number)
+}

@@ -1,0 +1,112 @@
+//! What a broker refuses, in words that say what to do about it.
+
+use wire::ErrorCode;
+
+use crate::error::{CliError, MAY_STILL_APPLY};
+
+/// A refusal of the broker as a failure of the command, with the broker's own words where it has some.
+///
+/// # Errors
+/// When `code` is an error.
+pub fn check_error(code: ErrorCode, message: Option<&str>, what: &str) -> Result<(), CliError> {
+    if !code.is_error() {
+        return Ok(());
+    }
+    let (meaning, next_step) = error_hints(code);
+    let reason = message.filter(|text| !text.is_empty()).unwrap_or(meaning);
+    let parts: Vec<&str> = [reason, next_step]
+        .into_iter()
+        .filter(|text| !text.is_empty())
+        .collect();
+    let parts = match parts.is_empty() {
+        true => String::new(),
+        false => format!(": {}", parts.join("; ")),
+    };
+    Err(CliError::Failed(format!("{what}: {code}{parts}")))
+}
+
+/// The same for a change: one that is not done in time has not failed.
+///
+/// # Errors
+/// When `code` is an error.
+pub fn check_write_error(code: ErrorCode, message: Option<&str>, what: &str) -> Result<(), CliError> {
+    // A coordinator says the second of a write that its replicas are late with.
+    let is_indeterminate = matches!(
+        code,
+        ErrorCode::REQUEST_TIMED_OUT | ErrorCode::COORDINATOR_NOT_AVAILABLE
+    );
+    match check_error(code, message, what) {
+        Err(error) if is_indeterminate => Err(CliError::Failed(format!("{error}{MAY_STILL_APPLY}"))),
+        result => result,
+    }
+}
+
+/// Of a command that does what it can of several things: all that was refused.
+///
+/// # Errors
+/// A line for each.
+pub fn collect_errors(results: impl IntoIterator<Item = Result<(), CliError>>) -> Result<(), CliError> {
+    let lines: Vec<String> = results
+        .into_iter()
+        .filter_map(|result| Some(result.err()?.to_string()))
+        .collect();
+    match lines.is_empty() {
+        true => Ok(()),
+        false => Err(CliError::Failed(lines.join("\n"))),
+    }
+}
+
+/// What an error means, for one that comes without words, and what to do about it; empty where nothing is to be said.
+const fn error_hints(code: ErrorCode) -> (&'static str, &'static str) {
+    match code {
+        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => (
+            "there is no such topic or partition",
+            "`millrace topic list` shows what there is",
+        ),
+        ErrorCode::REQUEST_TIMED_OUT => (
+            "not done in time",
+            "`millrace status` shows whether controllers answer",
+        ),
+        ErrorCode::COORDINATOR_LOAD_IN_PROGRESS => (
+            "the broker that keeps the group still reads its log",
+            "try again, and if it stays so `millrace status` shows whether enough brokers are in sync",
+        ),
+        ErrorCode::COORDINATOR_NOT_AVAILABLE => (
+            "no broker keeps the group",
+            "`millrace status` shows whether brokers are missing, or partitions of __consumer_offsets have no leader",
+        ),
+        ErrorCode::NOT_COORDINATOR => ("the group is moving to another broker", "try again"),
+        ErrorCode::GROUP_ID_NOT_FOUND => (
+            "there is no such group",
+            "`millrace group list` shows what there is",
+        ),
+        ErrorCode::TRANSACTIONAL_ID_NOT_FOUND => (
+            "there is no such transactional id",
+            "`millrace transaction list` shows what there is",
+        ),
+        ErrorCode::NON_EMPTY_GROUP | ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC => (
+            "the group is in use",
+            "stop its members first: `millrace group describe` shows them",
+        ),
+        ErrorCode::MESSAGE_TOO_LARGE => ("a batch is larger than the topic's max.message.bytes", ""),
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED
+        | ErrorCode::GROUP_AUTHORIZATION_FAILED
+        | ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+        | ErrorCode::CLUSTER_AUTHORIZATION_FAILED => (
+            "no rule allows it to whoever asks",
+            "`millrace acl explain` says to an operator which one is missing",
+        ),
+        ErrorCode::SECURITY_DISABLED => (
+            "there are no rules: everybody may do everything",
+            "rules count where nodes are started with authorizer.class.name",
+        ),
+        ErrorCode::INVALID_REPLICATION_FACTOR => ("", "`millrace status` shows the brokers"),
+        ErrorCode::INVALID_CONFIG => ("", "`millrace keys` says what there is to configure"),
+        ErrorCode::TOPIC_ALREADY_EXISTS => ("", "`millrace topic describe` shows it"),
+        ErrorCode::NOT_ENOUGH_REPLICAS | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND => (
+            "fewer replicas are in sync than min.insync.replicas",
+            "`millrace status` shows who is missing",
+        ),
+        _ => ("", ""),
+    }
+}

@@ -1,0 +1,236 @@
+//! The metadata, step by step as a controller tells it.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use ids::{MetadataOffset, Term};
+use metadata::batch::MetadataBatch;
+use metadata::history::Step;
+use metadata::image::Image;
+use metadata::record::Record;
+use metadata::snapshot::SnapshotHeader;
+use millrace_proto::v1::follow_event::Event;
+use millrace_proto::v1::metadata_client::MetadataClient;
+use millrace_proto::v1::{FollowEvent, FollowRequest, SnapshotPiece};
+use tonic::Streaming;
+
+use super::connection_config::ConnectionConfig;
+use super::controllers;
+use super::quorum::Quorum;
+use crate::address::Address;
+use crate::error::CliError;
+
+/// A controller says something twice a second.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
+/// A batch is at most half of it.
+const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
+
+/// How far back is asked for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HistoryDepth {
+    /// Whatever leads to the present soonest.
+    Latest,
+    /// All that is kept.
+    Full,
+}
+
+/// A stream of steps.
+#[derive(Debug)]
+pub struct MetadataHistory {
+    address: Address,
+    events: Streaming<FollowEvent>,
+    peeked: Option<Event>,
+    /// The state after the last step.
+    pub image: Image,
+    /// Of a snapshot that is not whole yet, with its offset.
+    chunks: (i64, Vec<Record>),
+    /// The steps end here; `None` is never.
+    pub until: Option<MetadataOffset>,
+    /// The controller is gone.
+    pub is_disconnected: bool,
+}
+
+impl MetadataHistory {
+    /// From the controller that remembers most, up to what any of them had committed when it was asked.
+    ///
+    /// # Errors
+    /// When none tells anything.
+    pub async fn open(quorum: &Quorum, depth: HistoryDepth) -> Result<MetadataHistory, CliError> {
+        let end = quorum.members.iter().map(|(_, reply)| reply.committed_end).max();
+        // One that is cut off, or cannot replay, would never come to the end.
+        let has_leader = |it: &&(Address, millrace_proto::v1::StatusReply)| {
+            it.1.quarantine.is_none() && it.1.leader.is_some() && quorum.active().is_some()
+        };
+        let usable = quorum
+            .members
+            .iter()
+            .filter(|it| Some(it.1.committed_end) == end || has_leader(it));
+        let candidates = usable.take(if depth == HistoryDepth::Full {
+            usize::MAX
+        } else {
+            1
+        });
+        let opened = join_all(
+            candidates.map(|(address, _)| MetadataHistory::open_at(address, &quorum.conn_config, depth)),
+        )
+        .await;
+        let best = opened
+            .into_iter()
+            .min_by_key(|it| it.as_ref().map_or(i64::MAX, MetadataHistory::start_offset));
+        let history = best.expect("somebody has the most")?;
+        Ok(MetadataHistory {
+            until: end.map(MetadataOffset),
+            ..history
+        })
+    }
+
+    /// Goes on behind the last step, without end, with whoever is there now.
+    ///
+    /// # Errors
+    /// As [`MetadataHistory::open`].
+    pub async fn resume(&mut self, quorum: &Quorum) -> Result<(), CliError> {
+        let other = MetadataHistory::open(quorum, HistoryDepth::Full).await?;
+        let image = std::mem::take(&mut self.image);
+        *self = MetadataHistory {
+            image,
+            until: None,
+            ..other
+        };
+        Ok(())
+    }
+
+    async fn open_at(
+        address: &Address,
+        conn_config: &ConnectionConfig,
+        depth: HistoryDepth,
+    ) -> Result<MetadataHistory, CliError> {
+        let request = FollowRequest {
+            history: depth == HistoryDepth::Full,
+            ..FollowRequest::default()
+        };
+        let send = async |channel| {
+            MetadataClient::new(channel)
+                .max_decoding_message_size(MESSAGE_BYTES_MAX)
+                .follow(request)
+                .await
+        };
+        let events = controllers::call(address, conn_config.clone(), IDLE_TIMEOUT, send).await;
+        let mut history = MetadataHistory {
+            address: address.clone(),
+            events: events.map_err(|reason| CliError::Failed(format!("{address}: {reason}")))?,
+            peeked: None,
+            image: Image::default(),
+            chunks: (0, Vec::new()),
+            until: None,
+            is_disconnected: false,
+        };
+        history.peeked = Some(history.next_event().await?);
+        Ok(history)
+    }
+
+    fn start_offset(&self) -> i64 {
+        match &self.peeked {
+            Some(Event::Snapshot(chunk)) => chunk.next_offset,
+            _ => 0,
+        }
+    }
+
+    /// The next one that changes something; `None` at the end.
+    ///
+    /// # Errors
+    /// When the controller falls silent, or what it says cannot be read.
+    pub async fn next_step(&mut self) -> Result<Option<Step>, CliError> {
+        while self.until.is_none_or(|until| self.image.next_offset < until) {
+            let event = self
+                .next_event()
+                .await
+                .inspect_err(|_| self.is_disconnected = true)?;
+            let Some(step) = self.apply_event(event).map_err(|reason| self.error(&reason))? else {
+                continue;
+            };
+            self.image = step.after.clone();
+            if !step.delta.is_empty() {
+                return Ok(Some(step));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The state at the end, after every step was shown.
+    ///
+    /// # Errors
+    /// As [`MetadataHistory::next_step`].
+    pub async fn replay(mut self, mut on_step: impl FnMut(&Step)) -> Result<Image, CliError> {
+        while let Some(step) = self.next_step().await? {
+            on_step(&step);
+        }
+        Ok(self.image)
+    }
+
+    async fn next_event(&mut self) -> Result<Event, CliError> {
+        if let Some(first) = self.peeked.take() {
+            return Ok(first);
+        }
+        loop {
+            match tokio::time::timeout(IDLE_TIMEOUT, self.events.message()).await {
+                Ok(Ok(Some(FollowEvent {
+                    event: None | Some(Event::Hello(_)),
+                }))) => {}
+                Ok(Ok(Some(FollowEvent { event: Some(event) }))) => return Ok(event),
+                Ok(Ok(None)) => return Err(self.error("it has stopped")),
+                Ok(Err(status)) => return Err(self.error(status.message())),
+                Err(_) => return Err(self.error("it has fallen silent")),
+            }
+        }
+    }
+
+    /// What is older than the image is told again by a controller that has just started.
+    fn apply_event(&mut self, event: Event) -> Result<Option<Step>, Box<str>> {
+        match event {
+            Event::Snapshot(chunk) if self.image.next_offset.0 <= chunk.next_offset => {
+                self.apply_snapshot_chunk(&chunk)
+            }
+            Event::Batch(bytes) => {
+                let batch = MetadataBatch::decode(&bytes).map_err(error_text)?;
+                let is_new = self.image.next_offset <= batch.base_offset;
+                is_new
+                    .then(|| Step::from_batch(&self.image, &batch).map_err(error_text))
+                    .transpose()
+            }
+            Event::Progress(progress) => {
+                self.image.next_offset = self.image.next_offset.max(MetadataOffset(progress.committed_end));
+                Ok(None)
+            }
+            Event::Snapshot(_) | Event::Hello(_) => Ok(None),
+        }
+    }
+
+    fn apply_snapshot_chunk(&mut self, chunk: &SnapshotPiece) -> Result<Option<Step>, Box<str>> {
+        if self.chunks.0 != chunk.next_offset {
+            self.chunks = (chunk.next_offset, Vec::new());
+        }
+        for bytes in &chunk.records {
+            self.chunks.1.push(Record::decode(bytes).map_err(error_text)?);
+        }
+        if !chunk.last {
+            return Ok(None);
+        }
+        let header = SnapshotHeader {
+            next_offset: MetadataOffset(chunk.next_offset),
+            last_term: Term(chunk.last_term),
+        };
+        let image = Image::from_snapshot(header, std::mem::take(&mut self.chunks.1)).map_err(error_text)?;
+        Ok(Some(Step::from_gap(&self.image, image)))
+    }
+
+    fn error(&self, reason: &str) -> CliError {
+        CliError::Failed(format!(
+            "the metadata of the controller at {}: {reason}",
+            self.address
+        ))
+    }
+}
+
+fn error_text(error: impl std::fmt::Display) -> Box<str> {
+    error.to_string().into()
+}

@@ -1,0 +1,225 @@
+//! Whether somebody will end what holds a partition.
+//!
+//! A coordinator has a partition on its list from before the first record until the leader has the marker. So a transaction
+//! hangs when its leader shows it, *then* no coordinator has it, and *then* its leader still shows it. Without the last look
+//! every transaction that ends between the first two would seem to hang.
+
+use std::collections::BTreeSet;
+
+use super::BrokerFanOut;
+use super::coordinator_state::TxnDescription;
+use super::open::{self, OpenTransaction, OpenTransactions};
+use super::probe::{self, CoordinatorProbe};
+
+/// Who ends a transaction that holds a partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum HangingStatus {
+    /// Its coordinator will write a marker there.
+    Tracked(TxnDescription),
+    /// Nobody. With the transactional id of its producer, where that still has one.
+    Hanging(Option<String>),
+    /// It cannot be told, for this reason.
+    Undetermined(String),
+}
+
+/// A verdict on each; those that have ended meanwhile are left out.
+pub async fn classify(
+    brokers: &mut BrokerFanOut,
+    open_txns: Vec<OpenTransaction>,
+) -> Vec<(OpenTransaction, HangingStatus)> {
+    if open_txns.is_empty() {
+        return Vec::new();
+    }
+    let listed = probe::list_best_effort(brokers, &producer_ids(&open_txns)).await;
+    let (mut classified, mut suspects) = (Vec::new(), Vec::new());
+    for txn in open_txns {
+        match find_tracking_txn(&txn, &listed) {
+            Some(tracked) => classified.push((txn, HangingStatus::Tracked(tracked.clone()))),
+            None => suspects.push(txn),
+        }
+    }
+    // Most have just ended, and are not worth a roll call.
+    if !suspects.is_empty() {
+        let later = requery(brokers, &suspects).await;
+        suspects.retain(|txn| !has_ended(txn, &later));
+    }
+    if !suspects.is_empty() {
+        let probe = probe::probe_coordinators(brokers, &producer_ids(&suspects)).await;
+        let later = requery(brokers, &suspects).await;
+        let with_status = |txn| classify_one(&txn, &probe, &later).map(|status| (txn, status));
+        classified.extend(suspects.into_iter().filter_map(with_status));
+    }
+    classified
+        .sort_by(|(item, _), (other, _)| (&item.at, item.start_offset).cmp(&(&other.at, other.start_offset)));
+    classified
+}
+
+fn producer_ids(open_txns: &[OpenTransaction]) -> Vec<i64> {
+    Vec::from_iter(
+        open_txns
+            .iter()
+            .map(|txn| txn.producer_id)
+            .collect::<BTreeSet<_>>(),
+    )
+}
+
+async fn requery(brokers: &mut BrokerFanOut, open_txns: &[OpenTransaction]) -> OpenTransactions {
+    open::find_in_partitions(brokers, &open_txns.iter().map(|txn| txn.at.clone()).collect()).await
+}
+
+/// Epochs do not count: the marker of a later transaction ends all that its producer has open in that partition.
+fn find_tracking_txn<'a>(txn: &OpenTransaction, tracked: &'a [TxnDescription]) -> Option<&'a TxnDescription> {
+    (tracked.iter()).find(|item| item.producer_id == txn.producer_id && item.partitions.contains(&txn.at))
+}
+
+fn has_ended(txn: &OpenTransaction, later: &OpenTransactions) -> bool {
+    !later.failures.contains_key(&txn.at) && !later.found.iter().any(|other| other.is_same(txn))
+}
+
+/// `hold` was seen before `roll` was called, and `later` after it.
+fn classify_one(
+    txn: &OpenTransaction,
+    probe: &CoordinatorProbe,
+    later: &OpenTransactions,
+) -> Option<HangingStatus> {
+    if has_ended(txn, later) {
+        return None;
+    }
+    if let Some(tracked) = find_tracking_txn(txn, &probe.transactions) {
+        return Some(HangingStatus::Tracked(tracked.clone()));
+    }
+    let lookup_error = later.failures.get(&txn.at).map(|failure| &failure.reason);
+    Some(match probe.incomplete_reason.as_ref().or(lookup_error) {
+        Some(reason) => HangingStatus::Undetermined(reason.clone()),
+        None => {
+            let own = probe
+                .transactions
+                .iter()
+                .find(|item| item.producer_id == txn.producer_id);
+            HangingStatus::Hanging(own.map(|own| own.id.clone()))
+        }
+    })
+}
+
+/// What the tests of all commands about transactions begin with.
+#[cfg(test)]
+pub mod examples {
+    use super::open::TopicPartition;
+    use super::{OpenTransaction, TxnDescription};
+
+    /// Producer 7 holds `orders-0` from this offset on, and wrote last at 2 s.
+    pub fn open_txn(start_offset: i64) -> OpenTransaction {
+        OpenTransaction {
+            at: TopicPartition::new("orders", 0),
+            leader: 1,
+            producer_id: 7,
+            producer_epoch: 0,
+            coordinator_epoch: None,
+            start_offset,
+            waiting: 3,
+            last_written_ms: Some(2000),
+        }
+    }
+
+    /// Producer 7 began at 1 s, as `billing`, in these partitions of `orders`.
+    pub fn billing(state: &str, partitions: &[i32]) -> TxnDescription {
+        TxnDescription {
+            id: "billing".to_owned(),
+            state: state.to_owned(),
+            producer_id: 7,
+            producer_epoch: 0,
+            timeout_ms: 60_000,
+            started_ms: Some(1000),
+            partitions: partitions
+                .iter()
+                .map(|item| TopicPartition::new("orders", *item))
+                .collect(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::examples::{billing, open_txn};
+    use super::open::LookupFailure;
+    use super::*;
+
+    fn probe_result(tracked: &[TxnDescription]) -> CoordinatorProbe {
+        let tracked = tracked.to_vec();
+        CoordinatorProbe {
+            transactions: tracked,
+            incomplete_reason: None,
+        }
+    }
+
+    fn open_txns_of(found: &[OpenTransaction]) -> OpenTransactions {
+        OpenTransactions {
+            found: found.to_vec(),
+            ..Default::default()
+        }
+    }
+
+    #[test]
+    fn what_no_coordinator_has_and_is_still_there_hangs() {
+        let classified = classify_one(&open_txn(5), &probe_result(&[]), &open_txns_of(&[open_txn(5)]));
+        assert_eq!(classified, Some(HangingStatus::Hanging(None)));
+    }
+
+    #[test]
+    fn a_partition_that_its_coordinator_does_not_list_hangs() {
+        let classified = classify_one(
+            &open_txn(5),
+            &probe_result(&[billing("Ongoing", &[1])]),
+            &open_txns_of(&[open_txn(5)]),
+        );
+        assert_eq!(
+            classified,
+            Some(HangingStatus::Hanging(Some("billing".to_owned())))
+        );
+    }
+
+    #[test]
+    fn what_waits_for_its_marker_does_not_hang() {
+        let tracked = TxnDescription {
+            producer_epoch: 1,
+            ..billing("PrepareCommit", &[0])
+        };
+        let classified = classify_one(
+            &open_txn(5),
+            &probe_result(std::slice::from_ref(&tracked)),
+            &open_txns_of(&[open_txn(5)]),
+        );
+        assert_eq!(classified, Some(HangingStatus::Tracked(tracked)));
+    }
+
+    #[test]
+    fn what_ended_between_the_questions_does_not_hang_though_the_next_is_open() {
+        let probe = probe_result(&[billing("CompleteCommit", &[])]);
+        assert_eq!(classify_one(&open_txn(5), &probe, &open_txns_of(&[])), None);
+        assert_eq!(
+            classify_one(&open_txn(5), &probe, &open_txns_of(&[open_txn(9)])),
+            None
+        );
+    }
+
+    #[test]
+    fn nothing_hangs_while_a_coordinator_is_not_heard() {
+        let probe = CoordinatorProbe {
+            transactions: Vec::new(),
+            incomplete_reason: Some("moving".to_owned()),
+        };
+        let classified = classify_one(&open_txn(5), &probe, &open_txns_of(&[open_txn(5)]));
+        assert_eq!(classified, Some(HangingStatus::Undetermined("moving".to_owned())));
+    }
+
+    #[test]
+    fn nothing_hangs_or_has_ended_while_its_leader_is_not_heard() {
+        let (reason, blocked_from) = ("silent".to_owned(), None);
+        let mut later = open_txns_of(&[]);
+        later
+            .failures
+            .insert(open_txn(5).at, LookupFailure { reason, blocked_from });
+        let classified = classify_one(&open_txn(5), &probe_result(&[]), &later);
+        assert_eq!(classified, Some(HangingStatus::Undetermined("silent".to_owned())));
+    }
+}

@@ -1,0 +1,280 @@
+//! Which transactions are open in partitions, as their leaders say.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde::Serialize;
+use wire::ErrorCode;
+use wire::messages::describe_producers::{ProducerState, TopicRequest};
+use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
+use wire::messages::{DescribeProducersRequest, ListOffsetsRequest};
+
+use super::BrokerFanOut;
+use crate::cluster::client::Client;
+use crate::cluster::describe::TopicView;
+use crate::cluster::errors::check_error;
+use crate::cluster::offsets::{IsolationLevel, LATEST_TIMESTAMP};
+use crate::error::CliError;
+
+/// A partition of a topic.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct TopicPartition {
+    /// Its topic.
+    pub topic: String,
+    /// Its number.
+    pub partition: i32,
+}
+
+impl TopicPartition {
+    /// This one of that topic.
+    pub fn new(topic: &str, partition: i32) -> Self {
+        let topic = topic.to_owned();
+        Self { topic, partition }
+    }
+}
+
+impl fmt::Display for TopicPartition {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}-{}", self.topic, self.partition)
+    }
+}
+
+/// A transaction that is open in a partition: readers of committed records get nothing from its first offset on.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct OpenTransaction {
+    /// Where.
+    #[serde(flatten)]
+    pub at: TopicPartition,
+    /// Who said so.
+    pub leader: i32,
+    /// Whose it is.
+    pub producer_id: i64,
+    /// With which it wrote last.
+    pub producer_epoch: i32,
+    /// Of the coordinator that last ended a transaction of this producer here.
+    pub coordinator_epoch: Option<i32>,
+    /// Its first record.
+    pub start_offset: i64,
+    /// How many offsets lie from there to the end, also those of other producers.
+    pub waiting: i64,
+    /// The time that its producer gave its last record, in ms since 1970.
+    pub last_written_ms: Option<i64>,
+}
+
+impl OpenTransaction {
+    /// Whether both are one transaction, seen at two moments.
+    pub fn is_same(&self, other: &Self) -> bool {
+        (&self.at, self.producer_id, self.start_offset) == (&other.at, other.producer_id, other.start_offset)
+    }
+}
+
+/// Why nothing can be said of who holds a partition.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LookupFailure {
+    /// In words.
+    pub reason: String,
+    /// From where on somebody holds it, where that much is known.
+    pub blocked_from: Option<i64>,
+}
+
+/// What was found.
+#[derive(Debug, Default)]
+pub struct OpenTransactions {
+    /// By partition and offset.
+    pub found: Vec<OpenTransaction>,
+    /// Where there may be more.
+    pub failures: BTreeMap<TopicPartition, LookupFailure>,
+}
+
+impl OpenTransactions {
+    fn record_failure(&mut self, tp: TopicPartition, reason: String, blocked_from: Option<i64>) {
+        self.failures.insert(tp, LookupFailure { reason, blocked_from });
+    }
+}
+
+/// In which partitions producers are asked for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum SearchScope {
+    /// Where readers wait. A list of all producers of all partitions may be very long.
+    BlockedOnly,
+    All,
+}
+
+/// All that readers wait for in these topics: two small questions to each leader, and a third where somebody waits.
+pub async fn find_blocking(brokers: &mut BrokerFanOut, topics: &[TopicView]) -> OpenTransactions {
+    let led = topics.iter().flat_map(|topic| {
+        let partitions = topic.partitions.iter();
+        partitions.map(|item| (TopicPartition::new(&topic.name, item.partition), item.leader))
+    });
+    query_leaders(brokers, led, SearchScope::BlockedOnly).await
+}
+
+/// All that are open in these partitions, by those who lead them now.
+pub async fn find_in_partitions(
+    brokers: &mut BrokerFanOut,
+    partitions: &BTreeSet<TopicPartition>,
+) -> OpenTransactions {
+    let names: BTreeSet<&str> = partitions.iter().map(|tp| tp.topic.as_str()).collect();
+    let response = brokers.cluster.metadata(&Vec::from_iter(names)).await;
+    let (mut leaders, mut rejected) = (BTreeMap::new(), BTreeMap::new());
+    for topic in response.iter().flat_map(|response| &response.topics) {
+        let name = topic.name.as_deref().unwrap_or_default();
+        let led = topic.partitions.iter().filter(|item| 0 <= item.leader_id);
+        leaders.extend(led.map(|item| (TopicPartition::new(name, item.partition_index), item.leader_id)));
+        rejected.extend(error_message(topic.error_code, "Metadata").map(|reason| (name, reason)));
+    }
+    let led = partitions.iter().map(|tp| (tp.clone(), leaders.get(tp).copied()));
+    let mut open_txns = query_leaders(brokers, led, SearchScope::All).await;
+    // These do not lack a leader; they were not told of.
+    let metadata_error = response.as_ref().err().map(ToString::to_string);
+    for (tp, failure) in &mut open_txns.failures {
+        if let Some(reason) = rejected.get(tp.topic.as_str()).or(metadata_error.as_ref()) {
+            failure.reason.clone_from(reason);
+        }
+    }
+    open_txns
+}
+
+async fn query_leaders(
+    brokers: &mut BrokerFanOut,
+    partitions: impl Iterator<Item = (TopicPartition, Option<i32>)>,
+    scope: SearchScope,
+) -> OpenTransactions {
+    let mut all = OpenTransactions::default();
+    let mut by_leader: BTreeMap<i32, Vec<TopicPartition>> = BTreeMap::new();
+    for (tp, leader) in partitions {
+        match leader {
+            Some(leader) => by_leader.entry(leader).or_default().push(tp),
+            None => all.record_failure(tp, "no leader; `millrace status` shows more".to_owned(), None),
+        }
+    }
+    let send =
+        async |leader, client: &mut Client| query_leader(client, leader, &by_leader[&leader], scope).await;
+    for (leader, reported) in brokers.call_each(by_leader.keys().copied(), send).await {
+        match reported {
+            Ok(open_txns) => {
+                all.found.extend(open_txns.found);
+                all.failures.extend(open_txns.failures);
+            }
+            Err(reason) => (by_leader[&leader].iter())
+                .for_each(|tp| all.record_failure(tp.clone(), reason.clone(), None)),
+        }
+    }
+    all.found
+        .sort_by(|item, other| (&item.at, item.start_offset).cmp(&(&other.at, other.start_offset)));
+    all
+}
+
+async fn query_leader(
+    client: &mut Client,
+    leader: i32,
+    led: &[TopicPartition],
+    scope: SearchScope,
+) -> Result<OpenTransactions, CliError> {
+    let mut open_txns = OpenTransactions::default();
+    // Every replica tells of producers, also one that is behind; only the leader tells an end. That end comes first: what
+    // is written between the two questions must not look as if it were held back.
+    let mut ends = end_offsets(client, led, IsolationLevel::ReadUncommitted, &mut open_txns).await?;
+    let mut stable = BTreeMap::new();
+    if scope == SearchScope::BlockedOnly {
+        stable = end_offsets(client, led, IsolationLevel::ReadCommitted, &mut open_txns).await?;
+        ends.retain(|tp, end| stable.get(tp).is_some_and(|stable| stable < end));
+    }
+    if ends.is_empty() {
+        return Ok(open_txns);
+    }
+    let topics = group_by_topic(ends.keys()).map(|(name, partition_indexes)| TopicRequest {
+        name,
+        partition_indexes,
+    });
+    let request = DescribeProducersRequest {
+        topics: topics.collect(),
+    };
+    for topic in client.call(0, &request).await?.1.topics {
+        for item in topic.partitions {
+            let tp = TopicPartition::new(&topic.name, item.partition_index);
+            let Some(end) = ends.get(&tp) else { continue };
+            let open = item.active_producers.iter();
+            open_txns
+                .found
+                .extend(open.filter_map(|open| open_transaction(&tp, leader, open, *end)));
+            if let Some(reason) = error_message(item.error_code, "DescribeProducers") {
+                let blocked_from = stable.get(&tp).copied();
+                open_txns.record_failure(tp, reason, blocked_from);
+            }
+        }
+    }
+    Ok(open_txns)
+}
+
+/// Where partitions end for such readers; those of which it is not told are noted in `holds`.
+async fn end_offsets(
+    client: &mut Client,
+    partitions: &[TopicPartition],
+    isolation: IsolationLevel,
+    open_txns: &mut OpenTransactions,
+) -> Result<BTreeMap<TopicPartition, i64>, CliError> {
+    let partition = |partition_index| ListOffsetsPartition {
+        partition_index,
+        timestamp: LATEST_TIMESTAMP,
+        ..Default::default()
+    };
+    let topics = group_by_topic(partitions.iter()).map(|(name, indexes)| ListOffsetsTopic {
+        name,
+        partitions: indexes.into_iter().map(partition).collect(),
+    });
+    let request = ListOffsetsRequest {
+        replica_id: -1,
+        isolation_level: isolation.id(),
+        topics: topics.collect(),
+        ..Default::default()
+    };
+    let mut ends = BTreeMap::new();
+    for topic in client.call(9, &request).await?.1.topics {
+        for item in topic.partitions {
+            let tp = TopicPartition::new(&topic.name, item.partition_index);
+            match error_message(item.error_code, "ListOffsets") {
+                None => drop(ends.insert(tp, item.offset)),
+                Some(reason) => open_txns.record_failure(tp, reason, None),
+            }
+        }
+    }
+    Ok(ends)
+}
+
+fn open_transaction(
+    tp: &TopicPartition,
+    leader: i32,
+    producer: &ProducerState,
+    end: i64,
+) -> Option<OpenTransaction> {
+    let start_offset = producer.current_txn_start_offset;
+    (0 <= start_offset).then(|| OpenTransaction {
+        at: tp.clone(),
+        leader,
+        producer_id: producer.producer_id,
+        producer_epoch: producer.producer_epoch,
+        coordinator_epoch: Some(producer.coordinator_epoch).filter(|epoch| 0 <= *epoch),
+        start_offset,
+        waiting: end.saturating_sub(start_offset).max(0),
+        last_written_ms: Some(producer.last_timestamp).filter(|time| 0 <= *time),
+    })
+}
+
+fn error_message(code: ErrorCode, what: &str) -> Option<String> {
+    check_error(code, None, what)
+        .err()
+        .map(|rejected| rejected.to_string())
+}
+
+fn group_by_topic<'a>(
+    partitions: impl Iterator<Item = &'a TopicPartition>,
+) -> impl Iterator<Item = (String, Vec<i32>)> {
+    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+    for tp in partitions {
+        topics.entry(&tp.topic).or_default().push(tp.partition);
+    }
+    topics
+        .into_iter()
+        .map(|(name, indexes)| (name.to_owned(), indexes))
+}

@@ -1,0 +1,135 @@
+//! How a cluster decides beside its rules, as its brokers describe their configuration.
+
+use metadata::security::Authorizer;
+use wire::messages::DescribeConfigsRequest;
+use wire::messages::describe_configs::DescribeConfigsResource;
+
+use crate::cluster::Cluster;
+use crate::cluster::errors::check_error;
+use crate::commands::config::target::{ConfigTarget, single_result, wire_resource};
+use crate::error::CliError;
+
+const SUPER_USERS: &str = "super.users";
+const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
+
+/// What could be seen of it.
+#[derive(Debug, Default)]
+pub struct AuthorizerConfig {
+    /// As far as it was told; what was not is as if it were not set.
+    pub authorizer: Authorizer,
+    /// What was not told, and why; none where all was.
+    pub unknown_reason: Option<String>,
+}
+
+/// Asks one broker: all of them should be started alike.
+pub async fn fetch(cluster: &mut Cluster) -> AuthorizerConfig {
+    match config_entries(cluster).await {
+        Ok(values) => parse_entries(&values),
+        Err(error) => AuthorizerConfig {
+            unknown_reason: Some(format!(
+                "{SUPER_USERS} and {ALLOW_EVERYONE} cannot be seen ({error})"
+            )),
+            ..AuthorizerConfig::default()
+        },
+    }
+}
+
+/// A key with its value, which is absent where it is kept secret.
+type ConfigEntry = (String, Option<String>);
+
+async fn config_entries(cluster: &mut Cluster) -> Result<Vec<ConfigEntry>, CliError> {
+    cluster.metadata(&[]).await?;
+    let id = cluster.brokers().keys().next().copied();
+    let id = id.ok_or_else(|| CliError::Failed("no broker is known".to_owned()))?;
+    let target = ConfigTarget::Broker(id);
+    let (resource_type, resource_name) = wire_resource(&target);
+    let request = DescribeConfigsRequest {
+        resources: vec![DescribeConfigsResource {
+            resource_type,
+            resource_name,
+            configuration_keys: Some(vec![SUPER_USERS.to_owned(), ALLOW_EVERYONE.to_owned()]),
+        }],
+        ..Default::default()
+    };
+    let mut client = cluster.checkout(id).await?;
+    let (_, response) = client.call(4, &request).await?;
+    let result = single_result(&target, &response.results)?;
+    check_error(
+        result.error_code,
+        result.error_message.as_deref(),
+        &target.to_string(),
+    )?;
+    let value = result.configs.iter();
+    Ok(value
+        .map(|item| (item.name.clone(), item.value.clone()))
+        .collect())
+}
+
+/// A key that is not told is not set. Apache Kafka tells that these two are set, and not to what.
+fn parse_entries(entries: &[ConfigEntry]) -> AuthorizerConfig {
+    let value = |key: &str| {
+        let entries = entries.iter().find(|(name, _)| name == key);
+        entries.map_or(Some(""), |(_, value)| value.as_deref())
+    };
+    let (users, allow_everyone) = (value(SUPER_USERS), value(ALLOW_EVERYONE));
+    let user_names = users.unwrap_or_default().split(';');
+    let hidden: Vec<&str> = [(SUPER_USERS, users), (ALLOW_EVERYONE, allow_everyone)]
+        .into_iter()
+        .filter_map(|(key, value)| value.is_none().then_some(key))
+        .collect();
+    AuthorizerConfig {
+        authorizer: Authorizer {
+            super_users: user_names.filter_map(|user| user.trim().parse().ok()).collect(),
+            allow_if_no_acl_found: allow_everyone
+                .is_some_and(|allow_everyone| allow_everyone.trim().eq_ignore_ascii_case("true")),
+        },
+        unknown_reason: (!hidden.is_empty()).then(|| {
+            format!(
+                "{} cannot be seen: the cluster keeps it secret",
+                hidden.join(" and ")
+            )
+        }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn config_entries(key: &str, value: Option<&str>) -> ConfigEntry {
+        (key.to_owned(), value.map(str::to_owned))
+    }
+
+    #[test]
+    fn what_is_told_counts_and_what_is_hidden_is_named() {
+        let users = "User:CN=broker-1,O=Shop; User:admin";
+        let all = parse_entries(&[
+            config_entries(SUPER_USERS, Some(users)),
+            config_entries(ALLOW_EVERYONE, Some("true")),
+        ]);
+        let names: Vec<String> = all
+            .authorizer
+            .super_users
+            .iter()
+            .map(ToString::to_string)
+            .collect();
+        assert_eq!(names, ["User:CN=broker-1,O=Shop", "User:admin"]);
+        assert!(all.authorizer.allow_if_no_acl_found && all.unknown_reason.is_none());
+
+        let none = parse_entries(&[]);
+        assert_eq!(
+            (none.authorizer, none.unknown_reason),
+            (Authorizer::default(), None)
+        );
+
+        let hidden = parse_entries(&[
+            config_entries(SUPER_USERS, None),
+            config_entries(ALLOW_EVERYONE, Some("false")),
+        ]);
+        assert!(
+            hidden
+                .unknown_reason
+                .is_some_and(|line| line.starts_with("super.users cannot be seen"))
+        );
+    }
+}

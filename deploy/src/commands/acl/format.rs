@@ -1,0 +1,120 @@
+//! Rules as rows, sentences, JSON and command lines. Those that differ only in what they are about to do stand together.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use metadata::security::{Acl, Operation, Permission, WILDCARD};
+use serde::Serialize;
+
+use super::args::format_operations;
+use super::pattern::ResourcePattern;
+use crate::terminal::shell_quote;
+use crate::terminal::table::table;
+
+/// A rule in Kafka's words.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct AclView {
+    resource_type: &'static str,
+    pattern_type: &'static str,
+    name: String,
+    principal: String,
+    host: String,
+    operation: &'static str,
+    permission: &'static str,
+}
+
+/// Rules for JSON.
+pub fn views<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<AclView> {
+    acls.into_iter().map(view).collect()
+}
+
+/// One rule for JSON.
+pub fn view(acl: &Acl) -> AclView {
+    AclView {
+        resource_type: acl.resource_type.name(),
+        pattern_type: acl.pattern_type.name(),
+        name: acl.name.clone(),
+        principal: acl.principal.clone(),
+        host: acl.host.clone(),
+        operation: acl.operation.name(),
+        permission: acl.permission.name(),
+    }
+}
+
+/// Rules that differ in their operation alone.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct AclGroupKey {
+    resource: ResourcePattern,
+    principal: String,
+    permission: Permission,
+    host: String,
+}
+
+/// Rules, those that are alike together.
+pub fn group_operations<'a>(
+    acls: impl IntoIterator<Item = &'a Acl>,
+) -> BTreeMap<AclGroupKey, BTreeSet<Operation>> {
+    let mut all: BTreeMap<AclGroupKey, BTreeSet<Operation>> = BTreeMap::new();
+    for acl in acls {
+        let key = AclGroupKey {
+            resource: ResourcePattern::from_acl(acl),
+            principal: acl.principal.clone(),
+            permission: acl.permission,
+            host: acl.host.clone(),
+        };
+        all.entry(key).or_default().insert(acl.operation);
+    }
+    all
+}
+
+/// Rules as a table.
+pub fn table_lines<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
+    let row = |(key, operations): (AclGroupKey, BTreeSet<Operation>)| {
+        let grant = format!(
+            "{} {}",
+            permission_name(key.permission),
+            format_operation_set(&operations)
+        );
+        vec![key.resource.to_string(), key.principal, grant, key.host]
+    };
+    let rows: Vec<_> = group_operations(acls).into_iter().map(row).collect();
+    table(&["resource", "principal", "rule", "from"], &rows)
+}
+
+/// Rules as sentences: `allow User:alice read,write on topic orders`.
+pub fn summaries<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
+    let summary = |(key, operations): (AclGroupKey, BTreeSet<Operation>)| {
+        let from = match key.host == WILDCARD {
+            true => String::new(),
+            false => format!(" from {}", key.host),
+        };
+        let (verb, what) = (permission_name(key.permission), format_operation_set(&operations));
+        format!("{verb} {} {what} on {}{from}", key.principal, key.resource)
+    };
+    group_operations(acls).into_iter().map(summary).collect()
+}
+
+/// What is said to `millrace acl add` and `remove` of one rule.
+pub fn cli_args(acl: &Acl) -> String {
+    let from = match acl.host == WILDCARD {
+        true => String::new(),
+        false => format!(" --from {}", shell_quote(&acl.host)),
+    };
+    format!(
+        "--{} {} --to {} {}{from}",
+        permission_name(acl.permission),
+        shell_quote(&acl.principal),
+        format_operations(&[acl.operation]),
+        ResourcePattern::from_acl(acl).cli_args()
+    )
+}
+
+const fn permission_name(permission: Permission) -> &'static str {
+    match permission {
+        Permission::Allow => "allow",
+        Permission::Deny => "deny",
+    }
+}
+
+fn format_operation_set(operations: &BTreeSet<Operation>) -> String {
+    format_operations(&operations.iter().copied().collect::<Vec<_>>())
+}

@@ -1,0 +1,105 @@
+//! One key for both systems, made for a comparison over TLS, and what they and the client are told of it.
+
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use host::{Disk as _, OsDisk, replace_file};
+use ids::properties::render_property;
+
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::commands::options::BootstrapArgs;
+use crate::error::CliError;
+
+/// The only suite that is allowed: what either system and this client would agree on by themselves where the processor knows
+/// AES. Given, so that nobody has to take that on trust.
+const CIPHER_SUITE: &str = "TLS_AES_256_GCM_SHA384";
+
+/// Where the key and the certificate are.
+#[derive(Debug, Clone)]
+pub struct TlsKeys {
+    dir: PathBuf,
+}
+
+impl TlsKeys {
+    /// Those that a comparison in this directory has.
+    pub fn in_dir(dir: &Path) -> Self {
+        Self { dir: dir.join("tls") }
+    }
+
+    /// Makes them.
+    ///
+    /// # Errors
+    /// When they cannot be made or written.
+    pub fn generate(&self) -> Result<(), CliError> {
+        let generated = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]);
+        let generated =
+            generated.map_err(|error| CliError::Failed(format!("no certificate can be made: {error}")))?;
+        let certificate = generated.cert.pem();
+        let both = format!("{}{certificate}", generated.signing_key.serialize_pem());
+        let client = render_properties(&[("security.protocol", "SSL".to_owned())])
+            + &render_properties(&self.trust_properties());
+        let written = OsDisk
+            .create_dir_all(&self.dir)
+            .and_then(|()| replace_file(&OsDisk, &self.file("broker.pem"), both.as_bytes()))
+            .and_then(|()| replace_file(&OsDisk, &self.file("trusted.pem"), certificate.as_bytes()))
+            .and_then(|()| replace_file(&OsDisk, &self.file("client.properties"), client.as_bytes()));
+        written.map_err(|error| CliError::io(&self.dir.display().to_string(), &error))
+    }
+
+    /// Removes them, where there are any.
+    ///
+    /// # Errors
+    /// The machine's.
+    pub fn remove(&self) -> Result<(), CliError> {
+        match OsDisk.remove_dir_all(&self.dir) {
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                Err(CliError::io(&self.dir.display().to_string(), &error))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// What a broker is told beside the rest.
+    pub fn broker_properties(&self) -> String {
+        let own = [
+            ("security.inter.broker.protocol", "SSL".to_owned()),
+            ("ssl.keystore.type", "PEM".to_owned()),
+            ("ssl.keystore.location", self.path_string("broker.pem")),
+        ];
+        render_properties(&own) + &render_properties(&self.trust_properties())
+    }
+
+    /// How a client reaches brokers that were told so.
+    ///
+    /// # Errors
+    /// When the files are not there.
+    pub fn conn_config(&self) -> Result<ConnectionConfig, CliError> {
+        let at = BootstrapArgs {
+            bootstrap: Vec::new(),
+            command_config: Some(self.file("client.properties")),
+        };
+        at.conn_config()
+    }
+
+    fn trust_properties(&self) -> [(&'static str, String); 4] {
+        [
+            ("ssl.truststore.type", "PEM".to_owned()),
+            ("ssl.truststore.location", self.path_string("trusted.pem")),
+            ("ssl.enabled.protocols", "TLSv1.3".to_owned()),
+            ("ssl.cipher.suites", CIPHER_SUITE.to_owned()),
+        ]
+    }
+
+    fn file(&self, name: &str) -> PathBuf {
+        self.dir.join(name)
+    }
+
+    fn path_string(&self, name: &str) -> String {
+        self.file(name).display().to_string()
+    }
+}
+
+fn render_properties(pairs: &[(&str, String)]) -> String {
+    let line = |(key, value): &(&str, String)| format!("{}\n", render_property(key, value));
+    pairs.iter().map(line).collect()
+}

@@ -1,0 +1,162 @@
+//! The lines that a node or a client is told with: Kafka's own keys, for the files of one folder.
+//!
+//! Must not: hold a secret, so that they can be copied anywhere.
+
+use std::fmt::Write as _;
+use std::path::Path;
+
+use ids::properties::render_property;
+use metadata::config::Role;
+
+use super::subject::Subject;
+
+/// The key and the certificate of a folder, in one file: it is replaced in one step, and the two always fit.
+pub const KEYSTORE: &str = "keystore.pem";
+
+/// Whom a folder trusts.
+pub const TRUSTSTORE: &str = "truststore.pem";
+
+/// The key that says where a folder lies.
+pub const KEYSTORE_LOCATION_KEY: &str = "ssl.keystore.location";
+
+/// The name of the file with the lines.
+pub fn file_name(subject: &Subject) -> &'static str {
+    match subject.role() {
+        Some(_) => "tls.properties",
+        None => "client.properties",
+    }
+}
+
+/// What protects a node whose folder lies at `place`, and lets all these be nodes.
+pub fn node_properties(
+    subject: &Subject,
+    install_dir: &Path,
+    nodes: &[Subject],
+) -> Vec<(&'static str, String)> {
+    let mut pairs = store_properties(install_dir);
+    let names: Vec<String> = nodes.iter().map(|node| node.principal().to_string()).collect();
+    pairs.push(("super.users", names.join(";")));
+    let protocols = "CONTROLLER:SSL,SSL:SSL,SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT";
+    pairs.push(("listener.security.protocol.map", protocols.to_owned()));
+    if subject.role() == Some(Role::Broker) {
+        pairs.push(("inter.broker.listener.name", "SSL".to_owned()));
+        pairs.push(("ssl.client.auth", "required".to_owned()));
+    }
+    pairs
+}
+
+fn store_properties(install_dir: &Path) -> Vec<(&'static str, String)> {
+    let at = |name: &str| install_dir.join(name).display().to_string();
+    vec![
+        ("ssl.keystore.type", "PEM".to_owned()),
+        (KEYSTORE_LOCATION_KEY, at(KEYSTORE)),
+        ("ssl.truststore.type", "PEM".to_owned()),
+        ("ssl.truststore.location", at(TRUSTSTORE)),
+    ]
+}
+
+/// The whole file for a node or a client.
+pub fn render_file(subject: &Subject, install_dir: &Path, nodes: &[Subject]) -> String {
+    let mut text = String::new();
+    let mut line = |line: &str| writeln!(text, "{line}").expect("writing to a string cannot fail");
+    let Some(role) = subject.role() else {
+        line(&format!(
+            "# {subject}, for --command-config of Kafka's tools and of `millrace`, and for any client in Java."
+        ));
+        line("security.protocol=SSL");
+        store_properties(install_dir)
+            .iter()
+            .for_each(|(key, value)| line(&render_property(key, value)));
+        line("# The same for kcat and whatever else uses librdkafka:");
+        line("#   security.protocol=ssl");
+        for (key, name) in [
+            ("ssl.ca.location", TRUSTSTORE),
+            ("ssl.certificate.location", KEYSTORE),
+            ("ssl.key.location", KEYSTORE),
+        ] {
+            line(&format!("#   {key}={}", install_dir.join(name).display()));
+        }
+        return text;
+    };
+    line(&format!(
+        "# {subject}: these lines belong at the end of its server.properties. Written anew by `millrace certificates`."
+    ));
+    match role {
+        Role::Broker => {
+            line("# Its listeners are then called SSL, and PLAINTEXT where one stays open to everybody.")
+        }
+        Role::Controller => line("# Its listener is called CONTROLLER."),
+    }
+    node_properties(subject, install_dir, nodes)
+        .iter()
+        .for_each(|(key, value)| line(&render_property(key, value)));
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use metadata::config::{BrokerSettings, ClientAuth, ControllerSettings, NodeConfig, Store, StoreType};
+
+    fn test_subjects() -> [Subject; 3] {
+        ["broker-1", "controller-101", "orders"].map(|name| name.parse().unwrap())
+    }
+
+    /// As an operator does it: the lines behind a configuration that was in plain text.
+    #[test]
+    fn a_broker_and_a_controller_take_the_lines_as_they_are() {
+        let [broker, controller, _] = test_subjects();
+        let nodes = [broker.clone(), controller.clone()];
+        let own = "controller.quorum.voters=101@c:9093\ncontroller.listener.names=CONTROLLER\n\
+                   listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\nlog.dirs=d\n";
+        let lines = |subject| render_file(subject, Path::new("/etc/a b"), &nodes);
+
+        let text = format!(
+            "process.roles=broker\nnode.id=1\nlisteners=SSL://:9092\n{own}{}",
+            lines(&broker)
+        );
+        let config = NodeConfig::resolve(Some(&text), &[], &[]).unwrap();
+        assert_eq!(config.warnings(), []);
+        let settings = BrokerSettings::from_config(&config).unwrap();
+        assert_eq!(settings.super_users, [broker.principal(), controller.principal()]);
+        assert!(settings.controller_tls.is_some());
+        let tls = settings.listeners[0].tls.as_ref().unwrap();
+        assert_eq!(tls.client_auth, ClientAuth::Required);
+        let key_store = Store::File {
+            path: "/etc/a b/keystore.pem".into(),
+            store_type: StoreType::Pem,
+            password: None,
+        };
+        assert_eq!(tls.key_store, Some(key_store));
+
+        let text = format!(
+            "process.roles=controller\nnode.id=101\nlisteners=CONTROLLER://:9093\n{own}{}",
+            lines(&controller)
+        );
+        let config = NodeConfig::resolve(Some(&text), &[], &[]).unwrap();
+        let settings = ControllerSettings::from_config(&config).unwrap();
+        assert!(settings.listeners[0].tls.is_some() && settings.controller_tls.is_some());
+    }
+
+    #[test]
+    fn a_client_is_told_where_its_files_are_for_java_and_for_librdkafka() {
+        let [.., orders] = test_subjects();
+        let text = render_file(&orders, Path::new("/c"), &[]);
+        let pairs = ids::properties::parse_properties(&text).unwrap();
+        let pairs: Vec<(&str, &str)> = pairs.iter().map(|(key, value)| (&**key, &**value)).collect();
+        assert_eq!(
+            pairs,
+            [
+                ("security.protocol", "SSL"),
+                ("ssl.keystore.type", "PEM"),
+                ("ssl.keystore.location", "/c/keystore.pem"),
+                ("ssl.truststore.type", "PEM"),
+                ("ssl.truststore.location", "/c/truststore.pem"),
+            ]
+        );
+        assert!(
+            text.contains("\n#   ssl.ca.location=/c/truststore.pem\n"),
+            "{text}"
+        );
+    }
+}

@@ -1,0 +1,290 @@
+//! What a change of configurations would do to the topics as they are now.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use metadata::config::{ConfigLayers, ConfigSource, NodeConfig, NodeId, Role, TopicSettings, catalogue};
+use serde::Serialize;
+use wire::messages::DescribeConfigsRequest;
+use wire::messages::describe_configs::DescribeConfigsResource;
+
+use super::change::ConfigChangeArgs;
+use super::suggest::scope;
+use super::target::{ConfigTarget, client_for, single_result, wire_resource};
+use crate::cluster::describe::{self, TopicView};
+use crate::cluster::errors::check_error;
+use crate::cluster::{Cluster, sizes};
+use crate::error::CliError;
+use crate::terminal::table::{format_bytes, format_ids, pluralize};
+
+/// So many are named in a line.
+const LISTED_MAX: usize = 5;
+
+type ConfigValues = BTreeMap<String, String>;
+
+/// What would be different.
+#[derive(Debug, Default, Serialize)]
+pub struct ConfigImpact {
+    /// Partitions that would refuse writes with acks=all, and do not now.
+    under_min_in_sync: Vec<String>,
+    /// Partitions without a leader that would get an unclean election.
+    elected_uncleanly: Vec<String>,
+    /// By topic, all replicas together: what retention would delete beyond what it does anyway.
+    deleted_bytes: BTreeMap<String, u64>,
+    /// Brokers whose replicas are not counted in that.
+    uncounted_brokers: BTreeSet<i32>,
+}
+
+/// What a broker goes by, below the overrides of a topic.
+#[derive(Clone, Default)]
+struct BrokerConfigLayers {
+    node_dynamic: ConfigValues,
+    cluster_default: ConfigValues,
+    static_config: ConfigValues,
+}
+
+impl BrokerConfigLayers {
+    fn effective(&self, topic: &ConfigValues) -> TopicSettings {
+        let cluster: ConfigValues = self
+            .static_config
+            .iter()
+            .chain(&self.cluster_default)
+            .map(|(key, value)| (key.clone(), value.clone()))
+            .collect();
+        let node = &NodeConfig::with_defaults(Role::Broker, NodeId(0));
+        TopicSettings::effective(&ConfigLayers {
+            topic,
+            node_dynamic: &self.node_dynamic,
+            cluster: &cluster,
+            node,
+        })
+    }
+}
+
+impl ConfigImpact {
+    /// Of a change that the cluster would take.
+    ///
+    /// # Errors
+    /// When the cluster cannot be asked.
+    pub async fn compute(
+        cluster: &mut Cluster,
+        target: &ConfigTarget,
+        change: &ConfigChangeArgs,
+    ) -> Result<ConfigImpact, CliError> {
+        let (topics, broker) = match target {
+            ConfigTarget::Topic(name) => (
+                describe::describe_topics(cluster.any(), std::slice::from_ref(name)).await?,
+                None,
+            ),
+            ConfigTarget::Broker(id) => (describe::describe_all_topics(cluster.any()).await?, Some(*id)),
+            ConfigTarget::AllBrokers => (describe::describe_all_topics(cluster.any()).await?, None),
+            ConfigTarget::Group(_) | ConfigTarget::ClientMetrics(_) => return Ok(ConfigImpact::default()),
+        };
+        let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
+        let mut configs = describe::topic_configs(cluster.any(), &names, None).await?;
+        let before = fetch_layers(cluster, broker).await?;
+        let mut after = before.clone();
+        match target {
+            ConfigTarget::Broker(_) => apply(change, target, &mut after.node_dynamic),
+            ConfigTarget::AllBrokers => apply(change, target, &mut after.cluster_default),
+            _ => {}
+        }
+        let mut impact = ConfigImpact::default();
+        let mut by_limits: BTreeMap<[(i64, i64); 2], Vec<&TopicView>> = BTreeMap::new();
+        for topic in &topics {
+            let overrides = configs.remove(&topic.name).unwrap_or_default().into_iter();
+            let mut overrides: ConfigValues = overrides
+                .filter_map(|(key, it)| Some((key, it.value.filter(|_| it.overridden)?)))
+                .collect();
+            let old = before.effective(&overrides);
+            if matches!(target, ConfigTarget::Topic(_)) {
+                apply(change, target, &mut overrides);
+            }
+            let new = after.effective(&overrides);
+            impact.record_partitions(topic, &old, &new, broker);
+            by_limits
+                .entry([&old, &new].map(retention_limits))
+                .or_default()
+                .push(topic);
+        }
+        for ([old, new], topics) in by_limits.into_iter().filter(|([old, new], _)| old != new) {
+            let baseline = sizes::query(cluster, &topics, Some(old), broker).await;
+            let projected = sizes::query(cluster, &topics, Some(new), broker).await;
+            let more = projected.by_topic.into_iter().map(|(topic, bytes)| {
+                (
+                    bytes.saturating_sub(baseline.by_topic.get(&topic).copied().unwrap_or(0)),
+                    topic,
+                )
+            });
+            impact.deleted_bytes.extend(
+                more.filter(|(bytes, _)| 0 < *bytes)
+                    .map(|(bytes, topic)| (topic, bytes)),
+            );
+            impact.uncounted_brokers.extend(projected.unreported_brokers);
+        }
+        Ok(impact)
+    }
+
+    fn record_partitions(
+        &mut self,
+        topic: &TopicView,
+        old: &TopicSettings,
+        new: &TopicSettings,
+        broker: Option<i32>,
+    ) {
+        for item in &topic.partitions {
+            let name = || format!("{}-{}", topic.name, item.partition);
+            let is_under_min_isr =
+                |it: &TopicSettings| item.in_sync.len() < item.replicas.len().min(it.min_isr as usize);
+            match item.leader {
+                Some(leader)
+                    if broker.is_none_or(|id| id == leader)
+                        && is_under_min_isr(new)
+                        && !is_under_min_isr(old) =>
+                {
+                    self.under_min_in_sync.push(name())
+                }
+                // What one broker says of elections is not asked (R4.21).
+                None if broker.is_none() && new.unclean_election && !old.unclean_election => {
+                    self.elected_uncleanly.push(name())
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// A line for each kind of effect.
+    pub fn lines(&self) -> Vec<String> {
+        let join_first = |names: Vec<String>| {
+            let rest = (LISTED_MAX < names.len()).then(|| format!("and {} more", names.len() - LISTED_MAX));
+            names
+                .into_iter()
+                .take(LISTED_MAX)
+                .chain(rest)
+                .collect::<Vec<_>>()
+                .join(", ")
+        };
+        let partitions = |names: &[String], what: &str| {
+            (!names.is_empty()).then(|| {
+                format!(
+                    "{} would {what}: {}",
+                    pluralize(names.len(), "partition"),
+                    join_first(names.to_vec())
+                )
+            })
+        };
+        let mut lines = Vec::new();
+        lines.extend(partitions(
+            &self.under_min_in_sync,
+            "be under min.insync.replicas, and refuse writes with acks=all",
+        ));
+        lines.extend(partitions(
+            &self.elected_uncleanly,
+            "get an unclean election, which `millrace partition recover` shows",
+        ));
+        if !self.deleted_bytes.is_empty() {
+            let topics = self
+                .deleted_bytes
+                .iter()
+                .map(|(topic, bytes)| format!("{topic} {}", format_bytes(*bytes)))
+                .collect();
+            lines.push(format!(
+                "retention would delete {}, all replicas together: {}",
+                format_bytes(self.deleted_bytes.values().sum()),
+                join_first(topics)
+            ));
+        }
+        if !self.uncounted_brokers.is_empty() {
+            let ids: Vec<i32> = self.uncounted_brokers.iter().copied().collect();
+            lines.push(format!(
+                "brokers {} do not say what retention would delete",
+                format_ids(&ids)
+            ));
+        }
+        if lines.is_empty() {
+            lines.push(
+                "no partition would fall under its minimum, and retention would delete nothing more now"
+                    .to_owned(),
+            );
+        }
+        lines
+    }
+}
+
+/// `retention.ms` and `retention.bytes` as far as they count.
+fn retention_limits(settings: &TopicSettings) -> (i64, i64) {
+    let limit = |provided: Option<u128>| {
+        provided
+            .filter(|_| settings.cleanup.delete)
+            .and_then(|it| it.try_into().ok())
+            .unwrap_or(-1)
+    };
+    (
+        limit(settings.retention.map(|it| it.as_millis())),
+        limit(settings.retention_bytes.map(u128::from)),
+    )
+}
+
+/// As the controller does it (R4.10).
+fn apply(change: &ConfigChangeArgs, target: &ConfigTarget, values: &mut ConfigValues) {
+    values.extend(change.set.iter().cloned());
+    values.retain(|key, _| !change.delete.contains(key));
+    let lists = change
+        .append
+        .iter()
+        .map(|pair| (pair, true))
+        .chain(change.subtract.iter().map(|pair| (pair, false)));
+    for ((key, provided), is_added) in lists {
+        let default = || catalogue().find(scope(target), key)?.default_value().text();
+        let current = values.get(key).cloned().or_else(default).unwrap_or_default();
+        let provided = || provided.split(',').map(str::trim);
+        let others = current
+            .split(',')
+            .map(str::trim)
+            .filter(|item| !item.is_empty() && provided().all(|it| it != *item));
+        values.insert(
+            key.clone(),
+            others
+                .chain(provided().filter(|_| is_added))
+                .collect::<Vec<_>>()
+                .join(","),
+        );
+    }
+}
+
+/// Of this broker; else of any, for all.
+async fn fetch_layers(cluster: &mut Cluster, broker: Option<i32>) -> Result<BrokerConfigLayers, CliError> {
+    let any = cluster.brokers().keys().next().copied();
+    let target = ConfigTarget::Broker(broker.or(any).unwrap_or_default());
+    let (resource_type, resource_name) = wire_resource(&target);
+    let request = DescribeConfigsRequest {
+        resources: vec![DescribeConfigsResource {
+            resource_type,
+            resource_name,
+            configuration_keys: None,
+        }],
+        include_synonyms: true,
+        ..Default::default()
+    };
+    let (_, response) = client_for(cluster, &target).await?.call(4, &request).await?;
+    let result = single_result(&target, &response.results)?;
+    check_error(
+        result.error_code,
+        result.error_message.as_deref(),
+        &target.to_string(),
+    )?;
+    let from = |source: ConfigSource| {
+        let entries = result
+            .configs
+            .iter()
+            .flat_map(|it| &it.synonyms)
+            .filter(|it| it.source == source.code());
+        entries
+            .filter_map(|it| Some((it.name.clone(), it.value.clone()?)))
+            .collect()
+    };
+    Ok(BrokerConfigLayers {
+        node_dynamic: broker.map_or_else(ConfigValues::new, |_| from(ConfigSource::Broker)),
+        cluster_default: from(ConfigSource::Cluster),
+        static_config: from(ConfigSource::Static),
+    })
+}

@@ -1,0 +1,58 @@
+//! Which key was perhaps meant by one that does not exist.
+
+use metadata::config::{Scope, catalogue};
+
+use super::target::ConfigTarget;
+use crate::error::CliError;
+
+/// Whose keys they are.
+pub(super) const fn scope(target: &ConfigTarget) -> Scope {
+    match target {
+        ConfigTarget::Topic(_) => Scope::Topic,
+        ConfigTarget::Broker(_) | ConfigTarget::AllBrokers => Scope::Node,
+        ConfigTarget::Group(_) => Scope::Group,
+        ConfigTarget::ClientMetrics(_) => Scope::ClientMetrics,
+    }
+}
+
+/// `; perhaps KEY is meant`, where this one does not exist and another is near.
+pub(super) fn suggestion(target: &ConfigTarget, key: &str) -> Option<String> {
+    let scope = scope(target);
+    let unknown = catalogue().find(scope, key).is_none();
+    let suggestion = catalogue().nearest(scope, key).filter(|_| unknown)?;
+    Some(format!("; perhaps {suggestion} is meant"))
+}
+
+/// A refusal with the key that was perhaps meant, where one that was given does not exist.
+///
+/// # Errors
+/// When it was refused.
+pub fn with_suggestion<'a>(
+    rejected: Result<(), CliError>,
+    target: &ConfigTarget,
+    mut keys: impl Iterator<Item = &'a String>,
+) -> Result<(), CliError> {
+    match rejected {
+        Err(CliError::Failed(reason)) => {
+            let hint = keys.find_map(|key| suggestion(target, key)).unwrap_or_default();
+            Err(CliError::Failed(reason + &hint))
+        }
+        other => other,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_key_that_does_not_exist_is_taken_for_another() {
+        let topic = ConfigTarget::Topic("orders".to_owned());
+        let selected = "; perhaps retention.ms is meant";
+        assert_eq!(suggestion(&topic, "retention.mss").as_deref(), Some(selected));
+        assert_eq!(suggestion(&topic, "retention.ms"), None);
+        assert_eq!(suggestion(&topic, "nothing.like.it.at.all"), None);
+        let hint = suggestion(&ConfigTarget::AllBrokers, "log.retention.mss");
+        assert_eq!(hint.as_deref(), Some("; perhaps log.retention.ms is meant"));
+    }
+}

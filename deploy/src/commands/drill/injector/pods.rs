@@ -1,0 +1,170 @@
+//! The pods of the chart. Deleting one is a stop in order, whatever grace it is given, and from inside of a container its first
+//! process can neither be killed nor stopped. So for that a small pod goes to the node's machine, sees its processes, and
+//! sends the signal at a time that was agreed on. Kubernetes starts again what has ended.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use host::{Clock as _, OsClock};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::cluster::retry::RETRY_BACKOFF;
+use crate::commands::drill::plan::{DrillNode, FaultKind};
+use crate::commands::kubernetes::api::{InClusterClient, KubeApi as _};
+use crate::error::CliError;
+
+const PODS: &str = "pods";
+/// How long a pod that signals has to start. Its image is that of the node, so it is there.
+const AGENT_START_TIMEOUT_MS: i64 = 10_000;
+/// It lets a node go on so long after the drill's limit, should the drill have died.
+const PAUSE_BEYOND_LIMIT: Duration = Duration::from_secs(30);
+/// Also where the drill has no limit.
+const PAUSE_MAX: Duration = Duration::from_secs(600);
+
+/// The nodes of one release.
+pub struct Pods {
+    api: InClusterClient,
+    /// This one.
+    own_pod: String,
+    names: BTreeMap<DrillNode, String>,
+    /// Those that signal, by their node.
+    agents: BTreeMap<DrillNode, String>,
+    pause_max: Duration,
+}
+
+impl Pods {
+    /// The host of a node begins with the name of its pod.
+    pub fn new(hosts: BTreeMap<DrillNode, String>, limit: Duration) -> Result<Self, CliError> {
+        let own_pod = host::env_var("POD");
+        let own_pod = own_pod.ok_or_else(|| {
+            CliError::Usage(vec![
+                "--pods runs in the pod that the chart has with drills=true".to_owned(),
+            ])
+        })?;
+        let name =
+            |(node, host): (DrillNode, String)| (node, host.split('.').next().unwrap_or_default().to_owned());
+        Ok(Self {
+            api: InClusterClient::from_env()?,
+            own_pod,
+            names: hosts.into_iter().map(name).collect(),
+            agents: BTreeMap::new(),
+            pause_max: limit.min(PAUSE_MAX) + PAUSE_BEYOND_LIMIT,
+        })
+    }
+
+    async fn pod(&self, name: &str) -> Result<Value, CliError> {
+        let pod = self.api.get(PODS, name).await?;
+        pod.ok_or_else(|| CliError::Failed(format!("there is no pod {name} in this namespace")))
+    }
+
+    pub async fn worker_node(&self, node: DrillNode) -> Result<String, CliError> {
+        Ok(self.pod(&self.names[&node]).await?["spec"]["nodeName"]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned())
+    }
+
+    pub async fn prepare(&mut self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
+        if fault == FaultKind::Term {
+            return Ok(());
+        }
+        let (clock, own_pod) = (OsClock::new(), self.pod(&self.own_pod).await?);
+        let at = clock.wall().0 + AGENT_START_TIMEOUT_MS;
+        for node in nodes {
+            let pause = (fault == FaultKind::Pause).then_some(self.pause_max);
+            let agent = agent_manifest(&own_pod, &self.pod(&self.names[node]).await?, at, pause);
+            self.agents.insert(
+                *node,
+                agent["metadata"]["name"].as_str().unwrap_or_default().to_owned(),
+            );
+            self.api.write(PODS, &agent).await?;
+        }
+        let left = || Duration::from_millis((at - clock.wall().0).try_into().unwrap_or(0));
+        for name in self.agents.values() {
+            while self.pod(name).await?["status"]["phase"] != "Running" {
+                if left() < 2 * RETRY_BACKOFF {
+                    let state = self.pod(name).await?["status"]["containerStatuses"][0]["state"].to_string();
+                    return Err(CliError::Failed(format!(
+                        "the pod {name}, which was to send the signal, does not run in time: {state}"
+                    )));
+                }
+                sleep(RETRY_BACKOFF).await;
+            }
+        }
+        sleep(left()).await;
+        Ok(())
+    }
+
+    pub async fn inject(&self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
+        if fault != FaultKind::Term {
+            // The signal falls now, by another clock.
+            sleep(RETRY_BACKOFF / 2).await;
+            return Ok(());
+        }
+        for name in nodes.iter().map(|node| &self.names[node]) {
+            let old = self.pod(name).await?["metadata"]["uid"].take();
+            self.api.delete(PODS, name).await?;
+            while self
+                .api
+                .get(PODS, name)
+                .await?
+                .is_some_and(|pod| pod["metadata"]["uid"] == old)
+            {
+                sleep(RETRY_BACKOFF).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// A node that stands still goes on when its agent ends.
+    pub async fn restore(&mut self, node: DrillNode) -> Result<(), CliError> {
+        if let Some(name) = self.agents.get(&node) {
+            self.api.delete(PODS, name).await?;
+        }
+        self.agents.remove(&node);
+        Ok(())
+    }
+}
+
+/// As the node's own user, with no capability and no account. It goes with the pod of the drill.
+fn agent_manifest(own_pod: &Value, pod: &Value, at_ms: i64, pause: Option<Duration>) -> Value {
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let (name, spec, container) = (
+        text(&pod["metadata"]["name"]),
+        &pod["spec"],
+        &pod["spec"]["containers"][0],
+    );
+    let mut arguments = vec![
+        format!("--namespace={}", text(&pod["metadata"]["namespace"])),
+        format!("--pod={name}"),
+        format!("--at={at_ms}"),
+    ];
+    arguments.extend(pause.map(|pause| format!("--pause={}", pause.as_secs())));
+    let owner = json!({ "apiVersion": "v1", "kind": "Pod", "name": own_pod["metadata"]["name"], "uid": own_pod["metadata"]["uid"] });
+    json!({
+        "apiVersion": "v1",
+        "kind": "Pod",
+        "metadata": { "name": format!("drill-{at_ms}-{name}"), "ownerReferences": [owner] },
+        "spec": {
+            "nodeName": spec["nodeName"],
+            "hostPID": true,
+            "restartPolicy": "Never",
+            "automountServiceAccountToken": false,
+            "enableServiceLinks": false,
+            "tolerations": spec["tolerations"],
+            "securityContext": spec["securityContext"],
+            "imagePullSecrets": spec["imagePullSecrets"],
+            "containers": [{
+                "name": "signal",
+                "image": container["image"],
+                "imagePullPolicy": "IfNotPresent",
+                "securityContext": container["securityContext"],
+                "terminationMessagePolicy": "FallbackToLogsOnError",
+                "command": ["millrace", "kubernetes", "signal"],
+                "args": arguments,
+                "resources": { "requests": { "cpu": "10m", "memory": "16Mi" }, "limits": { "cpu": "500m", "memory": "64Mi" } },
+            }],
+        },
+    })
+}

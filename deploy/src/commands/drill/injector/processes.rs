@@ -1,0 +1,194 @@
+//! The processes of a `millrace up` on this machine. One that was ended is begun again as it was begun, with its log where it
+//! was; `up` takes it in, and stops it with the others.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use host::{Disk as _, LaunchSpec, OpenMode, OsDisk, Process};
+use ids::properties::parse_properties;
+use rustix::process::{Signal, pidfd_send_signal};
+use tokio::process::Command;
+
+use crate::address::Address;
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::commands::drill::plan::{DrillNode, FaultKind};
+use crate::commands::options::{BootstrapArgs, config_from_file};
+use crate::commands::up::{args, foreign_nodes, nodes, plan};
+use crate::error::CliError;
+
+/// The nodes of one cluster.
+pub struct Processes(BTreeMap<DrillNode, NodeProcess>);
+
+struct NodeProcess {
+    pidfd: OwnedFd,
+    launch: LaunchSpec,
+    /// With its configuration and its log.
+    dir: PathBuf,
+    properties: BTreeMap<String, String>,
+}
+
+/// What the options leave open is taken from the directory.
+pub fn conn_config(dir: Option<&Path>, options: &BootstrapArgs) -> Result<ConnectionConfig, CliError> {
+    let mut conn_config = options.conn_config()?;
+    if dir.is_none() && (!options.bootstrap.is_empty() || options.command_config.is_some()) {
+        return Ok(conn_config);
+    }
+    let home = dir.unwrap_or(Path::new(args::DEFAULT_DIR));
+    let found = find_processes(Some(home));
+    if found.is_empty() {
+        let line = format!("--dir {}: no `millrace up` runs there", home.display());
+        return dir.map_or(Ok(conn_config), |_| Err(CliError::Usage(vec![line])));
+    }
+    let file = plan::client_properties_in(home);
+    if options.command_config.is_none() && OsDisk.exists(&file).unwrap_or(false) {
+        conn_config = config_from_file(Some(&file))?.with_brokers(conn_config.brokers);
+    }
+    if options.bootstrap.is_empty() {
+        let first = |listeners: &String| {
+            listeners
+                .split(',')
+                .next()?
+                .split_once("://")?
+                .1
+                .parse::<Address>()
+                .ok()
+        };
+        conn_config.brokers = found
+            .iter()
+            .filter_map(|(_, it)| first(it.properties.get("advertised.listeners")?))
+            .collect();
+    }
+    Ok(conn_config)
+}
+
+/// Every node that runs in this directory of a `millrace up`, or in any.
+fn find_processes(dir: Option<&Path>) -> Vec<(DrillNode, NodeProcess)> {
+    let to_node = |process: Process| {
+        // First, so that what is read afterwards is said of the process that it stands for.
+        let pidfd = foreign_nodes::open_pidfd(process.pid()).ok()?;
+        process.locked_files(foreign_nodes::DATA_LOCK_FILE).first()?;
+        let launch = process.launch_spec()?;
+        let file = launch.args.iter().skip_while(|word| *word != "--config").nth(1)?;
+        let file = launch.working_dir.join(file);
+        let node_dir = file.parent()?.to_owned();
+        let lock = node_dir.parent()?.join(args::UP_LOCK_FILE);
+        host::is_same_file(
+            &lock,
+            &dir.map_or(lock.clone(), |dir| dir.join(args::UP_LOCK_FILE)),
+        )
+        .then_some(())?;
+        let keys: BTreeMap<_, _> = parse_properties(&host::read_config_file(&file).ok()?)
+            .ok()?
+            .into_iter()
+            .collect();
+        let id = keys.get("node.id")?.parse().ok()?;
+        let node = if keys.get("process.roles")? == "broker" {
+            DrillNode::broker(id)
+        } else {
+            DrillNode::controller(id)
+        };
+        Some((
+            node,
+            NodeProcess {
+                pidfd,
+                launch,
+                dir: node_dir,
+                properties: keys,
+            },
+        ))
+    };
+    Process::all().into_iter().filter_map(to_node).collect()
+}
+
+impl Processes {
+    /// Those of the cluster that answered, and no others.
+    pub fn discover(
+        dir: Option<&Path>,
+        cluster_id: &str,
+        mut requested: impl Iterator<Item = DrillNode>,
+    ) -> Result<Self, CliError> {
+        let is_in_cluster = |(_, it): &(DrillNode, NodeProcess)| {
+            it.properties.get("cluster.id").is_some_and(|id| id == cluster_id)
+        };
+        let found: BTreeMap<DrillNode, NodeProcess> =
+            find_processes(dir).into_iter().filter(is_in_cluster).collect();
+        let Some(missing) = requested.find(|node| !found.contains_key(node)) else {
+            return Ok(Self(found));
+        };
+        let location = dir.map_or("of this user on this machine".to_owned(), |dir| {
+            format!("in {}", dir.display())
+        });
+        Err(CliError::Usage(vec![format!(
+            "{missing} of cluster {cluster_id} is no process of a `millrace up` {location}; say how nodes are stopped and started, \
+             with --hook or --pods"
+        )]))
+    }
+
+    pub async fn inject(&self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
+        let signal = match fault {
+            FaultKind::Kill => Signal::KILL,
+            FaultKind::Term => Signal::TERM,
+            FaultKind::Pause => Signal::STOP,
+        };
+        for node in nodes {
+            self.0[node]
+                .signal(signal)
+                .map_err(|error| CliError::io(&format!("{node} cannot be signalled"), &error))?;
+        }
+        for node in nodes.iter().filter(|_| fault != FaultKind::Pause) {
+            self.0[node]
+                .wait_exit()
+                .await
+                .map_err(|error| CliError::io(&format!("{node} cannot be watched"), &error))?;
+        }
+        Ok(())
+    }
+
+    pub async fn restore(&mut self, fault: FaultKind, node: DrillNode) -> Result<(), CliError> {
+        let running = self.0.get_mut(&node).expect("only who was found is hit");
+        let restored = match fault {
+            FaultKind::Pause => running.signal(Signal::CONT),
+            FaultKind::Kill | FaultKind::Term => running.restart().await,
+        };
+        restored.map_err(|error| CliError::io(&format!("{node} cannot be brought back"), &error))
+    }
+}
+
+impl NodeProcess {
+    fn signal(&self, signal: Signal) -> io::Result<()> {
+        Ok(pidfd_send_signal(&self.pidfd, signal)?)
+    }
+
+    async fn wait_exit(&self) -> io::Result<()> {
+        let pidfd = self.pidfd.try_clone()?;
+        Ok(tokio::task::spawn_blocking(move || foreign_nodes::wait_exit(&pidfd)).await??)
+    }
+
+    /// It outlives this command, and Ctrl-C here does not reach it.
+    async fn restart(&mut self) -> io::Result<()> {
+        self.wait_exit().await?;
+        let (launch, log) = (
+            &self.launch,
+            OsDisk.open(&self.dir.join(plan::LOG_FILE), OpenMode::CreateOrWrite)?,
+        );
+        let child = Command::new(&launch.program)
+            .args(&launch.args)
+            .env_clear()
+            .envs(launch.env.iter().cloned())
+            .current_dir(&launch.working_dir)
+            .stdin(Stdio::null())
+            .stdout(nodes::append_stdio(log.as_ref())?)
+            .stderr(nodes::append_stdio(log.as_ref())?)
+            .process_group(0)
+            .spawn()?;
+        self.pidfd = foreign_nodes::open_pidfd(
+            child
+                .id()
+                .ok_or_else(|| io::Error::other("it has no process id"))?,
+        )?;
+        Ok(())
+    }
+}

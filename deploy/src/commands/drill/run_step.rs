@@ -1,0 +1,305 @@
+//! One step of a drill: all is well, the blow falls, the cluster gets over it, the nodes come back, all is well again.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+use wire::ErrorCode;
+use wire::messages::create_partitions::CreatePartitionsTopic;
+use wire::messages::elect_leaders::TopicPartitions;
+use wire::messages::{CreatePartitionsRequest, ElectLeadersRequest};
+
+use super::context::{DrillContext, REQUEST_TIMEOUT};
+use super::health::{self, HealthyCluster};
+use super::injector::FaultInjector;
+use super::observers::{Observations, Observers};
+use super::plan::{DrillNode, DrillStep, FaultKind, QUORUM_MIN};
+use super::report::{Phase, StepResult, ThroughputSample, TimelineEvent, millis};
+use crate::cluster::client::Client;
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::errors::check_error;
+use crate::cluster::quorum::Quorum;
+use crate::cluster::retry::{RETRY_BACKOFF, Retry};
+use crate::cluster::voters;
+use crate::error::CliError;
+
+/// How long all is left alone before a blow, and watched after the cluster has got over it.
+const QUIET_PERIOD: Duration = Duration::from_secs(1);
+/// A plot has a point for each.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// How long a cluster may take to get over a blow, or to be whole again, while the load is written.
+pub const RECOVERY_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// When the brokers knew of a blow, and what followed.
+struct RecoveryTimes {
+    /// A change that was asked for after it was answered.
+    changed: Option<Duration>,
+    known: Duration,
+    written: Duration,
+}
+
+/// Plays a step on a cluster that is well, and leaves it so. `controllers` is where they tell of themselves, if they do.
+///
+/// # Errors
+/// When a node cannot be hit or brought back, or the cluster does not recover.
+pub async fn run(
+    ctx: &Arc<DrillContext>,
+    injector: &mut FaultInjector,
+    controllers: Option<&ConnectionConfig>,
+    (round, step): (u16, DrillStep),
+    cluster: &mut HealthyCluster,
+) -> Result<StepResult, CliError> {
+    let observers = match controllers {
+        Some(named) => Observers::spawn(Quorum::discover(named, named.brokers.clone()).await?, ctx, step),
+        None => Observers::default(),
+    };
+    sleep(QUIET_PERIOD).await;
+    if let Some(active) = step.replaced {
+        injector
+            .inject(FaultKind::Kill, &[DrillNode::controller(active)])
+            .await?;
+        await_failover(ctx, active).await?;
+    }
+    injector.prepare(step.fault, &step.nodes()).await?;
+    *observers.observations.lock() = Observations::default();
+    let fault_at = ctx.now();
+    let quorum_needs_node = cluster.controllers.len() < QUORUM_MIN;
+    let outcome = timeout(
+        RECOVERY_TIMEOUT,
+        inject_and_recover(ctx, injector, step, quorum_needs_node, &observers),
+    )
+    .await;
+    let outcome =
+        outcome.map_err(|_| CliError::Failed(format!("the cluster does not get over it: {step}")))??;
+    sleep(QUIET_PERIOD).await;
+    let (observed, end) = (observers.observations.lock().clone(), ctx.now());
+    drop(observers);
+    injector.restore(|_| true).await?;
+    *cluster = health::wait_healthy(&ctx.conn_config_without(None), RECOVERY_TIMEOUT).await?;
+    restore_preferred_leaders(ctx).await?;
+    let (mut phases_ms, events) = phases(&observed, &outcome, fault_at);
+    let acks = ctx.acks.lock();
+    phases_ms.insert(Phase::Gap, millis(acks.longest_gap(fault_at, end).0));
+    phases_ms.insert(Phase::GapOnReturn, millis(acks.longest_gap(end, ctx.now()).0));
+    let starts = (0..).map(|count| fault_at - QUIET_PERIOD + SAMPLE_INTERVAL * count);
+    let point = |from: Duration| ThroughputSample {
+        at_ms: millis(from + QUIET_PERIOD - fault_at).cast_signed() - millis(QUIET_PERIOD).cast_signed(),
+        records: acks.records_between(from, from + SAMPLE_INTERVAL),
+    };
+    let timeline = starts
+        .take_while(|from| *from + SAMPLE_INTERVAL <= end)
+        .map(point)
+        .collect();
+    Ok(StepResult {
+        round,
+        what: step.to_string(),
+        phases_ms,
+        events,
+        timeline,
+    })
+}
+
+/// A controller that the quorum needs is started again at once: nothing can be decided before.
+async fn inject_and_recover(
+    ctx: &DrillContext,
+    injector: &mut FaultInjector,
+    step: DrillStep,
+    quorum_needs_node: bool,
+    observers: &Observers,
+) -> Result<RecoveryTimes, CliError> {
+    let fault_at = ctx.now();
+    let partitions = 1 + ctx
+        .views
+        .lock()
+        .values()
+        .map(|view| view.partitions)
+        .max()
+        .unwrap_or(0);
+    let injected = async {
+        injector.inject(step.fault, &step.nodes()).await?;
+        if quorum_needs_node {
+            injector
+                .restore(|node| step.controller.map(DrillNode::controller) == Some(node))
+                .await?;
+        }
+        match step.broker {
+            Some(_) => Ok::<_, CliError>(None),
+            None => add_partition(ctx, partitions).await.map(|()| Some(ctx.now())),
+        }
+    };
+    let is_known = || match step.broker {
+        Some(id) => ctx.all_views_match(step.broker, |view| !view.leaders_and_isr.contains(&id)),
+        None => ctx.all_views_match(None, |view| partitions <= view.partitions),
+    };
+    let (changed, known) = tokio::try_join!(injected, async {
+        Ok(poll_until(|| is_known().then(|| ctx.now())).await)
+    })?;
+    // Producers need no controller. With a broker, what they were answered before it was given up says nothing.
+    let committed = observers.observations.lock().committed;
+    let from = step
+        .broker
+        .map_or(fault_at, |_| committed.unwrap_or(known).min(known));
+    let written = poll_until(|| ctx.acks.lock().all_written_since(from)).await;
+    Ok(RecoveryTimes {
+        changed,
+        known,
+        written,
+    })
+}
+
+async fn poll_until<T>(found: impl Fn() -> Option<T>) -> T {
+    loop {
+        if let Some(found) = found() {
+            return found;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Where two nodes are hit, a phase is over when it is for both. What must have come first is not put later for the way it took
+/// to be seen.
+fn phases(
+    observed: &Observations,
+    outcome: &RecoveryTimes,
+    fault_at: Duration,
+) -> (BTreeMap<Phase, u64>, Vec<TimelineEvent>) {
+    let since = |at: Duration| millis(at.saturating_sub(fault_at));
+    let committed = observed
+        .committed
+        .or(outcome.changed)
+        .map(|at| at.min(outcome.known));
+    let decided = observed
+        .decided
+        .as_ref()
+        .map(|(at, _)| *at)
+        .or(observed.committed);
+    let elected = decided.max(observed.successor.map(|(at, _)| at)).min(committed);
+    let noticed = observed
+        .leader_missed
+        .max(observed.suspected.or(decided))
+        .min(elected);
+    let all = [
+        (Phase::Noticed, noticed),
+        (Phase::Elected, elected),
+        (Phase::Committed, committed),
+        (Phase::Known, Some(outcome.known)),
+        (Phase::Written, Some(outcome.written)),
+    ];
+    let events = [
+        observed
+            .leader_missed
+            .map(|at| (at, "the active controller is missed".to_owned())),
+        observed
+            .successor
+            .map(|(at, id)| (at, format!("controller {id} is active"))),
+        observed
+            .suspected
+            .map(|at| (at, "the broker is missed".to_owned())),
+        observed
+            .decided
+            .as_ref()
+            .map(|(at, reason)| (*at, format!("its partitions go on without it: {reason}"))),
+    ];
+    let mut events: Vec<TimelineEvent> = events
+        .into_iter()
+        .flatten()
+        .map(|(at, what)| TimelineEvent {
+            at_ms: since(at),
+            what,
+        })
+        .collect();
+    events.sort_by_key(|event| event.at_ms);
+    (
+        all.into_iter()
+            .filter_map(|(phase, at)| Some((phase, since(at?))))
+            .collect(),
+        events,
+    )
+}
+
+async fn connect(ctx: &DrillContext) -> Result<Client, CliError> {
+    let mut client = Client::connect(&ctx.conn_config_without(None)).await?;
+    client.set_request_timeout(REQUEST_TIMEOUT);
+    Ok(client)
+}
+
+/// Gives the topic one more partition: something that only an active controller can do, and that every broker shows.
+async fn add_partition(ctx: &DrillContext, partitions: usize) -> Result<(), CliError> {
+    let count = i32::try_from(partitions).expect("partitions are few");
+    let topics = vec![CreatePartitionsTopic {
+        name: ctx.topic.clone(),
+        count,
+        assignments: None,
+    }];
+    let request = CreatePartitionsRequest {
+        topics,
+        timeout_ms: 2_500,
+        validate_only: false,
+    };
+    loop {
+        let response = async { Ok::<_, CliError>(connect(ctx).await?.call(3, &request).await?.1) }.await;
+        match response.as_ref().map(|response| response.results.first()) {
+            // An attempt before has made it.
+            Ok(Some(it)) if it.error_code == ErrorCode::INVALID_PARTITIONS => return Ok(()),
+            Ok(Some(it)) if !it.error_code.is_retriable() => {
+                return check_error(it.error_code, it.error_message.as_deref(), &ctx.topic);
+            }
+            _ => sleep(POLL_INTERVAL).await,
+        }
+    }
+}
+
+/// Comes back as soon as a broker knows of an active controller other than this one.
+async fn await_failover(ctx: &DrillContext, old: i32) -> Result<(), CliError> {
+    let poll = async || {
+        voters::describe_quorum(&mut connect(ctx).await?)
+            .await
+            .map(|(log, _)| log.leader_id)
+    };
+    let is_pending =
+        |active: &Result<i32, CliError>| !active.as_ref().is_ok_and(|id| ![old, -1].contains(id));
+    let active = Retry::every(POLL_INTERVAL)
+        .with_timeout(RECOVERY_TIMEOUT)
+        .poll_while(poll, is_pending)
+        .await;
+    match is_pending(&active) {
+        true => Err(CliError::Failed(format!("no controller takes over from {old}"))),
+        false => Ok(()),
+    }
+}
+
+/// A broker that is back leads nothing, and the next blow would cost nothing. Other topics are left to the cluster.
+async fn restore_preferred_leaders(ctx: &DrillContext) -> Result<(), CliError> {
+    let partitions = ctx.leaders.borrow().keys().copied().collect();
+    let request = ElectLeadersRequest {
+        topic_partitions: Some(vec![TopicPartitions {
+            topic: ctx.topic.clone(),
+            partitions,
+        }]),
+        timeout_ms: 2_500,
+        ..Default::default()
+    };
+    let mut retry = Retry::every(RETRY_BACKOFF).with_timeout(RECOVERY_TIMEOUT);
+    while !ctx.all_views_match(None, |view| view.has_preferred_leaders) {
+        let reason = format!("{} is not led by its preferred replicas", ctx.topic);
+        if retry.is_exhausted() {
+            return Err(CliError::Failed(reason));
+        }
+        if let Ok((_, response)) = connect(ctx).await?.call(2, &request).await
+            && !response.error_code.is_retriable()
+        {
+            check_error(response.error_code, None, &reason)?;
+        }
+        retry.backoff_with_reason(async || reason).await;
+    }
+    warm_up(ctx).await;
+    Ok(())
+}
+
+/// Comes back when every partition has been written once more.
+pub async fn warm_up(ctx: &DrillContext) {
+    let from = ctx.now();
+    poll_until(|| ctx.acks.lock().all_written_since(from)).await;
+}

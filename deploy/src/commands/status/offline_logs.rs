@@ -1,0 +1,191 @@
+//! Partitions whose leader has no log of theirs that works: it could not be opened, or it lies in a directory that failed and
+//! the controller takes it to lie in another. All the metadata say is that they are well.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::Serialize;
+
+use super::disks::{self, LogDirView};
+use crate::cluster::client::Client;
+use crate::cluster::describe::{self, BrokerView, TopicView};
+
+/// A broker that has just heard of a partition opens its log in this time, or it is asked about once too early.
+const RECHECK_DELAY: Duration = Duration::from_millis(500);
+/// How many partitions a line names.
+const LISTED_MAX: usize = 5;
+
+/// What one broker leads and cannot serve.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct OfflineLogs {
+    /// The broker.
+    pub broker: i32,
+    /// The partitions, as topic-number.
+    pub partitions: BTreeSet<String>,
+}
+
+impl OfflineLogs {
+    /// What is wrong.
+    pub fn problem(&self) -> String {
+        let named: Vec<&str> = self
+            .partitions
+            .iter()
+            .take(LISTED_MAX)
+            .map(String::as_str)
+            .collect();
+        let rest = match self.partitions.len().saturating_sub(LISTED_MAX) {
+            0 => String::new(),
+            rest => format!(" and {rest} more"),
+        };
+        format!(
+            "broker {}: leads {}{rest} and has no log there that works: nobody can read or write; what the broker logs says why",
+            self.broker,
+            named.join(", ")
+        )
+    }
+}
+
+/// Compares what brokers lead with what lies in their directories. What was only just made, or moved, was seen at two
+/// moments; it is looked at again.
+pub async fn find(
+    client: &mut Client,
+    brokers: &[BrokerView],
+    topics: &[TopicView],
+    log_dirs: &[LogDirView],
+) -> Vec<OfflineLogs> {
+    let suspected = find_missing_logs(topics, log_dirs);
+    if suspected.is_empty() {
+        return suspected;
+    }
+    tokio::time::sleep(RECHECK_DELAY).await;
+    let Ok(topics) = describe::describe_all_topics(client).await else {
+        return Vec::new();
+    };
+    let disks = disks::describe_all(brokers, client.conn_config()).await;
+    intersect(&suspected, &find_missing_logs(&topics, &disks.log_dirs))
+}
+
+fn find_missing_logs(topics: &[TopicView], log_dirs: &[LogDirView]) -> Vec<OfflineLogs> {
+    let mut hosted: BTreeMap<i32, BTreeSet<(&str, i32)>> = BTreeMap::new();
+    for dir in log_dirs {
+        let logs = dir
+            .logs
+            .iter()
+            .map(|(topic, partition)| (topic.as_str(), *partition));
+        hosted.entry(dir.broker).or_default().extend(logs);
+    }
+    let mut found: BTreeMap<i32, BTreeSet<String>> = BTreeMap::new();
+    for (topic, item) in topics
+        .iter()
+        .flat_map(|topic| topic.partitions.iter().map(move |item| (&topic.name, item)))
+    {
+        // Who could not be asked is not known to lack anything.
+        let Some((leader, logs)) = item
+            .leader
+            .and_then(|leader| Some((leader, hosted.get(&leader)?)))
+        else {
+            continue;
+        };
+        if !logs.contains(&(topic.as_str(), item.partition)) {
+            let name = format!("{topic}-{}", item.partition);
+            found.entry(leader).or_default().insert(name);
+        }
+    }
+    found
+        .into_iter()
+        .map(|(broker, partitions)| OfflineLogs { broker, partitions })
+        .collect()
+}
+
+fn intersect(before: &[OfflineLogs], now: &[OfflineLogs]) -> Vec<OfflineLogs> {
+    let still = |item: &OfflineLogs| {
+        let later = now.iter().find(|other| other.broker == item.broker)?;
+        let partitions: BTreeSet<String> = item.partitions.intersection(&later.partitions).cloned().collect();
+        (!partitions.is_empty()).then_some(OfflineLogs {
+            broker: item.broker,
+            partitions,
+        })
+    };
+    before.iter().filter_map(still).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::describe::PartitionView;
+
+    fn orders(leaders: &[Option<i32>]) -> TopicView {
+        let partition = |(number, leader): (usize, &Option<i32>)| PartitionView {
+            partition: number as i32,
+            leader: *leader,
+            leader_epoch: Some(0),
+            replicas: vec![1, 2, 3],
+            in_sync: vec![1, 2, 3],
+            offline: vec![],
+            eligible_leaders: None,
+            last_known_leaders: None,
+        };
+        TopicView {
+            name: "orders".to_owned(),
+            id: "x".to_owned(),
+            internal: false,
+            partitions: leaders.iter().enumerate().map(partition).collect(),
+        }
+    }
+
+    fn dir(broker: i32, partitions: &[i32]) -> LogDirView {
+        LogDirView {
+            uncleanable: Vec::new(),
+            broker,
+            path: "/data".to_owned(),
+            offline: None,
+            usable_bytes: None,
+            total_bytes: None,
+            logs: partitions
+                .iter()
+                .map(|item| ("orders".to_owned(), *item))
+                .collect(),
+        }
+    }
+
+    fn offline_logs(broker: i32, partitions: &[&str]) -> OfflineLogs {
+        OfflineLogs {
+            broker,
+            partitions: partitions.iter().map(|name| (*name).to_owned()).collect(),
+        }
+    }
+
+    /// A log lay in another directory than the assigned one, and that one failed: its partition kept a leader that could not
+    /// serve it, and nothing said so.
+    #[test]
+    fn what_a_leader_has_in_no_directory_is_found() {
+        let topics = [orders(&[Some(1), Some(1), Some(2), Some(3), None])];
+        let dirs = [dir(1, &[]), dir(1, &[1, 2]), dir(2, &[0, 1])];
+        assert_eq!(
+            find_missing_logs(&topics, &dirs),
+            [offline_logs(1, &["orders-0"]), offline_logs(2, &["orders-2"])],
+            "broker 3 was not asked"
+        );
+    }
+
+    #[test]
+    fn what_was_only_just_made_is_not_told() {
+        let before = [
+            offline_logs(1, &["orders-0", "orders-1"]),
+            offline_logs(2, &["orders-2"]),
+        ];
+        let now = [offline_logs(1, &["orders-1", "orders-3"])];
+        assert_eq!(intersect(&before, &now), [offline_logs(1, &["orders-1"])]);
+    }
+
+    #[test]
+    fn of_many_partitions_the_first_are_named() {
+        let names: Vec<String> = (0..8).map(|at| format!("t-{at}")).collect();
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        let reported = offline_logs(1, &names).problem();
+        assert!(
+            reported.starts_with("broker 1: leads t-0, t-1, t-2, t-3, t-4 and 3 more and has no log"),
+            "{reported}"
+        );
+    }
+}

@@ -1,0 +1,297 @@
+//! Transactions that readers of committed records wait for. Every transaction holds them up for a moment; only those
+//! that do so for long are shown, and only one that hangs is wrong.
+
+use std::time::Duration;
+
+use host::{Clock as _, OsClock};
+use serde::Serialize;
+use wire::ApiKey;
+
+use crate::cluster::client::Client;
+use crate::cluster::describe::TopicView;
+use crate::cluster::transactions::BrokerFanOut;
+use crate::cluster::transactions::hanging::{self, HangingStatus};
+use crate::cluster::transactions::open::{self, OpenTransaction, OpenTransactions, TopicPartition};
+use crate::commands::transaction::outcome::{TransactionOutcome, abort_command};
+use crate::terminal::escape_control;
+use crate::terminal::table::table;
+use crate::terminal::times::format_duration;
+
+/// From which age on a transaction is shown. Kafka Streams commits every 100 ms, and gives up after 10 s.
+const LONG_RUNNING_MS: i64 = 5000;
+
+/// Where no coordinator tells an age, what still holds a partition after this time is shown. The time of a record will not do:
+/// its producer may have copied it from an old one.
+const RECHECK_DELAY: Duration = Duration::from_secs(1);
+
+/// The first of many; the rest would push everything else off the screen.
+const SHOWN_MAX: usize = 20;
+
+/// What readers wait for.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct BlockingTransactionsView {
+    /// Those that hang first, then the oldest.
+    pub open: Vec<BlockingTransaction>,
+    /// Where the leader does not say who holds them up.
+    pub unexplained: Vec<BlockedPartition>,
+    /// When this was seen, in ms since 1970.
+    pub seen_ms: i64,
+}
+
+/// A transaction in one partition.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct BlockingTransaction {
+    #[serde(flatten)]
+    hold: OpenTransaction,
+    transactional_id: Option<String>,
+    /// Its start; where no coordinator tells that, its last record.
+    since_ms: Option<i64>,
+    ends: TransactionOutcome,
+}
+
+/// A partition that somebody holds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct BlockedPartition {
+    #[serde(flatten)]
+    at: TopicPartition,
+    start_offset: i64,
+    why: String,
+}
+
+/// Asks the leaders of these topics; nothing where brokers cannot tell of transactions. Leaders that are missing or silent
+/// are passed over: the rest of the status names them.
+pub async fn find(
+    client: &Client,
+    topics: &[TopicView],
+    timeout: Duration,
+) -> Option<BlockingTransactionsView> {
+    client.usable_version(ApiKey::DescribeProducers, 0)?;
+    let conn_config = client.conn_config().with_brokers(vec![client.address().clone()]);
+    let mut brokers = BrokerFanOut::connect(&conn_config, timeout).await.ok()?;
+    let open_txns = open::find_blocking(&mut brokers, topics).await;
+    let unexplained = blocked_partitions(&open_txns);
+    let checked = hanging::classify(&mut brokers, open_txns.found).await;
+    let seen_ms = OsClock::new().wall().0;
+    let mut view = BlockingTransactionsView {
+        open: long_running_or_hanging(checked, seen_ms),
+        unexplained,
+        seen_ms,
+    };
+    if !view.unexplained.is_empty() || view.open.iter().any(BlockingTransaction::is_undetermined) {
+        tokio::time::sleep(RECHECK_DELAY).await;
+        view.drop_transient(&open::find_blocking(&mut brokers, topics).await);
+    }
+    Some(view)
+}
+
+fn blocked_partitions(open_txns: &OpenTransactions) -> Vec<BlockedPartition> {
+    let failures = open_txns.failures.iter();
+    failures
+        .filter_map(|(at, failure)| {
+            Some(BlockedPartition {
+                start_offset: failure.blocked_from?,
+                at: at.clone(),
+                why: failure.reason.clone(),
+            })
+        })
+        .collect()
+}
+
+fn long_running_or_hanging(
+    checked: Vec<(OpenTransaction, HangingStatus)>,
+    now_ms: i64,
+) -> Vec<BlockingTransaction> {
+    let blocking = |(txn, status): (OpenTransaction, HangingStatus)| {
+        let (transactional_id, since_ms, ends) = match status {
+            HangingStatus::Tracked(known) => (
+                Some(known.id.clone()),
+                known.started_ms,
+                TransactionOutcome::from_description(&known)?,
+            ),
+            HangingStatus::Undetermined(reason) => (
+                None,
+                txn.last_written_ms,
+                TransactionOutcome::Unknown { why: reason },
+            ),
+            HangingStatus::Hanging(id) => {
+                let command = abort_command(&txn);
+                (id, txn.last_written_ms, TransactionOutcome::Nobody { command })
+            }
+        };
+        Some(BlockingTransaction {
+            hold: txn,
+            transactional_id,
+            since_ms,
+            ends,
+        })
+    };
+    let is_old = |item: &BlockingTransaction| {
+        item.since_ms
+            .is_none_or(|since| LONG_RUNNING_MS <= now_ms - since)
+    };
+    let mut displayed: Vec<BlockingTransaction> = checked.into_iter().filter_map(blocking).collect();
+    displayed.retain(|item| item.is_hanging() || is_old(item));
+    displayed.sort_by_key(|item| (!item.is_hanging(), item.since_ms));
+    displayed
+}
+
+impl BlockingTransaction {
+    const fn is_hanging(&self) -> bool {
+        matches!(self.ends, TransactionOutcome::Nobody { .. })
+    }
+
+    const fn is_undetermined(&self) -> bool {
+        matches!(self.ends, TransactionOutcome::Unknown { .. })
+    }
+}
+
+impl BlockingTransactionsView {
+    /// Of what has no sure age, keeps what is still there `later`.
+    fn drop_transient(&mut self, later: &OpenTransactions) {
+        (self.open)
+            .retain(|item| !item.is_undetermined() || later.found.iter().any(|txn| txn.is_same(&item.hold)));
+        let blocked_from = |at: &TopicPartition| later.failures.get(at)?.blocked_from;
+        (self.unexplained).retain(|item| blocked_from(&item.at) == Some(item.start_offset));
+    }
+
+    /// What is wrong, one line each.
+    pub fn problems(&self) -> impl Iterator<Item = String> {
+        self.open
+            .iter()
+            .filter(|item| item.is_hanging())
+            .map(|BlockingTransaction { hold: txn, .. }| {
+                format!(
+                    "{}: a transaction of producer {} hangs; `{}` ends it",
+                    txn.at,
+                    txn.producer_id,
+                    abort_command(txn)
+                )
+            })
+    }
+
+    /// For people; none where nobody waits.
+    pub fn lines(&self) -> Vec<String> {
+        let dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
+        let row = |item: &BlockingTransaction| {
+            vec![
+                item.hold.at.to_string(),
+                item.hold.start_offset.to_string(),
+                item.hold.waiting.to_string(),
+                item.hold.producer_id.to_string(),
+                dash(item.transactional_id.as_deref().map(escape_control)),
+                dash(item.since_ms.map(|since| format_duration(self.seen_ms - since))),
+                item.ends.describe(self.seen_ms),
+            ]
+        };
+        let rows: Vec<_> = self.open.iter().take(SHOWN_MAX).map(row).collect();
+        let heading = [
+            "partition",
+            "from offset",
+            "waiting",
+            "producer",
+            "transactional id",
+            "open for",
+            "ends",
+        ];
+        let mut lines = if rows.is_empty() {
+            Vec::new()
+        } else {
+            table(&heading, &rows)
+        };
+        let unexplained = |BlockedPartition {
+                               at,
+                               start_offset,
+                               why: reason,
+                           }: &BlockedPartition| {
+            format!("{at} from offset {start_offset}, by whom is unknown: {reason}")
+        };
+        lines.extend(self.unexplained.iter().take(SHOWN_MAX).map(unexplained));
+        let rest =
+            self.open.len().saturating_sub(SHOWN_MAX) + self.unexplained.len().saturating_sub(SHOWN_MAX);
+        lines.extend((0 < rest).then(|| format!("and {rest} more; --json shows all")));
+        lines.extend(self.problems().take(SHOWN_MAX));
+        if lines.is_empty() {
+            return lines;
+        }
+        let heading = [
+            String::new(),
+            "transactions that read_committed waits for:".to_owned(),
+        ];
+        (heading
+            .into_iter()
+            .chain(lines.iter().map(|line| format!("  {line}"))))
+        .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::transactions::hanging::examples::{billing, open_txn};
+
+    fn seen(checked: Vec<(OpenTransaction, HangingStatus)>, seen_ms: i64) -> BlockingTransactionsView {
+        BlockingTransactionsView {
+            open: long_running_or_hanging(checked, seen_ms),
+            unexplained: Vec::new(),
+            seen_ms,
+        }
+    }
+
+    #[test]
+    fn a_short_transaction_is_not_shown() {
+        let checked = vec![
+            (open_txn(5), HangingStatus::Tracked(billing("Ongoing", &[0]))),
+            (open_txn(6), HangingStatus::Undetermined("moving".to_owned())),
+        ];
+        assert_eq!(seen(checked, 5999).lines(), [""; 0]);
+    }
+
+    #[test]
+    fn a_long_transaction_is_shown_and_not_wrong() {
+        let view = seen(
+            vec![(open_txn(5), HangingStatus::Tracked(billing("Ongoing", &[0])))],
+            6000,
+        );
+        assert_eq!(
+            view.lines(),
+            [
+                "",
+                "transactions that read_committed waits for:",
+                "  partition  from offset  waiting  producer  transactional id  open for  ends",
+                "  orders-0   5            3        7         billing           5 s       by its producer, or by its \
+                 timeout at 1970-01-01T00:01:01Z (in 55 s)",
+            ]
+        );
+        assert_eq!(view.problems().count(), 0);
+    }
+
+    #[test]
+    fn a_short_transaction_with_old_records_is_not_shown_to_who_may_not_see_its_id() {
+        let hidden = |offset| (open_txn(offset), HangingStatus::Undetermined("hidden".to_owned()));
+        let mut view = seen(vec![hidden(5), hidden(6)], 900_000);
+        view.drop_transient(&OpenTransactions {
+            found: vec![open_txn(6), open_txn(9)],
+            ..Default::default()
+        });
+        assert_eq!(
+            Vec::from_iter(view.open.iter().map(|item| item.hold.start_offset)),
+            [6]
+        );
+    }
+
+    #[test]
+    fn only_what_surely_hangs_is_wrong_however_young_it_is() {
+        let unsure = seen(
+            vec![(open_txn(5), HangingStatus::Undetermined("moving".to_owned()))],
+            900_000,
+        );
+        assert_eq!((unsure.open.len(), unsure.problems().count()), (1, 0));
+        assert_eq!(
+            Vec::from_iter(seen(vec![(open_txn(5), HangingStatus::Hanging(None))], 2000).problems()),
+            [
+                "orders-0: a transaction of producer 7 hangs; `millrace transaction abort --topic orders --partition 0 \
+              --start-offset 5 --execute` ends it"
+            ]
+        );
+    }
+}

@@ -1,0 +1,118 @@
+//! Aborts a transaction that hangs, by the marker that no coordinator will write. It must never touch another one: a
+//! transaction that is aborted in one partition and committed in the rest is torn.
+
+use std::collections::BTreeSet;
+
+use wire::ErrorCode;
+use wire::messages::WriteTxnMarkersRequest;
+use wire::messages::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic};
+
+use super::outcome::quote_id;
+use crate::cluster::errors::check_write_error;
+use crate::cluster::transactions::BrokerFanOut;
+use crate::cluster::transactions::hanging::{self, HangingStatus};
+use crate::cluster::transactions::open::{self, OpenTransaction, TopicPartition};
+use crate::error::{CliError, MAY_STILL_APPLY};
+use crate::terminal::escape_control;
+
+const LIST_HINT: &str = "`millrace transaction list --hanging` shows what hangs";
+
+/// Which of the transactions in a partition is meant.
+#[derive(Debug, Clone, Copy)]
+pub enum TxnSelector {
+    /// The one that begins here.
+    StartOffset(i64),
+    /// That of this producer.
+    Producer(i64),
+}
+
+/// That transaction, where it hangs.
+///
+/// # Errors
+/// When there is none, or it is not sure that it hangs.
+pub async fn find(
+    brokers: &mut BrokerFanOut,
+    at: &TopicPartition,
+    selector: TxnSelector,
+) -> Result<OpenTransaction, CliError> {
+    brokers
+        .cluster
+        .topic(&at.topic)
+        .await?
+        .check_partition(at.partition)?;
+    let mut open_txns = open::find_in_partitions(brokers, &BTreeSet::from([at.clone()])).await;
+    if let Some(failure) = open_txns.failures.get(at) {
+        return Err(CliError::Failed(format!("{at}: {}", failure.reason)));
+    }
+    open_txns.found.retain(|txn| match selector {
+        TxnSelector::StartOffset(offset) => txn.start_offset == offset,
+        TxnSelector::Producer(id) => txn.producer_id == id,
+    });
+    let reason = match (hanging::classify(brokers, open_txns.found).await.pop(), selector) {
+        (Some((txn, HangingStatus::Hanging(_))), _) => return Ok(txn),
+        (Some((_, HangingStatus::Tracked(description))), _) => format!(
+            "this transaction does not hang: the coordinator of {} will end it, and a marker in one partition would tear \
+             it; `millrace transaction abort {}` aborts all of it",
+            escape_control(&description.id),
+            quote_id(&description.id)
+        ),
+        (Some((_, HangingStatus::Undetermined(reason))), _) => {
+            format!("this transaction is left alone, for a coordinator may still know it: {reason}")
+        }
+        (None, TxnSelector::StartOffset(offset)) => {
+            format!("no open transaction begins at offset {offset}; {LIST_HINT}")
+        }
+        (None, TxnSelector::Producer(id)) => {
+            format!("producer {id} has no open transaction there; {LIST_HINT}")
+        }
+    };
+    Err(CliError::Failed(format!("{at}: {reason}")))
+}
+
+/// Has its leader write the marker, which all in-sync replicas have when this returns.
+///
+/// # Errors
+/// When the leader refuses or cannot be asked.
+pub async fn write_marker(brokers: &mut BrokerFanOut, txn: &OpenTransaction) -> Result<(), CliError> {
+    let at = &txn.at;
+    let invalid_epoch = |_| {
+        CliError::Failed(format!(
+            "{at}: its leader tells of an epoch {}",
+            txn.producer_epoch
+        ))
+    };
+    // The epochs that the partition knows: higher ones would fence a producer or a coordinator that lives.
+    let marker = WritableTxnMarker {
+        producer_id: txn.producer_id,
+        producer_epoch: txn.producer_epoch.try_into().map_err(invalid_epoch)?,
+        coordinator_epoch: txn.coordinator_epoch.unwrap_or(0),
+        transaction_result: false,
+        topics: vec![WritableTxnMarkerTopic {
+            name: at.topic.clone(),
+            partition_indexes: vec![at.partition],
+        }],
+        ..Default::default()
+    };
+    let request = WriteTxnMarkersRequest {
+        markers: vec![marker],
+    };
+    let (_, response) = brokers
+        .cluster
+        .checkout(txn.leader)
+        .await?
+        .call(1, &request)
+        .await?;
+    let topics = response.markers.iter().flat_map(|marker| &marker.topics);
+    let code = topics
+        .flat_map(|topic| &topic.partitions)
+        .next()
+        .map(|item| item.error_code);
+    match code.ok_or_else(|| CliError::Failed(format!("{at}: the answer is empty{MAY_STILL_APPLY}")))? {
+        code @ (ErrorCode::INVALID_PRODUCER_EPOCH
+        | ErrorCode::TRANSACTION_COORDINATOR_FENCED
+        | ErrorCode::NOT_LEADER_OR_FOLLOWER) => Err(CliError::Failed(format!(
+            "{at}: {code}: the partition has changed since it was looked at; {LIST_HINT} now"
+        ))),
+        code => check_write_error(code, None, &at.to_string()),
+    }
+}

@@ -1,0 +1,151 @@
+//! How a transaction ends, in the same words wherever it is shown.
+
+use serde::Serialize;
+
+use crate::cluster::transactions::coordinator_state::{TxnDescription, TxnPhase};
+use crate::cluster::transactions::open::OpenTransaction;
+use crate::terminal::shell_quote;
+use crate::terminal::times::{format_duration, format_time};
+
+/// Who ends a transaction.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "by", rename_all = "snake_case")]
+pub enum TransactionOutcome {
+    /// Its producer, or else its coordinator.
+    Producer {
+        /// When the coordinator may abort it, in ms since 1970.
+        timeout_at_ms: i64,
+    },
+    /// Whoever runs its two-phase commit.
+    ExternalCoordinator,
+    /// It is decided, and its partitions are being told.
+    Markers {
+        /// Else it is aborted.
+        committed: bool,
+    },
+    /// It hangs.
+    Nobody {
+        /// What aborts it.
+        command: String,
+    },
+    /// It cannot be told.
+    Unknown {
+        /// In words.
+        why: String,
+    },
+}
+
+impl TransactionOutcome {
+    /// Of one that its coordinator knows; none where it has ended.
+    pub fn from_description(description: &TxnDescription) -> Option<Self> {
+        Some(match description.phase() {
+            TxnPhase::Ongoing if description.is_two_phase() => Self::ExternalCoordinator,
+            TxnPhase::Ongoing => Self::Producer {
+                timeout_at_ms: description
+                    .started_ms?
+                    .saturating_add(description.timeout_ms.into()),
+            },
+            TxnPhase::Committing => Self::Markers { committed: true },
+            TxnPhase::Aborting => Self::Markers { committed: false },
+            TxnPhase::Committed | TxnPhase::Aborted | TxnPhase::Idle => return None,
+        })
+    }
+
+    /// What follows "ends".
+    pub fn describe(&self, now_ms: i64) -> String {
+        match self {
+            Self::Producer { timeout_at_ms } if *timeout_at_ms < now_ms => format!(
+                "by its timeout, which passed at {}: its coordinator is about to abort it",
+                format_time(*timeout_at_ms)
+            ),
+            Self::Producer { timeout_at_ms } => format!(
+                "by its producer, or by its timeout at {} (in {})",
+                format_time(*timeout_at_ms),
+                format_duration(timeout_at_ms - now_ms)
+            ),
+            Self::ExternalCoordinator => {
+                "by its external coordinator (two-phase commit); it has no timeout".to_owned()
+            }
+            Self::Markers { committed } => format!(
+                "when its markers are written: it is {}",
+                if *committed { "committed" } else { "aborted" }
+            ),
+            Self::Nobody { .. } => "never: it hangs".to_owned(),
+            Self::Unknown { why: reason } => format!("nobody can tell how: {reason}"),
+        }
+    }
+}
+
+/// The command that aborts a transaction that hangs.
+pub fn abort_command(txn: &OpenTransaction) -> String {
+    // After a blank such a name would be taken for an option.
+    let separator = if txn.at.topic.starts_with('-') { '=' } else { ' ' };
+    format!(
+        "millrace transaction abort --topic{separator}{} --partition {} --start-offset {} --execute",
+        shell_quote(&txn.at.topic),
+        txn.at.partition,
+        txn.start_offset
+    )
+}
+
+/// A transactional id as the last word of a command.
+pub fn quote_id(id: &str) -> String {
+    let dashes = if id.starts_with('-') { "-- " } else { "" };
+    format!("{dashes}{}", shell_quote(&crate::terminal::escape_control(id)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::transactions::hanging::examples::{billing, open_txn};
+
+    fn describe_outcome(description: &TxnDescription, now_ms: i64) -> Option<String> {
+        TransactionOutcome::from_description(description).map(|outcome| outcome.describe(now_ms))
+    }
+
+    #[test]
+    fn an_open_transaction_ends_by_its_timeout_at_the_latest() {
+        let open = billing("Ongoing", &[0]);
+        assert_eq!(
+            describe_outcome(&open, 11_000).as_deref(),
+            Some("by its producer, or by its timeout at 1970-01-01T00:01:01Z (in 50 s)")
+        );
+        assert_eq!(
+            describe_outcome(&open, 62_000).as_deref(),
+            Some(
+                "by its timeout, which passed at 1970-01-01T00:01:01Z: its coordinator is about to abort it"
+            )
+        );
+    }
+
+    #[test]
+    fn two_phase_commit_has_no_timeout_until_it_is_decided() {
+        let two_phase = |state| TxnDescription {
+            timeout_ms: i32::MAX,
+            ..billing(state, &[0])
+        };
+        assert_eq!(
+            TransactionOutcome::from_description(&two_phase("Ongoing")),
+            Some(TransactionOutcome::ExternalCoordinator)
+        );
+        assert_eq!(
+            TransactionOutcome::from_description(&two_phase("PrepareCommit")),
+            Some(TransactionOutcome::Markers { committed: true })
+        );
+        assert_eq!(
+            TransactionOutcome::from_description(&two_phase("CompleteCommit")),
+            None
+        );
+    }
+
+    #[test]
+    fn names_that_look_like_options_can_be_pasted() {
+        let mut txn = open_txn(5);
+        txn.at.topic = "-x".to_owned();
+        assert_eq!(
+            abort_command(&txn),
+            "millrace transaction abort --topic=-x --partition 0 --start-offset 5 --execute"
+        );
+        assert_eq!(quote_id("-a b"), "-- '-a b'");
+    }
+}

@@ -1,0 +1,217 @@
+//! The certificates of a cluster on this machine: made at its first protected start, renewed at a later one. No node runs
+//! then, so nobody has to be spared.
+//!
+//! Must not: touch anything for a cluster that was never protected.
+
+use std::time::Duration;
+
+use host::{Clock, Disk as _, OsDisk, WallMs};
+
+use super::plan::{ClusterPlan, OPERATOR, Role};
+use crate::commands::certificates::list::expires_within;
+use crate::commands::certificates::pki_dir::PkiDir;
+use crate::commands::certificates::san::SubjectAltName;
+use crate::commands::certificates::subject::Subject;
+use crate::error::CliError;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// For how long certificates hold, and the authority that signs them.
+const VALIDITY: Duration = DAY.saturating_mul(365);
+const CA_VALIDITY: Duration = DAY.saturating_mul(3_650);
+
+/// What ends so soon is renewed: a cluster may run for a while until its next start.
+const RENEW_BEFORE: Duration = DAY.saturating_mul(90);
+
+/// Larger than any that this command writes.
+const CONFIGURATION_BYTES_MAX: u64 = 1 << 20;
+
+/// Makes and renews what a protected cluster needs; gives what a person should know, one line for each thing.
+///
+/// # Errors
+/// With exit code 2, when certificates cannot be read or written.
+pub fn prepare(plan: &ClusterPlan, clock: &impl Clock) -> Result<Vec<String>, CliError> {
+    let was_tls = was_tls_enabled(plan);
+    let Some(path) = plan.client_properties() else {
+        let line = "warning: the last start was with --secure; now everything is in plain text, and clients must not use \
+                    their certificates";
+        return Ok((was_tls == Some(true))
+            .then(|| line.to_owned())
+            .into_iter()
+            .collect());
+    };
+    let mut lines = ensure_certificates(plan, clock.wall()).map_err(|error| match error {
+        CliError::Failed(line) => CliError::Usage(vec![line]),
+        other => other,
+    })?;
+    if was_tls == Some(false) {
+        lines.push(format!(
+            "warning: until now this cluster was in plain text; clients need a certificate from now on, as in {}",
+            path.display()
+        ));
+    }
+    Ok(lines)
+}
+
+/// How the brokers spoke at the last start, if there was one.
+fn was_tls_enabled(plan: &ClusterPlan) -> Option<bool> {
+    let broker = plan.nodes.iter().find(|node| node.role == Role::Broker)?;
+    let text = OsDisk
+        .read_file(&broker.config_path(), CONFIGURATION_BYTES_MAX)
+        .ok()?;
+    let text = String::from_utf8_lossy(&text).into_owned();
+    Some(text.lines().any(|line| line.starts_with("listeners=SSL:")))
+}
+
+fn ensure_certificates(plan: &ClusterPlan, now: WallMs) -> Result<Vec<String>, CliError> {
+    let Some(dir) = &plan.certificates else {
+        return Ok(Vec::new());
+    };
+    let mut pki = PkiDir::open_or_create(dir, now, CA_VALIDITY)?;
+    let mut lines = Vec::new();
+    if expires_within(pki.ca.certificate.not_after, now, RENEW_BEFORE) {
+        if pki.next_ca.is_none() {
+            pki.create_next_ca(now, CA_VALIDITY)?;
+        }
+        for issued in pki.issued.clone() {
+            pki.issue_by_next_ca(&issued, now, VALIDITY)?;
+        }
+        pki.promote_next_ca()?;
+        lines.push(format!(
+            "the authority in {} would have ended soon and was exchanged; clients elsewhere need their folders again",
+            dir.display()
+        ));
+    }
+    let nodes = plan.nodes.iter().map(|node| node.subject());
+    let operator: Subject = OPERATOR.parse().map_err(CliError::Failed)?;
+    let mut created = 0_usize;
+    for subject in nodes.chain([operator]) {
+        if pki.find(&subject).is_none() {
+            let sans = match subject.role() {
+                Some(_) => SubjectAltName::expand("localhost").map_err(CliError::Failed)?,
+                None => Vec::new(),
+            };
+            pki.issue(&subject, &sans, now, VALIDITY)?;
+            created += 1;
+        }
+    }
+    if 0 < created {
+        lines.push(format!("made {created} certificates in {}", dir.display()));
+    }
+    let mut renewed = Vec::new();
+    for issued in pki.issued.clone() {
+        if expires_within(issued.certificate.not_after, now, RENEW_BEFORE)
+            && pki.has_signed(&issued.certificate)
+        {
+            pki.issue(&issued.subject, &issued.certificate.sans, now, VALIDITY)?;
+            renewed.push(issued.subject.to_string());
+        }
+    }
+    if !renewed.is_empty() {
+        lines.push(format!(
+            "renewed the certificates of {}, which would have ended soon",
+            renewed.join(", ")
+        ));
+    }
+    // The directory may have been moved since; clients that were added may have theirs anywhere.
+    let dir = pki.dir().to_owned();
+    let is_own = |subject: &Subject| subject.role().is_some() || subject.name() == OPERATOR;
+    for issued in pki.issued.iter_mut().filter(|issued| is_own(&issued.subject)) {
+        issued.install_dir = dir.join(issued.subject.name());
+    }
+    pki.sync_derived_files()?;
+    Ok(lines)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::up::plan::test_plan as plan;
+    use host::{SimClock, replace_file};
+    use std::path::Path;
+
+    /// What a start says, and leaves behind for the next one.
+    fn start(dir: &Path, secure: bool, clock: &SimClock) -> Vec<String> {
+        let plan = plan(dir, secure);
+        let lines = prepare(&plan, clock).unwrap();
+        for node in &plan.nodes {
+            OsDisk.create_dir_all(&node.dir).unwrap();
+            replace_file(&OsDisk, &node.config_path(), plan.properties(node).as_bytes()).unwrap();
+        }
+        lines
+    }
+
+    #[test]
+    fn certificates_are_made_once_and_renewed_when_they_end_soon() {
+        let dir = tempfile::tempdir().unwrap();
+        let clock = SimClock::new(WallMs(1_800_000_000_000));
+        let certificates = dir.path().join("certificates");
+        let created = start(dir.path(), true, &clock);
+        assert_eq!(
+            created,
+            [format!("made 4 certificates in {}", certificates.display())]
+        );
+        let authority = PkiDir::open_read_only(&certificates).unwrap().ca.certificate;
+
+        clock.advance(DAY * 200);
+        assert_eq!(start(dir.path(), true, &clock), [""; 0]);
+        clock.advance(DAY * 100);
+        assert_eq!(
+            start(dir.path(), true, &clock),
+            [
+                "renewed the certificates of broker-1, broker-2, controller-101, operator, which would have ended soon"
+            ]
+        );
+        assert_eq!(
+            PkiDir::open_read_only(&certificates).unwrap().ca.certificate,
+            authority
+        );
+
+        clock.advance(CA_VALIDITY);
+        let exchanged = start(dir.path(), true, &clock);
+        assert!(exchanged[0].starts_with("the authority in "), "{exchanged:?}");
+        let pki = PkiDir::open_read_only(&certificates).unwrap();
+        assert_ne!(pki.ca.certificate, authority);
+        assert!(
+            pki.issued
+                .iter()
+                .all(|issued| pki.has_signed(&issued.certificate))
+        );
+    }
+
+    #[test]
+    fn a_start_that_speaks_otherwise_than_the_last_one_says_so_once() {
+        let dir = tempfile::tempdir().unwrap();
+        let clock = SimClock::new(WallMs(1_800_000_000_000));
+        assert_eq!(start(dir.path(), false, &clock), [""; 0]);
+        assert!(!dir.path().join("certificates").exists());
+
+        let secure = start(dir.path(), true, &clock);
+        assert!(
+            secure[1].starts_with("warning: until now this cluster was in plain text"),
+            "{secure:?}"
+        );
+        assert_eq!(start(dir.path(), true, &clock), [""; 0]);
+
+        let plain = start(dir.path(), false, &clock);
+        assert!(
+            plain[0].starts_with("warning: the last start was with --secure"),
+            "{plain:?}"
+        );
+        assert_eq!(start(dir.path(), false, &clock), [""; 0]);
+    }
+
+    /// The directory was moved, and the nodes looked for their keys where it had been.
+    #[test]
+    fn a_directory_may_be_moved() {
+        let dir = tempfile::tempdir().unwrap();
+        let clock = SimClock::new(WallMs(1_800_000_000_000));
+        let (before, after) = (dir.path().join("before"), dir.path().join("after"));
+        start(&before, true, &clock);
+        OsDisk.rename(&before, &after).unwrap();
+        start(&after, true, &clock);
+        let reported = plan(&after, true).client_properties().unwrap();
+        let reported = String::from_utf8(OsDisk.read_file(&reported, 1 << 16).unwrap()).unwrap();
+        assert!(!reported.contains(&*before.to_string_lossy()), "{reported}");
+    }
+}

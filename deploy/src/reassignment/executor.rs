@@ -1,0 +1,267 @@
+//! Carries moves out, some at a time, and says how far it is. It looks at the cluster anew for each round: brokers and topics come
+//! and go meanwhile.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use clap::Args;
+use host::{Clock as _, OsClock};
+use ids::Moment;
+use wire::ErrorCode;
+use wire::messages::AlterPartitionReassignmentsRequest;
+use wire::messages::alter_partition_reassignments::{ReassignablePartition, ReassignableTopic};
+
+use super::cluster_state::{ClusterState, PartitionKey, Placement};
+use super::plan::TargetAssignments;
+use super::throttles::Throttles;
+use crate::cluster::client::Client;
+use crate::cluster::connection_config::ConnectionConfig;
+use crate::cluster::describe::CHANGE_TIMEOUT_MS;
+use crate::cluster::errors::check_write_error;
+use crate::cluster::retry::Retry;
+use crate::error::CliError;
+use crate::terminal::eprint;
+use crate::terminal::table::{format_bytes, format_ids, pluralize};
+
+/// Between two rounds.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// So many rounds in a row may fail, once one has not: a broker that is restarted is back by then.
+const FAILURES_MAX: usize = 120;
+/// Between two lines of progress.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
+/// Partitions in one request.
+const PARTITIONS_PER_REQUEST: usize = 1_000;
+/// What leaves nothing to be done for a partition.
+const IGNORED_ERRORS: [ErrorCode; 2] = [
+    ErrorCode::NO_REASSIGNMENT_IN_PROGRESS,
+    ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+];
+
+/// How fast replicas move.
+#[derive(Clone, Copy, Debug, Args)]
+pub struct ThrottleArgs {
+    /// Bytes a second that each broker sends and fetches for the moves; more than is written to the partitions that move.
+    #[arg(long, value_name = "BYTES", default_value_t = 50_000_000, value_parser = clap::value_parser!(u64).range(1..1 << 62))]
+    pub throttle: u64,
+    /// How many partitions are copied at a time.
+    #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u16).range(1..=500))]
+    pub at_once: u16,
+}
+
+/// Looks and acts until a round says that all is done.
+///
+/// # Errors
+/// That of the first round, or of the last of many.
+pub async fn reconcile_until_done(
+    conn_config: &ConnectionConfig,
+    mut round: impl AsyncFnMut(&mut Client, ClusterState) -> Result<bool, CliError>,
+) -> Result<(), CliError> {
+    let (mut conn_config, mut retry, mut failures_left) =
+        (conn_config.clone(), Retry::every(POLL_INTERVAL), 0);
+    loop {
+        let done = async {
+            let mut client = Client::connect(&conn_config).await?;
+            let state = ClusterState::fetch(&mut client).await?;
+            // The broker that was named may be one that goes.
+            for address in state
+                .brokers
+                .values()
+                .flat_map(|broker| &broker.conn_config)
+                .flat_map(|own| &own.brokers)
+            {
+                if !conn_config.brokers.contains(address) {
+                    conn_config.brokers.push(address.clone());
+                }
+            }
+            round(&mut client, state).await
+        };
+        match done.await {
+            Ok(true) => return Ok(()),
+            Ok(false) => {
+                failures_left = FAILURES_MAX;
+                retry.reset_progress();
+            }
+            Err(error) if failures_left == 0 => return Err(error),
+            Err(error) => {
+                failures_left -= 1;
+                retry.report_waiting(&error.to_string());
+            }
+        }
+        retry.backoff().await;
+    }
+}
+
+/// The moves of one command.
+#[derive(Debug)]
+pub struct ReassignmentExecutor {
+    limits: ThrottleArgs,
+    throttles: Throttles,
+    /// What it has begun, or found in progress.
+    pub moved: BTreeSet<PartitionKey>,
+    clock: OsClock,
+    reported_at: Option<Moment>,
+}
+
+impl ReassignmentExecutor {
+    /// One that has moved nothing yet.
+    pub fn new(limits: ThrottleArgs) -> ReassignmentExecutor {
+        ReassignmentExecutor {
+            limits,
+            throttles: Throttles::default(),
+            moved: BTreeSet::new(),
+            clock: OsClock::new(),
+            reported_at: None,
+        }
+    }
+
+    /// Begins as many of the open moves as may run beside those in progress that are `awaited`. True when nothing is left of
+    /// either, and the throttles are lifted.
+    ///
+    /// # Errors
+    /// When the broker does not answer or refuses.
+    pub async fn step(
+        &mut self,
+        client: &mut Client,
+        state: &ClusterState,
+        pending: TargetAssignments,
+        awaited: impl Fn(&Placement) -> bool,
+    ) -> Result<bool, CliError> {
+        let running = state
+            .partitions
+            .iter()
+            .filter(|(_, placement)| placement.is_reassigning() && awaited(placement));
+        let running: TargetAssignments = running
+            .map(|(name, placement)| (name.clone(), placement.target.clone()))
+            .collect();
+        if pending.is_empty() && running.is_empty() {
+            self.throttles.clear(client, state).await?;
+            return Ok(true);
+        }
+        self.report_progress(state, &running, &pending);
+        let needs_copy = |(name, target): &(PartitionKey, Vec<i32>)| {
+            target
+                .iter()
+                .any(|id| !state.partitions[name].target.contains(id))
+        };
+        let (copied, reordered): (TargetAssignments, TargetAssignments) =
+            pending.into_iter().partition(needs_copy);
+        let free = usize::from(self.limits.at_once).saturating_sub(running.len());
+        let batch: TargetAssignments = copied.into_iter().take(free).chain(reordered).collect();
+        self.throttles
+            .set(client, self.limits.throttle, state, &batch)
+            .await?;
+        self.moved
+            .extend(running.into_keys().chain(batch.keys().cloned()));
+        reassign(
+            client,
+            batch.into_iter().map(|(name, target)| (name, Some(target))),
+        )
+        .await?;
+        Ok(false)
+    }
+
+    fn report_progress(
+        &mut self,
+        state: &ClusterState,
+        running: &TargetAssignments,
+        pending: &TargetAssignments,
+    ) {
+        let now = self.clock.now();
+        if self
+            .reported_at
+            .is_some_and(|at| now.since(at) < PROGRESS_INTERVAL)
+        {
+            return;
+        }
+        self.reported_at = Some(now);
+        let left = pluralize(running.len() + pending.len(), "partition");
+        let bytes = format_bytes(bytes_to_copy(state, running) + bytes_to_copy(state, pending));
+        let is_offline = |id: &i32| {
+            state
+                .brokers
+                .get(id)
+                .is_none_or(|broker| broker.conn_config.is_none())
+        };
+        let offline: BTreeSet<i32> = running.values().flatten().copied().filter(is_offline).collect();
+        let offline = match offline.is_empty() {
+            true => String::new(),
+            false => format!(
+                "; these brokers of theirs do not answer: {}",
+                format_ids(&Vec::from_iter(offline))
+            ),
+        };
+        eprint(&format!(
+            "{left} and {bytes} left to move, {} in progress{offline}",
+            running.len()
+        ));
+    }
+}
+
+/// The bytes that are still to be copied for these targets.
+pub fn bytes_to_copy(state: &ClusterState, targets: &TargetAssignments) -> u64 {
+    let missing_bytes = targets.iter().flat_map(|(name, target)| {
+        let placement = &state.partitions[name];
+        let new = target
+            .iter()
+            .filter(|id| placement.adding_replicas.contains(id) || !placement.target.contains(id));
+        new.map(|id| placement.bytes_to_copy(*id))
+    });
+    missing_bytes.sum()
+}
+
+/// Cancels the moves in progress that are meant; false if there are none.
+///
+/// # Errors
+/// When the broker does not answer or refuses.
+pub async fn cancel(
+    client: &mut Client,
+    state: &ClusterState,
+    is_selected: impl Fn(&Placement) -> bool,
+) -> Result<bool, CliError> {
+    let selected = || {
+        state
+            .partitions
+            .iter()
+            .filter(|(_, placement)| placement.is_reassigning() && is_selected(placement))
+    };
+    reassign(client, selected().map(|(name, _)| (name.clone(), None))).await?;
+    Ok(selected().next().is_some())
+}
+
+async fn reassign(
+    client: &mut Client,
+    targets: impl Iterator<Item = (PartitionKey, Option<Vec<i32>>)>,
+) -> Result<(), CliError> {
+    let topics = targets.map(|((name, partition_index), replicas)| ReassignableTopic {
+        name,
+        partitions: vec![ReassignablePartition {
+            partition_index,
+            replicas,
+        }],
+    });
+    for chunk in topics.collect::<Vec<_>>().chunks(PARTITIONS_PER_REQUEST) {
+        let request = AlterPartitionReassignmentsRequest {
+            timeout_ms: CHANGE_TIMEOUT_MS,
+            // Somebody else may have begun a move since the picture was taken.
+            allow_replication_factor_change: false,
+            topics: chunk.to_vec(),
+        };
+        let (_, response) = client.call(1, &request).await?;
+        check_write_error(
+            response.error_code,
+            response.error_message.as_deref(),
+            "replicas cannot be moved",
+        )?;
+        for topic in &response.responses {
+            for item in topic
+                .partitions
+                .iter()
+                .filter(|item| !IGNORED_ERRORS.contains(&item.error_code))
+            {
+                let what = format!("{}-{}", topic.name, item.partition_index);
+                check_write_error(item.error_code, item.error_message.as_deref(), &what)?;
+            }
+        }
+    }
+    Ok(())
+}

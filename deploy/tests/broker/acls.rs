@@ -1,0 +1,455 @@
+//! What clients may do: each row of the table by somebody who has every right that it needs, by those who lack one of them, and by
+//! somebody who has none and must not learn what there is.
+
+use std::net::TcpListener;
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+use std::time::Instant;
+
+use ids::Uuid;
+use metadata::record::Record;
+use metadata::security::{Acl, CLUSTER_NAME, Operation, PatternType, ResourceType};
+use rustls::ClientConfig;
+use tempfile::TempDir;
+use wire::ErrorCode;
+use wire::messages::metadata::MetadataRequestTopic;
+use wire::messages::produce::TopicProduceData;
+use wire::messages::{
+    ApiVersionsRequest, CreateAclsRequest, DescribeClusterRequest, DescribeGroupsRequest,
+    InitProducerIdRequest, MetadataRequest, ProduceRequest,
+};
+
+use crate::acls_table::{
+    AclCase, CASES, RequiredAcl, TRANSACTIONAL_ID, Target, WhenDenied, acl_creation, allow_acl, call_debug,
+    find_coordinator_request, offset_commit_request,
+};
+use crate::acls_transactions;
+use crate::frames::{create_topic, produce_request};
+use crate::harness::{Broker, Connection, TEST_TIMEOUT};
+use crate::metrics::http_get;
+use crate::tls::{TLS_LISTENER, TestCa};
+
+const EXISTING: Target = Target {
+    topic: "orders",
+    group: "shop",
+};
+const MISSING: Target = Target {
+    topic: "secrets",
+    group: "spies",
+};
+
+/// Whoever shows no certificate may do everything.
+const SETTINGS: &[&str] = &[
+    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users=User:ANONYMOUS;User:CN=broker",
+    "offsets.topic.num.partitions=1",
+    "offsets.topic.replication.factor=1",
+];
+
+fn acl_for(user: &str, permission: &RequiredAcl) -> Acl {
+    let name = match permission.resource_type {
+        ResourceType::Topic => EXISTING.topic,
+        ResourceType::Group => EXISTING.group,
+        ResourceType::Cluster => CLUSTER_NAME,
+        _ => TRANSACTIONAL_ID,
+    };
+    allow_acl(user, permission.operation, permission.resource_type, name)
+}
+
+/// Who has every right that a row needs, but perhaps one.
+fn user(case: usize, missing_permission: Option<usize>) -> String {
+    match missing_permission {
+        None => format!("has-{case}"),
+        Some(permission) => format!("lacks-{case}-{permission}"),
+    }
+}
+
+/// The rules hold, and the topic is there, when this returns.
+fn with_acls(broker: &Broker, acls: impl IntoIterator<Item = Acl>) -> Connection {
+    let added: Vec<Record> = acls.into_iter().map(Record::AclAdded).collect();
+    // No controller commits a batch without records, and no broker takes one.
+    if !added.is_empty() {
+        broker.controller().append(added);
+    }
+    let mut admin = broker.connect();
+    create_topic(&mut admin, EXISTING.topic);
+    admin
+}
+
+/// The group exists when this returns.
+fn with_group(admin: &mut Connection) {
+    retry_until_ok("the group's coordinator", || {
+        call_debug(admin, 4, &find_coordinator_request(0, EXISTING.group))
+    });
+    retry_until_ok("the first commit", || {
+        call_debug(admin, 8, &offset_commit_request(&EXISTING))
+    });
+}
+
+/// The id is known to its coordinator when this returns.
+fn with_transactional_id(admin: &mut Connection) {
+    retry_until_ok("the id's coordinator", || {
+        call_debug(admin, 4, &find_coordinator_request(1, TRANSACTIONAL_ID))
+    });
+    let request = InitProducerIdRequest {
+        transactional_id: Some(TRANSACTIONAL_ID.into()),
+        transaction_timeout_ms: 60_000,
+        ..Default::default()
+    };
+    retry_until_ok("its producer", || call_debug(admin, 4, &request));
+}
+
+/// Asks again while there is no coordinator yet.
+fn retry_until_ok(what: &str, mut send: impl FnMut() -> String) {
+    let started = Instant::now();
+    loop {
+        let response = send();
+        if !response.contains("COORDINATOR") {
+            assert!(response.contains("error_code: NONE"), "{what}: {response}");
+            return;
+        }
+        assert!(started.elapsed() < TEST_TIMEOUT, "{what}: {response}");
+    }
+}
+
+fn connect_as_user(broker: &Broker, config: &Arc<ClientConfig>) -> Connection {
+    broker.connect_to(TLS_LISTENER).with_tls(config)
+}
+
+/// A controller that decides, in place of the one that stands in for it.
+struct Controller {
+    process: Child,
+    port: u16,
+    _dir: TempDir,
+}
+
+impl Controller {
+    fn start() -> Controller {
+        let free = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = free.local_addr().unwrap().port();
+        drop(free);
+        let dir = tempfile::tempdir().unwrap();
+        let overrides = [
+            "process.roles=controller".to_owned(),
+            "node.id=101".to_owned(),
+            format!("controller.quorum.voters=101@127.0.0.1:{port}"),
+            "controller.listener.names=CONTROLLER".to_owned(),
+            format!("listeners=CONTROLLER://127.0.0.1:{port}"),
+            format!("log.dirs={}", dir.path().join("data").display()),
+        ];
+        let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-controller"));
+        for set in overrides
+            .iter()
+            .map(String::as_str)
+            .chain(SETTINGS[..2].iter().copied())
+        {
+            command.args(["--set", set]);
+        }
+        Controller {
+            process: command.stderr(Stdio::null()).spawn().unwrap(),
+            port,
+            _dir: dir,
+        }
+    }
+}
+
+impl Drop for Controller {
+    fn drop(&mut self) {
+        // It may have ended already.
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
+
+#[test]
+fn each_api_asks_for_the_rights_in_its_row_and_shows_nobody_what_is_hidden() {
+    let (keys, controller) = (TestCa::new(), Controller::start());
+    let voters = format!("controller.quorum.voters=101@127.0.0.1:{}", controller.port);
+    let mut overrides = SETTINGS.to_vec();
+    overrides.extend([
+        voters.as_str(),
+        "transaction.state.log.num.partitions=1",
+        "transaction.state.log.replication.factor=1",
+        "transaction.state.log.min.isr=1",
+    ]);
+    let broker = keys.broker(&overrides);
+    let mut admin = broker.connect();
+    let cases: Vec<&AclCase> = acls_transactions::CASES.iter().chain(CASES).collect();
+    let acls = cases.iter().enumerate().flat_map(|(index, case)| {
+        let lacking = (0..case.required.len()).map(Some);
+        let users = std::iter::once(None).chain(lacking);
+        users.flat_map(move |missing_permission| {
+            let needs = case.required.iter().enumerate();
+            let had = needs.filter(move |(permission, _)| Some(*permission) != missing_permission);
+            had.map(move |(_, permission)| {
+                acl_creation(&acl_for(&user(index, missing_permission), permission))
+            })
+        })
+    });
+    let creations = acls.collect();
+    let created = admin.call(2, &CreateAclsRequest { creations });
+    assert!(
+        created
+            .results
+            .iter()
+            .all(|acl| acl.error_code == ErrorCode::NONE)
+    );
+    create_topic(&mut admin, EXISTING.topic);
+    with_group(&mut admin);
+    with_transactional_id(&mut admin);
+    let response = admin.call(0, &ApiVersionsRequest::default());
+    for api in response.api_keys {
+        let has_case = cases.iter().any(|case| case.api.code() == api.api_key);
+        assert!(
+            has_case,
+            "API {} is served and has no row in acls_table.rs",
+            api.api_key
+        );
+    }
+    let failures = cases.iter().enumerate().flat_map(|(index, case)| {
+        let send = |name: &str, target: &Target| {
+            let mut peer = connect_as_user(&broker, &keys.client(Some(name)));
+            (case.send)(&mut peer, target)
+        };
+        check_case(index, case, send)
+    });
+    let failures: Vec<String> = failures.collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+/// What does not hold of a row.
+fn check_case(index: usize, case: &AclCase, send: impl Fn(&str, &Target) -> String) -> Vec<String> {
+    let mut failures = Vec::new();
+    let mut expect = |holds: bool, what: String| {
+        if !holds {
+            failures.push(format!("{} (row {index}), {what}", case.api));
+        }
+    };
+    let allowed = send(&user(index, None), &EXISTING);
+    expect(
+        !allowed.contains("AUTHORIZATION_FAILED"),
+        format!("allowed: {allowed}"),
+    );
+    for (missing_index, permission) in case.required.iter().enumerate() {
+        let denied = send(&user(index, Some(missing_index)), &EXISTING);
+        let is_visible = match &permission.when_denied {
+            WhenDenied::Code(code) => denied.contains(&code.to_string()),
+            WhenDenied::Omitted => {
+                let name = acl_for("", permission).name;
+                expect(allowed.contains(&name), format!("allowed to see: {allowed}"));
+                denied.contains(&name) || denied.contains("AUTHORIZATION_FAILED")
+            }
+        };
+        let is_expected = is_visible == matches!(permission.when_denied, WhenDenied::Code(_));
+        expect(is_expected, format!("without {}: {denied}", permission.operation));
+    }
+    let unnamed = |target: &Target| {
+        let response = send("nobody", target);
+        response.replace(target.topic, "-").replace(target.group, "-")
+    };
+    let (existing, missing) = (unnamed(&EXISTING), unnamed(&MISSING));
+    expect(
+        existing == missing,
+        format!("what is hidden shows: {existing}, but {missing}"),
+    );
+    failures
+}
+
+/// BC-146.
+#[test]
+fn one_rule_is_enough_where_it_says_enough() {
+    use ResourceType::{Cluster, Topic};
+    let keys = TestCa::new();
+    let broker = keys.broker(SETTINGS);
+    let prefixed = Acl {
+        pattern_type: PatternType::Prefixed,
+        ..allow_acl("prefix", Operation::Describe, Topic, "o")
+    };
+    let elsewhere = Acl {
+        host: "10.0.0.0/8".into(),
+        ..allow_acl("elsewhere", Operation::Describe, Topic, EXISTING.topic)
+    };
+    let near = Acl {
+        host: "127.0.0.1".into(),
+        ..allow_acl("near", Operation::Describe, Topic, EXISTING.topic)
+    };
+    with_acls(
+        &broker,
+        [
+            prefixed,
+            elsewhere,
+            near,
+            allow_acl("all", Operation::All, Topic, EXISTING.topic),
+            allow_acl("writer", Operation::Write, Topic, EXISTING.topic),
+            allow_acl("creator", Operation::Create, Cluster, CLUSTER_NAME),
+        ],
+    );
+    let code = |name: &str| {
+        let mut peer = connect_as_user(&broker, &keys.client(Some(name)));
+        peer.call(9, &metadata_request(EXISTING.topic)).topics[0].error_code
+    };
+    let denied = ErrorCode::TOPIC_AUTHORIZATION_FAILED;
+    let codes = ["prefix", "near", "all", "writer", "elsewhere", "creator"].map(code);
+    let none = ErrorCode::NONE;
+    assert_eq!(codes, [none, none, none, none, denied, denied]);
+
+    // Whoever may write somewhere may do so idempotently.
+    let producer = |name: &str| {
+        let mut peer = connect_as_user(&broker, &keys.client(Some(name)));
+        let request = InitProducerIdRequest {
+            transactional_id: None,
+            ..Default::default()
+        };
+        peer.call(4, &request).error_code
+    };
+    assert_ne!(producer("writer"), ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
+    assert_eq!(producer("prefix"), ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
+}
+
+fn metadata_request(topic: &str) -> MetadataRequest {
+    let topic = MetadataRequestTopic {
+        name: Some(topic.into()),
+        ..Default::default()
+    };
+    MetadataRequest {
+        topics: Some(vec![topic]),
+        allow_auto_topic_creation: false,
+        include_topic_authorized_operations: true,
+        include_cluster_authorized_operations: true,
+    }
+}
+
+#[test]
+fn a_topic_is_made_for_whoever_may_make_it() {
+    use ResourceType::{Cluster, Topic};
+    let keys = TestCa::new();
+    let broker = keys.broker(SETTINGS);
+    let mut admin = with_acls(
+        &broker,
+        [
+            allow_acl("reader", Operation::Describe, Topic, "new"),
+            allow_acl("maker", Operation::Describe, Topic, "new"),
+            allow_acl("maker", Operation::Create, Topic, "new"),
+            allow_acl("founder", Operation::Describe, Topic, "newer"),
+            allow_acl("founder", Operation::Create, Cluster, CLUSTER_NAME),
+        ],
+    );
+    let send = |name: &str, topic: &str| {
+        let request = MetadataRequest {
+            allow_auto_topic_creation: true,
+            ..metadata_request(topic)
+        };
+        let mut peer = connect_as_user(&broker, &keys.client(Some(name)));
+        peer.call(9, &request).topics[0].error_code
+    };
+    assert_eq!(send("reader", "new"), ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+    for (name, topic) in [("maker", "new"), ("founder", "newer")] {
+        assert_eq!(send(name, topic), ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+        let started = Instant::now();
+        while admin.call(9, &metadata_request(topic)).topics[0].error_code != ErrorCode::NONE {
+            assert!(started.elapsed() < TEST_TIMEOUT, "{topic} was not made");
+        }
+    }
+}
+
+#[test]
+fn the_id_of_a_hidden_topic_does_not_give_its_name_away() {
+    let keys = TestCa::new();
+    let broker = keys.broker(SETTINGS);
+    let mut admin = with_acls(&broker, []);
+    let known = MetadataRequest {
+        include_cluster_authorized_operations: false,
+        ..metadata_request(EXISTING.topic)
+    };
+    let id = admin.call(12, &known).topics[0].topic_id;
+    let mut nobody = connect_as_user(&broker, &keys.client(Some("nobody")));
+    for (topic_id, code) in [
+        (id, ErrorCode::TOPIC_AUTHORIZATION_FAILED),
+        (Uuid::from_bytes([7; 16]), ErrorCode::UNKNOWN_TOPIC_ID),
+    ] {
+        let requested = MetadataRequestTopic { topic_id, name: None };
+        let request = MetadataRequest {
+            topics: Some(vec![requested]),
+            ..Default::default()
+        };
+        let is_visible = &nobody.call(12, &request).topics[0];
+        assert_eq!((is_visible.error_code, is_visible.name.as_deref()), (code, None));
+
+        let mut request: ProduceRequest = produce_request("", b"a");
+        request.topic_data = vec![TopicProduceData {
+            topic_id,
+            ..request.topic_data.remove(0)
+        }];
+        let is_visible = nobody.call(13, &request);
+        assert_eq!(is_visible.responses[0].partition_responses[0].error_code, code);
+    }
+}
+
+#[test]
+fn a_client_is_told_what_it_may_do() {
+    use ResourceType::{Cluster, Group, Topic};
+    let keys = TestCa::new();
+    let broker = keys.broker(SETTINGS);
+    let mut admin = with_acls(
+        &broker,
+        [
+            allow_acl("some", Operation::Read, Topic, EXISTING.topic),
+            allow_acl("some", Operation::Read, Group, EXISTING.group),
+            allow_acl("some", Operation::Alter, Cluster, CLUSTER_NAME),
+        ],
+    );
+    with_group(&mut admin);
+    let some = connect_as_user(&broker, &keys.client(Some("some")));
+    let nobody = connect_as_user(&broker, &keys.client(Some("nobody")));
+    let operations = |mut peer: Connection| {
+        let metadata = peer.call(9, &metadata_request(EXISTING.topic));
+        let groups = DescribeGroupsRequest {
+            groups: vec![EXISTING.group.into()],
+            include_authorized_operations: true,
+        };
+        let cluster = DescribeClusterRequest {
+            include_cluster_authorized_operations: true,
+            endpoint_type: 1,
+            ..Default::default()
+        };
+        [
+            metadata.topics[0].topic_authorized_operations,
+            peer.call(5, &groups).groups[0].authorized_operations,
+            metadata.cluster_authorized_operations,
+            peer.call(0, &cluster).cluster_authorized_operations,
+        ]
+    };
+    // Read is bit 3, alter 7, describe 8.
+    assert_eq!(operations(admin), [3576, 3400, 8096, 8096]);
+    assert_eq!(operations(some), [264, 264, 384, 384]);
+    assert_eq!(operations(nobody), [i32::MIN, i32::MIN, 0, 0]);
+}
+
+#[test]
+fn what_is_denied_is_told_once_and_counted_each_time() {
+    let keys = TestCa::new();
+    let mut overrides = SETTINGS.to_vec();
+    overrides.push("metrics.listener=127.0.0.1:0");
+    let mut broker = keys.broker(&overrides);
+    with_acls(&broker, []);
+    let mut nobody = connect_as_user(&broker, &keys.client(Some("nobody")));
+    for _ in 0..5 {
+        nobody.call(9, &metadata_request(EXISTING.topic));
+        nobody.call(9, &produce_request(EXISTING.topic, b"a"));
+    }
+    let metrics = http_get(broker.metrics.unwrap(), "/metrics").1;
+    let count = "millrace_requests_denied_total{operation=\"WRITE\",resource_type=\"TOPIC\"} 5";
+    assert!(metrics.contains(count), "{metrics}");
+    broker.send_sigterm();
+    let (_, output_text) = broker.wait_for_exit();
+    let is_visible: Vec<&str> = output_text
+        .lines()
+        .filter(|line| line.contains("not allowed"))
+        .collect();
+    // Of the topic, and of the cluster, whose operations were asked for.
+    assert_eq!(is_visible.len(), 3, "{output_text}");
+    let write = is_visible.iter().find(|line| line.contains("WRITE")).unwrap();
+    for part in ["User:CN=nobody", "127.0.0.1", "TOPIC", EXISTING.topic, "times=1"] {
+        assert!(write.contains(part), "{write}");
+    }
+}

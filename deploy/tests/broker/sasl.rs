@@ -1,0 +1,357 @@
+//! Clients that log in, and those that do not: BC-143, BC-144, BC-145.
+
+use std::time::{Duration, Instant};
+
+use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
+use metadata::record::Record;
+use metadata::security::ScramMechanism;
+use wire::ErrorCode;
+use wire::messages::metadata::MetadataRequestTopic;
+use wire::messages::{
+    ApiVersionsRequest, FetchRequest, MetadataRequest, SaslAuthenticateRequest, SaslAuthenticateResponse,
+    SaslHandshakeRequest,
+};
+
+use crate::frames::{create_topic, frame, header, long_poll_fetch, produce_request};
+use crate::harness::{Broker, Connection};
+use crate::metrics::http_get;
+
+const PLAINTEXT_LISTENER: usize = 0;
+const SASL_LISTENER: usize = 1;
+const SCRAM: SaslMechanism = SaslMechanism::Scram(ScramMechanism::Sha256);
+
+/// A broker with a listener in plain text and one where alice, bob and whoever has a credential log in.
+fn broker(more: &[&str]) -> Broker {
+    let mut overrides = vec![
+        "listeners=PLAINTEXT://127.0.0.1:0,LOGIN://127.0.0.1:0",
+        "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,LOGIN:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+        "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256",
+        "listener.name.login.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule \
+         required user_alice=\"wonder\" user_bob=\"builder\";",
+    ];
+    overrides.extend(more);
+    Broker::start(&overrides)
+}
+
+fn handshake(mechanism: &str) -> SaslHandshakeRequest {
+    SaslHandshakeRequest {
+        mechanism: mechanism.into(),
+    }
+}
+
+fn plain_request(user: &str, password: &str) -> SaslAuthenticateRequest {
+    SaslAuthenticateRequest {
+        auth_bytes: format!("\0{user}\0{password}").into_bytes().into(),
+    }
+}
+
+fn authenticate(peer: &mut Connection, user: &str, secret: &str) -> SaslAuthenticateResponse {
+    assert_eq!(peer.call(1, &handshake("PLAIN")).error_code, ErrorCode::NONE);
+    peer.call(2, &plain_request(user, secret))
+}
+
+/// Somebody who is in.
+fn alice(broker: &Broker) -> Connection {
+    let mut peer = broker.connect_to(SASL_LISTENER);
+    let response = authenticate(&mut peer, "alice", "wonder");
+    assert_eq!(response.error_code, ErrorCode::NONE, "{response:?}");
+    peer
+}
+
+fn metadata_request(topic: &str) -> MetadataRequest {
+    MetadataRequest {
+        topics: Some(vec![MetadataRequestTopic {
+            name: Some(topic.into()),
+            ..Default::default()
+        }]),
+        ..Default::default()
+    }
+}
+
+fn is_served(peer: &mut Connection) -> bool {
+    let response = peer.try_call(12, &MetadataRequest::default());
+    response.is_some_and(|response| response.cluster_id.is_some())
+}
+
+/// BC-145
+#[test]
+fn whoever_has_not_logged_in_is_told_what_is_served_and_nothing_else() {
+    let broker = broker(&[
+        "connection.failed.authentication.delay.ms=0",
+        "sasl.server.max.receive.size=300",
+    ]);
+    let connect = || broker.connect_to(SASL_LISTENER);
+
+    let mut peer = connect();
+    let refused = peer.call(12, &metadata_request("orders"));
+    assert_eq!(refused.topics[0].error_code, ErrorCode::ILLEGAL_SASL_STATE);
+    assert!(refused.brokers.is_empty() && refused.cluster_id.is_none());
+    assert!(peer.is_closed(), "Metadata first");
+
+    let mut peer = connect();
+    let refused = peer.call(2, &plain_request("alice", "wonder"));
+    assert_eq!(refused.error_code, ErrorCode::ILLEGAL_SASL_STATE);
+    assert!(peer.is_closed(), "SaslAuthenticate first");
+
+    let mut peer = connect();
+    let stderr_text = peer.call(
+        3,
+        &ApiVersionsRequest {
+            client_software_name: "test".into(),
+            client_software_version: "1".into(),
+            ..Default::default()
+        },
+    );
+    assert!(stderr_text.api_keys.iter().any(|api| api.api_key == 36));
+    assert_eq!(peer.call(1, &handshake("PLAIN")).error_code, ErrorCode::NONE);
+    let refused = peer.call(0, &ApiVersionsRequest::default());
+    assert_eq!(refused.error_code, ErrorCode::ILLEGAL_SASL_STATE);
+    assert!(peer.is_closed(), "ApiVersions after the handshake");
+
+    let mut peer = connect();
+    peer.call(0, &ApiVersionsRequest::default());
+    peer.send_request(0, &ApiVersionsRequest::default());
+    assert!(peer.is_closed(), "ApiVersions twice");
+
+    let mut peer = connect();
+    let refused = peer.call(1, &handshake("GSSAPI"));
+    assert_eq!(refused.error_code, ErrorCode::UNSUPPORTED_SASL_MECHANISM);
+    assert_eq!(refused.mechanisms, ["PLAIN", "SCRAM-SHA-256"]);
+    assert!(peer.is_closed(), "an unknown mechanism");
+
+    for (what, bytes) in [
+        ("Produce first", frame(&header(0, 9, &[0; 64]))),
+        (
+            "an unknown version of SaslHandshake",
+            frame(&header(17, 9, &[0; 64])),
+        ),
+        ("a web browser", b"GET / HTTP/1.1\r\nHost: a\r\n\r\n".to_vec()),
+        ("a token that is too long", 301_i32.to_be_bytes().to_vec()),
+    ] {
+        let mut peer = connect();
+        peer.send(&bytes);
+        assert!(peer.is_closed(), "{what}");
+    }
+    assert!(is_served(&mut alice(&broker)));
+}
+
+#[test]
+fn a_wrong_password_is_answered_late_and_says_nothing_of_the_user() {
+    let delay = Duration::from_millis(200);
+    let broker = broker(&["connection.failed.authentication.delay.ms=200"]);
+    let mut stderr_text = Vec::new();
+    for (user, secret) in [("alice", "wrong"), ("nobody", "wonder")] {
+        let mut peer = broker.connect_to(SASL_LISTENER);
+        let started = Instant::now();
+        let response = authenticate(&mut peer, user, secret);
+        assert!(delay <= started.elapsed());
+        assert_eq!(response.error_code, ErrorCode::SASL_AUTHENTICATION_FAILED);
+        assert!(peer.is_closed());
+        stderr_text.push(response.error_message.unwrap());
+    }
+    assert_eq!(stderr_text[0], stderr_text[1]);
+}
+
+/// aiokafka takes the reason why its token is refused for a welcome, and goes on.
+#[test]
+fn the_operator_hears_of_a_refused_token_also_from_clients_that_do_not_heed_it() {
+    let mut broker = broker(&[
+        "listener.name.login.sasl.enabled.mechanisms=OAUTHBEARER",
+        "sasl.oauthbearer.jwks.endpoint.url=file:///dev/null",
+        "sasl.oauthbearer.expected.audience=kafka",
+        "sasl.oauthbearer.expected.issuer=https://issuer.example",
+    ]);
+    let mut peer = broker.connect_to(SASL_LISTENER);
+    assert_eq!(
+        peer.call(1, &handshake("OAUTHBEARER")).error_code,
+        ErrorCode::NONE
+    );
+    let output = SaslAuthenticateRequest {
+        auth_bytes: (&b"n,,\x01auth=Bearer a.b.c\x01\x01"[..]).into(),
+    };
+    let stderr_text = peer.call(2, &output);
+    assert_eq!(
+        (stderr_text.error_code, &stderr_text.auth_bytes[..]),
+        (ErrorCode::NONE, &br#"{"status":"invalid_token"}"#[..])
+    );
+    let refused = peer.call(12, &metadata_request("orders"));
+    assert_eq!(refused.topics[0].error_code, ErrorCode::ILLEGAL_SASL_STATE);
+    assert!(peer.is_closed());
+
+    broker.send_sigterm();
+    let (_, output_text) = broker.wait_for_exit();
+    assert!(
+        output_text.contains("the keys for tokens") && output_text.contains("(OAUTHBEARER)"),
+        "{output_text}"
+    );
+}
+
+#[test]
+fn a_listener_without_logins_says_so_and_goes_on() {
+    let broker = broker(&[]);
+    let mut peer = broker.connect_to(PLAINTEXT_LISTENER);
+    assert_eq!(
+        peer.call(1, &handshake("PLAIN")).error_code,
+        ErrorCode::ILLEGAL_SASL_STATE
+    );
+    assert_eq!(
+        peer.call(2, &plain_request("alice", "wonder")).error_code,
+        ErrorCode::ILLEGAL_SASL_STATE
+    );
+    assert!(is_served(&mut peer));
+}
+
+#[test]
+fn those_who_connect_and_do_not_log_in_keep_nobody_out() {
+    let broker = broker(&["max.connections=1"]);
+    let _silent: Vec<Connection> = (0..20).map(|_| broker.connect_to(SASL_LISTENER)).collect();
+    assert!(is_served(&mut alice(&broker)));
+}
+
+/// BC-143
+#[test]
+fn a_login_on_an_open_connection_keeps_the_order_of_answers() {
+    let broker = broker(&["connections.max.reauth.ms=3600000"]);
+    let mut peer = broker.connect_to(SASL_LISTENER);
+    let first = authenticate(&mut peer, "alice", "wonder");
+    assert_eq!(first.session_lifetime_ms, 3_600_000);
+    create_topic(&mut peer, "orders");
+    let waiting = long_poll_fetch("orders");
+
+    peer.send_request(11, &waiting);
+    peer.send_request(9, &produce_request("orders", b"one"));
+    peer.send_request(1, &handshake("PLAIN"));
+    peer.send_request(2, &plain_request("alice", "wonder"));
+    peer.send_request(9, &produce_request("orders", b"two"));
+
+    assert_eq!(peer.receive::<FetchRequest>(11).1.error_code, ErrorCode::NONE);
+    let offset = |peer: &mut Connection| {
+        let (_, response) = peer.receive::<wire::messages::ProduceRequest>(9);
+        response.responses[0].partition_responses[0].base_offset
+    };
+    assert_eq!(offset(&mut peer), 0);
+    assert_eq!(
+        peer.receive::<SaslHandshakeRequest>(1).1.error_code,
+        ErrorCode::NONE
+    );
+    let retried = peer.receive::<SaslAuthenticateRequest>(2).1;
+    assert_eq!(
+        (retried.error_code, retried.session_lifetime_ms),
+        (ErrorCode::NONE, 3_600_000)
+    );
+    assert_eq!(offset(&mut peer), 1);
+
+    assert!(is_served(&mut peer));
+}
+
+/// BC-143
+#[test]
+fn a_connection_keeps_its_user_and_its_mechanism() {
+    let broker = broker(&[
+        "connections.max.reauth.ms=3600000",
+        "connection.failed.authentication.delay.ms=0",
+    ]);
+    for (mechanism, user, secret) in [("PLAIN", "bob", "builder"), ("SCRAM-SHA-256", "alice", "wonder")] {
+        let mut peer = alice(&broker);
+        assert_eq!(peer.call(1, &handshake(mechanism)).error_code, ErrorCode::NONE);
+        let refused = peer.call(2, &plain_request(user, secret));
+        assert_eq!(
+            refused.error_code,
+            ErrorCode::SASL_AUTHENTICATION_FAILED,
+            "{user}"
+        );
+        assert!(peer.is_closed());
+    }
+}
+
+/// BC-144
+#[test]
+fn the_first_request_after_the_end_of_a_login_is_not_answered() {
+    let broker = broker(&["connections.max.reauth.ms=300", "metrics.listener=127.0.0.1:0"]);
+    let mut idle = alice(&broker);
+    let mut new = alice(&broker);
+    // Clients of old begin with version 0, and send their tokens as they are.
+    let mut old = broker.connect_to(SASL_LISTENER);
+    assert_eq!(old.call(0, &handshake("PLAIN")).error_code, ErrorCode::NONE);
+    old.send(&frame(b"\0alice\0wonder"));
+    assert!(old.receive_frame().is_empty());
+
+    for peer in [&mut new, &mut old] {
+        while is_served(peer) {}
+        assert!(peer.is_closed());
+    }
+
+    // Its time is over too; nobody has closed it meanwhile, and another login brings it back.
+    assert_eq!(
+        authenticate(&mut idle, "alice", "wonder").error_code,
+        ErrorCode::NONE
+    );
+    let (_, text) = http_get(broker.metrics.unwrap(), "/metrics");
+    let value = |name: &str| {
+        let series = format!("kafka_server_socket_server_metrics_{name}_total{{listener=\"LOGIN\"}} ");
+        text.lines().find_map(|line| line.strip_prefix(&series)).unwrap()
+    };
+    assert_eq!(value("expired_connections_killed"), "2");
+    assert_eq!(value("successful_authentication"), "3");
+    assert_eq!(value("successful_reauthentication"), "1");
+    assert_eq!(value("failed_authentication"), "0");
+}
+
+/// Logs in by SCRAM as a node does.
+fn authenticate_scram(peer: &mut Connection, user: &str, secret: &str) -> ErrorCode {
+    let fetch: sasl::FetchFn = std::sync::Arc::new(|_| panic!("a password needs nothing from elsewhere"));
+    let sasl_client = sasl::SaslClient::open(
+        &SaslClientSettings {
+            mechanism: SCRAM,
+            credentials: SaslCredentials::Password {
+                user: user.into(),
+                password: Secret::new(secret),
+            },
+        },
+        &fetch,
+    );
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let (mut exchange, mut token) = runtime.block_on(sasl_client.start()).unwrap();
+    peer.call(1, &handshake(sasl_client.mechanism()));
+    loop {
+        let response = peer.call(
+            2,
+            &SaslAuthenticateRequest {
+                auth_bytes: token.into(),
+            },
+        );
+        if response.error_code.is_error() {
+            return response.error_code;
+        }
+        match exchange.evaluate_challenge(&response.auth_bytes).unwrap() {
+            Some(next) => token = next,
+            None => return ErrorCode::NONE,
+        }
+    }
+}
+
+/// BC-144
+#[test]
+fn a_user_who_was_deleted_does_not_come_in_again() {
+    let broker = broker(&["connection.failed.authentication.delay.ms=0"]);
+    let set = |credential| {
+        broker.controller().append(vec![Record::ScramCredentialSet {
+            user: "carol".into(),
+            mechanism: ScramMechanism::Sha256,
+            credential,
+        }]);
+    };
+    let credential = sasl::derive_credential("pw", b"salt", 4096, ScramMechanism::Sha256);
+    let mut result = authenticate_scram(&mut broker.connect_to(SASL_LISTENER), "carol", "pw");
+    assert_eq!(result, ErrorCode::SASL_AUTHENTICATION_FAILED);
+    for (credential, expected) in [
+        (Some(credential), ErrorCode::NONE),
+        (None, ErrorCode::SASL_AUTHENTICATION_FAILED),
+    ] {
+        set(credential);
+        // The broker follows its controller within moments.
+        while result != expected {
+            result = authenticate_scram(&mut broker.connect_to(SASL_LISTENER), "carol", "pw");
+        }
+    }
+}

@@ -1,0 +1,346 @@
+//! Listeners by TLS, beside one in plain text.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{ClientConfig, RootCertStore};
+use tempfile::TempDir;
+use wire::messages::describe_configs::DescribeConfigsResource;
+use wire::messages::fetch::{FetchPartition, FetchTopic, ReplicaState};
+use wire::messages::{ApiVersionsRequest, DescribeConfigsRequest, FetchRequest, MetadataRequest};
+use wire::{ErrorCode, Records};
+
+use crate::frames::{create_topic, frame, header, produce_request};
+use crate::harness::{Broker, Connection};
+use crate::startup;
+
+const PLAINTEXT_LISTENER: usize = 0;
+/// The listener where clients show who they are.
+pub const TLS_LISTENER: usize = 1;
+const SECRET: &str = "opens-the-store";
+
+/// A CA, and the keys of those whom it knows, in files.
+pub struct TestCa {
+    dir: TempDir,
+    issuer: CertifiedIssuer<'static, KeyPair>,
+}
+
+impl TestCa {
+    pub fn new() -> TestCa {
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(DnType::CommonName, "ca");
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let test_ca = TestCa {
+            dir: tempfile::tempdir().unwrap(),
+            issuer: ca,
+        };
+        std::fs::write(test_ca.path("ca"), test_ca.issuer.pem()).unwrap();
+        std::fs::write(test_ca.path("broker"), test_ca.issue("broker")).unwrap();
+        test_ca
+    }
+
+    fn path(&self, name: &str) -> std::path::PathBuf {
+        self.dir.path().join(name)
+    }
+
+    /// A key and its certificate.
+    fn issue(&self, name: &str) -> String {
+        let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
+        params.distinguished_name = rcgen::DistinguishedName::new();
+        params.distinguished_name.push(DnType::CommonName, name);
+        let key = KeyPair::generate().unwrap();
+        let certificate = params.signed_by(&key, &self.issuer).unwrap();
+        format!("{}{}", key.serialize_pem(), certificate.pem())
+    }
+
+    /// What a client needs; a name for one that shows who it is.
+    pub fn client(&self, name: Option<&str>) -> Arc<ClientConfig> {
+        let mut roots = RootCertStore::empty();
+        roots.add(self.issuer.der().clone()).unwrap();
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let config = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_root_certificates(roots);
+        let Some(name) = name else {
+            return Arc::new(config.with_no_client_auth());
+        };
+        let pem = self.issue(name);
+        let chain = CertificateDer::pem_slice_iter(pem.as_bytes()).map(Result::unwrap);
+        let key = PrivateKeyDer::from_pem_slice(pem.as_bytes()).unwrap();
+        Arc::new(config.with_client_auth_cert(chain.collect(), key).unwrap())
+    }
+
+    /// A plain and a safe listener; brokers use the safe one.
+    fn settings(&self) -> Vec<String> {
+        let mut overrides = vec![
+            "listeners=PLAINTEXT://127.0.0.1:0,SAFE://127.0.0.1:0".to_owned(),
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SAFE:SSL,CONTROLLER:PLAINTEXT".to_owned(),
+            "inter.broker.listener.name=SAFE".to_owned(),
+        ];
+        for (store, file) in [("keystore", "broker"), ("truststore", "ca")] {
+            overrides.push(format!("ssl.{store}.type=PEM"));
+            overrides.push(format!("ssl.{store}.location={}", self.path(file).display()));
+        }
+        overrides
+    }
+
+    pub fn broker(&self, more: &[&str]) -> Broker {
+        let overrides = self.settings();
+        let overrides: Vec<&str> = overrides
+            .iter()
+            .map(String::as_str)
+            .chain(more.iter().copied())
+            .collect();
+        Broker::start(&overrides)
+    }
+}
+
+fn fetch_as(replica: i32) -> FetchRequest {
+    FetchRequest {
+        replica_state: ReplicaState {
+            replica_id: replica,
+            replica_epoch: -1,
+        },
+        max_bytes: 1 << 24,
+        topics: vec![FetchTopic {
+            partitions: vec![FetchPartition::default()],
+            ..Default::default()
+        }],
+        ..Default::default()
+    }
+}
+
+#[test]
+fn each_client_is_told_the_addresses_of_the_listener_that_he_came_by() {
+    let ca = TestCa::new();
+    let broker = ca.broker(&[]);
+    let stderr_text = |mut peer: Connection| peer.call(12, &MetadataRequest::default()).brokers[0].port;
+    let mut safe = broker.connect_to(TLS_LISTENER).with_tls(&ca.client(None));
+    assert_eq!(
+        safe.call(0, &ApiVersionsRequest::default()).error_code,
+        ErrorCode::NONE
+    );
+    assert_eq!(stderr_text(safe), i32::from(broker.ports[TLS_LISTENER]));
+    assert_eq!(
+        stderr_text(broker.connect_to(PLAINTEXT_LISTENER)),
+        i32::from(broker.ports[PLAINTEXT_LISTENER])
+    );
+}
+
+#[test]
+fn what_was_produced_by_tls_is_fetched_byte_for_byte() {
+    let ca = TestCa::new();
+    let broker = ca.broker(&[]);
+    let mut peer = broker.connect_to(TLS_LISTENER).with_tls(&ca.client(None));
+    create_topic(&mut peer, "bytes");
+    for size in [1, 16 * 1024, 900_000, 900_000] {
+        let response = peer.call(9, &produce_request("bytes", &vec![b'x'; size]));
+        assert_eq!(
+            response.responses[0].partition_responses[0].error_code,
+            ErrorCode::NONE
+        );
+    }
+    let request = FetchRequest {
+        min_bytes: 1,
+        max_bytes: i32::MAX,
+        topics: vec![FetchTopic {
+            topic: "bytes".into(),
+            partitions: vec![FetchPartition {
+                partition_max_bytes: 1 << 24,
+                ..Default::default()
+            }],
+            ..Default::default()
+        }],
+        ..Default::default()
+    };
+    let records = |mut peer: Connection| match peer
+        .call(11, &request)
+        .responses
+        .remove(0)
+        .partitions
+        .remove(0)
+        .records
+    {
+        Records::Bytes(bytes) => bytes,
+        _ => panic!("no records"),
+    };
+    let stored = records(peer);
+    assert!(1_816_385 < stored.len());
+    assert!(
+        stored == records(broker.connect_to(PLAINTEXT_LISTENER)),
+        "both listeners give the same"
+    );
+}
+
+#[test]
+fn whoever_has_no_certificate_stays_outside_where_one_is_required() {
+    let ca = TestCa::new();
+    let broker = ca.broker(&["listener.name.safe.ssl.client.auth=required"]);
+    let safe = |name| broker.connect_to(TLS_LISTENER).with_tls(&ca.client(name));
+    let request = ApiVersionsRequest::default();
+    assert_eq!(safe(Some("alice")).call(0, &request).error_code, ErrorCode::NONE);
+    let mut nobody = safe(None);
+    nobody.send_request(0, &request);
+    assert!(nobody.receive_all().is_empty());
+}
+
+#[test]
+fn only_brokers_fetch_as_such() {
+    let ca = TestCa::new();
+    let broker = ca.broker(&[]);
+    let refused = |mut peer: Connection| {
+        let response = peer.call(17, &fetch_as(2));
+        response.error_code == ErrorCode::CLUSTER_AUTHORIZATION_FAILED
+    };
+    let safe = |name| broker.connect_to(TLS_LISTENER).with_tls(&ca.client(name));
+    assert!(refused(safe(Some("alice"))));
+    assert!(refused(safe(None)));
+    assert!(refused(broker.connect_to(PLAINTEXT_LISTENER)));
+    assert!(!refused(safe(Some("broker"))));
+}
+
+#[test]
+fn whoever_speaks_plain_text_to_tls_hears_that_nothing_is_served() {
+    let ca = TestCa::new();
+    let broker = ca.broker(&[]);
+    let mut client = broker.connect_to(TLS_LISTENER);
+    let response = client.call(3, &ApiVersionsRequest::default());
+    let served: Vec<i16> = response.api_keys.iter().map(|api| api.api_key).collect();
+    assert_eq!((response.error_code, served), (ErrorCode::NONE, vec![18]));
+    // Of a version that is not known here, and then as he was told.
+    let mut newer = broker.connect_to(TLS_LISTENER);
+    newer.send(&frame(&header(18, 99, b"\0anything")));
+    assert_eq!(newer.receive_frame()[4..6], [0, 35]);
+    assert_eq!(newer.call(0, &ApiVersionsRequest::default()).api_keys.len(), 1);
+    for other in [b"GET / HTTP/1.1\r\n\r\n".to_vec(), frame(&header(3, 1, &[0; 4]))] {
+        let mut outsider = broker.connect_to(TLS_LISTENER);
+        outsider.send(&other);
+        assert!(outsider.is_closed());
+    }
+}
+
+#[test]
+fn whoever_speaks_tls_to_plain_text_gets_an_alert() {
+    let ca = TestCa::new();
+    let broker = ca.broker(&[]);
+    let mut client = broker.connect_to(PLAINTEXT_LISTENER);
+    // The beginning of a client's first record.
+    client.send(&[22, 3, 1, 2, 0, 1, 0, 1, 252, 3, 3]);
+    assert_eq!(client.receive_all(), [21, 3, 3, 0, 2, 2, 70]);
+}
+
+/// Connections that say nothing took the places of clients.
+#[test]
+fn those_who_connect_and_are_silent_keep_nobody_out() {
+    let ca = TestCa::new();
+    let broker = ca.broker(&["max.connections=1"]);
+    let _silent: Vec<Connection> = (0..20).map(|_| broker.connect_to(TLS_LISTENER)).collect();
+    let mut client = broker.connect_to(TLS_LISTENER).with_tls(&ca.client(None));
+    assert_eq!(
+        client.call(0, &ApiVersionsRequest::default()).error_code,
+        ErrorCode::NONE
+    );
+}
+
+#[test]
+fn the_operators_command_gets_in_by_tls_where_clients_have_taken_every_connection() {
+    let ca = TestCa::new();
+    let overrides = ca.settings();
+    let overrides: Vec<&str> = overrides.iter().map(String::as_str).collect();
+    let broker = Broker::start_with_shell("ulimit -n 160; exec \"$0\" \"$@\"", &overrides);
+    let _held: Vec<Connection> = (0..250).map(|_| broker.connect_to(PLAINTEXT_LISTENER)).collect();
+    let config = ca.client(None);
+    let is_served = |name| {
+        let mut peer = broker
+            .connect_to(TLS_LISTENER)
+            .with_tls(&config)
+            .with_client_id(name);
+        peer.send_request(0, &ApiVersionsRequest::default());
+        !peer.is_closed()
+    };
+    // Those that wait to say who they are go first.
+    while is_served("orders") {}
+    while !is_served("millrace") {}
+}
+
+#[test]
+fn secrets_are_neither_described_nor_told() {
+    let ca = TestCa::new();
+    let password = format!("ssl.truststore.password={SECRET}");
+    let key = ca.issue("inline");
+    let inline = format!("listener.name.safe.ssl.keystore.key={key}");
+    let broker = ca.broker(&[&password, "listener.name.other.ssl.key.password=opens-the-store"]);
+    let mut peer = broker.connect();
+    let resource = DescribeConfigsResource {
+        resource_type: 4,
+        resource_name: "1".into(),
+        configuration_keys: None,
+    };
+    peer.send_request(
+        4,
+        &DescribeConfigsRequest {
+            resources: vec![resource],
+            include_synonyms: true,
+            include_documentation: true,
+        },
+    );
+    let response = peer.receive_frame();
+    let stderr_text = String::from_utf8_lossy(&response);
+    assert!(stderr_text.contains("ssl.truststore.password"));
+    assert!(!stderr_text.contains(SECRET));
+    broker.send_sigterm();
+    let mut broker = broker;
+    let (_, output_text) = broker.wait_for_exit();
+    assert!(!output_text.contains(SECRET), "{output_text}");
+
+    // A key without its certificate is wrong, and still nobody's business.
+    let overrides = [ca.settings(), vec![inline]].concat();
+    let (code, stderr_text) = startup_failure(&ca, &overrides);
+    assert_eq!(code, Some(2));
+    assert!(stderr_text.contains("ssl.keystore"), "{stderr_text}");
+    assert!(!stderr_text.contains("PRIVATE KEY"), "{stderr_text}");
+}
+
+#[test]
+fn a_wrong_key_is_told_before_anything_is_opened() {
+    let ca = TestCa::new();
+    std::fs::write(ca.path("broker"), "no key").unwrap();
+    let (code, stderr_text) = startup_failure(&ca, &ca.settings());
+    assert_eq!(code, Some(2), "{stderr_text}");
+    assert_eq!(stderr_text.lines().count(), 1, "{stderr_text}");
+    assert!(stderr_text.contains("ssl.keystore.location"), "{stderr_text}");
+}
+
+#[test]
+fn a_replaced_certificate_is_shown_to_those_who_come_and_breaks_no_connection() {
+    let ca = TestCa::new();
+    let broker = ca.broker(&[]);
+    let client = ca.client(None);
+    let request = ApiVersionsRequest::default();
+    let connected = || {
+        let mut peer = broker.connect_to(TLS_LISTENER).with_tls(&client);
+        assert_eq!(peer.call(0, &request).error_code, ErrorCode::NONE);
+        peer
+    };
+    let mut first = connected();
+    std::fs::write(ca.path("next"), ca.issue("broker")).unwrap();
+    std::fs::rename(ca.path("next"), ca.path("broker")).unwrap();
+    while connected().certificate() == first.certificate() {}
+    assert_eq!(first.call(0, &request).error_code, ErrorCode::NONE);
+}
+
+/// How a broker ends that must not begin, and what it says.
+fn startup_failure(ca: &TestCa, overrides: &[String]) -> (Option<i32>, String) {
+    let data = ca.path("data");
+    let mut all = startup::minimal_config(&data, 0);
+    all.extend(overrides.iter().cloned());
+    let all: Vec<&str> = all.iter().map(String::as_str).collect();
+    let exited = startup::run(&all);
+    assert!(!Path::new(&data).exists());
+    exited
+}

@@ -1,0 +1,211 @@
+//! `sasl.oauthbearer.*`: how tokens are checked, and where this end gets its own.
+
+use std::time::Duration;
+
+use super::catalogue::{Scope, catalogue};
+use super::error::{ConfigError, ConfigErrorKind};
+use super::jaas::JaasConfig;
+use super::sasl::{JAAS, JwtSettings, TokenEndpoint};
+use super::sasl_scope::{SaslScope, push_once};
+use super::tls::{Secret, TlsConfigReader, TlsSettings};
+use super::value::Value;
+
+const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
+const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
+const ANY_AUDIENCE: &str = "sasl.oauthbearer.allow.unverified.audience";
+const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
+const ANY_ISSUER: &str = "sasl.oauthbearer.allow.unverified.issuer";
+const SCOPE: &str = "sasl.oauthbearer.scope";
+const CLIENT: &str = "sasl.oauthbearer.client.credentials.client.id";
+const CLIENT_SECRET: &str = "sasl.oauthbearer.client.credentials.client.secret";
+
+/// How a listener checks tokens. As in Kafka 4.4 it must know for whom and by whom they are made, or be told that it
+/// need not.
+pub(super) fn parse_jwt_settings(
+    scope: &SaslScope<'_>,
+    jaas: Option<&JaasConfig>,
+    errors: &mut Vec<ConfigError>,
+) -> Option<JwtSettings> {
+    let jwks_url = parse_url(
+        scope,
+        JWKS_URL,
+        "where the keys are of whoever signs the tokens",
+        errors,
+    );
+    let audiences = match value(scope, AUDIENCE) {
+        Value::List(names) => names,
+        _ => Vec::new(),
+    };
+    let issuer = scope.text(ISSUER);
+    for (is_given, key, any, what) in [
+        (
+            !audiences.is_empty(),
+            AUDIENCE,
+            ANY_AUDIENCE,
+            "the audience for which tokens are made",
+        ),
+        (
+            issuer.is_some(),
+            ISSUER,
+            ANY_ISSUER,
+            "the issuer who makes the tokens",
+        ),
+    ] {
+        if !is_given && value(scope, any) != Value::Boolean(true) {
+            let allowed = format!("{what} must be given, or {any}=true");
+            push_once(errors, scope.error(key, ConfigErrorKind::Missing, allowed));
+        }
+    }
+    let jwks_url = jwks_url?;
+    Some(JwtSettings {
+        tls: tls(scope, &jwks_url, jaas, errors),
+        jwks_url,
+        audiences,
+        issuer,
+        scope_claim: claim_name(scope, "sasl.oauthbearer.scope.claim.name", errors),
+        scopes: split_scopes(scope.text(SCOPE)),
+        subject_claim: claim_name(scope, "sasl.oauthbearer.sub.claim.name", errors),
+        clock_skew: Duration::from_secs(number(scope, "sasl.oauthbearer.clock.skew.seconds", 0, errors)),
+        refresh: millis(scope, "sasl.oauthbearer.jwks.endpoint.refresh.ms", errors),
+        retry_backoff: (
+            millis(scope, "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", errors),
+            millis(
+                scope,
+                "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
+                errors,
+            ),
+        ),
+    })
+}
+
+/// Where this end gets the tokens with which it logs in. The id and the secret may stand in `sasl.jaas.config` too.
+pub(super) fn parse_token_endpoint(
+    scope: &SaslScope<'_>,
+    jaas: Option<&JaasConfig>,
+    errors: &mut Vec<ConfigError>,
+) -> Option<TokenEndpoint> {
+    let is_unsigned =
+        |jaas: &JaasConfig| (jaas.options.keys()).any(|name| name.starts_with("unsecuredLogin"));
+    if jaas.is_some_and(is_unsigned) {
+        let allowed =
+            format!("tokens without a signature are refused; let {TOKEN_URL} say where signed ones are");
+        errors.push(scope.error(JAAS, ConfigErrorKind::Unsupported, allowed));
+        return None;
+    }
+    let url = parse_url(scope, TOKEN_URL, "where tokens are to be had", errors)?;
+    let either = |key: &str, option: &str| {
+        let in_jaas = || jaas.and_then(|jaas| jaas.option(option)).map(str::to_owned);
+        scope.text(key).or_else(in_jaas)
+    };
+    let client = either(CLIENT, "clientId").zip(either(CLIENT_SECRET, "clientSecret"));
+    if client.is_none() && !url.starts_with("file:") {
+        let allowed = format!("this and {CLIENT_SECRET} must be given, with which a token is asked for");
+        errors.push(scope.error(CLIENT, ConfigErrorKind::Missing, allowed));
+    }
+    Some(TokenEndpoint {
+        tls: tls(scope, &url, jaas, errors),
+        url,
+        client_credentials: client.map(|(id, secret)| (id, Secret::new(secret))),
+        scope: either(SCOPE, "scope"),
+    })
+}
+
+fn value(scope: &SaslScope<'_>, key: &str) -> Value {
+    let default = || {
+        let key = catalogue().find(Scope::Node, key);
+        key.expect("only keys of the catalogue are read").default_value()
+    };
+    (scope.lookup)(key).map_or_else(default, |(_, value)| value)
+}
+
+fn parse_url(scope: &SaslScope<'_>, key: &str, what: &str, errors: &mut Vec<ConfigError>) -> Option<String> {
+    const EXPECTED_FORMAT: &str = "as file:///…, https://… or http://…";
+    let Some(url) = scope.text(key) else {
+        push_once(
+            errors,
+            scope.error(
+                key,
+                ConfigErrorKind::Missing,
+                format!("{what} must be given, {EXPECTED_FORMAT}"),
+            ),
+        );
+        return None;
+    };
+    let is_known = url.starts_with("file:/")
+        || ["https://", "http://"].iter().any(|scheme| {
+            let rest = url.strip_prefix(scheme);
+            rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/'))
+        });
+    if !is_known {
+        push_once(
+            errors,
+            scope.error(
+                key,
+                ConfigErrorKind::WrongType,
+                format!("{what}, {EXPECTED_FORMAT}"),
+            ),
+        );
+    }
+    is_known.then_some(url)
+}
+
+/// The name of a claim.
+fn claim_name(scope: &SaslScope<'_>, key: &str, errors: &mut Vec<ConfigError>) -> String {
+    let name = value(scope, key).text().unwrap_or_default();
+    if name.is_empty() {
+        push_once(
+            errors,
+            scope.error(key, ConfigErrorKind::OutOfRange, "the name of a claim"),
+        );
+    }
+    name
+}
+
+/// What blanks separate.
+fn split_scopes(text: Option<String>) -> Vec<String> {
+    let text = text.unwrap_or_default();
+    text.split_whitespace().map(str::to_owned).collect()
+}
+
+fn number(scope: &SaslScope<'_>, key: &str, min: u64, errors: &mut Vec<ConfigError>) -> u64 {
+    let number = value(scope, key).integer().unwrap_or_default();
+    let valid = u64::try_from(number).ok().filter(|number| min <= *number);
+    valid.unwrap_or_else(|| {
+        let allowed = format!("a whole number of {min} or more");
+        push_once(errors, scope.error(key, ConfigErrorKind::OutOfRange, allowed));
+        min
+    })
+}
+
+fn millis(scope: &SaslScope<'_>, key: &str, errors: &mut Vec<ConfigError>) -> Duration {
+    Duration::from_millis(number(scope, key, 1, errors))
+}
+
+/// Whom an `https:` address must be: as in Kafka, `ssl.*` among the options of `sasl.jaas.config`, else who the system
+/// trusts.
+fn tls(
+    scope: &SaslScope<'_>,
+    url: &str,
+    jaas: Option<&JaasConfig>,
+    errors: &mut Vec<ConfigError>,
+) -> Option<TlsSettings> {
+    if !url.starts_with("https:") {
+        return None;
+    }
+    let mut found = Vec::new();
+    let provided = |name: &str| {
+        let text = jaas?.option(name)?;
+        catalogue().find(Scope::Node, name)?.parse(text).ok()
+    };
+    let reader = TlsConfigReader {
+        prefix: String::new(),
+        lookup: &provided,
+    };
+    let settings = reader.settings(&mut found);
+    for error in found {
+        let allowed = format!("{} in it: {}", error.key, error.allowed);
+        push_once(errors, scope.error(JAAS, error.kind, allowed));
+    }
+    Some(settings)
+}

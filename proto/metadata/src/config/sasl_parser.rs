@@ -1,0 +1,362 @@
+//! `sasl.*` as it holds at one place: how callers log in at a listener, and how a node or a tool logs in elsewhere.
+//!
+//! Only texts: whether a password is right or an address answers is found out by whoever logs in.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::error::{ConfigError, ConfigErrorKind};
+use super::jaas::JaasConfig;
+use super::node::NodeConfig;
+use super::oauthbearer::{parse_jwt_settings, parse_token_endpoint};
+use super::sasl::{
+    ENABLED_MECHANISMS, JAAS, MAX_REAUTH_MS, SaslClientSettings, SaslCredentials, SaslMechanism,
+    SaslServerSettings,
+};
+use super::sasl_scope::{SaslScope, push_once};
+use super::tls::Secret;
+use super::value::Value;
+
+const MAX_RECEIVE_SIZE: &str = "sasl.server.max.receive.size";
+const FAILURE_DELAY: &str = "connection.failed.authentication.delay.ms";
+
+/// How callers log in at a listener.
+pub(super) fn parse_server_sasl(
+    config: &NodeConfig,
+    listener: &str,
+    errors: &mut Vec<ConfigError>,
+) -> SaslServerSettings {
+    let mechanisms = enabled_mechanisms(config, listener, errors);
+    let mut settings = SaslServerSettings {
+        prefix: config.listener_prefix(listener),
+        mechanisms: mechanisms.clone(),
+        plain_users: BTreeMap::new(),
+        oauth: None,
+        session_lifetimes: BTreeMap::new(),
+        receive_bytes_max: max_receive_size(config, listener, errors),
+        failure_delay: failure_delay(config, errors),
+    };
+    for mechanism in mechanisms {
+        let provided = |key: &str| config.scoped_value(listener, Some(mechanism), key);
+        let scope = SaslScope {
+            lookup: &provided,
+            prefix: NodeConfig::scoped_prefix(listener, Some(mechanism)),
+            mechanism,
+        };
+        check_builtin_classes(&scope, errors);
+        let before = errors.len();
+        let jaas = scope.jaas(errors);
+        match mechanism {
+            SaslMechanism::Plain if errors.len() == before => {
+                settings.plain_users = plain_users(&scope, jaas.as_ref(), errors);
+            }
+            SaslMechanism::Plain | SaslMechanism::Scram(_) => {}
+            SaslMechanism::OauthBearer => settings.oauth = parse_jwt_settings(&scope, jaas.as_ref(), errors),
+        }
+        let session_ms = provided(MAX_REAUTH_MS).and_then(|(_, value)| u64::try_from(value.integer()?).ok());
+        if let Some(millis) = session_ms.filter(|millis| 0 < *millis) {
+            settings
+                .session_lifetimes
+                .insert(mechanism, Duration::from_millis(millis));
+        }
+    }
+    settings
+}
+
+/// The mechanisms of a listener. Kafka's default is one that is not spoken here, so they must be given.
+fn enabled_mechanisms(
+    config: &NodeConfig,
+    listener: &str,
+    errors: &mut Vec<ConfigError>,
+) -> Vec<SaslMechanism> {
+    let Some((name, Value::List(names))) = config.scoped_value(listener, None, ENABLED_MECHANISMS) else {
+        let allowed = format!(
+            "the listener {listener} speaks SASL; {}",
+            supported_mechanisms_hint()
+        );
+        push_once(errors, ConfigError::missing(ENABLED_MECHANISMS, allowed));
+        return Vec::new();
+    };
+    let mut found = Vec::new();
+    for provided in &names {
+        match SaslMechanism::from_name(provided) {
+            Some(mechanism) => found.push(mechanism),
+            None => push_once(
+                errors,
+                ConfigError::new(
+                    &name,
+                    Some(provided),
+                    ConfigErrorKind::Unsupported,
+                    supported_mechanisms_hint(),
+                ),
+            ),
+        }
+    }
+    if names.is_empty() {
+        push_once(errors, ConfigError::missing(&name, supported_mechanisms_hint()));
+    }
+    found
+}
+
+fn supported_mechanisms_hint() -> String {
+    let names = SaslMechanism::ALL.map(SaslMechanism::name).join(", ");
+    format!("give one of {names}; GSSAPI (Kerberos), Kafka's default, is not spoken")
+}
+
+fn max_receive_size(config: &NodeConfig, listener: &str, errors: &mut Vec<ConfigError>) -> u32 {
+    let provided = config.scoped_value(listener, None, MAX_RECEIVE_SIZE);
+    let (name, value) =
+        provided.unwrap_or_else(|| (MAX_RECEIVE_SIZE.to_owned(), config.value(MAX_RECEIVE_SIZE)));
+    let number = value.integer().unwrap_or_default();
+    match u32::try_from(number) {
+        Ok(bytes) if 0 < bytes => bytes,
+        _ => {
+            let display_value = number.to_string();
+            let allowed = "a whole number of 1 or more";
+            push_once(
+                errors,
+                ConfigError::new(&name, Some(&display_value), ConfigErrorKind::OutOfRange, allowed),
+            );
+            1
+        }
+    }
+}
+
+/// As in Kafka, a connection must not be closed as idle before its failure is answered.
+fn failure_delay(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Duration {
+    let (delay, idle) = (
+        config.integer(FAILURE_DELAY),
+        config.integer("connections.max.idle.ms"),
+    );
+    if 0 <= idle && idle <= delay {
+        let allowed = format!("less than connections.max.idle.ms, which is {idle}");
+        push_once(
+            errors,
+            ConfigError::conflict(FAILURE_DELAY, &delay.to_string(), allowed),
+        );
+    }
+    config.millis(FAILURE_DELAY)
+}
+
+/// `user_NAME="password"` of the listener's `sasl.jaas.config`.
+fn plain_users(
+    scope: &SaslScope<'_>,
+    jaas: Option<&JaasConfig>,
+    errors: &mut Vec<ConfigError>,
+) -> BTreeMap<String, Secret> {
+    const USER_OPTION: &str = "user_NAME=\"PASSWORD\"";
+    let Some(jaas) = jaas else {
+        errors.push(scope.jaas_missing(USER_OPTION));
+        return BTreeMap::new();
+    };
+    let user = |(name, password): (&String, &Secret)| {
+        let name = name.strip_prefix("user_").filter(|name| !name.is_empty())?;
+        Some((name.to_owned(), password.clone()))
+    };
+    let users: BTreeMap<String, Secret> = jaas.options.iter().filter_map(user).collect();
+    if users.is_empty() {
+        let allowed = format!("nobody could log in: it must have {USER_OPTION} for each user");
+        errors.push(scope.error(JAAS, ConfigErrorKind::Missing, allowed));
+    }
+    if users.values().any(|password| password.reveal().is_empty()) {
+        errors.push(scope.error(
+            JAAS,
+            ConfigErrorKind::OutOfRange,
+            "a user's password must not be empty",
+        ));
+    }
+    users
+}
+
+/// How a node logs in at others: the way that `key` names, with what the listener's own `sasl.jaas.config` says.
+pub(super) fn parse_node_sasl(
+    config: &NodeConfig,
+    listener: &str,
+    key: &str,
+    errors: &mut Vec<ConfigError>,
+) -> Option<SaslClientSettings> {
+    let Some(name) = config.raw_value(key) else {
+        let allowed = format!(
+            "nodes log in at the listener {listener}; {}",
+            supported_mechanisms_hint()
+        );
+        errors.push(ConfigError::missing(key, allowed));
+        return None;
+    };
+    let Some(mechanism) = SaslMechanism::from_name(name.trim()) else {
+        errors.push(ConfigError::new(
+            key,
+            Some(name),
+            ConfigErrorKind::Unsupported,
+            supported_mechanisms_hint(),
+        ));
+        return None;
+    };
+    let provided = |key: &str| config.scoped_value(listener, Some(mechanism), key);
+    let scope = SaslScope {
+        lookup: &provided,
+        prefix: NodeConfig::scoped_prefix(listener, Some(mechanism)),
+        mechanism,
+    };
+    let mut found = Vec::new();
+    let sasl_client = parse_sasl_credentials(&scope, &mut found);
+    // What is wrong with a listener of this node was said already.
+    found.into_iter().for_each(|error| push_once(errors, error));
+    sasl_client
+}
+
+/// Refuses a way by which nodes log in and which the listener itself does not let in.
+pub(super) fn check_mechanism_enabled(
+    sasl_client: Option<&SaslClientSettings>,
+    server: Option<&SaslServerSettings>,
+    key: &str,
+    errors: &mut Vec<ConfigError>,
+) {
+    let (Some(sasl_client), Some(server)) = (sasl_client, server) else {
+        return;
+    };
+    if !server.mechanisms.is_empty() && !server.mechanisms.contains(&sasl_client.mechanism) {
+        let allowed = format!(
+            "one of {}{ENABLED_MECHANISMS}, or no node could log in",
+            server.prefix
+        );
+        errors.push(ConfigError::conflict(key, sasl_client.mechanism.name(), allowed));
+    }
+}
+
+/// How a client logs in; `name` is its `sasl.mechanism`.
+pub(super) fn parse_client_sasl(
+    name: Option<&str>,
+    provided: &dyn Fn(&str) -> Option<(String, Value)>,
+    errors: &mut Vec<ConfigError>,
+) -> Option<SaslClientSettings> {
+    const KEY: &str = "sasl.mechanism";
+    let Some(name) = name else {
+        errors.push(ConfigError::missing(KEY, supported_mechanisms_hint()));
+        return None;
+    };
+    let Some(mechanism) = SaslMechanism::from_name(name.trim()) else {
+        errors.push(ConfigError::new(
+            KEY,
+            Some(name),
+            ConfigErrorKind::Unsupported,
+            supported_mechanisms_hint(),
+        ));
+        return None;
+    };
+    let scope = SaslScope {
+        lookup: provided,
+        prefix: String::new(),
+        mechanism,
+    };
+    parse_sasl_credentials(&scope, errors)
+}
+
+fn parse_sasl_credentials(
+    scope: &SaslScope<'_>,
+    errors: &mut Vec<ConfigError>,
+) -> Option<SaslClientSettings> {
+    check_builtin_classes(scope, errors);
+    let before = errors.len();
+    let jaas = scope.jaas(errors);
+    if before < errors.len() {
+        return None;
+    }
+    let credentials = match scope.mechanism {
+        SaslMechanism::OauthBearer => {
+            SaslCredentials::Token(parse_token_endpoint(scope, jaas.as_ref(), errors)?)
+        }
+        SaslMechanism::Plain | SaslMechanism::Scram(_) => {
+            const CREDENTIAL_OPTIONS: &str = "username=\"NAME\" password=\"PASSWORD\"";
+            let Some(jaas) = jaas else {
+                errors.push(scope.jaas_missing(CREDENTIAL_OPTIONS));
+                return None;
+            };
+            let (Some(user), Some(password)) = (jaas.option("username"), jaas.option("password")) else {
+                let allowed = format!("it must have {CREDENTIAL_OPTIONS}, with which this end logs in");
+                errors.push(scope.error(JAAS, ConfigErrorKind::Missing, allowed));
+                return None;
+            };
+            SaslCredentials::Password {
+                user: user.to_owned(),
+                password: Secret::new(password),
+            }
+        }
+    };
+    Some(SaslClientSettings {
+        mechanism: scope.mechanism,
+        credentials,
+    })
+}
+
+/// Keys that name a class of Java, and which of Kafka's own do what is done here anyway.
+const CLASSES: [(&str, &[&str]); 6] = [
+    (
+        "sasl.server.callback.handler.class",
+        &[
+            "oauthbearer.OAuthBearerValidatorCallbackHandler",
+            "plain.internals.PlainServerCallbackHandler",
+            "scram.internals.ScramServerCallbackHandler",
+        ],
+    ),
+    (
+        "sasl.login.callback.handler.class",
+        &[
+            "oauthbearer.OAuthBearerLoginCallbackHandler",
+            "authenticator.AbstractLogin$DefaultLoginCallbackHandler",
+        ],
+    ),
+    (
+        "sasl.login.class",
+        &[
+            "authenticator.DefaultLogin",
+            "oauthbearer.internals.OAuthBearerRefreshingLogin",
+        ],
+    ),
+    (
+        "sasl.client.callback.handler.class",
+        &[
+            "authenticator.SaslClientCallbackHandler",
+            "oauthbearer.internals.OAuthBearerSaslClientCallbackHandler",
+        ],
+    ),
+    (
+        "sasl.oauthbearer.jwt.retriever.class",
+        &[
+            "oauthbearer.DefaultJwtRetriever",
+            "oauthbearer.ClientCredentialsJwtRetriever",
+            "oauthbearer.FileJwtRetriever",
+        ],
+    ),
+    (
+        "sasl.oauthbearer.jwt.validator.class",
+        &[
+            "oauthbearer.DefaultJwtValidator",
+            "oauthbearer.BrokerJwtValidator",
+        ],
+    ),
+];
+
+const PACKAGE: &str = "org.apache.kafka.common.security.";
+
+fn check_builtin_classes(scope: &SaslScope<'_>, errors: &mut Vec<ConfigError>) {
+    for (key, names) in CLASSES {
+        let Some(class) = scope.text(key) else { continue };
+        let name = class.strip_prefix(PACKAGE);
+        if name.is_some_and(|name| names.contains(&name)) {
+            continue;
+        }
+        let allowed = match class.contains("Unsecured") {
+            true => {
+                "tokens without a signature are refused, for anybody can write one; take it out, and let \
+                     sasl.oauthbearer.jwks.endpoint.url say who signs them"
+                    .to_owned()
+            }
+            false => format!(
+                "classes of others cannot run here; take it out, or name {PACKAGE}{}",
+                names[0]
+            ),
+        };
+        push_once(errors, scope.error(key, ConfigErrorKind::Unsupported, allowed));
+    }
+}

@@ -1,0 +1,190 @@
+//! What stands in the way of another level, and what the change writes. The controller decides by it, and the command line
+//! shows by it beforehand.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use crate::feature::{
+    ELIGIBLE_LEADER_REPLICAS, MIN_ISR_CONFIG, RequiredLevel, SupportedFeatures, first_release_features,
+    format_level,
+};
+use crate::image::Image;
+use crate::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
+use crate::record::{ConfigResource, LevelRange, Record};
+use crate::snapshot::snapshot_records;
+use ids::ControllerId;
+
+/// What each controller runs; `None` of one that was not heard.
+pub type ControllerFeatures = BTreeMap<ControllerId, Option<SupportedFeatures>>;
+
+/// A node because of which a level cannot be finalised (R4.80).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Blocker {
+    /// `broker 2`.
+    pub node: String,
+    /// Why, and what to do.
+    pub reason: String,
+}
+
+impl fmt::Display for Blocker {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.node, self.reason)
+    }
+}
+
+/// Every registered broker, fenced ones too, and every controller that cannot run a level.
+#[must_use]
+pub fn blockers(image: &Image, controllers: &ControllerFeatures, name: &str, level: i16) -> Vec<Blocker> {
+    let unsupported_reason = |ranges: &SupportedFeatures| {
+        let listed = ranges.iter().find(|(listed, _)| listed == name);
+        let range = listed.map_or(LevelRange { min: 0, max: 0 }, |(_, range)| *range);
+        let supported = match listed {
+            None => format!("does not know {name}"),
+            Some(_) => format!(
+                "runs {name} {} to {}",
+                format_level(name, range.min),
+                format_level(name, range.max)
+            ),
+        };
+        (!range.contains(level)).then(|| format!("{supported}: start it with a newer release"))
+    };
+    let brokers = image.brokers.iter().filter_map(|(id, broker)| {
+        let if_gone = match broker.fenced {
+            true => format!(", or if it is gone for good, `millrace broker drain {id}`"),
+            false => String::new(),
+        };
+        let reason = unsupported_reason(&broker.features)? + &if_gone;
+        Some((format!("broker {id}"), reason))
+    });
+    let controllers = controllers.iter().filter_map(|(id, ranges)| {
+        let reason = match ranges {
+            Some(ranges) => unsupported_reason(ranges)?,
+            None if level <= image.feature_level(name)
+                || unsupported_reason(&first_release_features()).is_none() =>
+            {
+                return None;
+            }
+            None => format!(
+                "does not answer, so its release is not known: start it, or `millrace controller remove {id}`"
+            ),
+        };
+        Some((format!("controller {id}"), reason))
+    });
+    brokers
+        .chain(controllers)
+        .map(|(node, reason)| Blocker { node, reason })
+        .collect()
+}
+
+/// Records of one kind that a lower level cannot say.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DowngradeLoss {
+    /// Their kind.
+    pub requirement: RequiredLevel,
+    /// As a snapshot holds them.
+    pub records: Vec<Record>,
+}
+
+impl fmt::Display for DowngradeLoss {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} ({})", self.requirement.description, self.records.len())
+    }
+}
+
+impl DowngradeLoss {
+    /// The records that take them out of the metadata; `None` where nothing can.
+    #[must_use]
+    pub fn removal_records(&self, image: &Image) -> Option<Vec<Record>> {
+        let mut removals = Vec::new();
+        for mut record in self.records.iter().cloned() {
+            match &mut record {
+                Record::AclAdded(acl) => record = Record::AclRemoved(acl.clone()),
+                Record::QuotaSet { rate, .. } => *rate = None,
+                Record::ScramCredentialSet { credential, .. } => *credential = None,
+                Record::DirectoriesCordoned { broker, directories } => {
+                    directories.clear();
+                    let resource = ConfigResource::Broker(*broker);
+                    if image
+                        .config(&resource, CORDONED_LOG_DIRS)
+                        .is_some_and(|given| given.trim() != ALL)
+                    {
+                        removals.push(config_record(resource, CORDONED_LOG_DIRS, None));
+                    }
+                }
+                _ => return None,
+            }
+            removals.push(record);
+        }
+        Some(removals)
+    }
+}
+
+/// What of an image a feature cannot say any more once it is lowered to `level`.
+#[must_use]
+pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeLoss> {
+    let is_dropped = |requirement: &RequiredLevel| {
+        requirement.feature == name
+            && level < requirement.level
+            && requirement.level <= image.feature_level(name)
+    };
+    if !RequiredLevel::ALL.iter().any(is_dropped) {
+        return Vec::new();
+    }
+    // Nothing of topics needs a level, and there may be a million partitions.
+    let mut rest = image.clone();
+    rest.topics.clear();
+    let mut lost: BTreeMap<RequiredLevel, Vec<Record>> = BTreeMap::new();
+    for record in snapshot_records(&rest) {
+        if let Some(requirement) = RequiredLevel::for_record(&record)
+            .iter()
+            .find(|requirement| is_dropped(requirement))
+        {
+            lost.entry(*requirement).or_default().push(record);
+        }
+    }
+    lost.into_iter()
+        .map(|(requirement, records)| DowngradeLoss { requirement, records })
+        .collect()
+}
+
+/// The records that set a level. Eligible leader replicas begin with one `min.insync.replicas` for all brokers: `minimum`,
+/// unless there is one (R3.37).
+#[must_use]
+pub fn feature_update_records(image: &Image, name: &str, level: i16, min_isr: u32) -> Vec<Record> {
+    let mut records = Vec::new();
+    if name == ELIGIBLE_LEADER_REPLICAS && 0 < level {
+        let has_one = |resource: &ConfigResource| image.config(resource, MIN_ISR_CONFIG).is_some();
+        if !has_one(&ConfigResource::ClusterDefault) {
+            let min_isr = Some(min_isr.to_string());
+            records.push(config_record(
+                ConfigResource::ClusterDefault,
+                MIN_ISR_CONFIG,
+                min_isr,
+            ));
+        }
+        let broker_overrides = image
+            .configs
+            .keys()
+            .filter(|it| matches!(it, ConfigResource::Broker(_)) && has_one(it));
+        records
+            .extend(broker_overrides.map(|resource| config_record(resource.clone(), MIN_ISR_CONFIG, None)));
+    }
+    let name = name.to_owned();
+    records.push(Record::FeatureLevelSet { name, level });
+    records
+}
+
+fn config_record(resource: ConfigResource, key: &str, value: Option<String>) -> Record {
+    let key = key.to_owned();
+    Record::ConfigChanged { resource, key, value }
+}
+
+/// Whether a level was lowered on the way. What was written before may hold what an older release cannot read: whoever comes
+/// later must begin with a snapshot.
+#[must_use]
+pub fn is_downgrade(before: &Image, after: &Image) -> bool {
+    before
+        .features
+        .iter()
+        .any(|(name, level)| after.feature_level(name) < *level)
+}

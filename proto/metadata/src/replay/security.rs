@@ -1,0 +1,33 @@
+//! Records about who may do what, and how much.
+
+use super::changed_keys::ChangedKeys;
+use super::error::ReplayErrorKind;
+use crate::image::Image;
+use crate::record::Record;
+
+impl Image {
+    /// Carries out a record about rules, quotas or credentials.
+    pub(super) fn replay_security(
+        &mut self,
+        record: &Record,
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
+        let security = &mut self.security;
+        match record {
+            Record::AclAdded(acl) if !security.acls.insert(acl.clone()) => {
+                return Err(ReplayErrorKind::AclExists);
+            }
+            Record::AclRemoved(acl) if !security.acls.remove(acl) => return Err(ReplayErrorKind::UnknownAcl),
+            Record::QuotaSet { entity, key, rate } => security.quotas.set(entity.clone(), *key, *rate),
+            Record::ScramCredentialSet {
+                user,
+                mechanism,
+                credential,
+            } => security.scram.set(user, *mechanism, credential.clone()),
+            Record::AccessBegun => security.is_bootstrapped = true,
+            _ => {}
+        }
+        touched.security = true;
+        Ok(())
+    }
+}

@@ -1,0 +1,198 @@
+//! Where only nodes come in: by TLS or a login they show who they are, and who is none is turned away before a call of his is read.
+//!
+//! In plain text everybody who reaches the listener comes in.
+
+use std::fmt;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
+
+use metadata::principal::Principal;
+use sasl::SaslServer;
+use tls::{Peer, Tls};
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpStream;
+
+use crate::inbound::{Caller, InboundConnection};
+use crate::node_security::NodeSecurity;
+use crate::pending_handshakes::{PendingHandshakes, TLS_HANDSHAKE_BYTE, TlsAcceptError, peek_first_byte};
+use crate::sasl_frames::{AuthenticatedPeer, SaslAuthError, authenticate_server};
+use crate::stream::{Stream, close_gracefully};
+
+/// Tells whoever speaks TLS that he is not understood: a fatal alert, `protocol_version`. Without it he would try again for ever.
+const TLS_PROTOCOL_ALERT: [u8; 7] = [0x15, 3, 3, 0, 2, 2, 70];
+
+/// Why somebody does not come in. The display says what to do where something can be done.
+#[derive(Debug)]
+pub enum NodeAuthError {
+    /// He said nothing, as probes do.
+    Disconnected,
+    /// He speaks plain text, and TLS is spoken here.
+    UnexpectedPlaintext,
+    /// He speaks TLS, and plain text is spoken here.
+    UnexpectedTls,
+    /// He showed who he is, and is no node.
+    UnknownNode(String),
+    /// He did not log in, or not as somebody who may.
+    Sasl(SaslAuthError),
+    /// He did not show who he is, or does not trust this node.
+    Handshake(io::Error),
+}
+
+impl NodeAuthError {
+    /// The reason in a word, for whoever counts.
+    pub fn kind(&self) -> &'static str {
+        match self {
+            NodeAuthError::Disconnected => "silent",
+            NodeAuthError::UnexpectedPlaintext => "plain_text",
+            NodeAuthError::UnexpectedTls => "tls",
+            NodeAuthError::UnknownNode(_) => "no_node",
+            NodeAuthError::Sasl(reason) => reason.kind(),
+            NodeAuthError::Handshake(_) => "handshake",
+        }
+    }
+}
+
+impl fmt::Display for NodeAuthError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            NodeAuthError::Disconnected => f.write_str("it said nothing"),
+            NodeAuthError::UnexpectedPlaintext => f.write_str(
+                "it speaks plain text, and this listener TLS; set listener.security.protocol.map and ssl.* there as here",
+            ),
+            NodeAuthError::UnexpectedTls => f.write_str(
+                "it speaks TLS, and this listener plain text; set listener.security.protocol.map to the same at both ends",
+            ),
+            NodeAuthError::UnknownNode(reason) => f.write_str(reason),
+            NodeAuthError::Sasl(reason) => reason.fmt(f),
+            NodeAuthError::Handshake(error) => f.write_str(&tls::describe_error(error)),
+        }
+    }
+}
+
+/// The way into one listener for nodes.
+#[derive(Debug)]
+pub struct NodeAuthenticator {
+    security: Option<NodeSecurity>,
+    handshakes: PendingHandshakes,
+}
+
+impl NodeAuthenticator {
+    /// Where nodes come in, protected as `nodes` say.
+    pub fn new(security: Option<NodeSecurity>) -> NodeAuthenticator {
+        NodeAuthenticator {
+            security,
+            handshakes: PendingHandshakes::default(),
+        }
+    }
+
+    /// Lets somebody in who has connected from `address`.
+    ///
+    /// # Errors
+    /// [`NodeAuthError`].
+    pub async fn authenticate(
+        &self,
+        stream: TcpStream,
+        address: SocketAddr,
+    ) -> Result<InboundConnection, NodeAuthError> {
+        let Some(security) = &self.security else {
+            let stream = Stream::Plain(self.expect_plaintext(stream).await?);
+            return Ok(InboundConnection::new(
+                stream,
+                Caller { address, peer: None },
+                None,
+            ));
+        };
+        let (mut stream, mut peer) = match security.tls() {
+            Some(tls) => self.tls_handshake(stream, security, tls).await?,
+            None => (
+                Stream::Plain(self.expect_plaintext(stream).await?),
+                Peer::anonymous(),
+            ),
+        };
+        let mut session_lifetime = None;
+        if let Some(server) = security.sasl_server() {
+            let authenticated;
+            (stream, authenticated) = self.sasl_handshake(stream, security, server).await?;
+            session_lifetime = authenticated.session_lifetime;
+            // What a certificate says counts no more.
+            peer = Peer {
+                principal: authenticated.principal,
+                node: None,
+            };
+        }
+        let caller = Caller {
+            address,
+            peer: Some(peer),
+        };
+        Ok(InboundConnection::new(stream, caller, session_lifetime))
+    }
+
+    /// Has somebody show by TLS who he is, or at least that he may be spoken to.
+    async fn tls_handshake(
+        &self,
+        stream: TcpStream,
+        security: &NodeSecurity,
+        tls: &Arc<Tls>,
+    ) -> Result<(Stream, Peer), NodeAuthError> {
+        let refusal = Arc::new(OnceLock::new());
+        let accept = |stream| security.accept(stream, tls, refusal.clone());
+        match self.handshakes.accept_tls_with(stream, accept).await {
+            Ok(handshake) => Ok(handshake),
+            Err(TlsAcceptError::PlainText(_)) => Err(NodeAuthError::UnexpectedPlaintext),
+            Err(TlsAcceptError::Failed(error)) => Err(match refusal.get() {
+                Some(reason) => NodeAuthError::UnknownNode(String::clone(reason)),
+                None => handshake_error(error),
+            }),
+        }
+    }
+
+    async fn sasl_handshake(
+        &self,
+        mut stream: Stream,
+        security: &NodeSecurity,
+        server: &Arc<SaslServer>,
+    ) -> Result<(Stream, AuthenticatedPeer), NodeAuthError> {
+        let authorize = |principal: &Principal| security.authorize_principal(principal);
+        let result = self
+            .handshakes
+            .run(authenticate_server(&mut stream, server, authorize))
+            .await;
+        match result.map_err(NodeAuthError::Handshake)? {
+            Ok(authenticated) => Ok((stream, authenticated)),
+            Err(SaslAuthError::Io(error)) => Err(handshake_error(error)),
+            Err(reason) => {
+                close_gracefully(stream).await;
+                Err(NodeAuthError::Sasl(reason))
+            }
+        }
+    }
+
+    /// Waits for the first byte of somebody who must speak plain text, and leaves it in the connection.
+    async fn expect_plaintext(&self, stream: TcpStream) -> Result<TcpStream, NodeAuthError> {
+        let first = self.handshakes.run(peek_first_byte(&stream)).await;
+        match first.flatten() {
+            Ok(None) | Err(_) => Err(NodeAuthError::Disconnected),
+            Ok(Some(TLS_HANDSHAKE_BYTE)) => {
+                reject_tls(stream).await;
+                Err(NodeAuthError::UnexpectedTls)
+            }
+            Ok(Some(_)) => Ok(stream),
+        }
+    }
+}
+
+/// Tells whoever speaks TLS where plain text is spoken, and closes the connection.
+pub async fn reject_tls(mut stream: TcpStream) {
+    // He may have gone.
+    let _ = stream.write_all(&TLS_PROTOCOL_ALERT).await;
+    close_gracefully(stream).await;
+}
+
+/// Whoever is gone is no cause for alarm: probes and other nodes look whether somebody listens.
+fn handshake_error(error: io::Error) -> NodeAuthError {
+    match error.kind() {
+        io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => NodeAuthError::Disconnected,
+        _ => NodeAuthError::Handshake(error),
+    }
+}

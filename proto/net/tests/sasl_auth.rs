@@ -1,0 +1,219 @@
+//! Who logs in where only nodes may, and what the others hear.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
+use metadata::principal::Principal;
+use metadata::security::{ScramCredential, ScramMechanism};
+use net::{InboundConnection, Listener, NodeAuthError, NodeAuthenticator, NodeSecurity, Stream};
+use proptest::prelude::*;
+use sasl::{CredentialProvider, FetchFn, SaslServer};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+
+const TEST_TIMEOUT: Duration = Duration::from_secs(60);
+const SCRAM: SaslMechanism = SaslMechanism::Scram(ScramMechanism::Sha256);
+
+/// Everybody's password is `secret`.
+struct AnyUserCredentials;
+
+impl CredentialProvider for AnyUserCredentials {
+    fn scram(&self, _: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
+        Some(sasl::derive_credential("secret", b"salt", 4096, mechanism))
+    }
+}
+
+fn fetch() -> FetchFn {
+    Arc::new(|_| Box::pin(async { Err("nothing is fetched".to_owned()) }))
+}
+
+/// Where `node` and whoever logs in as `own` are nodes.
+fn authenticator() -> NodeAuthenticator {
+    authenticator_with_sessions(BTreeMap::new())
+}
+
+/// The same where logins last so long.
+fn authenticator_with_sessions(sessions: BTreeMap<SaslMechanism, Duration>) -> NodeAuthenticator {
+    let password = || Secret::new("secret");
+    let users = ["node", "own", "shop"].map(|name| (name.to_owned(), password()));
+    let settings = SaslServerSettings {
+        prefix: String::new(),
+        mechanisms: vec![SaslMechanism::Plain, SCRAM],
+        plain_users: BTreeMap::from(users),
+        oauth: None,
+        session_lifetimes: sessions,
+        receive_bytes_max: 1024,
+        failure_delay: Duration::ZERO,
+    };
+    let server = SaslServer::open(&settings, Arc::new(AnyUserCredentials), &fetch()).unwrap();
+    let own = caller("own", "secret", SCRAM);
+    NodeAuthenticator::new(Some(own.with_sasl_server(server)))
+}
+
+fn caller(user: &str, password: &str, mechanism: SaslMechanism) -> NodeSecurity {
+    let sasl_client = SaslClientSettings {
+        mechanism,
+        credentials: SaslCredentials::Password {
+            user: user.to_owned(),
+            password: Secret::new(password),
+        },
+    };
+    NodeSecurity::new(None, &[Principal::user("node")]).with_sasl_client(&sasl_client, &fetch())
+}
+
+/// What the gate says to the one who connects, beside what `client` makes of it.
+async fn run_handshake<T>(
+    authenticator: NodeAuthenticator,
+    client: impl AsyncFnOnce(TcpStream) -> T,
+) -> (Result<InboundConnection, NodeAuthError>, T) {
+    let mut listener: Listener = net::bind(Some("127.0.0.1"), 0).unwrap().listen().unwrap();
+    let stream = TcpStream::connect(listener.addresses()[0]).await.unwrap();
+    let admitted = async {
+        let (stream, address) = listener.accept().await.unwrap();
+        authenticator.authenticate(stream, address).await
+    };
+    let joined = async { tokio::join!(admitted, client(stream)) };
+    tokio::time::timeout(TEST_TIMEOUT, joined)
+        .await
+        .expect("both come to an end")
+}
+
+async fn authenticate(
+    authenticator: NodeAuthenticator,
+    caller: &NodeSecurity,
+) -> (Result<InboundConnection, NodeAuthError>, io::Result<Stream>) {
+    run_handshake(authenticator, async |stream| {
+        caller.handshake(stream, "127.0.0.1").await
+    })
+    .await
+}
+
+#[tokio::test]
+async fn a_node_logs_in_and_is_known_and_then_speaks() {
+    for (user, mechanism) in [("node", SaslMechanism::Plain), ("node", SCRAM), ("own", SCRAM)] {
+        let (admitted, authenticated) =
+            authenticate(authenticator(), &caller(user, "secret", mechanism)).await;
+        let (mut connection, mut authenticated) = (admitted.unwrap(), authenticated.unwrap());
+        assert_eq!(
+            connection.caller.peer.as_ref().unwrap().principal,
+            Principal::user(user)
+        );
+        authenticated.write_all(b"PRI").await.unwrap();
+        let mut output = [0; 3];
+        connection.read_exact(&mut output).await.unwrap();
+        assert_eq!(&output, b"PRI");
+    }
+}
+
+#[tokio::test]
+async fn a_connection_ends_with_its_login() {
+    let short = BTreeMap::from([(SCRAM, Duration::ZERO)]);
+    let (admitted, authenticated) = authenticate(
+        authenticator_with_sessions(short),
+        &caller("node", "secret", SCRAM),
+    )
+    .await;
+    let (mut connection, _open) = (admitted.unwrap(), authenticated.unwrap());
+    let mut output = Vec::new();
+    let ended = tokio::time::timeout(TEST_TIMEOUT, connection.read_to_end(&mut output)).await;
+    ended.expect("nobody hung up, and yet it ends").unwrap();
+}
+
+#[tokio::test]
+async fn a_wrong_password_is_told_at_both_ends() {
+    for mechanism in [SaslMechanism::Plain, SCRAM] {
+        let (admitted, authenticated) =
+            authenticate(authenticator(), &caller("node", "hunter2", mechanism)).await;
+        let rejection = admitted.unwrap_err();
+        assert_eq!(rejection.kind(), "login");
+        let (message, received) = (rejection.to_string(), authenticated.unwrap_err().to_string());
+        assert!(message.starts_with("the login of node failed: "), "{message}");
+        assert!(
+            received.starts_with("the other end refuses the login: Authentication failed"),
+            "{received}"
+        );
+        assert!(!format!("{message}{received}").contains("hunter2"));
+    }
+}
+
+#[tokio::test]
+async fn a_user_of_clients_is_no_node() {
+    let (admitted, authenticated) = authenticate(authenticator(), &caller("shop", "secret", SCRAM)).await;
+    let rejection = admitted.unwrap_err();
+    assert_eq!(rejection.kind(), "no_node");
+    for message in [rejection.to_string(), authenticated.unwrap_err().to_string()] {
+        assert!(
+            message.contains("User:shop is no node of this cluster") && message.contains("super.users"),
+            "{message}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_mechanism_that_is_not_enabled_is_told_with_those_that_are() {
+    let other = SaslMechanism::Scram(ScramMechanism::Sha512);
+    let (admitted, authenticated) = authenticate(authenticator(), &caller("node", "secret", other)).await;
+    for message in [
+        admitted.unwrap_err().to_string(),
+        authenticated.unwrap_err().to_string(),
+    ] {
+        assert!(
+            message.contains("SCRAM-SHA-512") && message.contains("PLAIN, SCRAM-SHA-256"),
+            "{message}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn who_does_not_log_in_and_who_need_not_are_told_so() {
+    let speaking = async |mut stream: TcpStream| {
+        stream
+            .write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+            .await
+            .unwrap();
+        stream.read(&mut [0; 1]).await
+    };
+    let (admitted, _) = run_handshake(authenticator(), speaking).await;
+    let message = admitted.unwrap_err().to_string();
+    assert!(message.contains("it does not log in"), "{message}");
+
+    // What a server of gRPC begins with, and then it leaves.
+    let node = caller("node", "secret", SaslMechanism::Plain);
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let answering = async {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        stream.write_all(&[0, 0, 18, 4, 0, 0, 0, 0, 0]).await.unwrap();
+        stream.shutdown().await.unwrap();
+        stream
+    };
+    let (authenticated, _stream) = tokio::join!(node.handshake(stream, "127.0.0.1"), answering);
+    let received = authenticated.unwrap_err().to_string();
+    assert!(received.contains("does its listener speak SASL"), "{received}");
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    /// Whatever it is, it ends, and nobody comes in by it.
+    #[test]
+    fn nobody_comes_in_by_nonsense(
+        name in prop::sample::select(vec![&b"PLAIN"[..], b"SCRAM-SHA-256", b"x"]),
+        tokens in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..40), 0..4),
+        rest in prop::collection::vec(any::<u8>(), 0..9),
+    ) {
+        let frame = |body: &[u8]| [&u32::try_from(body.len()).unwrap().to_be_bytes()[..], body].concat();
+        let mut output = frame(name);
+        output.extend(tokens.iter().flat_map(|token| frame(token)));
+        output.extend(&rest);
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let (admitted, ()) = runtime.block_on(run_handshake(authenticator(), async |mut stream: TcpStream| {
+            // He may be refused before he has said everything.
+            let _ = stream.write_all(&output).await;
+        }));
+        prop_assert!(admitted.is_err());
+    }
+}

@@ -1,0 +1,130 @@
+//! Connections that are turned away at listeners: counted by reason, and told when it begins, then ever more rarely. Somebody who
+//! tries again and again must not fill a disk with what is told of him.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use host::Clock;
+use ids::Moment;
+use parking_lot::Mutex;
+use tracing::warn;
+
+use crate::collector::Collected;
+use crate::log_limiter::{KeyedLogLimiter, LogInterval};
+use crate::metrics::Metrics;
+
+const INTERVAL: LogInterval = LogInterval {
+    first: Duration::from_mins(1),
+    max: Duration::from_hours(1),
+};
+
+/// Those who were turned away by this process.
+pub struct RejectedConnections {
+    clock: Arc<dyn Clock>,
+    state: Arc<Mutex<RejectionState>>,
+}
+
+struct RejectionState {
+    /// By listener and reason.
+    counts: BTreeMap<(String, &'static str), u64>,
+    /// By listener, where from, and what is said of it: who mends one mistake and makes another is told of that at once.
+    causes: KeyedLogLimiter<(String, IpAddr, String)>,
+}
+
+impl Default for RejectionState {
+    fn default() -> Self {
+        Self {
+            counts: BTreeMap::new(),
+            causes: KeyedLogLimiter::new(INTERVAL),
+        }
+    }
+}
+
+impl RejectedConnections {
+    /// Nobody yet. Shown as `millrace_connections_refused_total`.
+    #[must_use]
+    pub fn new(metrics: &Metrics, clock: Arc<dyn Clock>) -> RejectedConnections {
+        let state: Arc<Mutex<RejectionState>> = Arc::default();
+        let shared = Arc::clone(&state);
+        metrics.register_collector(move |collected| shared.lock().collect(collected));
+        RejectedConnections { clock, state }
+    }
+
+    /// Somebody was. `reason` is one of a few words, `why` says it to people, with what to do.
+    pub fn record(&self, listener: &str, from: IpAddr, reason: &'static str, why: &dyn Display) {
+        let (why, now) = (why.to_string(), self.clock.now());
+        let mut state = self.state.lock();
+        state.count(listener, reason);
+        if let Some(times) = state.record(listener, from, &why, now) {
+            warn!(listener, %from, why, times, "a connection was refused");
+        }
+    }
+}
+
+impl RejectionState {
+    fn count(&mut self, listener: &str, reason: &'static str) {
+        *self.counts.entry((listener.to_owned(), reason)).or_default() += 1;
+    }
+
+    /// How often it was since it was told last, where it is to be told now.
+    fn record(&mut self, listener: &str, from: IpAddr, why: &str, now: Moment) -> Option<u64> {
+        self.causes
+            .record((listener.to_owned(), from, why.to_owned()), now)
+    }
+
+    fn collect(&self, collected: &mut Collected) {
+        for ((listener, reason), count) in &self.counts {
+            collected.counter_with_labels(
+                "millrace_connections_refused_total",
+                "Connections refused before a word of them was taken, by reason.",
+                &[("listener", listener), ("reason", reason)],
+                *count,
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::log_limiter::KEYS_MAX;
+
+    fn at(seconds: u64) -> Moment {
+        Moment::default().after(Duration::from_secs(seconds))
+    }
+
+    #[test]
+    fn the_same_is_told_when_it_begins_and_then_ever_more_rarely() {
+        let (mut state, from) = (RejectionState::default(), IpAddr::from([10, 0, 0, 7]));
+        let told: Vec<(u64, u64)> = (0..1_000)
+            .filter_map(|second| {
+                Some((
+                    second,
+                    state.record("CONTROLLER", from, "is no node", at(second))?,
+                ))
+            })
+            .collect();
+        assert_eq!(told, [(0, 1), (60, 60), (180, 120), (420, 240), (900, 480)]);
+        assert_eq!(
+            state.record("CONTROLLER", from, "showed nothing", at(901)),
+            Some(1)
+        );
+    }
+
+    #[test]
+    fn a_crowd_takes_no_more_than_so_much_memory() {
+        let mut state = RejectionState::default();
+        let from = |last: u8| IpAddr::from([10, 0, 0, last]);
+        let told = (0..200).filter_map(|last| state.record("CONTROLLER", from(last), "is no node", at(1)));
+        assert_eq!(told.count(), KEYS_MAX);
+        assert_eq!(state.causes.keys().count(), KEYS_MAX);
+        assert_eq!(
+            state.record("CONTROLLER", from(201), "is no node", at(61)),
+            Some(1)
+        );
+        assert_eq!(state.causes.keys().count(), 1);
+    }
+}

@@ -1,0 +1,198 @@
+//! Keeps the keys of whoever signs tokens fresh.
+//!
+//! What must never be in it: a judgement of a token.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use metadata::config::JwtSettings;
+use tokio::sync::{Notify, watch};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+use tracing::{info, warn};
+
+use crate::fetch::{FetchFn, FetchTarget};
+use crate::jwks::Jwks;
+
+/// Whoever shows a token of an unknown key hurries the next fetch on; he cannot bring it closer than this to the last one.
+const MIN_REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+/// Whatever was configured, nobody is asked more often.
+const MIN_DELAY: Duration = Duration::from_millis(100);
+
+/// The keys, or why there are none yet.
+type JwksState = Result<Arc<Jwks>, String>;
+
+/// Fetches keys for as long as it is there.
+#[derive(Debug)]
+#[doc(alias = "RefreshingHttpsJwks")]
+pub(crate) struct JwksRefresher {
+    state: watch::Receiver<JwksState>,
+    request_refresh: Arc<Notify>,
+    _task: JoinSet<()>,
+}
+
+impl JwksRefresher {
+    /// Begins to fetch. Must be called where tokio runs.
+    pub(crate) fn new(settings: &JwtSettings, fetch: &FetchFn) -> JwksRefresher {
+        let (sender, state) = watch::channel(Err("the keys have not come yet".to_owned()));
+        let refresh_requested = Arc::new(Notify::new());
+        let mut task = JoinSet::new();
+        task.spawn(refresh_loop(
+            sender,
+            Arc::clone(&refresh_requested),
+            settings.clone(),
+            Arc::clone(fetch),
+        ));
+        JwksRefresher {
+            state,
+            request_refresh: refresh_requested,
+            _task: task,
+        }
+    }
+
+    /// The keys as they are now.
+    pub(crate) fn keys(&self) -> JwksState {
+        self.state.borrow().clone()
+    }
+
+    /// Has them fetched soon, since there may be new ones.
+    pub(crate) fn request_refresh(&self) {
+        self.request_refresh.notify_one();
+    }
+}
+
+async fn refresh_loop(
+    sender: watch::Sender<JwksState>,
+    refresh_requested: Arc<Notify>,
+    settings: JwtSettings,
+    fetch: FetchFn,
+) {
+    let target = FetchTarget {
+        url: settings.jwks_url.clone(),
+        tls: settings.tls.clone(),
+        basic_auth: None,
+        form: None,
+    };
+    let (first_backoff, backoff_max) = settings.retry_backoff;
+    let mut backoff = first_backoff;
+    let mut is_failing = false;
+    loop {
+        let fetched = fetch(target.clone()).await;
+        let delay = match fetched.and_then(|json| Jwks::parse(&json)) {
+            Ok(keys) => {
+                if is_failing {
+                    info!(url = target.url, "the keys for tokens come again");
+                }
+                (is_failing, backoff) = (false, first_backoff);
+                let _before = sender.send_replace(Ok(Arc::new(keys)));
+                settings.refresh
+            }
+            Err(why) => {
+                // Once: it is tried again and again.
+                if !is_failing {
+                    warn!(url = target.url, why, "the keys for tokens cannot be fetched");
+                }
+                is_failing = true;
+                sender.send_if_modified(|state| {
+                    let has_none = state.is_err();
+                    if has_none {
+                        *state = Err(format!("the keys for tokens cannot be fetched: {why}"));
+                    }
+                    has_none
+                });
+                let delay = backoff;
+                backoff = (backoff * 2).min(backoff_max);
+                delay
+            }
+        };
+        let delay = delay.max(MIN_DELAY);
+        let min_delay = delay.min(MIN_REFRESH_INTERVAL);
+        sleep(min_delay).await;
+        // It does not matter which of the two ended it.
+        let _ = timeout(delay - min_delay, refresh_requested.notified()).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    use bytes::Bytes;
+    use futures::FutureExt as _;
+    use tokio::time::Instant;
+
+    use super::*;
+
+    const KEYS: &str = r#"{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"one","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}"#;
+    const HOUR: Duration = Duration::from_secs(3_600);
+
+    fn settings() -> JwtSettings {
+        JwtSettings {
+            jwks_url: "http://issuer/keys".to_owned(),
+            tls: None,
+            audiences: Vec::new(),
+            issuer: None,
+            scope_claim: "scope".to_owned(),
+            scopes: Vec::new(),
+            subject_claim: "sub".to_owned(),
+            clock_skew: Duration::from_secs(30),
+            refresh: HOUR,
+            retry_backoff: (Duration::from_secs(1), Duration::from_secs(4)),
+        }
+    }
+
+    /// An issuer that answers only where `answers` says so, and the number of times that it was asked.
+    fn issuer(responds: fn(u32) -> bool) -> (FetchFn, Arc<AtomicU32>) {
+        let request_count = Arc::new(AtomicU32::new(0));
+        let count = Arc::clone(&request_count);
+        let fetch: FetchFn = Arc::new(move |_| {
+            let is_up = responds(count.fetch_add(1, Ordering::Relaxed));
+            let response = is_up.then(|| Bytes::from_static(KEYS.as_bytes()));
+            async move { response.ok_or_else(|| "nobody is there".to_owned()) }.boxed()
+        });
+        (fetch, request_count)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn many_logins_with_an_unknown_key_cause_one_fetch() {
+        let (fetch, request_count) = issuer(|_| true);
+        let refresher = JwksRefresher::new(&settings(), &fetch);
+        let began = Instant::now();
+        let mut state = refresher.state.clone();
+        state.changed().await.unwrap();
+        assert_eq!(request_count.load(Ordering::Relaxed), 1);
+
+        (0..1_000).for_each(|_| refresher.request_refresh());
+        state.changed().await.unwrap();
+        assert_eq!(began.elapsed().as_secs(), MIN_REFRESH_INTERVAL.as_secs());
+        state.changed().await.unwrap();
+        assert_eq!(began.elapsed().as_secs(), (MIN_REFRESH_INTERVAL + HOUR).as_secs());
+        assert_eq!(request_count.load(Ordering::Relaxed), 3);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn keys_stay_while_their_issuer_is_away() {
+        let (fetch, request_count) = issuer(|count| count == 2 || count > 6);
+        let refresher = JwksRefresher::new(&settings(), &fetch);
+        let (began, mut state) = (Instant::now(), refresher.state.clone());
+        state.changed().await.unwrap();
+        assert!(refresher.keys().unwrap_err().contains("nobody is there"));
+        state.wait_for(JwksState::is_ok).await.unwrap();
+        assert_eq!(began.elapsed().as_secs(), 1 + 2);
+
+        state.changed().await.unwrap();
+        assert_eq!(request_count.load(Ordering::Relaxed), 8);
+        assert_eq!(began.elapsed().as_secs(), 3 + HOUR.as_secs() + 1 + 2 + 4 + 4);
+        assert!(refresher.keys().is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn nobody_fetches_for_a_keeper_that_is_gone() {
+        let (fetch, _) = issuer(|_| true);
+        let refresher = JwksRefresher::new(&settings(), &fetch);
+        let mut state = refresher.state.clone();
+        state.changed().await.unwrap();
+        drop(refresher);
+        assert!(state.changed().await.is_err());
+    }
+}

@@ -1,0 +1,189 @@
+//! Tokens as signed JSON (RFC 7519): whether one is good, by the keys of whoever signs them.
+//!
+//! What must never be in it: a clock, a fetch.
+
+use host::WallMs;
+use jsonwebtoken::{AlgorithmFamily, Header, Validation};
+use metadata::config::JwtSettings;
+use serde_json::{Map, Value};
+
+use crate::jwks::Jwks;
+
+/// Whom a good token stands for.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct ValidatedToken {
+    pub(crate) user: String,
+    pub(crate) expires_at: WallMs,
+}
+
+/// Why a token is not good.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct TokenError {
+    pub(crate) reason: String,
+    /// Whom it names, where the signature is right.
+    pub(crate) user: Option<String>,
+    /// The key that nobody knows, which may be a new one.
+    pub(crate) unknown_key: bool,
+}
+
+impl TokenError {
+    pub(crate) fn new(reason: impl Into<String>) -> TokenError {
+        TokenError {
+            reason: reason.into(),
+            user: None,
+            unknown_key: false,
+        }
+    }
+}
+
+type Claims = Map<String, Value>;
+
+/// Judges a token.
+///
+/// # Errors
+/// Why it is not good.
+pub(crate) fn validate(
+    token: &str,
+    keys: &Jwks,
+    settings: &JwtSettings,
+    now: WallMs,
+) -> Result<ValidatedToken, TokenError> {
+    let header = jsonwebtoken::decode_header(token);
+    let header = header.map_err(|error| {
+        TokenError::new(format!(
+            "the token is no signed JSON by an algorithm that is taken: {error}"
+        ))
+    })?;
+    let claims = verify_signature(token, &header, keys)?;
+    let user = string_claim(&claims, &settings.subject_claim).filter(|user| !user.is_empty());
+    let result = check_validity_period(&claims, settings, now).and_then(|expires_at| {
+        check_claims(&claims, settings)?;
+        Ok(expires_at)
+    });
+    match (result, user) {
+        (Ok(expires_at), Some(user)) => Ok(ValidatedToken {
+            user: user.to_owned(),
+            expires_at,
+        }),
+        (Ok(_), None) => Err(TokenError::new(format!(
+            "the token has no text in its claim {}",
+            settings.subject_claim
+        ))),
+        (Err(reason), user) => Err(TokenError {
+            user: user.map(str::to_owned),
+            ..TokenError::new(reason)
+        }),
+    }
+}
+
+/// When a token of any signature says that it ends, for whoever holds it himself.
+pub(crate) fn unverified_expiry(token: &str) -> Option<WallMs> {
+    let claims: Claims = jsonwebtoken::dangerous::insecure_decode_claims(token).ok()?;
+    time_claim(&claims, "exp")
+}
+
+/// What a token says, once its signature is found right.
+fn verify_signature(token: &str, header: &Header, keys: &Jwks) -> Result<Claims, TokenError> {
+    if header.alg.family() == AlgorithmFamily::Hmac {
+        let reason = format!(
+            "the token is signed with a shared secret ({:?}), which anybody who checks it could do",
+            header.alg
+        );
+        return Err(TokenError::new(reason));
+    }
+    if header.crit.is_some() {
+        return Err(TokenError::new(
+            "the token has a critical header, and none is known",
+        ));
+    }
+    // What is claimed is judged here, by the time that is handed in.
+    let mut validation = Validation::new(header.alg);
+    validation.required_spec_claims.clear();
+    (validation.validate_exp, validation.validate_aud) = (false, false);
+
+    let mut candidates = keys.candidate_keys(header).peekable();
+    if candidates.peek().is_none() {
+        let id = header.kid.as_deref().unwrap_or_default().escape_debug();
+        return Err(TokenError {
+            unknown_key: true,
+            ..TokenError::new(format!("no key {id:.80} for {:?} is known", header.alg))
+        });
+    }
+    let mut verified = candidates.filter_map(|key| jsonwebtoken::decode(token, key, &validation).ok());
+    let verified = verified.next().map(|token| token.claims);
+    verified.ok_or_else(|| TokenError::new("the signature of the token is wrong"))
+}
+
+/// Whether it is the token's time; gives when that ends.
+fn check_validity_period(claims: &Claims, settings: &JwtSettings, now: WallMs) -> Result<WallMs, String> {
+    let skew = i64::try_from(settings.clock_skew.as_millis()).unwrap_or(i64::MAX);
+    let expires_at = time_claim(claims, "exp").ok_or("the token does not say when it ends (exp)")?;
+    if expires_at.0.saturating_add(skew) <= now.0 {
+        let since = now.0.saturating_sub(expires_at.0) / 1_000;
+        return Err(format!("the token has ended {since} seconds ago"));
+    }
+    time_claim(claims, "iat").ok_or("the token does not say when it was made (iat)")?;
+    match time_claim(claims, "nbf") {
+        Some(not_before) if now.0.saturating_add(skew) < not_before.0 => {
+            Err("the token is not good yet (nbf)".to_owned())
+        }
+        _ => Ok(expires_at),
+    }
+}
+
+/// Whether the token is made by whom, for whom and for what it should be.
+fn check_claims(claims: &Claims, settings: &JwtSettings) -> Result<(), String> {
+    if let Some(issuer) = &settings.issuer
+        && string_claim(claims, "iss") != Some(issuer)
+    {
+        let actual = string_claim(claims, "iss").unwrap_or("nobody").escape_debug();
+        return Err(format!("the token is of {actual:.80}, not of {issuer}"));
+    }
+    let audiences = string_list_claim(claims, "aud");
+    if !settings.audiences.is_empty()
+        && !settings
+            .audiences
+            .iter()
+            .any(|one| audiences.contains(&one.as_str()))
+    {
+        return Err(format!(
+            "the token is for another audience than {}",
+            settings.audiences.join(", ")
+        ));
+    }
+    // One text with spaces, as RFC 8693 has it, or a list.
+    let scopes = string_list_claim(claims, &settings.scope_claim);
+    let scopes: Vec<&str> = scopes.into_iter().flat_map(str::split_whitespace).collect();
+    match settings
+        .scopes
+        .iter()
+        .find(|scope| !scopes.contains(&scope.as_str()))
+    {
+        Some(missing) => Err(format!("the token does not have the scope {missing}")),
+        None => Ok(()),
+    }
+}
+
+fn string_claim<'a>(claims: &'a Claims, name: &str) -> Option<&'a str> {
+    claims.get(name)?.as_str()
+}
+
+fn string_list_claim<'a>(claims: &'a Claims, name: &str) -> Vec<&'a str> {
+    match claims.get(name) {
+        Some(Value::String(text)) => vec![text],
+        Some(Value::Array(several)) => several.iter().filter_map(Value::as_str).collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// A time in seconds, which may have a fraction.
+fn time_claim(claims: &Claims, name: &str) -> Option<WallMs> {
+    let value = claims.get(name)?;
+    let whole = value.as_i64().map(|seconds| seconds.saturating_mul(1_000));
+    // A number that is too large for the other type ends at its limit.
+    let ms = whole.or_else(|| value.as_f64().map(|seconds| (seconds * 1_000.0) as i64));
+    ms.map(WallMs)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,224 @@
+//! One login at the end where it is judged.
+//!
+//! What must never be in it: `async`. Whoever serves connections answers each token at once.
+
+use std::fmt;
+use std::sync::Arc;
+
+use host::{OsEntropy, WallMs};
+use metadata::config::SaslMechanism;
+use metadata::principal::Principal;
+use metadata::security::ScramMechanism;
+
+use crate::credential_store::CredentialStore;
+use crate::outcome::{AuthenticatedUser, Refusal, SaslStep};
+use crate::scram::{ScramServer, parse_client_first};
+use crate::scram_keys::{constant_time_eq, random_string};
+use crate::{oauthbearer, plain};
+
+const AUTHZID_MISMATCH: &str =
+    "Authentication failed: Client requested an authorization id that is different from username";
+
+/// What is wrong with a token is for the operator.
+const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
+
+/// One login, token by token.
+pub struct ServerExchange {
+    store: Arc<CredentialStore>,
+    mechanism: SaslMechanism,
+    /// What it is for, in Kafka's words.
+    purpose: &'static str,
+    state: ExchangeState,
+}
+
+enum ExchangeState {
+    Initial,
+    /// Whoever proves it is let in only where there is such a user.
+    Scram {
+        challenge: Box<ScramServer>,
+        user_exists: bool,
+    },
+    /// He has been told, and is refused when he has taken note.
+    TokenRejected(Box<Refusal>),
+    Done,
+}
+
+impl fmt::Debug for ServerExchange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ServerExchange")
+            .field("mechanism", &self.mechanism)
+            .finish_non_exhaustive()
+    }
+}
+
+impl ServerExchange {
+    pub(crate) fn new(
+        store: Arc<CredentialStore>,
+        mechanism: SaslMechanism,
+        purpose: &'static str,
+    ) -> ServerExchange {
+        ServerExchange {
+            store,
+            mechanism,
+            purpose,
+            state: ExchangeState::Initial,
+        }
+    }
+
+    /// By which mechanism.
+    pub fn mechanism(&self) -> SaslMechanism {
+        self.mechanism
+    }
+
+    /// Why he will be refused, as long as he was told and has not taken note of it: some clients never do.
+    pub fn pending_refusal(&self) -> Option<&Refusal> {
+        match &self.state {
+            ExchangeState::TokenRejected(refusal) => Some(refusal),
+            _ => None,
+        }
+    }
+
+    /// Answers the next token.
+    pub fn evaluate_response(&mut self, token: &[u8], now: WallMs) -> SaslStep {
+        let state = std::mem::replace(&mut self.state, ExchangeState::Done);
+        let response = match (state, self.mechanism) {
+            (ExchangeState::Initial, SaslMechanism::Plain) => self.handle_plain(token),
+            (ExchangeState::Initial, SaslMechanism::Scram(mechanism)) => {
+                self.handle_scram_first(mechanism, token)
+            }
+            (ExchangeState::Initial, SaslMechanism::OauthBearer) => self.handle_oauthbearer(token, now),
+            (ExchangeState::TokenRejected(refusal), _) => Err(*refusal),
+            (
+                ExchangeState::Scram {
+                    challenge,
+                    user_exists,
+                },
+                _,
+            ) => self.handle_scram_final(&challenge, user_exists, token),
+            (ExchangeState::Done, _) => Err(self.malformed("the login was over")),
+        };
+        response.unwrap_or_else(SaslStep::Rejected)
+    }
+
+    fn handle_plain(&self, token: &[u8]) -> Result<SaslStep, Refusal> {
+        let message = plain::parse(token).map_err(|reason| self.malformed(reason))?;
+        let stored = self.store.settings.plain_users.get(message.user);
+        let matches_password = constant_time_eq(
+            message.password.as_bytes(),
+            stored.map_or("", |password| password.reveal()).as_bytes(),
+        );
+        if !matches_password {
+            let reason = stored.map_or("there is no such user", |_| "wrong password");
+            return Err(Refusal {
+                client_message: "Authentication failed: Invalid username or password".to_owned(),
+                reason: reason.to_owned(),
+                user: Some(message.user.to_owned()),
+            });
+        }
+        check_authzid(message.authzid, message.user)?;
+        Ok(authenticated_step(Vec::new(), message.user))
+    }
+
+    fn handle_scram_first(&mut self, mechanism: ScramMechanism, token: &[u8]) -> Result<SaslStep, Refusal> {
+        let first = parse_client_first(token).map_err(|reason| self.malformed(reason))?;
+        // Said before anything is looked up, so that it tells nothing of the users.
+        check_authzid(&first.authzid, &first.user)?;
+        if first.is_token_auth {
+            return Err(self.invalid_credentials("delegation tokens are not served", Some(&first.user)));
+        }
+        let (credential, user_exists) = self.store.scram(&first.user, mechanism);
+        let challenge = ScramServer::new(mechanism, credential, first, &random_string(&OsEntropy));
+        let text = challenge.server_first().to_owned();
+        self.state = ExchangeState::Scram {
+            challenge: Box::new(challenge),
+            user_exists,
+        };
+        Ok(SaslStep::Challenge(text.into_bytes()))
+    }
+
+    fn handle_scram_final(
+        &self,
+        challenge: &ScramServer,
+        user_exists: bool,
+        token: &[u8],
+    ) -> Result<SaslStep, Refusal> {
+        let user = challenge.user();
+        match (challenge.verify_client_final(token), user_exists) {
+            (Ok(proof), true) => Ok(authenticated_step(proof.into_bytes(), user)),
+            (Err(reason), true) => Err(self.invalid_credentials(reason, Some(user))),
+            (_, false) => {
+                let reason = format!("there is no such user for {}", self.mechanism.name());
+                Err(self.invalid_credentials(&reason, Some(user)))
+            }
+        }
+    }
+
+    fn handle_oauthbearer(&mut self, message: &[u8], now: WallMs) -> Result<SaslStep, Refusal> {
+        let parsed = oauthbearer::parse(message).map_err(|reason| self.malformed(reason))?;
+        match self.store.validate_token(parsed.token, now) {
+            Ok(bearer) => {
+                check_token_authzid(parsed.authzid, &bearer.user)?;
+                let authenticated = AuthenticatedUser {
+                    principal: Principal::user(bearer.user),
+                    expires_at: Some(bearer.expires_at),
+                };
+                Ok(SaslStep::Authenticated(Vec::new(), authenticated))
+            }
+            Err(error) => {
+                let refusal = Refusal {
+                    client_message: INVALID_TOKEN.to_owned(),
+                    reason: error.reason,
+                    user: error.user,
+                };
+                self.state = ExchangeState::TokenRejected(Box::new(refusal));
+                Ok(SaslStep::Challenge(INVALID_TOKEN.into()))
+            }
+        }
+    }
+
+    fn malformed(&self, reason: &str) -> Refusal {
+        self.invalid_credentials(reason, None)
+    }
+
+    /// Refuses in the words that Kafka has for whatever it does not explain.
+    fn invalid_credentials(&self, reason: &str, user: Option<&str>) -> Refusal {
+        Refusal {
+            client_message: format!(
+                "Authentication failed during {} due to invalid credentials with SASL mechanism {}",
+                self.purpose,
+                self.mechanism.name()
+            ),
+            reason: reason.to_owned(),
+            user: user.map(str::to_owned),
+        }
+    }
+}
+
+fn check_authzid(authzid: &str, user: &str) -> Result<(), Refusal> {
+    let is_same_user = authzid.is_empty() || authzid == user;
+    is_same_user.then_some(()).ok_or_else(|| Refusal {
+        client_message: AUTHZID_MISMATCH.to_owned(),
+        reason: format!("he wants to act as {}", authzid.escape_debug()),
+        user: Some(user.to_owned()),
+    })
+}
+
+fn check_token_authzid(authzid: &str, user: &str) -> Result<(), Refusal> {
+    let is_same_user = authzid.is_empty() || authzid == user;
+    is_same_user.then_some(()).ok_or_else(|| Refusal {
+        client_message: format!(
+            "Authentication failed: Client requested an authorization id ({authzid}) that is different from the token's \
+             principal name ({user})"
+        ),
+        reason: format!("he wants to act as {}", authzid.escape_debug()),
+        user: Some(user.to_owned()),
+    })
+}
+
+fn authenticated_step(final_message: Vec<u8>, user: &str) -> SaslStep {
+    let authenticated = AuthenticatedUser {
+        principal: Principal::user(user),
+        expires_at: None,
+    };
+    SaslStep::Authenticated(final_message, authenticated)
+}

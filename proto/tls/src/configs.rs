@@ -1,0 +1,138 @@
+//! What one `ssl.*` group comes to at one time: the configurations of both ends of a connection.
+
+use std::sync::Arc;
+
+use metadata::config::{ClientAuth, TlsSettings};
+use metadata::principal::Principal;
+use rustls::client::Resumption;
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::CertificateDer;
+use rustls::server::{NoServerSessionStorage, WantsServerCert};
+use rustls::sign::SingleCertAndKey;
+use rustls::{ClientConfig, ConfigBuilder, ServerConfig};
+
+use crate::error::TlsError;
+use crate::expiry::{CertificateInfo, certificates_in_use};
+use crate::identity::Identity;
+use crate::peer::Peer;
+use crate::principal_mapping::PrincipalMapper;
+use crate::suites;
+use crate::trust::{ClientVerifier, ServerVerifier, TrustRoots};
+
+/// Both ends, and what they are made of.
+#[derive(Debug)]
+#[doc(alias = "DefaultSslEngineFactory")]
+pub(crate) struct TlsConfigs {
+    pub server: Option<Arc<ServerConfig>>,
+    /// What checks the certificates of clients, where they are asked for one.
+    client_verifier: Option<ClientVerifier>,
+    pub client: Arc<ClientConfig>,
+    pub identity: Option<Arc<Identity>>,
+    pub principal: Option<Principal>,
+    /// The certificates of the trust store, or those that the system trusts.
+    pub trusted: Arc<Vec<CertificateDer<'static>>>,
+    /// Those in use that somebody here must renew.
+    pub certificates: Vec<CertificateInfo>,
+}
+
+impl TlsConfigs {
+    pub fn new(
+        settings: &TlsSettings,
+        rules: &PrincipalMapper,
+        identity: Option<Arc<Identity>>,
+        trusted: Arc<Vec<CertificateDer<'static>>>,
+    ) -> Result<TlsConfigs, TlsError> {
+        let provider = Arc::new(suites::provider(settings)?);
+        let trust = Arc::new(TrustRoots::new(&trusted, &provider));
+        let verifier = match settings.client_auth {
+            ClientAuth::None => None,
+            ClientAuth::Requested => Some(false),
+            ClientAuth::Required => Some(true),
+        };
+        let verifier =
+            verifier.map(|is_required| ClientVerifier::new(trust.clone(), provider.clone(), is_required));
+        let server = match &identity {
+            Some(identity) => Some(Arc::new(server_config(
+                settings,
+                identity,
+                verifier.clone(),
+                &provider,
+            )?)),
+            None => None,
+        };
+        let presented = identity.as_ref().and_then(|identity| identity.key.cert.first());
+        let principal = presented.and_then(|presented| Peer::from_certificate(presented, rules, "").ok());
+        Ok(TlsConfigs {
+            server,
+            client_verifier: verifier,
+            client: Arc::new(client_config(settings, identity.as_deref(), trust, provider)?),
+            principal: principal.map(|peer| peer.principal),
+            certificates: certificates_in_use(settings, identity.as_deref(), &trusted),
+            identity,
+            trusted,
+        })
+    }
+
+    /// The server, where `judge` must also agree to a client's certificate.
+    pub fn server_with_check(
+        &self,
+        settings: &TlsSettings,
+        check: impl Fn(&CertificateDer<'_>) -> bool + Send + Sync + 'static,
+    ) -> Option<ServerConfig> {
+        let (identity, verifier) = (self.identity.as_ref()?, self.client_verifier.as_ref()?);
+        let verifier = verifier.with_check(check);
+        server_config(settings, identity, Some(verifier), self.client.crypto_provider()).ok()
+    }
+}
+
+fn server_config(
+    settings: &TlsSettings,
+    identity: &Identity,
+    verifier: Option<ClientVerifier>,
+    provider: &Arc<CryptoProvider>,
+) -> Result<ServerConfig, TlsError> {
+    let builder = ServerConfig::builder_with_provider(provider.clone())
+        .with_protocol_versions(&suites::versions(settings))
+        .map_err(|error| protocol_error(settings, &error))?;
+    let builder: ConfigBuilder<ServerConfig, WantsServerCert> = match verifier {
+        None => builder.with_no_client_auth(),
+        Some(verifier) => builder.with_client_cert_verifier(Arc::new(verifier)),
+    };
+    let mut server = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(identity.key.clone())));
+    if settings.client_auth != ClientAuth::None {
+        // A session that is taken up again brings its certificate along unchecked, though it may have expired or lost its trust.
+        server.session_storage = Arc::new(NoServerSessionStorage {});
+        server.send_tls13_tickets = 0;
+    }
+    Ok(server)
+}
+
+fn client_config(
+    settings: &TlsSettings,
+    identity: Option<&Identity>,
+    trust: Arc<TrustRoots>,
+    provider: Arc<CryptoProvider>,
+) -> Result<ClientConfig, TlsError> {
+    let verifier = ServerVerifier {
+        trust,
+        verify_hostname: settings.verify_hostname,
+    };
+    let builder = ClientConfig::builder_with_provider(provider)
+        .with_protocol_versions(&suites::versions(settings))
+        .map_err(|error| protocol_error(settings, &error))?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(verifier));
+    let mut client = match identity {
+        Some(identity) => {
+            builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(identity.key.clone())))
+        }
+        None => builder.with_no_client_auth(),
+    };
+    // As above: each connection looks at the certificate of the server anew.
+    client.resumption = Resumption::disabled();
+    Ok(client)
+}
+
+fn protocol_error(settings: &TlsSettings, error: &rustls::Error) -> TlsError {
+    TlsError(format!("{}ssl.enabled.protocols: {error}", settings.prefix))
+}

@@ -1,0 +1,132 @@
+//! More partitions, offsets of groups, and a controller that learns.
+
+use std::time::Duration;
+
+use anyhow::ensure;
+use tests::clients::millrace;
+use tests::cluster::{Cluster, controller};
+use tests::raw::requests::NewTopic;
+use tests::{queries, quorum, wait};
+
+use super::session::{RunningCommand, cluster_with_records, numbers, run, run_with_input};
+
+const TIMEOUT: Duration = Duration::from_secs(90);
+
+/// What group `g` has committed, in the order of topics and partitions.
+fn committed(cluster: &Cluster) -> Vec<i64> {
+    let group: serde_json::Value =
+        serde_json::from_str(&run(cluster, "group describe g --json").success()).unwrap();
+    group[0]["partitions"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter_map(|one| one["committed"].as_i64())
+        .collect()
+}
+
+#[test]
+fn a_topic_gets_more_partitions_and_never_fewer() {
+    let cluster = cluster_with_records(&[0, 0]);
+    run(&cluster, "topic alter t --partitions 9 --validate-only").success();
+    assert_eq!(
+        run(&cluster, "topic alter t --partitions 5").success(),
+        "t has 5 partitions instead of 2\n"
+    );
+    run(&cluster, "topic alter t --partitions 3").expect_exit(1, "INVALID_PARTITIONS");
+    run(&cluster, "topic alter __consumer_offsets --partitions 99").expect_exit(1, "keeps its number");
+    assert_eq!(queries::partitions(&cluster.bootstrap(), "t").unwrap().len(), 5);
+}
+
+#[test]
+fn offsets_are_reset_only_when_that_is_asked_for() {
+    let cluster = cluster_with_records(&[10, 20]);
+    run(&cluster, "group reset-offsets g --to-earliest").expect_exit(1, "g has no offsets");
+    run(&cluster, "group reset-offsets g --topic t --shift-by 1").expect_exit(1, "no offset in t-0");
+    run(&cluster, "group reset-offsets g --topic t:7 --to-latest").expect_exit(1, "no partition 7");
+    for (how, after) in [
+        ("--topic t --to-latest --execute", [10, 20]),
+        ("--to-earliest", [10, 20]),
+        ("--all-topics --to-earliest --execute", [0, 0]),
+        ("--to-offset 15 --execute", [10, 15]),
+        ("--shift-by -12 --execute", [0, 3]),
+        ("--to-datetime 2200-01-01 --execute", [10, 20]),
+        ("--topic t:1 --by-duration 1h --execute", [10, 0]),
+    ] {
+        run(&cluster, &format!("group reset-offsets g {how}")).success();
+        assert_eq!(committed(&cluster), after, "{how}");
+    }
+    assert_eq!(
+        run(&cluster, "consume t --group g --exit-at-end").success(),
+        numbers(0..20)
+    );
+}
+
+#[test]
+fn what_a_group_uses_is_neither_reset_nor_deleted() {
+    let cluster = cluster_with_records(&[1]);
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("old", 1, 1)).unwrap();
+    run(
+        &cluster,
+        "group reset-offsets g --topic t --topic old --to-earliest --execute",
+    )
+    .success();
+    let mut member = RunningCommand::spawn(&cluster.bootstrap(), "consume t --group g --max-messages 2");
+    member.lines(1);
+    run(&cluster, "group reset-offsets g --to-latest --execute").expect_exit(1, "stop its members");
+    run(&cluster, "group delete g").expect_exit(1, "stop its members");
+    run(&cluster, "group delete-offsets g --topic t --topic old")
+        .expect_exit(1, "t-0: GROUP_SUBSCRIBED_TO_TOPIC");
+    run_with_input(&cluster, "produce t", "last\n").success();
+    member.finish().success();
+    assert_eq!(committed(&cluster), [2]);
+
+    assert_eq!(
+        run(&cluster, "group delete nobody g").expect_exit(1, "nobody: GROUP_ID_NOT_FOUND"),
+        "deleted g\n"
+    );
+    assert_eq!(
+        run(&cluster, "group delete g --if-exists").success(),
+        "there is no g\n"
+    );
+}
+
+#[test]
+fn a_check_is_not_content_with_a_controller_that_learns_until_it_is_removed() {
+    let mut cluster = Cluster::builder().controllers(3).start().unwrap();
+    let (third, bootstrap) = (controller(3), cluster.bootstrap());
+    let status = |cluster: &Cluster| quorum::status(&cluster.address(quorum::active_now(cluster)?)?);
+    wait::until("all is well", TIMEOUT, || millrace(&bootstrap, "status --check")).unwrap();
+    // It learns for a moment only, and must be stopped within it.
+    let catch = || {
+        cluster.kill(third)?;
+        cluster.wipe(third)?;
+        let before = wait::until("a leader", TIMEOUT, || status(&cluster))?
+            .voters
+            .pop()
+            .map(|voter| voter.directory);
+        cluster.start(third)?;
+        wait::until("its old vote is withdrawn", TIMEOUT, || {
+            ensure!(status(&cluster)?.voters.pop().map(|voter| voter.directory) != before);
+            Ok(())
+        })?;
+        cluster.pause(third)?;
+        // Once it is silent, no vote is on its way.
+        wait::until("it is missed", TIMEOUT, || {
+            ensure!(millrace(&bootstrap, "status")?.contains("silent"));
+            Ok(())
+        })?;
+        ensure!(!status(&cluster)?.learners.is_empty());
+        Ok(())
+    };
+    wait::until("it hangs without a vote", TIMEOUT, catch).unwrap();
+
+    let first = cluster.address(controller(1)).unwrap();
+    for line in [
+        "status --check".to_owned(),
+        format!("status --check --controllers {first}"),
+    ] {
+        run(&cluster, &line).expect_exit(1, "controller 103: has no vote until it has caught up");
+    }
+    run(&cluster, "controller remove 103").success();
+    wait::until("all is well", TIMEOUT, || millrace(&bootstrap, "status --check")).unwrap();
+}

@@ -1,0 +1,139 @@
+//! Somebody at a terminal: commands that end, and commands that go on.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::ops::Range;
+use std::process::{Child, ChildStdout, Stdio};
+
+use tests::clients::millrace_command;
+use tests::cluster::{Cluster, ClusterBuilder};
+use tests::queries;
+use tests::raw::requests::NewTopic;
+
+/// So many brokers, whose groups begin at once.
+pub fn brokers(count: u32) -> ClusterBuilder {
+    (Cluster::builder().brokers(count))
+        .set("offsets.topic.replication.factor", count)
+        .set("offsets.topic.num.partitions", 1)
+        .set("group.initial.rebalance.delay.ms", 0)
+}
+
+/// One broker with a topic `t`, whose partitions hold the numbers below these.
+pub fn cluster_with_records(counts: &[u32]) -> Cluster {
+    let cluster = brokers(1).start().unwrap();
+    queries::create_topic(
+        &cluster.bootstrap(),
+        NewTopic::new("t", counts.len().try_into().unwrap(), 1),
+    )
+    .unwrap();
+    for (partition, count) in counts.iter().enumerate() {
+        run_with_input(
+            &cluster,
+            &format!("produce t --partition {partition}"),
+            numbers(0..*count),
+        )
+        .success();
+    }
+    cluster
+}
+
+pub fn numbers(range: Range<u32>) -> String {
+    range.map(|number| number.to_string() + "\n").collect()
+}
+
+/// How a command ended.
+#[derive(Debug)]
+pub struct CommandOutput {
+    code: Option<i32>,
+    out: String,
+    pub err: String,
+}
+
+impl CommandOutput {
+    /// Its answer; it must have succeeded.
+    #[track_caller]
+    pub fn success(self) -> String {
+        self.expect_exit(0, "")
+    }
+
+    /// Its answer; it must have ended with this code and told these words.
+    #[track_caller]
+    pub fn expect_exit(self, code: i32, message: &str) -> String {
+        assert!(
+            self.code == Some(code) && self.err.contains(message),
+            "{:?}: {}",
+            self.code,
+            self.err
+        );
+        self.out
+    }
+}
+
+pub fn run(cluster: &Cluster, line: &str) -> CommandOutput {
+    run_with_input(cluster, line, "")
+}
+
+pub fn run_with_input(cluster: &Cluster, line: &str, input: impl AsRef<[u8]>) -> CommandOutput {
+    let mut running = RunningCommand::spawn(&cluster.bootstrap(), line);
+    running.write_stdin(input);
+    running.finish()
+}
+
+/// A command that goes on.
+pub struct RunningCommand {
+    child: Child,
+    out: BufReader<ChildStdout>,
+}
+
+impl RunningCommand {
+    pub fn spawn(bootstrap: &str, line: &str) -> Self {
+        let mut command = millrace_command(bootstrap, line).unwrap();
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let out = BufReader::new(child.stdout.take().unwrap());
+        Self { child, out }
+    }
+
+    pub fn write_stdin(&mut self, input: impl AsRef<[u8]>) {
+        // One that has ended says why.
+        let _ = self.child.stdin.as_mut().unwrap().write_all(input.as_ref());
+    }
+
+    /// The next lines of its answer.
+    #[track_caller]
+    pub fn lines(&mut self, count: usize) -> String {
+        let mut text = String::new();
+        for _ in 0..count {
+            assert!(0 < self.out.read_line(&mut text).unwrap(), "{:?}", self.finish());
+        }
+        text
+    }
+
+    /// Ends its input and waits for it.
+    pub fn finish(&mut self) -> CommandOutput {
+        drop(self.child.stdin.take());
+        let (mut out, mut err) = (Vec::new(), String::new());
+        self.out.read_to_end(&mut out).unwrap();
+        self.child
+            .stderr
+            .take()
+            .unwrap()
+            .read_to_string(&mut err)
+            .unwrap();
+        CommandOutput {
+            code: self.child.wait().unwrap().code(),
+            out: String::from_utf8_lossy(&out).into(),
+            err,
+        }
+    }
+}
+
+impl Drop for RunningCommand {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}

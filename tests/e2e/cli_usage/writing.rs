@@ -1,0 +1,86 @@
+//! Records that are too large, and leaders that hang or change.
+
+use tests::cluster::broker;
+use tests::queries;
+use tests::raw::Connection;
+use tests::raw::batch::Batch;
+use tests::raw::requests::NewTopic;
+
+use super::session::{RunningCommand, brokers, numbers, run, run_with_input};
+
+#[test]
+fn only_a_record_that_is_too_large_by_itself_is_refused_with_size_limit_and_key() {
+    let cluster = brokers(1).start().unwrap();
+    queries::create_topic(
+        &cluster.bootstrap(),
+        NewTopic::new("t", 1, 1).with("max.message.bytes", "1000"),
+    )
+    .unwrap();
+    let small = numbers(0..5000);
+    run_with_input(&cluster, "produce t --compression lz4", &small).success();
+    let rejected = run_with_input(
+        &cluster,
+        "produce t",
+        format!("{small}{}\nbehind\n", "x".repeat(2000)),
+    );
+    rejected.expect_exit(
+        1,
+        "MESSAGE_TOO_LARGE: line 5001 has 2000 bytes, 2070 as it is sent, and max.message.bytes is 1000;",
+    );
+    assert_eq!(
+        run(&cluster, "consume t --from-beginning --exit-at-end").success(),
+        small.repeat(2)
+    );
+}
+
+/// A connection gives up after 40 s, which is later than both.
+#[test]
+fn a_writer_and_a_reader_leave_a_leader_that_hangs_for_its_successor() {
+    let mut cluster = brokers(2).start().unwrap();
+    queries::create_topic(
+        &cluster.bootstrap(),
+        NewTopic::new("t", -1, -1).assigned(&[(0, &[1, 2])]),
+    )
+    .unwrap();
+    let hanging = cluster.address(broker(1)).unwrap();
+    let mut writer = RunningCommand::spawn(&hanging, "produce t --timeout 38");
+    let mut reader = RunningCommand::spawn(
+        &hanging,
+        "consume t --from-beginning --max-messages 2 --timeout 38",
+    );
+    writer.write_stdin("first\n");
+    assert_eq!(reader.lines(1), "first\n");
+    cluster.pause(broker(1)).unwrap();
+    writer.write_stdin("second\n");
+    writer.finish().success();
+    assert_eq!(reader.finish().success(), "second\n");
+}
+
+/// They were told of a gap; librdkafka took a new epoch, and wrote records twice.
+#[test]
+fn batches_behind_one_that_came_too_early_to_a_new_leader_are_refused_as_it_was() {
+    const NOT_LEADER: i16 = 6;
+    const OUT_OF_ORDER: i16 = 45;
+    let mut cluster = brokers(2).start().unwrap();
+    let next = cluster.address(broker(2)).unwrap();
+    queries::create_topic(
+        &cluster.bootstrap(),
+        NewTopic::new("t", -1, -1).assigned(&[(0, &[1, 2])]),
+    )
+    .unwrap();
+    let (id, epoch) = queries::producer_id(&next).unwrap();
+    let send = |to: &mut Connection, sequence| {
+        let batch = Batch::new(&[b"a", b"b"])
+            .with_producer(id, epoch, sequence)
+            .bytes();
+        to.produce("t", 0, -1, &batch).unwrap().error
+    };
+    assert_eq!(send(&mut queries::leader(&next, "t", 0).unwrap(), 0), 0);
+    let mut early = Connection::open(&next).unwrap();
+    assert_eq!(send(&mut early, 2), NOT_LEADER);
+    cluster.terminate(broker(1)).unwrap();
+    queries::leader(&next, "t", 0).unwrap();
+
+    let codes = [4, 6, 6, 2, 4, 6].map(|sequence| send(&mut early, sequence));
+    assert_eq!(codes, [NOT_LEADER, NOT_LEADER, OUT_OF_ORDER, 0, 0, 0]);
+}

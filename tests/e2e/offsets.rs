@@ -1,0 +1,23 @@
+//! Offsets that clients go by, asked for at every wrong moment.
+
+use tests::cluster::Cluster;
+use tests::scenarios::offsets;
+
+#[test]
+fn times_epochs_and_ends_lead_to_the_right_offset() {
+    let mut cluster = Cluster::builder()
+        .set("offsets.topic.replication.factor", 1)
+        .set("group.initial.rebalance.delay.ms", 100)
+        .start()
+        .unwrap();
+    offsets::list_offsets_by_time(&cluster).unwrap();
+    offsets::epoch_end_offsets(&mut cluster).unwrap();
+    offsets::end_of_partition(&mut cluster).unwrap();
+}
+
+#[test]
+fn an_offset_is_right_or_an_error_and_never_out_of_range_for_a_while() {
+    let mut cluster = Cluster::builder().controllers(3).brokers(3).start().unwrap();
+    offsets::fetch_above_high_watermark(&mut cluster).unwrap();
+    offsets::no_false_zero(&mut cluster, 4).unwrap();
+}

@@ -1,0 +1,173 @@
+//! Brokers that leave and come back: in order, killed, with a topic that is another one by now.
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use tests::cluster::{Cluster, broker};
+use tests::raw::Connection;
+use tests::raw::requests::NewTopic;
+use tests::scenarios::rolling_restart;
+use tests::{clients, http_probe, queries, wait};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// BC-001: with heartbeats every ten seconds, a broker that is asked to stop must not wait for the next one of its own,
+/// nor for those of the others that tell what they have applied.
+#[test]
+fn a_shutdown_waits_for_no_periodic_heartbeat() {
+    let mut cluster = Cluster::builder()
+        .brokers(3)
+        .set("broker.heartbeat.interval.ms", 10_000)
+        .set("broker.session.timeout.ms", 30_000)
+        .start()
+        .unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 30, 3)).unwrap();
+    let left = cluster.address(broker(2)).unwrap();
+
+    let started = Instant::now();
+    cluster.send_sigterm(broker(1)).unwrap();
+    wait::until("others lead", Duration::from_secs(1), || {
+        let partitions = queries::partitions(&left, "orders")?;
+        let led = partitions.iter().find(|p| p.leader < 0 || p.leader == 1);
+        anyhow::ensure!(led.is_none(), "{led:?}");
+        Ok(())
+    })
+    .unwrap();
+    let status = cluster.wait_for_exit(broker(1)).unwrap();
+
+    assert!(status.success(), "{status}");
+    assert!(
+        started.elapsed() < Duration::from_secs(5),
+        "{:?}",
+        started.elapsed()
+    );
+    for partition in queries::partitions(&left, "orders").unwrap() {
+        assert!(!partition.isr.contains(&1), "{partition:?}");
+    }
+    let log = cluster.log(broker(1)).unwrap();
+    assert!(log.contains("waiting to be let go"), "{log}");
+    assert!(log.contains("closing the logs"), "{log}");
+}
+
+/// BC-006: what asks whether a process lives must hear so from its start on, also while it is far from serving.
+#[test]
+fn a_broker_that_comes_back_is_alive_before_it_is_ready() {
+    let mut cluster = Cluster::builder().start().unwrap();
+    let bootstrap = cluster.bootstrap();
+    queries::create_topic(&bootstrap, NewTopic::new("orders", 20, 1)).unwrap();
+    clients::kcat_produce(&bootstrap, "orders", "none", b"one\ntwo\n").unwrap();
+    let metrics_address = cluster.metrics_address(broker(1)).unwrap();
+    http_probe::ready(&metrics_address).unwrap();
+
+    cluster.kill(broker(1)).unwrap();
+    cluster.start(broker(1)).unwrap();
+    let alive = wait::until("it is alive", TIMEOUT, || {
+        http_probe::get(&metrics_address, "/livez")
+    })
+    .unwrap();
+    assert_eq!(alive.status, 200);
+    let mut obstacles = Vec::new();
+    wait::until("it is ready", TIMEOUT, || {
+        assert_eq!(http_probe::get(&metrics_address, "/livez")?.status, 200);
+        let response = http_probe::get(&metrics_address, "/readyz")?;
+        if response.status != 200 {
+            obstacles.push(response.body.clone());
+        }
+        anyhow::ensure!(response.status == 200, "{}", response.body);
+        Ok(())
+    })
+    .unwrap();
+
+    assert!(
+        obstacles.iter().all(|reason| reason.starts_with("starting: ")),
+        "{obstacles:?}"
+    );
+    let log = cluster.log(broker(1)).unwrap();
+    assert!(log.contains("recovering logs"), "{log}");
+    let scrape = http_probe::scrape(&metrics_address).unwrap().body;
+    let left = http_probe::value(&scrape, "kafka_log_logmanager_remaininglogstorecover").unwrap();
+    assert!(left.abs() < 0.5, "{left} logs are left");
+    let read = clients::kcat_consume(&bootstrap, "orders", 0, 2).unwrap();
+    assert_eq!(String::from_utf8(read).unwrap(), "one\ntwo\n");
+}
+
+/// BC-087: the directory of a deleted topic must not stand in the way of the next topic of its name.
+#[test]
+fn a_topic_made_anew_while_a_broker_was_down_gets_its_replica_there() {
+    let mut cluster = Cluster::builder().brokers(3).start().unwrap();
+    let bootstrap = cluster.bootstrap();
+    queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 3)).unwrap();
+    clients::kcat_produce(&bootstrap, "orders", "none", b"old\n").unwrap();
+    let status = cluster.terminate(broker(3)).unwrap();
+    assert!(status.success(), "{status}");
+
+    let up = format!(
+        "{},{}",
+        cluster.address(broker(1)).unwrap(),
+        cluster.address(broker(2)).unwrap()
+    );
+    let mut connection = Connection::open(&cluster.address(broker(1)).unwrap()).unwrap();
+    connection.delete_topics(&["orders"]).unwrap();
+    let expected = NewTopic::new("orders", 1, 3).assigned(&[(0, &[1, 2, 3])]);
+    wait::until("the topic is made anew", TIMEOUT, || {
+        let responses = connection.create_topics(std::slice::from_ref(&expected))?;
+        anyhow::ensure!(responses[0].1 == 0, "{responses:?}");
+        Ok(())
+    })
+    .unwrap();
+    let lines: String = (0..10).map(|n| format!("new {n}\n")).collect();
+    clients::kcat_produce(&up, "orders", "none", lines.as_bytes()).unwrap();
+
+    cluster.start(broker(3)).unwrap();
+    cluster.wait_until_serving().unwrap();
+    queries::wait_for_full_isr(&bootstrap, "orders", Duration::from_secs(10)).unwrap();
+    let kept = strays(&cluster);
+    assert_eq!(kept.len(), 1, "what the old topic held is set aside: {kept:?}");
+    let read = clients::kcat_consume(&bootstrap, "orders", 0, 10).unwrap();
+    assert_eq!(String::from_utf8(read).unwrap(), lines);
+
+    cluster.terminate(broker(3)).unwrap();
+    cluster.start(broker(3)).unwrap();
+    cluster.wait_until_serving().unwrap();
+    queries::wait_for_full_isr(&bootstrap, "orders", Duration::from_secs(10)).unwrap();
+    assert_eq!(
+        strays(&cluster),
+        kept,
+        "a second start deletes and sets aside nothing"
+    );
+}
+
+#[test]
+fn the_only_replica_leaves_and_comes_back_with_everything() {
+    let mut cluster = Cluster::builder().controllers(3).brokers(3).start().unwrap();
+    rolling_restart::only_replica_leaves(&mut cluster, broker(2)).unwrap();
+}
+
+#[test]
+fn heartbeats_go_on_under_a_flood_of_metadata() {
+    let mut cluster = Cluster::builder()
+        .controllers(3)
+        .brokers(3)
+        .set("broker.heartbeat.interval.ms", 500)
+        .set("broker.session.timeout.ms", 3_000)
+        .start()
+        .unwrap();
+    rolling_restart::heartbeats_under_metadata_flood(&mut cluster, 300).unwrap();
+}
+
+#[test]
+fn producers_go_on_when_leadership_returns() {
+    let cluster = Cluster::builder()
+        .controllers(3)
+        .brokers(3)
+        .set("auto.leader.rebalance.enable", false)
+        .start()
+        .unwrap();
+    rolling_restart::leadership_returns(cluster).unwrap();
+}
+
+fn strays(cluster: &Cluster) -> Vec<String> {
+    let entries = fs::read_dir(cluster.data_dir(broker(3)).unwrap()).unwrap();
+    let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    names.filter(|name| name.ends_with("-stray")).collect()
+}

@@ -1,0 +1,162 @@
+//! The log cleaner of this broker: one cleaning at a time, with everything else going on between its steps.
+
+use std::ops::ControlFlow;
+use std::time::Duration;
+
+use host::{DiskOp, SimDisk};
+use ids::PartitionId;
+use partition_log::{CleaningError, CleaningProgress, LogFault, SegmentReplacement, TombstonePolicy};
+
+use super::partition::LocalPartition;
+use super::{Broker, CleanerRun, Task};
+use crate::coverage::Mark;
+use crate::node::{Output, SimTime};
+use crate::observation::Observation;
+
+/// `log.cleaner.backoff.ms`, at most.
+const BACKOFF_MAX: Duration = Duration::from_millis(600);
+/// How long a step takes beyond its write, at most.
+const STEP_MAX: Duration = Duration::from_millis(30);
+
+impl Broker {
+    /// The cleaner's turn.
+    pub(super) fn clean(&mut self, at: SimTime, out: &mut Vec<Output>) {
+        if self.cleaner_run.is_none() && !self.cleaner_paused {
+            self.cleaner_run = self.start_cleaning(at, out);
+        }
+        let next = match self.cleaner_run.take() {
+            Some(cleaner_run) => {
+                self.cleaner_run = self.step_cleaning(cleaner_run, out);
+                self.next_write_at(at) + self.rng.duration(Duration::ZERO, STEP_MAX)
+            }
+            None => at.elapsed + self.rng.duration(BACKOFF_MAX / 3, BACKOFF_MAX),
+        };
+        self.tasks.schedule(next, Task::Clean);
+    }
+
+    /// The process cleans until its disks have made so many changes, and is then at the point where it is to end. Tells the
+    /// change that was not made any more.
+    pub fn clean_until(&mut self, at: SimTime, disks: &[SimDisk], changes: u32) -> Option<DiskOp> {
+        // Nobody hears of it any more.
+        let out = &mut Vec::new();
+        let mut cleaner_run = self.cleaner_run.take().or_else(|| self.start_cleaning(at, out));
+        disks.iter().for_each(|disk| disk.fail_after(changes));
+        while let Some(current) = cleaner_run {
+            cleaner_run = self.step_cleaning(current, out);
+        }
+        disks.iter().map(SimDisk::resume).fold(None, Option::or)
+    }
+
+    fn start_cleaning(&mut self, at: SimTime, out: &mut Vec<Output>) -> Option<CleanerRun> {
+        let (now, limits) = (Self::wall(at), self.config.cleaner?);
+        let mut partitions: Vec<PartitionId> = self.partitions.keys().copied().collect();
+        // One that cannot be cleaned keeps no other from it.
+        let first = self.rng.below(partitions.len().max(1) as u64);
+        partitions.rotate_left(usize::try_from(first).expect("few"));
+        for partition in partitions {
+            if !self.may_clean(partition) {
+                continue;
+            }
+            let local = self.partitions.get_mut(&partition)?;
+            let state = &local.replica.assignment().state;
+            let tombstones = TombstonePolicy::for_isr(state.isr.len(), state.replicas.len());
+            let prepared = local.log.prepare_cleaning(now);
+            match prepared.and_then(|sync| Ok((sync, local.log.start_cleaning(now, tombstones, limits)?))) {
+                Ok((_, Some(cleaning))) => {
+                    return Some(CleanerRun {
+                        partition,
+                        cleaning,
+                        written: None,
+                    });
+                }
+                Ok((sync, None)) => self.sync_as_needed(at, partition, sync, out),
+                Err(fault) => self.on_cleaning_stopped(partition, fault.into(), out),
+            }
+        }
+        None
+    }
+
+    fn may_clean(&self, partition: PartitionId) -> bool {
+        self.owns_log_dir(partition)
+            && self
+                .partitions
+                .get(&partition)
+                .is_some_and(LocalPartition::is_served)
+    }
+
+    /// One step; the cleaning comes back unless it is over.
+    fn step_cleaning(&mut self, mut cleaner_run: CleanerRun, out: &mut Vec<Output>) -> Option<CleanerRun> {
+        let partition = cleaner_run.partition;
+        let stepped = match cleaner_run.written.take() {
+            _ if !self.may_clean(partition) => Err(CleaningError::Cancelled),
+            Some(replacement) => self.replace(partition, replacement, out),
+            None => match cleaner_run.cleaning.advance(&mut |_| ControlFlow::Continue(())) {
+                Ok(CleaningProgress::Replace(replacement)) => {
+                    cleaner_run.written = Some(replacement);
+                    Ok(())
+                }
+                Ok(CleaningProgress::Done(cleaned)) => {
+                    let local = self.partitions.get_mut(&partition)?;
+                    local
+                        .log
+                        .finish_cleaning(cleaner_run.cleaning.cancel_token(), &cleaned);
+                    out.push(Output::Mark(Mark::LogCleaned));
+                    return None;
+                }
+                Err(stop) => Err(stop),
+            },
+        };
+        match stepped {
+            Ok(()) => return Some(cleaner_run),
+            Err(stop) => self.on_cleaning_stopped(partition, stop, out),
+        }
+        None
+    }
+
+    fn replace(
+        &mut self,
+        partition: PartitionId,
+        mut replacement: SegmentReplacement,
+        out: &mut Vec<Output>,
+    ) -> Result<(), CleaningError> {
+        let local = self
+            .partitions
+            .get_mut(&partition)
+            .ok_or(CleaningError::Cancelled)?;
+        let replaced = local.log.replace_segments(&mut replacement);
+        self.report_compacted_log(partition, out);
+        Ok(replaced?.remove()?)
+    }
+
+    fn on_cleaning_stopped(&mut self, partition: PartitionId, stop: CleaningError, out: &mut Vec<Output>) {
+        match stop {
+            CleaningError::Cancelled | CleaningError::DiskFull => {}
+            CleaningError::Fault(LogFault::Corrupt { .. }) => {
+                let (by, at) = (self.incarnation, self.partitions[&partition].observed_below);
+                out.push(Output::Observe(Observation::CorruptBatch { by, partition, at }));
+            }
+            CleaningError::Fault(fault) => self.on_log_fault(partition, &fault, out),
+            other => self.alarm(format!("{partition} is uncleanable: {other}"), out),
+        }
+    }
+
+    /// Tells the judges all that a compacted log holds.
+    pub(super) fn report_compacted_log(&self, partition: PartitionId, out: &mut Vec<Output>) {
+        out.extend(self.compacted_log(partition).map(Output::Observe));
+    }
+
+    /// Nothing of a log that is not compacted.
+    pub fn compacted_log(&self, partition: PartitionId) -> Option<Observation> {
+        let local = self
+            .partitions
+            .get(&partition)
+            .filter(|local| local.is_compacted())?;
+        let (batches, is_complete) = local.keyed_batches();
+        Some(Observation::CompactedLog {
+            by: self.incarnation,
+            partition,
+            committed: is_complete.then_some(local.observed_below),
+            batches,
+        })
+    }
+}

@@ -1,0 +1,180 @@
+//! The log of a post: its writes as batches, and what they add up to when they are read again.
+//!
+//! Must not: append, or decide.
+
+use broker_core::coordinator::{self, CoordinatorType, Record, Settings, Shard, WriteEntry};
+use broker_core::offsets::{LogEnd, LogOffsets, LogStart};
+use broker_core::shard::WriteId;
+use broker_core::transaction::{TransactionVersion, TxnMarker, TxnResult};
+use bytes::Bytes;
+use ids::{PartitionId, PartitionIndex, ProducerId};
+use partition_log::{EpochPolicy, FirstBatch, LogFault, ReadError, TxnAppend, VerificationGuard};
+use wire::batch::{Batch, BatchBuilder, Batches, ProducerState};
+use wire::codec::Codec;
+
+use super::coordinator_state::{LoadedShard, WriteBatch};
+use super::partition::LocalPartition;
+use super::{group_log, transaction_log};
+use crate::observation::OffsetKey;
+
+/// A decompressed batch of this simulation is far smaller.
+const BODY_BYTES_MAX: usize = 1 << 20;
+
+pub(super) fn epoch_policy(version: TransactionVersion) -> EpochPolicy {
+    match version {
+        TransactionVersion::Zero | TransactionVersion::One => EpochPolicy::Kept,
+        TransactionVersion::Two => EpochPolicy::Bumped,
+    }
+}
+
+pub(super) fn marker_batch(marker: TxnMarker, wall_ms: i64) -> (Batch, TxnAppend) {
+    let written = wire::batch::EndTxnMarker {
+        producer_id: marker.producer.id.0,
+        producer_epoch: marker.producer.epoch,
+        committed: marker.txn_result == TxnResult::Commit,
+        coordinator_epoch: marker.coordinator_epoch.0,
+    };
+    (
+        written.to_batch(wall_ms),
+        TxnAppend::Marker(epoch_policy(marker.version)),
+    )
+}
+
+/// Records that follow each other share a batch: a write is in the log with all of its records or with none.
+pub(super) fn batches(outgoing: &[(WriteId, WriteEntry)], wall_ms: i64) -> Vec<WriteBatch> {
+    let is_plain = |(_, entry): &(WriteId, WriteEntry)| matches!(entry, WriteEntry::Records(_));
+    let runs = outgoing.chunk_by(|one, next| is_plain(one) && is_plain(next));
+    runs.map(|run| build_batch(run, wall_ms)).collect()
+}
+
+fn build_batch(run: &[(WriteId, WriteEntry)], wall_ms: i64) -> WriteBatch {
+    let writes = run.iter().map(|(write, _)| *write).collect();
+    let (mut builder, mut transaction, mut offsets) = (BatchBuilder::new(Codec::None), None, Vec::new());
+    for (_, entry) in run {
+        let records = match entry {
+            WriteEntry::Records(records) => records,
+            WriteEntry::TxnOffsets(txn_commit, records) => {
+                builder = builder.transactional().producer(ProducerState {
+                    id: txn_commit.producer.id.0,
+                    epoch: txn_commit.producer.epoch,
+                    base_sequence: 0,
+                });
+                transaction = txn_commit
+                    .guard
+                    .map(|guard| TxnAppend::Records(VerificationGuard(guard.0)));
+                records
+            }
+            WriteEntry::Marker(marker) => {
+                let (batch, part) = marker_batch(*marker, wall_ms);
+                let transaction = Some(part);
+                return WriteBatch {
+                    batch,
+                    transaction,
+                    writes,
+                    offsets,
+                };
+            }
+        };
+        for record in records {
+            let encoded = match record {
+                Record::Group(record) => group_log::encode(record),
+                Record::Transaction(record) => transaction_log::encode(record),
+            };
+            let (key, value) = encoded.expect("names here are short");
+            let index = i64::try_from(builder.count()).expect("few");
+            builder.append(wall_ms, Some(&key), value.as_deref(), &[]);
+            offsets.extend(committed_offset(record).map(|(offset_key, commit)| (index, offset_key, commit)));
+        }
+    }
+    let batch = Batch::parse(&builder.build()).expect("it was built here");
+    WriteBatch {
+        batch,
+        transaction,
+        writes,
+        offsets,
+    }
+}
+
+/// Of what a record holds a committed offset, and the commit's own name.
+fn committed_offset(record: &Record) -> Option<(OffsetKey, String)> {
+    let Record::Group(broker_core::group::Record::Offset {
+        group,
+        partition,
+        value: Some(value),
+        ..
+    }) = record
+    else {
+        return None;
+    };
+    let partition = PartitionId {
+        topic: value.topic?,
+        index: PartitionIndex(*partition),
+    };
+    let group = group.as_str().to_owned();
+    Some((OffsetKey { group, partition }, value.metadata.clone()))
+}
+
+/// Why a log was not read to its end.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum LoadError {
+    /// The disk does not answer.
+    Disk,
+    /// It holds something else than was written.
+    Corrupt,
+}
+
+/// Reads the log of a post up to where it must be committed.
+pub(super) fn load(
+    local: &LocalPartition,
+    kind: CoordinatorType,
+    settings: Settings,
+) -> Result<LoadedShard, LoadError> {
+    let (view, bounds) = (local.log.view(), local.log.bounds());
+    let end = coordinator::load_end_offset(LogOffsets {
+        start: LogStart(bounds.log_start),
+        end: LogEnd(bounds.log_end),
+        high_watermark: local.high_watermark(),
+    });
+    let (mut shard, mut from) = (Shard::new(kind, settings), bounds.log_start);
+    while from < end {
+        let slice = view.read(from, end, u32::MAX, FirstBatch::Always);
+        let slice = match slice {
+            Err(ReadError::Fault(LogFault::Io { .. })) => return Err(LoadError::Disk),
+            Err(_) => return Err(LoadError::Corrupt),
+            // Compaction has left nothing of the rest.
+            Ok(None) => break,
+            Ok(Some(slice)) => slice,
+        };
+        let bytes = slice.read().map_err(|_| LoadError::Disk)?;
+        from = replay(bytes.into(), kind, &mut shard).ok_or(LoadError::Corrupt)?;
+    }
+    Ok(LoadedShard { shard, end })
+}
+
+/// Takes in whole batches; gives the offset behind them.
+fn replay(bytes: Bytes, kind: CoordinatorType, shard: &mut Shard) -> Option<ids::Offset> {
+    let mut end = None;
+    for batch in Batches::new(bytes) {
+        let batch = batch.ok().filter(|batch| batch.check().is_ok())?;
+        end = Some(ids::Offset(batch.header.last_offset() + 1));
+        let (attributes, producer) = (batch.header.attributes, ProducerId(batch.header.producer_id));
+        if let Some(marker) = wire::batch::EndTxnMarker::from_batch(&batch) {
+            shard.replay_marker(producer, TxnResult::from_committed(marker.committed));
+        }
+        if batch.header.record_count == 0 || attributes.is_control() {
+            continue;
+        }
+        let body = batch.body(BODY_BYTES_MAX).ok()?;
+        for record in batch.records(&body) {
+            let record = record.ok()?;
+            let record = match kind {
+                CoordinatorType::Groups => Record::Group(group_log::decode(record.key?, record.value)?),
+                CoordinatorType::Transactions => {
+                    Record::Transaction(transaction_log::decode(record.key?, record.value)?)
+                }
+            };
+            shard.replay(record, attributes.is_transactional().then_some(producer));
+        }
+    }
+    end
+}

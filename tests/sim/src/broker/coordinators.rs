@@ -1,0 +1,649 @@
+//! The coordinators: carries out what the posts of [`broker_core::coordinator`] want, over the logs of the internal topics.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::coordinator::{
+    self, CommitStatus, CoordinatorChange, CoordinatorContext, CoordinatorType, CoordinatorUnavailable,
+    Effect, Request,
+};
+use broker_core::fetch::WakeReason;
+use broker_core::group::{self, Reply};
+use broker_core::offsets::LogEnd;
+use broker_core::produce::{Acks, WaitOutcome, WaiterId};
+use broker_core::shard::{Now, ReplyId, WriteError, WriteId, WriteOutcome};
+use broker_core::transaction::{MarkerResult, TxnNotice};
+use ids::{LeaderEpoch, Offset, PartitionId, TopicId};
+use metadata::delta::Delta;
+use metadata::image::Image;
+use partition_log::{AppendError, AppendOrigin, AppendRefusal, LeaderAppendParams, TxnAppend};
+use wire::batch::Batch;
+
+use super::coordinator_log::{self, LoadError};
+use super::coordinator_state::{Caller, CoordinatorRuntime, PendingAppend, ReplyAudit, WriteBatch};
+use super::{Broker, Task};
+use crate::coverage::Mark;
+use crate::message::{NodeResponse, ResponseBody};
+use crate::node::{Output, SimTime};
+use crate::observation::{Incarnation, Observation};
+
+/// A thread that has something to do begins within this.
+const SCHEDULE_DELAY_MAX: Duration = Duration::from_millis(2);
+/// The longest pause between two looks at the time.
+const TICK_INTERVAL: Duration = Duration::from_millis(500);
+
+impl Broker {
+    fn coordinator_now(&self, at: SimTime) -> Now {
+        Now {
+            now: self.now(at),
+            wall_ms: at.wall_ms,
+        }
+    }
+
+    pub(super) fn schedule_soon(&mut self, at: SimTime, task: Task) {
+        if let Some(coordinators) = &mut self.coordinators {
+            let due = at.elapsed + coordinators.rng.duration(Duration::ZERO, SCHEDULE_DELAY_MAX);
+            self.tasks.schedule(due, task);
+        }
+    }
+
+    /// Every lane has carried out an image: whoever looks after the posts hears of it.
+    pub(super) fn notify_coordinators(&mut self, at: SimTime) {
+        self.schedule_soon(at, Task::UpdateCoordinators);
+    }
+
+    /// Takes up the posts that this broker leads now, leaves others, and tells of topics that are no more.
+    pub(super) fn update_coordinators(&mut self, at: SimTime, out: &mut Vec<Output>) {
+        let image = Arc::clone(self.image());
+        let (local, me) = (&self.partitions, self.config.me);
+        let Some(coordinators) = &mut self.coordinators else {
+            return;
+        };
+        let leads = |id: PartitionId, epoch| {
+            let local = local.get(&id);
+            local.is_some_and(|local| coordinator::is_leader_in_epoch(&local.replica.view(), epoch))
+        };
+        let changes = coordinators.contexts.apply_image(&image, me, leads);
+        let before = std::mem::replace(&mut coordinators.last_image, Arc::clone(&image));
+        for change in changes {
+            match change {
+                CoordinatorChange::Resign(target) => self.on_resignation(at, target, out),
+                CoordinatorChange::Elect(kind, id, epoch) => self.on_election(at, kind, id, epoch, &image),
+            }
+        }
+        let delta = Delta::between(&before, &image);
+        let removed: BTreeSet<TopicId> = delta.topics_deleted.keys().copied().collect();
+        if !removed.is_empty() {
+            let now = self.coordinator_now(at);
+            self.for_each_coordinator(at, out, |context| context.on_topics_deleted(&removed, now));
+        }
+    }
+
+    fn for_each_coordinator(
+        &mut self,
+        at: SimTime,
+        out: &mut Vec<Output>,
+        mut notify: impl FnMut(&mut CoordinatorContext) -> Vec<Effect>,
+    ) {
+        let slots = self
+            .coordinators
+            .iter()
+            .flat_map(|coordinators| coordinators.runtimes.keys());
+        let partitions: Vec<PartitionId> = slots.copied().collect();
+        for id in partitions {
+            let slot = self
+                .coordinators
+                .as_mut()
+                .and_then(|coordinators| coordinators.runtimes.get_mut(&id));
+            if let Some(slot) = slot {
+                let effects = notify(&mut slot.context);
+                self.apply_coordinator_effects(at, id, effects, out);
+            }
+        }
+    }
+
+    fn on_election(
+        &mut self,
+        at: SimTime,
+        kind: CoordinatorType,
+        partition: PartitionId,
+        leader_epoch: LeaderEpoch,
+        image: &Arc<Image>,
+    ) {
+        let slot = CoordinatorRuntime {
+            kind,
+            context: CoordinatorContext::new(leader_epoch, Arc::clone(image)),
+            loading: None,
+            waiting: BTreeMap::new(),
+            outgoing: Vec::new(),
+            overdue: Vec::new(),
+        };
+        if let Some(coordinators) = &mut self.coordinators {
+            coordinators.runtimes.insert(partition, slot);
+        }
+        self.schedule_soon(at, Task::LoadCoordinator(partition, leader_epoch));
+    }
+
+    /// Whoever waits is told that it is coordinated elsewhere.
+    fn on_resignation(&mut self, at: SimTime, id: PartitionId, out: &mut Vec<Output>) {
+        let left = self
+            .coordinators
+            .as_mut()
+            .and_then(|coordinators| coordinators.runtimes.remove(&id));
+        for caller in left.into_iter().flat_map(|slot| slot.waiting.into_values()) {
+            self.reply_unavailable(at, caller, CoordinatorUnavailable::NotCoordinator, out);
+        }
+    }
+
+    /// Reads the log of a post.
+    pub(super) fn load_coordinator(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        leader_epoch: LeaderEpoch,
+        out: &mut Vec<Output>,
+    ) {
+        let now = self.coordinator_now(at);
+        let (Some(coordinators), Some(local)) = (&mut self.coordinators, self.partitions.get(&partition))
+        else {
+            return;
+        };
+        let settings = coordinators.config.settings;
+        let Some(slot) = coordinators.runtime_at(partition, leader_epoch) else {
+            return;
+        };
+        match coordinator_log::load(local, slot.kind, settings) {
+            Ok(loading) => {
+                slot.loading = Some(loading);
+                self.check_pending_commits(at, partition, out);
+            }
+            Err(reason) => {
+                let effects = slot.context.on_loaded(None, now);
+                let (by, begin) = (self.incarnation, local.log.log_start());
+                if reason == LoadError::Corrupt {
+                    let damaged = Observation::CorruptBatch {
+                        by,
+                        partition,
+                        at: begin,
+                    };
+                    out.push(Output::Observe(damaged));
+                }
+                self.apply_coordinator_effects(at, partition, effects, out);
+            }
+        }
+    }
+
+    /// The watermark or the role of a partition moved: what waits to be committed looks again.
+    pub(super) fn check_pending_commits(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        out: &mut Vec<Output>,
+    ) {
+        let now = self.coordinator_now(at);
+        let Some(coordinators) = &mut self.coordinators else {
+            return;
+        };
+        let Some(slot) = coordinators.runtimes.get_mut(&partition) else {
+            return;
+        };
+        if slot.loading.is_none() && slot.overdue.is_empty() {
+            return;
+        }
+        let leader_epoch = slot.context.leader_epoch();
+        let local = self.partitions.get(&partition);
+        let commit_status = |end| match local {
+            Some(local) => {
+                let high_watermark = local.log.bounds().high_watermark;
+                coordinator::commit_status(&local.replica.view(), leader_epoch, high_watermark, end)
+            }
+            None => CommitStatus::LeadershipLost,
+        };
+        let mut effects = Vec::new();
+        if let Some(loading) = slot.loading.take() {
+            match commit_status(loading.end) {
+                CommitStatus::Committed => effects = slot.context.on_loaded(Some(loading.shard), now),
+                CommitStatus::Pending => slot.loading = Some(loading),
+                CommitStatus::LeadershipLost => {}
+            }
+        }
+        for append in std::mem::take(&mut slot.overdue) {
+            let outcome = match commit_status(append.end) {
+                CommitStatus::Committed => WriteOutcome::Committed,
+                CommitStatus::LeadershipLost => WriteOutcome::Failed(WriteError::NotLeader),
+                CommitStatus::Pending => {
+                    slot.overdue.push(append);
+                    continue;
+                }
+            };
+            for write in append.writes {
+                effects.extend(slot.context.on_write_completed(write, outcome, now));
+            }
+        }
+        self.apply_coordinator_effects(at, partition, effects, out);
+    }
+
+    /// Carries out what a post wants. What is to be appended stands in its line, and judges know every answer, before the
+    /// first answer leads to something else.
+    fn apply_coordinator_effects(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        effects: Vec<Effect>,
+        out: &mut Vec<Output>,
+    ) {
+        let by = self.incarnation;
+        let Some(coordinators) = &mut self.coordinators else {
+            return;
+        };
+        let Some(slot) = coordinators.runtimes.get_mut(&partition) else {
+            return;
+        };
+        let (leader_epoch, was_idle) = (slot.context.leader_epoch(), slot.outgoing.is_empty());
+        let (mut responses, mut marker_requests) = (Vec::new(), Vec::new());
+        for effect in effects {
+            match effect {
+                Effect::Append(write, entry) => slot.outgoing.push((write, entry)),
+                Effect::Reply(to, reply) => match (slot.waiting.remove(&to), reply) {
+                    (Some(Caller::Client(id, audit)), coordinator::Reply::Group(reply)) => {
+                        responses.push((id, client_response(by, leader_epoch, audit, reply, out)));
+                    }
+                    (Some(Caller::Client(id, _)), coordinator::Reply::Transaction(reply)) => {
+                        responses.push((id, ResponseBody::Transaction(reply)));
+                    }
+                    (Some(Caller::Leader(call) | Caller::Coordinator(call)), reply) => {
+                        out.push(Output::Response(call, node_response(reply)));
+                    }
+                    (None, _) => {}
+                },
+                Effect::WriteMarkers(marker_request) => marker_requests.push(marker_request),
+                Effect::Notice(TxnNotice::TimedOut(..)) => out.push(Output::Mark(Mark::TransactionTimedOut)),
+                Effect::Expired(_) | Effect::Notice(_) => {}
+            }
+        }
+        if was_idle && !slot.outgoing.is_empty() {
+            self.schedule_soon(at, Task::SendWrites(partition, leader_epoch));
+        }
+        for marker_request in marker_requests {
+            self.send_markers(at, (partition, leader_epoch), marker_request, out);
+        }
+        for (id, response) in responses {
+            self.respond(at, id, response, out);
+        }
+    }
+
+    /// Sends off what was decided since.
+    pub(super) fn send_writes(&mut self, at: SimTime, partition: PartitionId, leader_epoch: LeaderEpoch) {
+        let slot = self
+            .coordinators
+            .as_mut()
+            .and_then(|coordinators| coordinators.runtime_at(partition, leader_epoch));
+        let outgoing = slot.map(|slot| std::mem::take(&mut slot.outgoing));
+        for write_batch in coordinator_log::batches(&outgoing.unwrap_or_default(), at.wall_ms) {
+            let due = self.next_write_at(at);
+            self.tasks.schedule(
+                due,
+                Task::AppendWrites(partition, leader_epoch, Box::new(write_batch)),
+            );
+        }
+    }
+
+    /// A batch of a post reaches the log.
+    pub(super) fn append_writes(
+        &mut self,
+        at: SimTime,
+        (partition, leader_epoch): (PartitionId, LeaderEpoch),
+        write_batch: WriteBatch,
+        out: &mut Vec<Output>,
+    ) {
+        let appended = self.append_as_coordinator(
+            at,
+            (partition, Some(leader_epoch)),
+            &write_batch.batch,
+            write_batch.transaction,
+            out,
+        );
+        let append = PendingAppend {
+            partition,
+            leader_epoch,
+            writes: write_batch.writes,
+            end: appended.map_or(Offset(0), |(_, end)| end),
+        };
+        let (first, end) = match appended {
+            Ok(appended) => appended,
+            Err(reason) => return self.complete_writes(at, &append, WriteOutcome::Failed(reason), out),
+        };
+        for (id, key, commit) in write_batch.offsets {
+            let (by, at) = (self.incarnation, Offset(first.0 + id));
+            out.push(Output::Observe(Observation::OffsetAppended {
+                by,
+                at,
+                key,
+                commit,
+            }));
+        }
+        let waiter = WaiterId(self.next_waiter);
+        self.next_waiter += 1;
+        if let Some(coordinators) = &mut self.coordinators {
+            coordinators.appends.insert(waiter, append);
+            let due = at.elapsed + coordinators.config.write_timeout;
+            self.tasks.schedule(due, Task::WriteTimeout(waiter));
+        }
+        self.await_coordinator_append(at, partition, waiter, end, out);
+    }
+
+    /// Appends for a coordinator, perhaps only under one leadership. Gives the first offset, and the one behind the last.
+    pub(super) fn append_as_coordinator(
+        &mut self,
+        at: SimTime,
+        (partition, leader_epoch): (PartitionId, Option<LeaderEpoch>),
+        batch: &Batch,
+        transaction: Option<TxnAppend>,
+        out: &mut Vec<Output>,
+    ) -> Result<(Offset, Offset), WriteError> {
+        let local = self
+            .partitions
+            .get_mut(&partition)
+            .ok_or(WriteError::NotEnoughReplicas)?;
+        let admitted = match leader_epoch {
+            Some(leader_epoch) => local
+                .replica
+                .validate_append_in_epoch(leader_epoch, Acks::All, || false),
+            None => local.replica.validate_append(Acks::All, || false),
+        };
+        let epoch = admitted.map_err(coordinator::write_error_for)?;
+        let append = LeaderAppendParams {
+            leader_epoch: epoch,
+            now: Self::wall(at),
+            origin: AppendOrigin::Coordinator,
+        };
+        match local.log.append_as_leader(transaction, batch, append) {
+            Ok(appended) => {
+                self.sync_as_needed(at, partition, appended.sync, out);
+                let (by, end) = (self.incarnation, appended.last_offset.next());
+                out.push(Output::Observe(Observation::Appended {
+                    by,
+                    partition,
+                    epoch,
+                    end,
+                }));
+                Ok((appended.first_offset, end))
+            }
+            Err(AppendError::Rejected(refusal)) => Err(match refusal {
+                AppendRefusal::StaleProducerEpoch { .. } => WriteError::ProducerFenced,
+                AppendRefusal::StaleCoordinatorEpoch { .. } => WriteError::CoordinatorFenced,
+                AppendRefusal::TransactionEnded { .. } => WriteError::InvalidTxnState,
+                AppendRefusal::StaleGuard => WriteError::NotLeader,
+                _ => WriteError::Invalid,
+            }),
+            Err(AppendError::Fault(fault)) => {
+                self.on_log_fault(partition, &fault, out);
+                Err(WriteError::NotLeader)
+            }
+        }
+    }
+
+    /// Lets what was appended so wait for the in-sync replicas.
+    pub(super) fn await_coordinator_append(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        waiter: WaiterId,
+        end: Offset,
+        out: &mut Vec<Output>,
+    ) {
+        let now = self.now(at);
+        let Some(local) = self.partitions.get_mut(&partition) else {
+            return;
+        };
+        let grown = local.replica.on_appended(LogEnd(end), now);
+        self.apply_effects(at, partition, grown, out);
+        self.wake_fetches(at, partition, WakeReason::Appended, out);
+        let Some(local) = self.partitions.get_mut(&partition) else {
+            return;
+        };
+        let effects = local.replica.await_replication(waiter, end);
+        self.apply_effects(at, partition, effects, out);
+    }
+
+    /// The wait of a write for the in-sync replicas is over.
+    pub(super) fn on_write_completed(
+        &mut self,
+        at: SimTime,
+        waiter: WaiterId,
+        outcome: WaitOutcome,
+        out: &mut Vec<Output>,
+    ) {
+        let append = self
+            .coordinators
+            .as_mut()
+            .and_then(|coordinators| coordinators.appends.remove(&waiter));
+        let Some(append) = append else { return };
+        let (partition, epoch, end) = (append.partition, append.leader_epoch, append.end);
+        match coordinator::write_outcome_for(outcome) {
+            WriteOutcome::TimedOut => {
+                out.push(Output::Mark(Mark::OffsetWriteOverdue));
+                self.complete_writes(at, &append, WriteOutcome::TimedOut, out);
+                let slot = self
+                    .coordinators
+                    .as_mut()
+                    .and_then(|coordinators| coordinators.runtime_at(partition, epoch));
+                if let Some(slot) = slot {
+                    slot.overdue.push(append);
+                }
+                self.check_pending_commits(at, partition, out);
+            }
+            outcome => {
+                out.push(Output::Observe(Observation::Acknowledged {
+                    partition,
+                    epoch,
+                    end,
+                }));
+                self.complete_writes(at, &append, outcome, out);
+            }
+        }
+    }
+
+    /// Nobody waits for a write any longer; it counts all the same when it is committed.
+    pub(super) fn on_write_timeout(&mut self, at: SimTime, waiter: WaiterId, out: &mut Vec<Output>) {
+        let append = self
+            .coordinators
+            .as_mut()
+            .and_then(|coordinators| coordinators.appends.remove(&waiter));
+        let Some(append) = append else { return };
+        self.complete_writes(at, &append, WriteOutcome::TimedOut, out);
+        if let Some(coordinators) = &mut self.coordinators {
+            coordinators.appends.insert(waiter, append);
+        }
+    }
+
+    fn complete_writes(
+        &mut self,
+        at: SimTime,
+        append: &PendingAppend,
+        outcome: WriteOutcome,
+        out: &mut Vec<Output>,
+    ) {
+        let (now, id) = (self.coordinator_now(at), append.partition);
+        let slot = self
+            .coordinators
+            .as_mut()
+            .and_then(|coordinators| coordinators.runtime_at(id, append.leader_epoch));
+        let Some(slot) = slot else { return };
+        let written = |write: &WriteId| slot.context.on_write_completed(*write, outcome, now);
+        let effects: Vec<Effect> = append.writes.iter().flat_map(written).collect();
+        self.apply_coordinator_effects(at, id, effects, out);
+    }
+
+    /// What became of markers that a post asked for.
+    pub(super) fn on_marker_result(
+        &mut self,
+        at: SimTime,
+        (partition, leader_epoch): (PartitionId, LeaderEpoch),
+        marker_result: MarkerResult,
+        out: &mut Vec<Output>,
+    ) {
+        let now = self.coordinator_now(at);
+        if let Some(slot) = self
+            .coordinators
+            .as_mut()
+            .and_then(|coordinators| coordinators.runtime_at(partition, leader_epoch))
+        {
+            let effects = slot.context.on_markers_written(marker_result, now);
+            self.apply_coordinator_effects(at, partition, effects, out);
+        }
+    }
+
+    /// Asks the post of a partition, if the image gives one to this broker.
+    pub(super) fn submit_to_coordinator(
+        &mut self,
+        at: SimTime,
+        id: Option<PartitionId>,
+        caller: Caller,
+        request: Request,
+        out: &mut Vec<Output>,
+    ) {
+        self.provide_producer_id(at, id, &request, out);
+        let now = self.coordinator_now(at);
+        let (Some(id), Some(coordinators)) = (id, &mut self.coordinators) else {
+            return self.reply_unavailable(at, caller, CoordinatorUnavailable::NotCoordinator, out);
+        };
+        let reply = ReplyId(coordinators.next_reply);
+        coordinators.next_reply += 1;
+        let Some(slot) = coordinators.runtimes.get_mut(&id) else {
+            // The image says that it is here: it is about to be loaded.
+            return self.reply_unavailable(at, caller, CoordinatorUnavailable::LoadInProgress, out);
+        };
+        match slot.context.handle_request(reply, request, now) {
+            Ok(effects) => {
+                slot.waiting.insert(reply, caller);
+                self.apply_coordinator_effects(at, id, effects, out);
+            }
+            Err(reason) => self.reply_unavailable(at, caller, reason, out),
+        }
+    }
+
+    fn reply_unavailable(
+        &mut self,
+        at: SimTime,
+        caller: Caller,
+        reason: CoordinatorUnavailable,
+        out: &mut Vec<Output>,
+    ) {
+        match caller {
+            Caller::Client(id, _) => self.respond(at, id, ResponseBody::Group(Err(reason)), out),
+            Caller::Leader(call) => out.push(Output::Response(call, NodeResponse::Verify(None))),
+            Caller::Coordinator(call) => out.push(Output::Response(
+                call,
+                NodeResponse::WriteMarker(Err(WriteError::NotLeader)),
+            )),
+        }
+    }
+
+    /// Gives a post that is about to be asked a producer id, if it needs one.
+    fn provide_producer_id(
+        &mut self,
+        at: SimTime,
+        target: Option<PartitionId>,
+        request: &Request,
+        out: &mut Vec<Output>,
+    ) {
+        let (now, image, mut needs_block) = (self.now(at), Arc::clone(self.image()), false);
+        if let Some(slot) = self
+            .coordinators
+            .as_mut()
+            .and_then(|coordinators| coordinators.runtimes.get_mut(&target?))
+        {
+            slot.context.provide_producer_id(&image, Some(request), || {
+                let (id, effect) = self.producer_ids.generate(now);
+                needs_block = effect.is_some();
+                id.ok()
+            });
+        }
+        if needs_block {
+            self.request_producer_ids(at, out);
+        }
+    }
+
+    /// Members that are silent for too long go, unless it was this process that stood still.
+    pub(super) fn tick_coordinators(&mut self, at: SimTime, out: &mut Vec<Output>) {
+        let now = self.coordinator_now(at);
+        self.for_each_coordinator(at, out, |context| context.tick(now));
+    }
+
+    /// Time in which this process did not run is nobody's silence.
+    pub(super) fn compensate_pause(&mut self, at: SimTime) {
+        let now = self.now(at);
+        let Some(coordinators) = &mut self.coordinators else {
+            return;
+        };
+        let expected = coordinators.last_tick.after(TICK_INTERVAL);
+        coordinators.last_tick = now;
+        if let Some(late) = coordinator::detect_pause(expected, now) {
+            coordinators
+                .runtimes
+                .values_mut()
+                .for_each(|slot| slot.context.postpone_timers(late));
+        }
+    }
+}
+
+fn node_response(reply: coordinator::Reply) -> NodeResponse {
+    match reply {
+        coordinator::Reply::Transaction(reply) => NodeResponse::Verify(Some(reply)),
+        coordinator::Reply::Group(Reply::CompleteTxn(Ok(()))) => NodeResponse::WriteMarker(Ok(())),
+        coordinator::Reply::Group(Reply::CompleteTxn(Err(group::Refusal::WriteFailed(reason)))) => {
+            NodeResponse::WriteMarker(Err(reason))
+        }
+        coordinator::Reply::Group(_) => NodeResponse::WriteMarker(Err(WriteError::Invalid)),
+    }
+}
+
+/// What judges are told of an answer, and the answer.
+fn client_response(
+    by: Incarnation,
+    epoch: LeaderEpoch,
+    audit: ReplyAudit,
+    reply: Reply,
+    out: &mut Vec<Output>,
+) -> ResponseBody {
+    let mut notify = |observation| out.push(Output::Observe(observation));
+    match (audit, reply) {
+        (ReplyAudit::Fetch(keys), Reply::Fetch(topics)) => {
+            let values = topics.into_iter().flat_map(|topic| topic.partitions);
+            let mut offsets = Vec::new();
+            for (key, (_, value)) in keys.into_iter().zip(values) {
+                offsets.push((key.partition, value.as_ref().map(|value| value.offset)));
+                let commit = value.map(|value| value.metadata);
+                notify(Observation::OffsetFetched {
+                    by,
+                    epoch,
+                    key,
+                    commit,
+                });
+            }
+            ResponseBody::Offsets(offsets)
+        }
+        (ReplyAudit::Commit(commits), reply) => {
+            let results: &[_] = match &reply {
+                Reply::Commit(Ok(results)) => results,
+                _ => &[],
+            };
+            let done = commits
+                .into_iter()
+                .zip(results)
+                .filter(|(_, result)| result.is_ok());
+            for ((key, commit), _) in done {
+                notify(Observation::OffsetAcknowledged {
+                    by,
+                    epoch,
+                    key,
+                    commit,
+                });
+            }
+            ResponseBody::Group(Ok(reply))
+        }
+        (_, reply) => ResponseBody::Group(Ok(reply)),
+    }
+}

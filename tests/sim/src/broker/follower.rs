@@ -1,0 +1,250 @@
+//! What fetchers want done to the logs of followed partitions.
+
+use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
+use broker_core::replica_fetcher::{self, Effect, LogWriteOutcome};
+use bytes::Bytes;
+use ids::{BrokerId, LeaderEpoch, PartitionId};
+use partition_log::{AppendError, AppendRefusal, LogFault};
+
+use super::pending::{FollowerWrite, FollowerWriteKind};
+use super::{Broker, Task};
+use crate::coverage::Mark;
+use crate::node::{Output, SimTime};
+
+impl Broker {
+    /// Follows a leader from now on, and nobody else.
+    pub(super) fn start_fetching(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        leader: BrokerId,
+        leader_epoch: LeaderEpoch,
+    ) {
+        self.stop_fetching(partition);
+        let Some(partitions) = self.partitions.get(&partition) else {
+            return;
+        };
+        let (local, high_watermark) = (partitions.local_log(), partitions.high_watermark());
+        let backoff_max = std::time::Duration::from_millis(1000);
+        let fetcher = self
+            .fetchers
+            .entry(leader)
+            .or_insert_with(|| replica_fetcher::ReplicaFetcher::new(leader, backoff_max));
+        let effects = fetcher.add_partition(partition, leader_epoch, local, high_watermark);
+        self.schedule_log_writes(at, leader, effects, Bytes::new());
+    }
+
+    pub(super) fn stop_fetching(&mut self, partition: PartitionId) {
+        self.fetchers
+            .values_mut()
+            .for_each(|fetcher| fetcher.remove_partition(partition));
+    }
+
+    /// Puts down what a fetcher wants done to logs; `batches` go with an append. Questions are asked by the caller.
+    pub(super) fn schedule_log_writes(
+        &mut self,
+        at: SimTime,
+        leader: BrokerId,
+        effects: Vec<Effect>,
+        batches: Bytes,
+    ) {
+        for effect in effects {
+            let (partition, leader_epoch, kind) = match effect {
+                Effect::Append {
+                    partition,
+                    leader_epoch,
+                    at,
+                    high_watermark,
+                    log_start,
+                } => {
+                    let batches = batches.clone();
+                    (
+                        partition,
+                        leader_epoch,
+                        FollowerWriteKind::Append {
+                            at,
+                            batches,
+                            high_watermark,
+                            log_start,
+                        },
+                    )
+                }
+                Effect::TruncateTo {
+                    partition,
+                    leader_epoch,
+                    to,
+                } => (partition, leader_epoch, FollowerWriteKind::Truncate(to)),
+                Effect::TruncateFullyAndStartAt {
+                    partition,
+                    leader_epoch,
+                    start,
+                } => (partition, leader_epoch, FollowerWriteKind::TruncateFully(start)),
+                Effect::FetchLatestOffset { .. } | Effect::FetchEarliestOffset { .. } => continue,
+            };
+            let due = self.next_write_at(at);
+            self.tasks.schedule(
+                due,
+                Task::FollowerWrite(FollowerWrite {
+                    leader,
+                    partition,
+                    leader_epoch,
+                    kind,
+                }),
+            );
+        }
+    }
+
+    pub(super) fn apply_log_write(&mut self, at: SimTime, write: FollowerWrite, out: &mut Vec<Output>) {
+        let FollowerWrite {
+            leader,
+            partition,
+            leader_epoch,
+            kind,
+        } = write;
+        let Some(local) = self.partitions.get_mut(&partition) else {
+            return;
+        };
+        // The role may have changed since the fetcher decided.
+        if local.replica.check_follower_epoch(leader_epoch).is_err() {
+            return;
+        }
+        let is_append = matches!(kind, FollowerWriteKind::Append { .. });
+        let done = match kind {
+            FollowerWriteKind::Append {
+                at: end,
+                batches,
+                high_watermark,
+                log_start,
+            } => {
+                if local.log.log_end() != end.0 {
+                    Ok(LogWriteOutcome::OffsetMismatch(local.local_log()))
+                } else {
+                    self.append_fetched(
+                        at,
+                        partition,
+                        leader_epoch,
+                        &batches,
+                        (high_watermark, log_start),
+                        out,
+                    )
+                }
+            }
+            FollowerWriteKind::Truncate(to) => self.truncate(at, partition, to, out),
+            FollowerWriteKind::TruncateFully(start) => self.truncate_fully(at, partition, start, out),
+        };
+        let outcome = done.unwrap_or_else(|fault| {
+            self.on_log_fault(partition, &fault, out);
+            match fault {
+                LogFault::DiskFull { .. } => LogWriteOutcome::DiskFull,
+                _ => LogWriteOutcome::Failed,
+            }
+        });
+        let now = self.now(at);
+        let Some(fetcher) = self.fetchers.get_mut(&leader) else {
+            return;
+        };
+        match is_append {
+            true => fetcher.on_appended(partition, leader_epoch, outcome, now),
+            false => fetcher.on_truncated(partition, leader_epoch, outcome, now),
+        }
+    }
+
+    fn truncate(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        to: LogEnd,
+        out: &mut Vec<Output>,
+    ) -> Result<LogWriteOutcome, LogFault> {
+        let local = self.partitions.get_mut(&partition).expect("the caller has it");
+        if local.log.log_end() > to.0 {
+            out.push(Output::Mark(Mark::RecordsTruncated));
+        }
+        out.push(Output::Mark(Mark::FollowerTruncated));
+        self.lower_checkpoints(partition, to.0)?;
+        let local = self.partitions.get_mut(&partition).expect("the caller has it");
+        let truncated = local.log.truncate_to(to.0);
+        // However far that came, the replica knows where the log ends.
+        let end = local.log.log_end();
+        local.replica.on_truncated(LogEnd(end));
+        self.on_truncated(partition, out);
+        let sync = truncated?;
+        // Whole batches go.
+        self.lower_checkpoints(partition, end)?;
+        self.sync_as_needed(at, partition, sync, out);
+        Ok(self.done_outcome(partition))
+    }
+
+    fn truncate_fully(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        start: LogStart,
+        out: &mut Vec<Output>,
+    ) -> Result<LogWriteOutcome, LogFault> {
+        self.lower_checkpoints(partition, start.0)?;
+        let local = self.partitions.get_mut(&partition).expect("the caller has it");
+        let truncated = local.log.truncate_fully_and_start_at(start.0);
+        local.replica.on_truncated_fully(start);
+        self.on_truncated(partition, out);
+        self.sync_as_needed(at, partition, truncated?, out);
+        out.push(Output::Mark(Mark::LogFullyTruncated));
+        Ok(self.done_outcome(partition))
+    }
+
+    /// Before a log is cut back to an offset: what is appended there is not durable, and the checkpoints must not say that
+    /// it is.
+    fn lower_checkpoints(&mut self, partition: PartitionId, to: ids::Offset) -> Result<(), LogFault> {
+        if !self.owns_log_dir(partition) {
+            return Ok(());
+        }
+        let local = &self.partitions[&partition];
+        if to < local.log.log_start() {
+            return self.dirs.forget(&local.name, local.dir);
+        }
+        let point = local.log.recovery_point().min(to);
+        self.dirs.lower_recovery_point(&local.name, local.dir, point)
+    }
+
+    fn done_outcome(&self, partition: PartitionId) -> LogWriteOutcome {
+        LogWriteOutcome::Done(self.partitions[&partition].local_log())
+    }
+
+    fn append_fetched(
+        &mut self,
+        at: SimTime,
+        partition: PartitionId,
+        leader_epoch: LeaderEpoch,
+        batches: &Bytes,
+        leader_offsets: (HighWatermark, LogStart),
+        out: &mut Vec<Output>,
+    ) -> Result<LogWriteOutcome, LogFault> {
+        let now = self.now(at);
+        let local = self.partitions.get_mut(&partition).expect("the caller has it");
+        if !batches.is_empty() {
+            let epoch = leader_epoch;
+            let appended = match local.log.append_as_follower(batches, epoch, Self::wall(at)) {
+                Ok(appended) => appended,
+                Err(AppendError::Rejected(refusal)) => {
+                    if matches!(refusal, AppendRefusal::Corrupt { .. }) {
+                        out.push(Output::Mark(Mark::CorruptionRejectedByFollower));
+                    }
+                    return Ok(LogWriteOutcome::CorruptRecords);
+                }
+                Err(AppendError::Fault(fault)) => {
+                    local.replica.on_truncated(LogEnd(local.log.log_end()));
+                    return Err(fault);
+                }
+            };
+            let effects = local.replica.on_appended(LogEnd(appended.log_end), now);
+            self.sync_as_needed(at, partition, appended.sync, out);
+            self.apply_effects(at, partition, effects, out);
+        }
+        let local = self.partitions.get_mut(&partition).expect("the caller has it");
+        let effects = local
+            .replica
+            .apply_leader_offsets(leader_offsets.0, leader_offsets.1);
+        self.apply_effects(at, partition, effects, out);
+        Ok(self.done_outcome(partition))
+    }
+}

@@ -1,0 +1,184 @@
+//! One partition of this broker: its log and its replica.
+
+use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
+use broker_core::replica::{Replica, Role};
+use broker_core::replica_fetcher::LocalLog;
+use ids::{LeaderEpoch, Offset};
+use metadata::image::{LogEndPosition, LogReport};
+use partition_log::{FirstBatch, Log, LogFault, ReadError, TopicPartition};
+use wire::batch::{Batch, Batches};
+
+use super::dirs::DirIndex;
+use crate::digest::Digest;
+use crate::observation::{KeyedBatch, KeyedRecord, StoredBatch};
+
+/// One partition on this broker.
+pub(super) struct LocalPartition {
+    pub name: TopicPartition,
+    pub replica: Replica,
+    pub log: Log,
+    /// Where it lies.
+    pub dir: DirIndex,
+    /// The last leadership that ended here.
+    pub resigned_epoch: Option<LeaderEpoch>,
+    /// Judges were told of everything below.
+    pub observed_below: Offset,
+    /// How many were in sync when that was last looked at.
+    pub last_isr_size: usize,
+}
+
+/// Where a log ends.
+#[must_use]
+pub fn log_end_position(log: &Log) -> LogEndPosition {
+    let end = log.log_end().0;
+    LogEndPosition {
+        last_epoch: log.view().epochs().epoch_for_offset(Offset(end - 1)),
+        end_offset: end,
+    }
+}
+
+impl LocalPartition {
+    /// What an unclean election wants to know of it.
+    pub fn report(&self) -> LogReport {
+        LogReport {
+            leader_epoch: self.replica.view().leader_epoch,
+            log_end: log_end_position(&self.log),
+            committed_end: self.log.bounds().high_watermark.0,
+        }
+    }
+
+    /// The log as fetchers know it.
+    pub fn local_log(&self) -> LocalLog {
+        let bounds = self.log.bounds();
+        LocalLog {
+            start: LogStart(bounds.log_start),
+            end: LogEnd(bounds.log_end),
+            last_epoch: self.log.latest_epoch(),
+        }
+    }
+
+    pub fn high_watermark(&self) -> HighWatermark {
+        match self.replica.role() {
+            Role::Offline(_) => HighWatermark(self.log.bounds().high_watermark),
+            Role::Leader(leader) => leader.log().high_watermark,
+            Role::Follower(follower) => follower.log().high_watermark,
+        }
+    }
+
+    pub fn is_served(&self) -> bool {
+        !matches!(self.replica.role(), Role::Offline(_))
+    }
+
+    pub fn is_compacted(&self) -> bool {
+        self.log.config().cleanup.compacts()
+    }
+
+    /// Every batch that can be read, and whether that is all of them.
+    pub fn keyed_batches(&self) -> (Vec<KeyedBatch>, bool) {
+        let (view, mut from) = (self.log.view(), self.log.log_start());
+        let (mut batches, mut is_complete) = (Vec::new(), true);
+        loop {
+            let read = view.read(from, self.log.log_end(), u32::MAX, FirstBatch::Always);
+            let bytes = match read.map(|slice| slice.map(|slice| slice.read())) {
+                Ok(None) => return (batches, is_complete),
+                Ok(Some(Ok(bytes))) => bytes,
+                Ok(Some(Err(_))) | Err(_) => return (batches, false),
+            };
+            for batch in Batches::new(bytes.into()) {
+                let Ok(batch) = batch else { return (batches, false) };
+                from = ids::Offset(batch.header.last_offset() + 1);
+                let read = keyed_batch(&batch);
+                is_complete &= read.is_some();
+                batches.extend(read);
+            }
+        }
+    }
+
+    pub fn publish(&mut self, to: HighWatermark) {
+        let high_watermark = to.0;
+        let last_stable = self.log.last_stable_offset(high_watermark);
+        self.log.publish(high_watermark, last_stable);
+    }
+
+    /// Batches below the watermark that judges do not know yet, and what is wrong there.
+    pub fn newly_committed(&mut self, high_watermark: Offset) -> NewlyCommitted {
+        let (view, mut committed) = (self.log.view(), NewlyCommitted::default());
+        loop {
+            let from = self.observed_below.max(self.log.log_start());
+            let read = view.read(from, high_watermark, u32::MAX, FirstBatch::Always);
+            let bytes = match read.map(|slice| slice.map(|slice| slice.read())) {
+                Ok(Some(Ok(bytes))) => bytes,
+                Err(ReadError::Fault(LogFault::Corrupt { .. })) => {
+                    committed.unreadable = Some(from);
+                    return committed;
+                }
+                _ => return committed,
+            };
+            let before = committed.batches.len();
+            for batch in Batches::new(bytes.into()) {
+                let Ok(batch) = batch else {
+                    committed.unreadable = Some(self.observed_below);
+                    return committed;
+                };
+                let header = batch.header;
+                if high_watermark.0 <= header.last_offset() {
+                    return committed;
+                }
+                if batch.check().is_err() {
+                    committed.corrupt.push(Offset(header.base_offset));
+                }
+                committed.batches.push(StoredBatch {
+                    base: Offset(header.base_offset),
+                    last: Offset(header.last_offset()),
+                    leader_epoch: LeaderEpoch(header.partition_leader_epoch),
+                    crc: if self.is_compacted() { 0 } else { header.crc },
+                });
+                committed
+                    .keyed
+                    .extend(self.is_compacted().then(|| keyed_batch(&batch)).flatten());
+                self.observed_below = Offset(header.last_offset() + 1);
+            }
+            if committed.batches.len() == before {
+                return committed;
+            }
+        }
+    }
+}
+
+/// Nothing of a batch that is damaged.
+fn keyed_batch(batch: &Batch) -> Option<KeyedBatch> {
+    let header = &batch.header;
+    let body = batch.check().and_then(|()| batch.body(usize::MAX)).ok()?;
+    // What compaction does to transactions, those who read them judge.
+    let is_checked = !header.attributes.is_transactional();
+    let records = batch.records(&body).filter(|_| is_checked).map(|record| {
+        let record = record.ok()?;
+        let mut digest = Digest::default();
+        digest.update(&(header.base_timestamp + record.timestamp_delta).to_le_bytes());
+        digest.update(record.value.unwrap_or_default());
+        (record.headers).for_each(|header| digest.update(header.value.unwrap_or_default()));
+        Some(KeyedRecord {
+            offset: Offset(header.base_offset + i64::from(record.offset_delta)),
+            key: record.key?.to_vec(),
+            value: record.value.map(|_| digest.value()),
+        })
+    });
+    Some(KeyedBatch {
+        producer: Some(header.producer_id).filter(|id| is_checked && 0 <= *id),
+        last: Offset(header.last_offset()),
+        has_delete_horizon: header.attributes.has_delete_horizon(),
+        records: records.collect::<Option<_>>()?,
+    })
+}
+
+/// What a log has below its watermark that judges were not told of.
+#[derive(Default)]
+pub(super) struct NewlyCommitted {
+    pub batches: Vec<StoredBatch>,
+    /// The same of a compacted log, but for the damaged ones.
+    pub keyed: Vec<KeyedBatch>,
+    /// Where a checksum does not fit.
+    pub corrupt: Vec<Offset>,
+    /// Where nothing can be read.
+    pub unreadable: Option<Offset>,
+}

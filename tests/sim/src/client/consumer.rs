@@ -1,0 +1,180 @@
+//! A consumer: it reads every partition forward, from the leader or from any replica, and writes down what it saw.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use broker_core::fetch::IsolationLevel;
+use bytes::Bytes;
+use ids::{BrokerId, Offset, PartitionId};
+use wire::batch::Batches;
+
+use super::connections::Connections;
+use crate::coverage::Mark;
+use crate::message::{NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
+use crate::node::{Input, Output, Process, SimTime};
+use crate::rng::Rng;
+
+/// A decompressed batch of this simulation is far smaller.
+const BODY_BYTES_MAX: usize = 1 << 20;
+
+/// A record that was read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConsumedRecord {
+    /// Where.
+    pub partition: PartitionId,
+    /// At which offset.
+    pub offset: i64,
+    /// What.
+    pub payload: Vec<u8>,
+}
+
+/// A consumer.
+pub struct Consumer {
+    connections: Connections,
+    rng: Rng,
+    position: BTreeMap<PartitionId, Offset>,
+    in_flight: BTreeMap<u64, (PartitionId, StreamKey)>,
+    pause_until: BTreeMap<PartitionId, Duration>,
+    /// Of a thousand fetches so many go to any replica.
+    follower_read_per_mille: u64,
+    /// Everything that was read, in order.
+    pub consumed: Vec<ConsumedRecord>,
+}
+
+/// The records of whole batches from an offset on, and what to ask for next: compaction leaves batches without their last ones.
+#[must_use]
+pub fn decode_records(partition: PartitionId, from: Offset, bytes: Bytes) -> (Vec<ConsumedRecord>, Offset) {
+    let (mut seen, mut next) = (Vec::new(), from);
+    for batch in Batches::new(bytes).map_while(Result::ok) {
+        // Clients look at the checksum, and go no further.
+        let Some(body) = batch.check().and_then(|()| batch.body(BODY_BYTES_MAX)).ok() else {
+            break;
+        };
+        next = next.max(Offset(batch.header.last_offset() + 1));
+        for mut record in batch.records(&body).map_while(Result::ok) {
+            let offset = batch.header.base_offset + i64::from(record.offset_delta);
+            if from.0 <= offset {
+                let payload = record.value.or_else(|| record.headers.next()?.value);
+                seen.push(ConsumedRecord {
+                    partition,
+                    offset,
+                    payload: payload.unwrap_or_default().to_vec(),
+                });
+            }
+        }
+    }
+    (seen, next)
+}
+
+impl Consumer {
+    /// A consumer that reads everything.
+    #[must_use]
+    pub fn new(me: u32, brokers: Vec<BrokerId>, follower_read_per_mille: u64, seed: u64) -> Self {
+        let connections = Connections::new(
+            NodeId::Client(me),
+            brokers,
+            Rng::new(seed, &format!("links {me}")),
+        );
+        Self {
+            connections,
+            rng: Rng::new(seed, &format!("reader {me}")),
+            position: BTreeMap::new(),
+            in_flight: BTreeMap::new(),
+            pause_until: BTreeMap::new(),
+            follower_read_per_mille,
+            consumed: Vec::new(),
+        }
+    }
+
+    /// What it wants next of a partition.
+    #[must_use]
+    pub fn position(&self, partition: PartitionId) -> Offset {
+        self.position.get(&partition).copied().unwrap_or_default()
+    }
+
+    fn poll(&mut self, now: Duration, out: &mut Vec<Output>) {
+        self.connections.refresh(now, out);
+        self.pause_until.retain(|_, until| now < *until);
+        let partitions: Vec<PartitionId> = self.connections.partitions.keys().copied().collect();
+        for partition in partitions {
+            let is_in_flight = self.in_flight.values().any(|(request, _)| *request == partition);
+            if is_in_flight || self.pause_until.contains_key(&partition) {
+                continue;
+            }
+            let info = self.connections.partitions[&partition].clone();
+            let from = match self.rng.per_mille(self.follower_read_per_mille) {
+                true => Some(*self.rng.pick(&info.replicas)),
+                false => info.leader,
+            };
+            let Some(key) = from.and_then(|broker| self.connections.connect(broker, out)) else {
+                self.pause_until
+                    .insert(partition, now + Duration::from_millis(20));
+                continue;
+            };
+            let offset = *self.position.entry(partition).or_default();
+            let leader_epoch = Some(info.leader_epoch);
+            let number = self.connections.send(
+                key,
+                RequestBody::Fetch {
+                    partition,
+                    offset,
+                    leader_epoch,
+                    isolation: IsolationLevel::ReadUncommitted,
+                },
+                out,
+            );
+            self.in_flight.insert(number, (partition, key));
+        }
+    }
+}
+
+impl Process for Consumer {
+    fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
+        let mut out = Vec::new();
+        match input {
+            Input::StreamReady(key) => self.connections.on_ready(key),
+            Input::StreamClosed(key, _) => {
+                self.connections.on_closed(at.elapsed, key);
+                self.in_flight.retain(|_, (_, on)| *on != key);
+            }
+            Input::Message(_, StreamMessage::Response(number, ResponseBody::Fetch(result))) => {
+                if let Some((partition, _)) = self.in_flight.remove(&number) {
+                    match result {
+                        Ok(fetched) => {
+                            let is_empty = fetched.batches.is_empty();
+                            let from = self.position.entry(partition).or_default();
+                            let (seen, next) = decode_records(partition, *from, fetched.batches);
+                            if *from < next {
+                                *from = next;
+                            } else if !is_empty {
+                                out.push(Output::Mark(Mark::CorruptionRejectedByConsumer));
+                                self.pause_until
+                                    .insert(partition, at.elapsed + Duration::from_millis(50));
+                            }
+                            self.consumed.extend(seen);
+                        }
+                        Err(_) => {
+                            self.connections.refresh_soon(at.elapsed);
+                            self.pause_until
+                                .insert(partition, at.elapsed + Duration::from_millis(50));
+                        }
+                    }
+                }
+            }
+            Input::Message(_, StreamMessage::Response(_, ResponseBody::Metadata(up_to, partitions))) => {
+                self.connections.update_metadata(up_to, partitions);
+            }
+            _ => {}
+        }
+        self.poll(at.elapsed, &mut out);
+        out
+    }
+
+    fn next_tick(&self) -> Option<Duration> {
+        self.pause_until
+            .values()
+            .copied()
+            .chain([self.connections.refresh_at])
+            .min()
+    }
+}

@@ -1,0 +1,162 @@
+//! Requests of a client of transactions: each goes to the leader of its partition, again and again until it is done with.
+
+use std::time::Duration;
+
+use broker_core::coordinator::{self, CoordinatorType};
+use ids::{BrokerId, PartitionId};
+
+use super::connections::Connections;
+use crate::message::{NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
+use crate::node::{Input, Output};
+use crate::rng::Rng;
+
+/// An answer that does not come within this is given up, and its connection closed: others would wait behind it.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
+/// Before a request is sent again.
+const RETRY_BACKOFF: Duration = Duration::from_millis(40);
+
+/// A request, and what its client knows it by.
+pub(super) struct PendingRequest<T> {
+    pub purpose: T,
+    pub to: PartitionId,
+    /// It may go to any replica.
+    pub any_replica: bool,
+    pub body: RequestBody,
+}
+
+struct Attempt<T> {
+    request: PendingRequest<T>,
+    sent: Option<(u64, StreamKey)>,
+    /// When it is sent, or given up.
+    due: Duration,
+}
+
+/// All that a client has on its way.
+pub(super) struct PendingRequests<T> {
+    pub connections: Connections,
+    attempts: Vec<Attempt<T>>,
+}
+
+impl<T> PendingRequests<T> {
+    pub fn new(me: u32, brokers: Vec<BrokerId>, seed: u64) -> Self {
+        let mut connections = Connections::new(
+            NodeId::Client(me),
+            brokers,
+            Rng::new(seed, &format!("links {me}")),
+        );
+        connections.metadata_request = RequestBody::TxnMetadata;
+        Self {
+            connections,
+            attempts: Vec::new(),
+        }
+    }
+
+    /// The partitions of a topic, as far as they are known.
+    pub fn partitions(&self, topic: &str) -> Vec<PartitionId> {
+        let partitions = self
+            .connections
+            .partitions
+            .iter()
+            .filter(|(_, info)| info.topic == topic);
+        partitions.map(|(partition, _)| *partition).collect()
+    }
+
+    /// The partition whose leader coordinates a key.
+    pub fn coordinator_partition(&self, kind: CoordinatorType, key: &str) -> Option<PartitionId> {
+        let partitions = self.partitions(kind.topic());
+        let info = coordinator::partition_for(key, i32::try_from(partitions.len()).ok()?)?;
+        partitions.get(usize::try_from(info).ok()?).copied()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.attempts.is_empty()
+    }
+
+    pub fn purposes(&self) -> impl Iterator<Item = &T> {
+        self.attempts.iter().map(|attempt| &attempt.request.purpose)
+    }
+
+    pub fn enqueue(&mut self, request: PendingRequest<T>, due: Duration) {
+        self.attempts.push(Attempt {
+            request,
+            sent: None,
+            due,
+        });
+    }
+
+    /// After a refusal that passes.
+    pub fn retry(&mut self, request: PendingRequest<T>, now: Duration) {
+        self.connections.refresh_soon(now);
+        self.enqueue(request, now + RETRY_BACKOFF);
+    }
+
+    /// Nobody listens for their answers any more. What was sent is still on its way.
+    pub fn clear(&mut self) {
+        self.attempts.clear();
+    }
+
+    /// Takes in an input; gives the errand that it answers.
+    pub fn handle_input(&mut self, now: Duration, input: Input) -> Option<(PendingRequest<T>, ResponseBody)> {
+        match input {
+            Input::StreamReady(key) => self.connections.on_ready(key),
+            Input::StreamClosed(key, _) => self.on_disconnect(now, key),
+            Input::Message(_, StreamMessage::Response(_, ResponseBody::Metadata(up_to, partitions))) => {
+                self.connections.update_metadata(up_to, partitions)
+            }
+            Input::Message(_, StreamMessage::Response(number, response)) => {
+                let info = self
+                    .attempts
+                    .iter()
+                    .position(|attempt| attempt.sent.is_some_and(|(sent, _)| sent == number))?;
+                return Some((self.attempts.remove(info).request, response));
+            }
+            _ => {}
+        }
+        None
+    }
+
+    fn on_disconnect(&mut self, now: Duration, key: StreamKey) {
+        self.connections.on_closed(now, key);
+        for attempt in &mut self.attempts {
+            if attempt.sent.take_if(|(_, on)| *on == key).is_some() {
+                attempt.due = now + RETRY_BACKOFF;
+            }
+        }
+    }
+
+    /// Sends what is due.
+    pub fn poll(&mut self, now: Duration, out: &mut Vec<Output>) {
+        self.connections.refresh(now, out);
+        while let Some((_, key)) = self
+            .attempts
+            .iter()
+            .find_map(|attempt| attempt.sent.filter(|_| attempt.due <= now))
+        {
+            out.push(Output::Close(key));
+            self.on_disconnect(now, key);
+        }
+        for attempt in self.attempts.iter_mut().filter(|attempt| attempt.due <= now) {
+            let info = self.connections.partitions.get(&attempt.request.to).cloned();
+            let to = info.and_then(|info| match attempt.request.any_replica {
+                true => Some(*self.connections.rng.pick(&info.replicas)),
+                false => info.leader,
+            });
+            let key = to.and_then(|broker| self.connections.connect(broker, out));
+            attempt.sent =
+                key.map(|key| (self.connections.send(key, attempt.request.body.clone(), out), key));
+            attempt.due = now
+                + if key.is_some() {
+                    REQUEST_TIMEOUT
+                } else {
+                    RETRY_BACKOFF
+                };
+        }
+    }
+
+    pub fn next_tick(&self) -> Duration {
+        self.attempts
+            .iter()
+            .map(|attempt| attempt.due)
+            .fold(self.connections.refresh_at, Duration::min)
+    }
+}

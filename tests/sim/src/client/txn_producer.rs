@@ -1,0 +1,342 @@
+//! A transactional producer: it writes a record each to some partitions of the ledger, perhaps commits an offset, and commits or
+//! aborts. Now and then it aborts while its records are on their way, or stands still until its transaction has timed out. Two may
+//! share an id, and fence each other.
+//!
+//! Before version 2 nothing tells a late message of one transaction from one of the next, so such a producer takes a new epoch for
+//! each, as Flink's does.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use broker_core::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC};
+use broker_core::group;
+use broker_core::shard::WriteError;
+use broker_core::transaction::{
+    AddMode, AddPartitions, EndTxn, InitProducerId, ProducerIdAndEpoch, Refusal, Request, TransactionVersion,
+    TransactionalId, TxnResponse, TxnResult, TxnTimeout,
+};
+use ids::{BrokerId, PartitionId};
+use wire::batch::{BatchBuilder, ProducerState};
+use wire::codec::Codec;
+
+use super::pending_requests::{PendingRequest, PendingRequests};
+use crate::coverage::Mark;
+use crate::message::{ClientError, LEDGER, RequestBody, ResponseBody, TxnIdentity, TxnOffsetCommit};
+use crate::node::{ClientCommand, Input, Output, Process, SimTime};
+use crate::observation::{Observation, TransactionName, TransactionPart};
+use crate::rng::Rng;
+
+/// `transaction.timeout.ms`
+const TXN_TIMEOUT_MS: i32 = 2_000;
+/// Longer than that.
+const STALL: Duration = Duration::from_millis(2_600);
+
+/// How a transactional producer behaves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TxnProducerConfig {
+    /// The number of its transactional id.
+    pub id: u32,
+    /// Which requests it speaks.
+    pub version: TransactionVersion,
+    /// Between two transactions, at most.
+    pub pause: Duration,
+    /// Of a thousand transactions so many are aborted in a hurry, and a third as many left open for too long.
+    pub early_abort_per_mille: u64,
+}
+
+/// What a request is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Task {
+    Init,
+    Add,
+    Write(TransactionPart),
+    End(TxnResult),
+}
+
+/// A transactional producer.
+pub struct TxnProducer {
+    name: TransactionName,
+    id: TransactionalId,
+    txn_config: TxnProducerConfig,
+    rng: Rng,
+    requests: PendingRequests<Task>,
+    producer: Option<ProducerIdAndEpoch>,
+    /// Of the transaction at hand.
+    parts: Vec<TransactionPart>,
+    /// What is still to be done: after a pause, all of a step at once.
+    steps: VecDeque<(Duration, Vec<Task>)>,
+    settling: bool,
+}
+
+/// The group in which a client commits its offsets.
+#[must_use]
+pub fn group_of(client: u32) -> String {
+    format!("ledger-{client}")
+}
+
+impl TxnProducer {
+    /// One that has no producer id yet.
+    #[must_use]
+    pub fn new(me: u32, brokers: Vec<BrokerId>, txn_config: TxnProducerConfig, seed: u64) -> Self {
+        Self {
+            name: TransactionName {
+                client: me,
+                number: 0,
+            },
+            id: format!("transactor-{}", txn_config.id).into(),
+            txn_config,
+            rng: Rng::new(seed, &format!("transactor {me}")),
+            requests: PendingRequests::new(me, brokers, seed),
+            producer: None,
+            parts: Vec::new(),
+            steps: VecDeque::new(),
+            settling: false,
+        }
+    }
+
+    /// Whether it has stopped for good. What it has left open, the timeout ends.
+    #[must_use]
+    pub fn is_settled(&self) -> bool {
+        self.settling && self.requests.is_empty() && self.steps.is_empty()
+    }
+
+    fn plan_transaction(&mut self) {
+        let pause = self.rng.duration(Duration::ZERO, self.txn_config.pause);
+        if self.producer.is_none() {
+            return self.steps.push_back((pause, vec![Task::Init]));
+        }
+        self.name.number += 1;
+        let ledger = self
+            .requests
+            .partitions(LEDGER)
+            .into_iter()
+            .map(|partition| partition.index.0);
+        let all = ledger
+            .map(TransactionPart::Record)
+            .chain([TransactionPart::Offset]);
+        self.parts = all.filter(|_| self.rng.per_mille(700)).collect();
+        if self.parts.is_empty() {
+            self.parts.push(TransactionPart::Record(0));
+        }
+        let mut writes: Vec<Task> = self.parts.iter().copied().map(Task::Write).collect();
+        let is_old = self.txn_config.version != TransactionVersion::Two;
+        self.steps
+            .push_back((pause, is_old.then_some(Task::Add).into_iter().collect()));
+        let mut stall = || match self.rng.per_mille(self.txn_config.early_abort_per_mille / 6) {
+            true => STALL,
+            false => Duration::ZERO,
+        };
+        let (before_last, before_end) = (stall(), stall());
+        if self.rng.per_mille(self.txn_config.early_abort_per_mille) {
+            writes.push(Task::End(TxnResult::Abort));
+            return self.steps.push_back((Duration::ZERO, writes));
+        }
+        if !before_last.is_zero() {
+            self.steps.push_back((Duration::ZERO, writes.split_off(1)));
+        }
+        let end = Task::End(TxnResult::from_committed(self.rng.per_mille(750)));
+        self.steps
+            .extend([(before_last, writes), (before_end, vec![end])]);
+    }
+
+    /// Begins the next step, once the last is done.
+    fn advance(&mut self, at: SimTime, out: &mut Vec<Output>) {
+        let has_metadata = [
+            LEDGER,
+            GROUP_METADATA_TOPIC,
+            CoordinatorType::Transactions.topic(),
+        ]
+        .map(|topic| !self.requests.partitions(topic).is_empty());
+        let mut due = at.elapsed;
+        while self.requests.is_empty() && has_metadata == [true; 3] && !self.is_settled() {
+            if self.steps.is_empty() {
+                self.plan_transaction();
+            }
+            let (pause, tasks) = self.steps.pop_front().expect("something is planned");
+            due += pause;
+            for task in tasks {
+                if task == Task::End(TxnResult::Commit) {
+                    let (name, parts) = (self.name, self.parts.clone());
+                    out.push(Output::Observe(Observation::CommitRequested { name, parts }));
+                }
+                let request = self.build_request(task, at.wall_ms).expect("all is located");
+                self.requests.enqueue(request, due);
+            }
+        }
+    }
+
+    fn build_request(&self, purpose: Task, wall_ms: i64) -> Option<PendingRequest<Task>> {
+        let offsets = self
+            .requests
+            .coordinator_partition(CoordinatorType::Groups, &group_of(self.name.client))?;
+        let (to, body) = match purpose {
+            Task::Write(part) => self.write(part, offsets, wall_ms)?,
+            _ => {
+                let coordinator = self
+                    .requests
+                    .coordinator_partition(CoordinatorType::Transactions, self.id.as_str())?;
+                (
+                    coordinator,
+                    RequestBody::Transaction(self.coordinator_request(purpose, offsets)),
+                )
+            }
+        };
+        Some(PendingRequest {
+            purpose,
+            to,
+            any_replica: false,
+            body,
+        })
+    }
+
+    fn coordinator_request(&self, task: Task, offsets: PartitionId) -> Request {
+        let (id, version) = (self.id.clone(), self.txn_config.version);
+        let Some(producer) = self.producer else {
+            let (timeout, expected) = (TxnTimeout::After(TXN_TIMEOUT_MS), None);
+            return Request::Init(id, InitProducerId { timeout, expected });
+        };
+        if let Task::End(decision) = task {
+            return Request::End(
+                id,
+                EndTxn {
+                    producer,
+                    txn_result: decision,
+                    version,
+                },
+            );
+        }
+        let named = self.parts.iter().map(|part| match part {
+            TransactionPart::Record(index) => (LEDGER.into(), *index),
+            TransactionPart::Offset => (GROUP_METADATA_TOPIC.into(), offsets.index.0),
+        });
+        let (partitions, adding) = (named.collect(), AddMode::Add(version));
+        Request::Add(
+            id,
+            AddPartitions {
+                producer,
+                partitions,
+                mode: adding,
+            },
+        )
+    }
+
+    fn write(
+        &self,
+        part: TransactionPart,
+        offsets: PartitionId,
+        wall_ms: i64,
+    ) -> Option<(PartitionId, RequestBody)> {
+        let ledger = self.requests.partitions(LEDGER);
+        let writer = TxnIdentity {
+            id: self.id.clone(),
+            producer: self.producer?,
+            version: self.txn_config.version,
+        };
+        if let TransactionPart::Record(index) = part {
+            let partition = *ledger.get(usize::try_from(index).ok()?)?;
+            return Some((partition, self.produce(partition, writer, wall_ms)));
+        }
+        let (group, partition, commit) = (group_of(self.name.client), ledger[0], self.name.to_string());
+        Some((
+            offsets,
+            RequestBody::TxnOffsetCommit(Box::new(TxnOffsetCommit {
+                writer,
+                group,
+                partition,
+                commit,
+            })),
+        ))
+    }
+
+    /// Its key is that of no other record: compaction may take only what is aborted.
+    fn produce(&self, partition: PartitionId, writer: TxnIdentity, wall_ms: i64) -> RequestBody {
+        let mut builder = BatchBuilder::new(Codec::None)
+            .transactional()
+            .producer(ProducerState {
+                id: writer.producer.id.0,
+                epoch: writer.producer.epoch,
+                base_sequence: 0,
+            });
+        let name = self.name.to_string();
+        builder.append(wall_ms, Some(name.as_bytes()), Some(name.as_bytes()), &[]);
+        RequestBody::Produce {
+            partition,
+            batch: builder.build(),
+            writer: Some(writer),
+        }
+    }
+
+    fn on_response(
+        &mut self,
+        now: Duration,
+        request: PendingRequest<Task>,
+        response: ResponseBody,
+        out: &mut Vec<Output>,
+    ) {
+        match (request.purpose, response) {
+            (Task::Init, ResponseBody::Transaction(Ok(TxnResponse::Producer(producer)))) => {
+                self.producer = Some(producer)
+            }
+            (Task::End(decision), ResponseBody::Transaction(Ok(TxnResponse::Producer(next)))) => {
+                out.push(Output::Observe(Observation::TransactionEnded {
+                    name: self.name,
+                    decision,
+                }));
+                self.requests.clear();
+                self.producer = Some(next).filter(|_| self.txn_config.version == TransactionVersion::Two);
+            }
+            (_, ResponseBody::Transaction(Ok(_)) | ResponseBody::Produce(Ok(_)))
+            | (_, ResponseBody::Group(Ok(group::Reply::Commit(Ok(_))))) => {}
+            (_, response) if is_fatal(&response) => {
+                // Its abort is on its way already.
+                if self
+                    .requests
+                    .purposes()
+                    .all(|task| *task != Task::End(TxnResult::Abort))
+                {
+                    out.push(Output::Mark(Mark::ProducerFenced));
+                    self.requests.clear();
+                    self.steps.clear();
+                    self.producer = None;
+                }
+            }
+            _ => self.requests.retry(request, now),
+        }
+    }
+}
+
+/// Whether the same request would be refused for ever.
+fn is_fatal(response: &ResponseBody) -> bool {
+    match response {
+        ResponseBody::Transaction(Err(reason)) => {
+            matches!(
+                reason,
+                Refusal::ProducerFenced | Refusal::InvalidProducerIdMapping | Refusal::InvalidState
+            )
+        }
+        ResponseBody::Produce(Err(reason)) => {
+            matches!(reason, ClientError::Refused(_) | ClientError::OutOfOrderSequence)
+        }
+        ResponseBody::Group(Ok(group::Reply::Commit(Err(group::Refusal::WriteFailed(reason))))) => {
+            matches!(reason, WriteError::ProducerFenced | WriteError::InvalidTxnState)
+        }
+        _ => false,
+    }
+}
+
+impl Process for TxnProducer {
+    fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
+        let mut out = Vec::new();
+        self.settling |= matches!(input, Input::Client(ClientCommand::Settle));
+        if let Some((request, response)) = self.requests.handle_input(at.elapsed, input) {
+            self.on_response(at.elapsed, request, response, &mut out);
+        }
+        self.advance(at, &mut out);
+        self.requests.poll(at.elapsed, &mut out);
+        out
+    }
+
+    fn next_tick(&self) -> Option<Duration> {
+        Some(self.requests.next_tick())
+    }
+}

@@ -1,0 +1,78 @@
+//! Every registered broker runs every finalised level, and the metadata holds nothing that its release does not know.
+
+use metadata::feature::MILLRACE_VERSION;
+use metadata::security::SecurityImage;
+
+use super::Invariant;
+use crate::observation::Observation;
+
+/// Looks at each committed image by itself.
+#[derive(Default)]
+pub struct BrokersSupportFeatures;
+
+impl Invariant for BrokersSupportFeatures {
+    fn name(&self) -> &'static str {
+        "every registered broker can read the metadata"
+    }
+
+    fn source(&self) -> &'static str {
+        "R4.80, R4.89"
+    }
+
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::Committed { image, .. } = observation else {
+            return Ok(());
+        };
+        for (id, broker) in &image.brokers {
+            let runs = |name: &str, level| {
+                broker
+                    .features
+                    .iter()
+                    .any(|(it, levels)| it == name && levels.contains(level))
+            };
+            if let Some((name, level)) = image.features.iter().find(|(name, level)| !runs(name, **level)) {
+                return Err(format!("broker {id} does not run {name} at {level}"));
+            }
+            if image.security != SecurityImage::default() && !runs(MILLRACE_VERSION, 1) {
+                return Err(format!("broker {id} knows no quotas"));
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ids::{BrokerEpoch, BrokerId, ControllerId, IncarnationId, MetadataOffset};
+    use metadata::feature::first_release_features;
+    use metadata::image::{Broker, Image};
+
+    use super::*;
+
+    #[test]
+    fn a_level_above_that_of_a_fenced_broker_is_rejected() {
+        let broker = Broker {
+            epoch: BrokerEpoch(1),
+            registered_at: MetadataOffset(1),
+            incarnation: IncarnationId::default(),
+            endpoints: Vec::new(),
+            features: first_release_features(),
+            rack: None,
+            directories: Vec::new(),
+            cordoned: Vec::new(),
+            fenced: true,
+            in_controlled_shutdown: false,
+        };
+        let mut image = Image::default();
+        image.brokers.insert(BrokerId(1), broker.into());
+        let holds = |image: &Image| {
+            let (controller, image) = (ControllerId(1), image.clone().into());
+            BrokersSupportFeatures
+                .observe(&Observation::Committed { controller, image })
+                .is_ok()
+        };
+        assert!(holds(&image));
+        image.features.insert(MILLRACE_VERSION.to_owned(), 1);
+        assert!(!holds(&image));
+    }
+}

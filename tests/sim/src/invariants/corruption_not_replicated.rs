@@ -1,0 +1,40 @@
+//! What a disk damages stays on that disk: nobody takes over a batch whose checksum does not fit.
+
+use std::collections::BTreeSet;
+
+use ids::BrokerId;
+
+use super::Invariant;
+use crate::observation::Observation;
+
+/// Brokers whose disk has damaged something.
+#[derive(Default)]
+pub struct CorruptionNotReplicated(BTreeSet<BrokerId>);
+
+impl Invariant for CorruptionNotReplicated {
+    fn name(&self) -> &'static str {
+        "damage stays on its disk"
+    }
+
+    fn source(&self) -> &'static str {
+        "R-37, F-26"
+    }
+
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::BitRot { broker } => {
+                self.0.insert(*broker);
+            }
+            Observation::DiskReplaced { broker } => {
+                self.0.remove(broker);
+            }
+            Observation::CorruptBatch { by, partition, at } if !self.0.contains(&by.broker) => {
+                return Err(format!(
+                    "{by:?} {partition}: the batch at {at} is damaged, and the disk is well"
+                ));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}

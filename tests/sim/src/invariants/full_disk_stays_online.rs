@@ -1,0 +1,37 @@
+//! A disk that has no room is not broken: nobody gives up a log directory, or ends, because of it.
+
+use std::collections::BTreeSet;
+
+use ids::BrokerId;
+
+use super::Invariant;
+use crate::observation::Observation;
+
+/// Brokers of which a disk has failed.
+#[derive(Default)]
+pub struct FullDiskStaysOnline(BTreeSet<BrokerId>);
+
+impl Invariant for FullDiskStaysOnline {
+    fn name(&self) -> &'static str {
+        "a full disk is not given up"
+    }
+
+    fn source(&self) -> &'static str {
+        "L-55"
+    }
+
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::DiskFailed { broker } => {
+                self.0.insert(*broker);
+            }
+            Observation::LogDirOffline { by, reason } if !self.0.contains(&by.broker) => {
+                return Err(format!(
+                    "{by:?} gives up a log directory, and its disks work: {reason}"
+                ));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}

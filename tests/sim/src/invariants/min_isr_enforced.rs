@@ -1,0 +1,32 @@
+//! A leader's watermark never moves while its in-sync set is below the effective minimum.
+
+use super::Invariant;
+use crate::observation::Observation;
+
+/// Looks at each move by itself.
+#[derive(Default)]
+pub struct MinIsrEnforced;
+
+impl Invariant for MinIsrEnforced {
+    fn name(&self) -> &'static str {
+        "no watermark moves below min.insync.replicas"
+    }
+
+    fn source(&self) -> &'static str {
+        "F-35"
+    }
+
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::HighWatermarkMoved {
+                by,
+                partition,
+                to,
+                isr: Some((existing, required)),
+            } if existing < required => Err(format!(
+                "{by:?} {partition}: to {to} with {existing} of {required} in sync"
+            )),
+            _ => Ok(()),
+        }
+    }
+}

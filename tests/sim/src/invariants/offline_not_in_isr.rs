@@ -1,0 +1,45 @@
+//! A replica whose log directory failed is in no in-sync set and does not lead, except as the last member that nobody
+//! replaces while eligible leader replicas are off.
+
+use ids::BrokerId;
+
+use super::Invariant;
+use crate::observation::Observation;
+
+/// Looks at each committed image by itself.
+#[derive(Default)]
+pub struct OfflineNotInIsr;
+
+impl Invariant for OfflineNotInIsr {
+    fn name(&self) -> &'static str {
+        "replicas in failed directories in no in-sync set"
+    }
+
+    fn source(&self) -> &'static str {
+        "R1.29, R3.82"
+    }
+
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        let Observation::Committed { image, .. } = observation else {
+            return Ok(());
+        };
+        let keeps_last = image.feature_level("eligible.leader.replicas.version") == 0;
+        for topic in image.topics.values() {
+            for (index, state) in &topic.partitions {
+                let is_offline =
+                    |id: &BrokerId| image.brokers.contains_key(id) && !image.is_replica_online(state, *id);
+                let Some(member) = state.isr.iter().find(|member| is_offline(member)) else {
+                    continue;
+                };
+                let is_last = state.isr.len() == 1 && state.leader.is_none();
+                if !(keeps_last && is_last) {
+                    return Err(format!(
+                        "{}-{index}: the directory of broker {member} failed, and it is in sync",
+                        topic.name
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,30 @@
+//! Answers leave a connection in the order of the requests, and nothing but Produce behind Produce overlaps.
+
+use super::Invariant;
+use crate::observation::Observation;
+
+/// Looks at each answer by itself.
+#[derive(Default)]
+pub struct ResponsesInOrder;
+
+impl Invariant for ResponsesInOrder {
+    fn name(&self) -> &'static str {
+        "answers in the order of requests"
+    }
+
+    fn source(&self) -> &'static str {
+        "A-12"
+    }
+
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::ResponseOutOfOrder { by, number, before } => {
+                Err(format!("{by:?} answered {number} after {before}"))
+            }
+            Observation::StartedOutOfOrder { by, number, before } => {
+                Err(format!("{by:?} began {number} while {before} was open"))
+            }
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! A process that comes back in an in-sync or eligible set holds everything that was acknowledged: it may be elected.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ids::{Offset, PartitionId};
+use metadata::image::Image;
+
+use super::Invariant;
+use crate::observation::Observation;
+
+/// The end of what was acknowledged, and who may lead by the newest image.
+#[derive(Default)]
+pub struct RestartedHasAcknowledged {
+    acknowledged: BTreeMap<PartitionId, Offset>,
+    newest: Arc<Image>,
+}
+
+impl Invariant for RestartedHasAcknowledged {
+    fn name(&self) -> &'static str {
+        "who comes back eligible holds what was acknowledged"
+    }
+
+    fn source(&self) -> &'static str {
+        "R1.6, R3.30"
+    }
+
+    fn is_void_after_unclean_election(&self) -> bool {
+        true
+    }
+
+    fn observe(&mut self, observation: &Observation) -> Result<(), String> {
+        match observation {
+            Observation::Acknowledged { partition, end, .. } => {
+                let existing = self.acknowledged.entry(*partition).or_default();
+                *existing = (*existing).max(*end);
+            }
+            Observation::Committed { image, .. } if self.newest.next_offset < image.next_offset => {
+                self.newest = Arc::clone(image);
+            }
+            Observation::Opened {
+                by,
+                registered,
+                partition,
+                log_end,
+            } => {
+                let existing = self.newest.brokers.get(&by.broker);
+                let is_same_incarnation =
+                    existing.is_some_and(|existing| existing.incarnation == *registered);
+                let may_lead = self
+                    .newest
+                    .partition(*partition)
+                    .is_some_and(|state| state.isr.contains(&by.broker) || state.elr.contains(&by.broker));
+                if let Some(end) = self.acknowledged.get(partition)
+                    && is_same_incarnation
+                    && may_lead
+                    && log_end < end
+                {
+                    return Err(format!(
+                        "{by:?} may lead {partition} with {log_end} records of {end} acknowledged"
+                    ));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+}

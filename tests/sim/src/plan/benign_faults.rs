@@ -1,0 +1,62 @@
+//! A run in which much is wrong and no host is lost, under the times that the product has by default.
+
+use std::time::Duration;
+
+use super::{Constraints, Fault, FaultKind, Plan};
+use crate::network::LinkProfile;
+use crate::rng::Rng;
+
+/// The least and the most, in milliseconds.
+type RangeMs = (u64, u64);
+
+/// Each kind comes again and again, never twice at a time, and regardless of the others: how long it lasts and how long it
+/// stays away then.
+const BENIGN_FAULTS: [(FaultKind, RangeMs, RangeMs); 6] = [
+    (FaultKind::Pause, (1_000, 2_000), (500, 4_000)),
+    (FaultKind::SlowDisk, (1_000, 6_000), (500, 8_000)),
+    (FaultKind::PartitionHosts, (1_000, 12_000), (4_000, 10_000)),
+    (FaultKind::BusyController, (200, 12_000), (5_000, 30_000)),
+    (FaultKind::TransferLeadership, (50, 50), (5_000, 30_000)),
+    (FaultKind::RestartHalf, (200, 4_000), (10_000, 30_000)),
+];
+
+impl Plan {
+    /// Makes it a minute of trouble.
+    pub(super) fn generate_benign_faults(&mut self, limits: &Constraints) {
+        let (mut rng, millis) = (Rng::new(self.seed, "trouble"), Duration::from_millis);
+        if limits.topology.is_none() {
+            self.topology.brokers = *rng.pick(&[3, 3, 4, 5, 7]);
+            self.replication = 3;
+        }
+        (
+            self.has_benign_faults,
+            self.witnesses,
+            self.upgrades,
+            self.unclean,
+        ) = (true, true, false, false);
+        (self.groups, self.transactions, self.compaction) = (None, None, None);
+        (self.heartbeat_interval, self.session_timeout) = (millis(2_000), millis(9_000));
+        (self.safety, self.produce_interval, self.refused_per_mille) = (millis(60_000), millis(200), 0);
+        // Processes that wait for a processor are late with everything.
+        let delay_max = millis(*rng.pick(&[1, 10, 40]));
+        self.link_profile = LinkProfile {
+            delay_max,
+            ..LinkProfile::RELIABLE
+        };
+        self.faults.clear();
+        for (kind, duration, gap) in BENIGN_FAULTS {
+            let mut at = millis(3_000 + rng.between(0, gap.1));
+            while at < self.safety {
+                let (duration, entropy) = (millis(rng.between(duration.0, duration.1)), rng.next_u64());
+                self.faults.push(Fault {
+                    kind,
+                    at,
+                    duration,
+                    entropy,
+                });
+                at += duration + millis(rng.between(gap.0, gap.1));
+            }
+        }
+        self.faults.sort_by_key(|fault| fault.at);
+    }
+}

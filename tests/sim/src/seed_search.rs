@@ -1,0 +1,297 @@
+//! The seed search: runs many seeds on several threads, and collects statistics and every failure.
+//!
+//! Must not: judge. A run judges itself.
+
+use std::fmt;
+use std::ops::ControlFlow;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use crate::coverage::Coverage;
+use crate::plan::Constraints;
+use crate::run::{RunOutcome, replay_command, run};
+use crate::world::{RunStats, Violation};
+
+/// A run that does less than this proves too little; the median one must do it.
+pub const MEDIAN_MIN: MinActivity = MinActivity {
+    events: 2_000,
+    faults: 3,
+    acknowledged: 100,
+};
+
+/// The least that the median run must do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MinActivity {
+    /// Things that happened.
+    pub events: u64,
+    /// Faults that were done.
+    pub faults: u64,
+    /// Records that were acknowledged.
+    pub acknowledged: u64,
+}
+
+/// Which seeds to run, and how.
+#[derive(Clone, Debug)]
+pub struct SearchConfig {
+    /// The first one; the others follow it.
+    pub first: u64,
+    /// How many at most.
+    pub count: u64,
+    /// No run begins after this.
+    pub until: Option<Instant>,
+    /// How many at a time.
+    pub jobs: usize,
+    /// What is held fixed.
+    pub limits: Constraints,
+}
+
+/// What came of it.
+#[derive(Clone, Debug, Default)]
+pub struct SeedSearch {
+    /// Each seed and what its run was like, by seed.
+    pub runs: Vec<(u64, RunStats)>,
+    /// Rare branches that were reached, all runs together.
+    pub coverage: Coverage,
+    /// How long it took.
+    pub elapsed: Duration,
+    /// The runs that failed, ordered by seed.
+    pub failures: Vec<Failure>,
+}
+
+/// A seed that violates an invariant.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    /// The seed.
+    pub seed: u64,
+    /// The first violation of the run.
+    pub violation: Violation,
+    /// The command that repeats the run.
+    pub replay: String,
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Violation {
+            property: name,
+            details,
+            ..
+        } = &self.violation;
+        write!(
+            f,
+            "seed {} BROKEN: {name}: {details}\n  replay: {}",
+            self.seed, self.replay
+        )
+    }
+}
+
+/// Runs every seed of the order.
+#[must_use]
+pub fn search_seeds(config: &SearchConfig) -> SeedSearch {
+    search_seeds_with(
+        config,
+        |seed| run(seed, &config.limits),
+        |_| ControlFlow::Continue(()),
+    )
+}
+
+/// As [`search_seeds`], with `run_seed` for each seed. `progress` sees the results after each run, and may end the search.
+#[must_use]
+pub fn search_seeds_with(
+    config: &SearchConfig,
+    run_seed: impl Fn(u64) -> RunOutcome + Sync,
+    progress: impl Fn(&SeedSearch) -> ControlFlow<()> + Sync,
+) -> SeedSearch {
+    let started = Instant::now();
+    let (next, results) = (AtomicU64::new(0), Mutex::new(SeedSearch::default()));
+    let work = || {
+        loop {
+            let is_late = config.until.is_some_and(|until| until <= Instant::now());
+            let number = next.fetch_add(1, Ordering::Relaxed);
+            if is_late || config.count <= number {
+                return;
+            }
+            let seed = config.first + number;
+            let outcome = run_seed(seed);
+            let mut results = results.lock().expect("a run that panics is an outcome");
+            results.coverage.merge(&outcome.coverage);
+            results.runs.push((seed, outcome.stats.clone()));
+            if let Some(violation) = outcome.violation {
+                let replay = replay_command(seed, &config.limits);
+                results.failures.push(Failure {
+                    seed,
+                    violation,
+                    replay,
+                });
+            }
+            if progress(&results).is_break() {
+                return;
+            }
+        }
+    };
+    std::thread::scope(|scope| {
+        (1..config.jobs).for_each(|_| drop(scope.spawn(work)));
+        work();
+    });
+    let mut search = results.into_inner().expect("a run that panics is an outcome");
+    search.runs.sort_by_key(|(seed, _)| *seed);
+    search.failures.sort_by_key(|failure| failure.seed);
+    search.elapsed = started.elapsed();
+    search
+}
+
+impl SeedSearch {
+    /// Events of all runs together.
+    #[must_use]
+    pub fn events(&self) -> u64 {
+        self.runs.iter().map(|(_, stats)| stats.events).sum()
+    }
+
+    /// Events in a second.
+    #[must_use]
+    pub fn events_per_second(&self) -> u64 {
+        let per_second = u128::from(self.events()) * 1000 / self.elapsed.as_millis().max(1);
+        u64::try_from(per_second).unwrap_or(u64::MAX)
+    }
+
+    /// The value that a percentage of the runs does not exceed; zero without runs.
+    #[must_use]
+    pub fn percentile(&self, percent: usize, metric: impl Fn(&RunStats) -> u64) -> u64 {
+        let mut values: Vec<u64> = self.runs.iter().map(|(_, stats)| metric(stats)).collect();
+        values.sort_unstable();
+        values
+            .get(values.len() * percent / 100)
+            .or(values.last())
+            .copied()
+            .unwrap_or(0)
+    }
+
+    /// What the runs were like, a line each: events, faults, acknowledged records.
+    #[must_use]
+    pub fn summary(&self) -> Vec<String> {
+        let line = |name: &str, metric: fn(&RunStats) -> u64| {
+            let (quarter, median) = (self.percentile(25, metric), self.percentile(50, metric));
+            format!("{name}: {quarter} at 25 %, {median} median")
+        };
+        vec![
+            format!(
+                "{} seeds, {} events in {:.1} s, {}/s",
+                self.runs.len(),
+                self.events(),
+                self.elapsed.as_secs_f64(),
+                self.events_per_second()
+            ),
+            line("events", |stats| stats.events),
+            line("faults", |stats| stats.faults),
+            line("acknowledged records", acknowledged),
+        ]
+    }
+
+    /// Whether the runs proved enough.
+    ///
+    /// # Errors
+    /// What the median run did too little of.
+    pub fn check_activity(&self) -> Result<(), String> {
+        let measurements = [
+            (
+                "events",
+                self.percentile(50, |stats| stats.events),
+                MEDIAN_MIN.events,
+            ),
+            (
+                "faults",
+                self.percentile(50, |stats| stats.faults),
+                MEDIAN_MIN.faults,
+            ),
+            (
+                "acknowledged records",
+                self.percentile(50, acknowledged),
+                MEDIAN_MIN.acknowledged,
+            ),
+        ];
+        match measurements.iter().find(|(_, got, minimum)| got < minimum) {
+            Some((name, got, minimum)) => {
+                Err(format!("the median run has {got} {name}, {minimum} are needed"))
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+fn acknowledged(stats: &RunStats) -> u64 {
+    u64::try_from(stats.acknowledged).unwrap_or(u64::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn search_with_events(events: &[u64]) -> SeedSearch {
+        let stats = |events| RunStats {
+            events,
+            faults: 5,
+            acknowledged: 200,
+            hash: 0,
+        };
+        SeedSearch {
+            runs: (0..).zip(events.iter().map(|events| stats(*events))).collect(),
+            ..SeedSearch::default()
+        }
+    }
+
+    #[test]
+    fn the_median_decides_whether_enough_was_proved() {
+        assert_eq!(search_with_events(&[1, 2, 2_000, 5_000]).check_activity(), Ok(()));
+        assert!(
+            search_with_events(&[1, 2, 1_999, 5_000])
+                .check_activity()
+                .is_err()
+        );
+        assert!(search_with_events(&[]).check_activity().is_err());
+    }
+
+    fn four_short_runs() -> SearchConfig {
+        SearchConfig {
+            first: 1,
+            count: 4,
+            until: None,
+            jobs: 2,
+            limits: Constraints {
+                safety_max: Some(Duration::from_millis(100)),
+                ..Constraints::default()
+            },
+        }
+    }
+
+    #[test]
+    fn jobs_share_the_seeds_and_each_is_run_once() {
+        let search = search_seeds(&four_short_runs());
+        let seeds: Vec<u64> = search.runs.iter().map(|(seed, _)| *seed).collect();
+        assert_eq!(seeds, [1, 2, 3, 4]);
+    }
+
+    #[test]
+    fn the_search_continues_after_a_failure_and_lists_each_with_its_replay_command() {
+        let config = four_short_runs();
+        let odd_seeds_fail = |seed: u64| RunOutcome {
+            violation: (seed % 2 == 1).then(|| Violation {
+                at: Duration::ZERO,
+                property: "even seeds".to_owned(),
+                details: "this one is odd".to_owned(),
+            }),
+            ..run(seed, &config.limits)
+        };
+
+        let search = search_seeds_with(&config, odd_seeds_fail, |_| ControlFlow::Continue(()));
+
+        let listed: Vec<String> = search.failures.iter().map(ToString::to_string).collect();
+        assert_eq!(search.runs.len(), 4);
+        assert_eq!(
+            listed,
+            [
+                "seed 1 BROKEN: even seeds: this one is odd\n  replay: cargo sim 1 --safety-ms 100",
+                "seed 3 BROKEN: even seeds: this one is odd\n  replay: cargo sim 3 --safety-ms 100",
+            ]
+        );
+    }
+}

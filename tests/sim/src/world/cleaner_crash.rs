@@ -1,0 +1,41 @@
+//! A broker that ends in the middle of a cleaning, at any of its writes, syncs and renames.
+
+use host::DiskOp;
+
+use crate::coverage::Mark;
+use crate::plan::Fault;
+
+use super::World;
+
+/// About as many changes as it takes to replace two groups of segments.
+const CHANGES_MAX: u64 = 70;
+
+impl World {
+    /// So that there is something to clean when the fault is over.
+    pub(super) fn pause_cleaner(&mut self, broker: i32) -> Option<String> {
+        self.plan.compaction?;
+        self.brokers.get_mut(&broker)?.process.as_mut()?.cleaner_paused = true;
+        Some(format!("the cleaner of broker {broker} rests"))
+    }
+
+    pub(super) fn crash_while_cleaning(&mut self, broker: i32, fault: Fault) -> Option<String> {
+        let may_end = !self.healed && self.may_kill(broker);
+        let at = self.sim_time(self.brokers.get(&broker)?.wall_offset_ms);
+        let process = self.brokers.get_mut(&broker)?.process.as_mut()?;
+        if !std::mem::take(&mut process.cleaner_paused) || !may_end {
+            return None;
+        }
+        let changes = u32::try_from((fault.entropy >> 32) % CHANGES_MAX).expect("few");
+        let stopped_at = process.clean_until(at, &self.disks[&broker], changes);
+        match stopped_at {
+            Some(DiskOp::Create | DiskOp::Write) => self.coverage.hit(Mark::CrashAtCleanerWrite),
+            Some(DiskOp::Sync) => self.coverage.hit(Mark::CrashAtCleanerSync),
+            Some(DiskOp::Rename | DiskOp::Remove) => self.coverage.hit(Mark::CrashAtCleanerRename),
+            None => {}
+        }
+        let ended = self.lose_power(broker, fault)?;
+        Some(format!(
+            "{ended} after {changes} changes of its cleaner, at {stopped_at:?}"
+        ))
+    }
+}

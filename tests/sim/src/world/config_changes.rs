@@ -1,0 +1,67 @@
+//! An administrator configures topics anew while they are used.
+//!
+//! What is acknowledged is promised by the `min.insync.replicas` of that moment: once it was lowered anywhere, nobody loses
+//! data any more for the rest of a run.
+
+use controller_core::command::{AlterConfigs, Command, ConfigAlteration, ConfigChange, ConfigOperation};
+use metadata::record::ConfigResource;
+
+use crate::plan::Fault;
+use crate::rng::Rng;
+use crate::setup;
+
+use super::World;
+
+impl World {
+    pub(super) fn alter_configs(&mut self, fault: Fault) -> Option<String> {
+        let count = self.plan.topics.len() as u64;
+        let index = usize::try_from((fault.entropy >> 8) % count).expect("few");
+        let active = self.active()?;
+        if !self.topics_created.contains(&index) {
+            return None;
+        }
+        let mut rng = Rng::new(fault.entropy, "configs");
+        let (key, value) = match rng.below(4) {
+            0 | 1 => {
+                // Whoever lost data counts on the others that may lead, and these are forgotten with this change.
+                if !self.lost_data.is_empty() {
+                    return None;
+                }
+                let min = usize::try_from(rng.between(1, 2)).expect("few");
+                let min = min.min(self.plan.replication);
+                self.min_isr = self.min_isr.min(min);
+                (setup::MIN_ISR, Some(min.to_string()))
+            }
+            // What a run counts on from its beginning stays.
+            2 if self.plan.flush_every_batch => return None,
+            2 => {
+                let each = rng.per_mille(500).then(|| "1".to_owned());
+                (setup::FLUSH_MESSAGES, each)
+            }
+            _ => {
+                let age = rng.per_mille(700).then(|| rng.between(200, 2_000).to_string());
+                (setup::SEGMENT_MS, age)
+            }
+        };
+        let name = setup::topic_name(&self.plan, index);
+        let description = format!(
+            "{key} of {name} becomes {}",
+            value.as_deref().unwrap_or("what it was")
+        );
+        let operation = value.map_or(ConfigOperation::Delete, ConfigOperation::Set);
+        let alteration = ConfigAlteration {
+            resource: ConfigResource::Topic(name),
+            change: ConfigChange::Incremental(vec![(key.to_owned(), operation)]),
+        };
+        let resources = vec![alteration];
+        let validate_only = false;
+        self.send_command(
+            active,
+            Command::AlterConfigs(AlterConfigs {
+                resources,
+                validate_only,
+            }),
+        );
+        Some(description)
+    }
+}

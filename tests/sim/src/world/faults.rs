@@ -1,0 +1,573 @@
+//! What goes wrong, and how it ends again.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use controller_core::command::{Command, DeleteTopics, TopicRef};
+use host::SimDisk;
+use ids::BrokerId;
+use metadata::image::{Image, Partition};
+use metadata::snapshot::snapshot_records;
+
+use crate::coverage::Mark;
+use crate::message::{CallKey, NodeId, NodeRequest};
+use crate::node::Input;
+use crate::observation::Observation;
+use crate::plan::{Fault, FaultKind};
+use crate::setup;
+use crate::streams::Address;
+
+use super::{World, WorldEvent};
+
+/// The operator, who is no node.
+const OPERATOR: NodeId = NodeId::Client(999);
+
+impl World {
+    pub(super) fn inject_fault(&mut self, index: usize) {
+        if self.healed {
+            return;
+        }
+        let fault = self.plan.faults[index];
+        if let Some(description) = self.apply_fault(fault) {
+            self.stats.faults += 1;
+            self.log_trace(format!("fault {index}: {description}"));
+            self.queue
+                .schedule(self.now + fault.duration, WorldEvent::FaultEnd(index));
+        }
+    }
+
+    /// Does a fault; says what was done, if anything.
+    fn apply_fault(&mut self, fault: Fault) -> Option<String> {
+        let broker = self.pick_broker(fault.entropy);
+        let node = self.pick_node(fault.entropy);
+        match fault.kind {
+            FaultKind::Crash => self
+                .kill(node, fault.duration)
+                .then(|| format!("{node:?} is killed")),
+            FaultKind::PowerLoss => self.lose_power(broker, fault),
+            FaultKind::Wipe => self.wipe(broker, fault),
+            FaultKind::CleanShutdown => self
+                .stop(broker)
+                .then(|| format!("broker {broker} is asked to stop")),
+            FaultKind::Pause => {
+                self.pause(node, self.now + fault.duration);
+                Some(format!("{node:?} stands still for {:?}", fault.duration))
+            }
+            FaultKind::ClockJump => {
+                let jump = i64::try_from(fault.entropy % 2_400_000).ok()? - 1_200_000;
+                self.jump_clock(node, jump);
+                Some(format!("the wall clock of {node:?} jumps by {jump} ms"))
+            }
+            FaultKind::PartitionOneWay
+            | FaultKind::Isolate
+            | FaultKind::PartitionControllers
+            | FaultKind::PartitionBrokers
+            | FaultKind::PartitionHosts
+            | FaultKind::ExpireLease => {
+                let links = self.affected_links(fault);
+                links.iter().for_each(|(from, to)| self.network.block(*from, *to));
+                (!links.is_empty())
+                    .then(|| format!("{} for {:?}: {links:?}", fault.kind.name(), fault.duration))
+            }
+            FaultKind::TransferLeadership => self.transfer_leadership(),
+            FaultKind::RestartInPlace => self.restart_in_place(),
+            FaultKind::RefuseProposals => {
+                self.refuse_until = self.now + fault.duration.min(Duration::from_secs(2));
+                Some("proposals are refused".to_owned())
+            }
+            FaultKind::SlowDisk => {
+                let penalty = Duration::from_millis(5 + fault.entropy % 100);
+                let process = self.brokers.get_mut(&broker)?.process.as_mut()?;
+                process.disk_delay = penalty;
+                Some(format!("the disk of broker {broker} is slow by {penalty:?}"))
+            }
+            FaultKind::FullDisk => {
+                // A broker that cannot write may end, which is a kill to a controller.
+                if !self.may_kill(broker) {
+                    return None;
+                }
+                self.may_exit.insert(broker);
+                self.pick_disk(broker, fault).set_capacity(Some(0));
+                Some(format!("the disk of broker {broker} is full"))
+            }
+            FaultKind::RollingRestart => Some(self.rolling_restart()),
+            FaultKind::DeleteTopic => self.delete_topic(fault),
+            FaultKind::BitRot => self.inject_bit_rot(broker, fault),
+            FaultKind::AlterConfigs => self.alter_configs(fault),
+            FaultKind::FailedSync => self.fail_sync(broker, fault),
+            FaultKind::NearlyFullDisk => self.limit_disk_space(broker, fault),
+            FaultKind::BrokenDisk => self.break_disk(broker, fault),
+            FaultKind::StopAll => Some(self.stop_all(fault)),
+            FaultKind::Reassign => self.reassign(fault.entropy, |_| true),
+            FaultKind::CleanerCrash => self.pause_cleaner(broker),
+            FaultKind::Upgrade => Some(self.upgrade(fault)),
+            FaultKind::LoseIsr => self.lose_isr(fault),
+            FaultKind::BusyController => self.keep_controller_busy(fault),
+            FaultKind::RestartHalf => self.restart_half(fault),
+        }
+    }
+
+    fn rolling_restart(&mut self) -> String {
+        let brokers: Vec<i32> = self.brokers.keys().copied().collect();
+        for (index, id) in (0..).zip(brokers) {
+            self.queue
+                .schedule(self.now + Duration::from_secs(3) * index, WorldEvent::Stop(id));
+        }
+        "all brokers are rolled".to_owned()
+    }
+
+    fn restart_in_place(&mut self) -> Option<String> {
+        let leader = self.quorum.leader()?;
+        let events = self.quorum.restart_in_place(leader, self.now);
+        self.notify_controllers(events);
+        Some(format!(
+            "the quorum core of controller {leader} is rebuilt in place"
+        ))
+    }
+
+    fn transfer_leadership(&mut self) -> Option<String> {
+        let network = &self.network;
+        let reach = |from, to| network.can_reach(NodeId::Controller(from), NodeId::Controller(to));
+        let events = self.quorum.transfer_leadership(self.now, &reach);
+        let moved = !events.is_empty();
+        self.notify_controllers(events);
+        moved.then(|| "the quorum's leader hands over".to_owned())
+    }
+
+    pub(super) fn end_fault(&mut self, index: usize) {
+        let fault = self.plan.faults[index];
+        let broker = self.pick_broker(fault.entropy);
+        match fault.kind {
+            FaultKind::PartitionOneWay
+            | FaultKind::Isolate
+            | FaultKind::PartitionControllers
+            | FaultKind::PartitionBrokers
+            | FaultKind::PartitionHosts
+            | FaultKind::ExpireLease => {
+                for (from, to) in self.affected_links(fault) {
+                    self.network.unblock(from, to);
+                }
+                let deliveries = self.streams.resume(self.now, &mut self.network);
+                self.schedule_deliveries(deliveries);
+            }
+            FaultKind::SlowDisk => {
+                if let Some(process) = self
+                    .brokers
+                    .get_mut(&broker)
+                    .and_then(|slot| slot.process.as_mut())
+                {
+                    process.disk_delay = Duration::ZERO;
+                }
+            }
+            FaultKind::FullDisk => {
+                self.may_exit.remove(&broker);
+                self.pick_disk(broker, fault).set_capacity(None);
+            }
+            FaultKind::NearlyFullDisk | FaultKind::BrokenDisk => self.repair_disk(broker, fault),
+            FaultKind::Reassign if !self.healed => {
+                if let Some(description) = self.reassign(!fault.entropy, Partition::is_reassigning) {
+                    self.log_trace(description);
+                }
+            }
+            FaultKind::CleanerCrash => {
+                if let Some(description) = self.crash_while_cleaning(broker, fault) {
+                    self.log_trace(description);
+                }
+            }
+            _ => return,
+        }
+        self.log_trace(format!("fault {index} is over"));
+    }
+
+    fn pick_broker(&self, entropy: u64) -> i32 {
+        let ids: Vec<i32> = self.brokers.keys().copied().collect();
+        ids[usize::try_from((entropy >> 8) % ids.len() as u64).expect("few")]
+    }
+
+    /// A controller in one of three cases, else a broker.
+    fn pick_node(&self, entropy: u64) -> NodeId {
+        if !entropy.is_multiple_of(3) {
+            return NodeId::Broker(self.pick_broker(entropy));
+        }
+        let ids: Vec<i32> = self.controllers.keys().copied().collect();
+        NodeId::Controller(ids[usize::try_from((entropy >> 8) % ids.len() as u64).expect("few")])
+    }
+
+    fn nodes(&self) -> Vec<NodeId> {
+        let controllers = self.controllers.keys().map(|id| NodeId::Controller(*id));
+        controllers
+            .chain(self.brokers.keys().map(|id| NodeId::Broker(*id)))
+            .collect()
+    }
+
+    /// The links that a fault cuts, one way each.
+    pub(super) fn affected_links(&self, fault: Fault) -> Vec<(NodeId, NodeId)> {
+        let (nodes, node) = (self.nodes(), self.pick_node(fault.entropy));
+        let broker = NodeId::Broker(self.pick_broker(fault.entropy));
+        let both = |one: NodeId, others: Vec<NodeId>| -> Vec<(NodeId, NodeId)> {
+            let others = others.into_iter().filter(|other| *other != one);
+            others.flat_map(|other| [(one, other), (other, one)]).collect()
+        };
+        let pick = |of: &[NodeId]| of[usize::try_from((fault.entropy >> 24) % of.len() as u64).expect("few")];
+        let controllers = || {
+            self.controllers
+                .keys()
+                .map(|id| NodeId::Controller(*id))
+                .collect::<Vec<_>>()
+        };
+        match fault.kind {
+            FaultKind::PartitionOneWay => {
+                let other = pick(&nodes);
+                if other == node {
+                    Vec::new()
+                } else {
+                    vec![(node, other)]
+                }
+            }
+            FaultKind::Isolate => both(node, nodes),
+            FaultKind::PartitionControllers => both(broker, controllers()),
+            FaultKind::PartitionBrokers => {
+                let brokers: Vec<NodeId> = self.brokers.keys().map(|id| NodeId::Broker(*id)).collect();
+                both(broker, vec![pick(&brokers)])
+            }
+            FaultKind::PartitionHosts => self.links_between_hosts(fault.entropy),
+            // Any controller: the one that leads at the beginning may not lead at the end.
+            FaultKind::ExpireLease => both(pick(&controllers()), controllers()),
+            _ => Vec::new(),
+        }
+    }
+
+    /// Kills a process; it comes back after a while.
+    pub(super) fn crash(&mut self, node: NodeId, duration: Duration) -> bool {
+        let boot = match node {
+            NodeId::Controller(id) => {
+                let Some(slot) = self.controllers.get_mut(&id) else {
+                    return false;
+                };
+                let Some(process) = slot.process.take() else {
+                    return false;
+                };
+                let image = process.image();
+                let dumped = Image::from_snapshot(image.snapshot_header(), snapshot_records(image));
+                if self.rng.per_mille(700)
+                    && let Ok(dumped) = dumped
+                {
+                    self.snapshots.insert(id, (dumped, process.applied()));
+                }
+                self.quorum.stop(id);
+                self.controllers[&id].boot
+            }
+            NodeId::Broker(id) => {
+                let Some(slot) = self.brokers.get_mut(&id) else {
+                    return false;
+                };
+                if slot.process.take().is_none() {
+                    return false;
+                }
+                slot.boot
+            }
+            NodeId::Client(_) => return false,
+        };
+        let detection_delay = self.rng.duration(Duration::ZERO, Duration::from_millis(5));
+        let deliveries = self
+            .streams
+            .on_process_exit(Address { node, boot }, self.now, detection_delay);
+        self.schedule_deliveries(deliveries);
+        self.queue
+            .schedule(self.now + duration, WorldEvent::Restart(node));
+        true
+    }
+
+    pub(super) fn kill(&mut self, node: NodeId, duration: Duration) -> bool {
+        let NodeId::Broker(id) = node else {
+            return self.crash(node, duration);
+        };
+        if !self.may_kill(id) || !self.crash(node, duration) {
+            return false;
+        }
+        self.killed.insert(id, self.brokers[&id].boot);
+        true
+    }
+
+    /// Whether one more broker may lose what only it has written: the promise covers fewer than
+    /// `min.insync.replicas` of them, and nobody but a member of the in-sync set, an eligible replica or the last known
+    /// leader can lead, so the last of these must keep what it has.
+    pub(super) fn may_lose_data(&self, broker: i32) -> bool {
+        let others = self.lost_data.keys().filter(|id| **id != broker).count();
+        let me = BrokerId(broker);
+        let mut states = self
+            .latest_image
+            .topics
+            .values()
+            .flat_map(|topic| topic.partitions.values());
+        let is_needed = states.any(|state| {
+            let may_lead = state.isr.iter().chain(&state.elr);
+            state.replicas.contains(&me) && may_lead.filter(|other| **other != me).count() == 0
+        });
+        let mut may_be_killed = self
+            .killed
+            .keys()
+            .chain(&self.may_exit)
+            .chain(self.with_failed_dir());
+        others + 1 < self.min_isr && !is_needed && may_be_killed.all(|id| *id == broker)
+    }
+
+    /// Brokers that have given a directory up, until they are started again: however they stop, it counts as a kill.
+    fn with_failed_dir(&self) -> impl Iterator<Item = &i32> {
+        let failed = self.brokers.iter().filter(|(id, slot)| match &slot.process {
+            Some(process) => process.has_failed_directory(),
+            None => self.restarted.get(id) == Some(&slot.boot),
+        });
+        failed.map(|(id, _)| id)
+    }
+
+    /// Whether a broker may be killed: a controller cannot tell a kill from a power loss, and would give the place of
+    /// one that kept everything to one that did not.
+    pub(super) fn may_kill(&self, broker: i32) -> bool {
+        self.lost_data.keys().all(|id| *id == broker)
+    }
+
+    pub(super) fn lose_power(&mut self, broker: i32, fault: Fault) -> Option<String> {
+        // Where each batch is synced before its answer, a broker keeps with its power gone what a killed one keeps.
+        let acts_as_kill = self.plan.flush_every_batch;
+        if !acts_as_kill && self.may_lose_data(broker) && self.crash(NodeId::Broker(broker), fault.duration) {
+            self.lost_data.insert(broker, self.brokers[&broker].boot);
+        } else if !self.kill(NodeId::Broker(broker), fault.duration) {
+            return None;
+        } else if !acts_as_kill {
+            return Some(format!("broker {broker} is killed"));
+        }
+        self.lose_unsynced(broker, fault.entropy);
+        Some(format!("broker {broker} loses power"))
+    }
+
+    fn wipe(&mut self, broker: i32, fault: Fault) -> Option<String> {
+        if !self.may_lose_data(broker) || !self.crash(NodeId::Broker(broker), fault.duration) {
+            return None;
+        }
+        self.empty_disk(broker);
+        Some(format!("broker {broker} gets an empty disk"))
+    }
+
+    /// Puts an empty disk into a broker that does not run.
+    pub(super) fn empty_disk(&mut self, broker: i32) {
+        self.lost_data.insert(broker, self.brokers[&broker].boot);
+        let disks = self.disks.get_mut(&broker).expect("each broker has some");
+        disks.iter_mut().for_each(|disk| *disk = SimDisk::new());
+        self.coverage.hit(Mark::DiskWiped);
+        if self.corrupted.remove(&broker) {
+            let broker = BrokerId(broker);
+            self.observe(&Observation::DiskReplaced { broker });
+        }
+    }
+
+    pub(super) fn stop(&mut self, broker: i32) -> bool {
+        let up = self
+            .brokers
+            .get(&broker)
+            .is_some_and(|slot| slot.process.is_some());
+        if up && self.stopping.insert(broker) {
+            self.deliver_to_node(NodeId::Broker(broker), Input::Stop);
+            return true;
+        }
+        false
+    }
+
+    fn pause(&mut self, node: NodeId, until: Duration) {
+        match node {
+            NodeId::Controller(id) => {
+                if let Some(slot) = self.controllers.get_mut(&id) {
+                    slot.paused_until = slot.paused_until.max(until);
+                }
+            }
+            NodeId::Broker(id) => {
+                if let Some(slot) = self.brokers.get_mut(&id) {
+                    slot.paused_until = slot.paused_until.max(until);
+                }
+            }
+            NodeId::Client(_) => {}
+        }
+    }
+
+    fn jump_clock(&mut self, node: NodeId, by_ms: i64) {
+        match node {
+            NodeId::Controller(id) => {
+                if let Some(slot) = self.controllers.get_mut(&id) {
+                    slot.wall_offset_ms += by_ms;
+                }
+            }
+            NodeId::Broker(id) => {
+                if let Some(slot) = self.brokers.get_mut(&id) {
+                    slot.wall_offset_ms += by_ms;
+                }
+            }
+            NodeId::Client(_) => {}
+        }
+    }
+
+    /// An operator creates a topic, again and again until it is there.
+    pub(super) fn create_topic(&mut self, index: usize) {
+        let name = setup::topic_name(&self.plan, index);
+        let active = self.active();
+        let image = active
+            .and_then(|id| self.controllers[&id].process.as_ref())
+            .map(|p| Arc::clone(p.image()));
+        let Some((active, image)) = active.zip(image) else {
+            return self.queue.schedule(
+                self.now + Duration::from_millis(300),
+                WorldEvent::CreateTopic(index),
+            );
+        };
+        if image.topic_by_name(&name).is_some() {
+            self.topics_created.insert(index);
+            return;
+        }
+        let usable = image.brokers.values().filter(|broker| broker.is_active()).count();
+        if self.plan.replication <= usable {
+            let request = setup::create_topic_request(&self.plan, index, self.rng.next_u128());
+            self.send_command(active, Command::CreateTopics(request));
+        }
+        self.queue.schedule(
+            self.now + Duration::from_millis(300),
+            WorldEvent::CreateTopic(index),
+        );
+    }
+
+    /// The operator asks a controller, and does not wait for the answer.
+    pub(super) fn send_command(&mut self, controller: i32, command: Command) {
+        let call = CallKey {
+            caller: OPERATOR,
+            number: self.stats.events,
+        };
+        let request = NodeRequest::Command(Box::new(command));
+        self.deliver_to_node(NodeId::Controller(controller), Input::Request(call, request));
+    }
+
+    /// An operator deletes a topic, once, and creates one of its name after a while.
+    pub(super) fn delete_topic(&mut self, fault: Fault) -> Option<String> {
+        let count = self.plan.topics.len() as u64;
+        let index = usize::try_from((fault.entropy >> 8) % count).expect("few");
+        let active = self.active()?;
+        if !self.topics_created.remove(&index) {
+            return None;
+        }
+        let name = format!("topic-{index}");
+        let command = Command::DeleteTopics(DeleteTopics {
+            topics: vec![TopicRef::Name(name.clone())],
+            timeout_ms: 5000,
+            strict_quota: false,
+        });
+        self.send_command(active, command);
+        self.queue
+            .schedule(self.now + fault.duration, WorldEvent::CreateTopic(index));
+        Some(format!("{name} is deleted"))
+    }
+
+    /// The active controller of the highest term.
+    pub(super) fn active(&self) -> Option<i32> {
+        let active = self.controllers.iter().filter_map(|(id, slot)| {
+            let term = slot.process.as_ref()?.active_in()?;
+            Some((term, *id))
+        });
+        active.max().map(|(_, id)| id)
+    }
+
+    /// Takes note of what concerns the world itself.
+    pub(super) fn track(&mut self, observation: &Observation) {
+        match observation {
+            Observation::Committed { image, .. } => self.track_image(image),
+            Observation::BrokerFenced(expired) => self.track_fenced(expired),
+            Observation::UncleanElection(election) => {
+                if let Some(last_known) = self.unclean_elections.get(&election.id).copied() {
+                    self.track_election(election, last_known);
+                }
+            }
+            Observation::Appended { .. } => self.appended_at = self.now,
+            Observation::CommittedKeyed { partition, .. } => {
+                self.compacted.insert(*partition);
+            }
+            Observation::OffsetAppended { by, commit, .. } => {
+                self.offset_writers.insert(commit.clone(), by.broker);
+            }
+            Observation::OffsetFetched {
+                by,
+                commit: Some(commit),
+                ..
+            } if self
+                .offset_writers
+                .get(commit)
+                .is_some_and(|other| *other != by.broker) =>
+            {
+                self.coverage.hit(Mark::OffsetReadBackElsewhere);
+            }
+            _ => {}
+        }
+    }
+
+    fn track_image(&mut self, image: &Arc<Image>) {
+        if image.next_offset <= self.latest_image.next_offset {
+            return;
+        }
+        let before = std::mem::replace(&mut self.latest_image, Arc::clone(image));
+        self.clear_recovered(image);
+        self.track_levels(&before, image);
+        self.track_unclean(&before, image);
+        if before
+            .topics
+            .keys()
+            .any(|topic| !image.topics.contains_key(topic))
+        {
+            self.coverage.hit(Mark::TopicDeleted);
+        }
+        if setup::min_isr_altered(&before, image) {
+            self.coverage.hit(Mark::MinIsrAltered);
+        }
+        for topic in image.topics.values() {
+            for (index, state) in &topic.partitions {
+                if state.leader.is_none() {
+                    self.coverage.hit(Mark::Leaderless);
+                }
+                let was = before
+                    .topics
+                    .get(&topic.id)
+                    .and_then(|topic| topic.partitions.get(index));
+                if let Some(new) = was
+                    .and_then(|was| was.adding_replicas.first())
+                    .filter(|_| !state.is_reassigning())
+                {
+                    self.coverage.hit(match state.replicas.contains(new) {
+                        true => Mark::Reassigned,
+                        false => Mark::ReassignmentCancelled,
+                    });
+                }
+                if let (Some(was), Some(leader)) = (was, state.leader)
+                    && was.elr.contains(&leader)
+                {
+                    self.coverage.hit(Mark::ElectedFromElr);
+                }
+            }
+        }
+    }
+
+    /// A broker that lost data is whole again once its new process is in every in-sync set.
+    fn clear_recovered(&mut self, image: &Image) {
+        let brokers = &self.brokers;
+        let is_missing = |id: &i32, boot: &mut u32| {
+            let broker = ids::BrokerId(*id);
+            let Some(slot) = brokers.get(id).filter(|slot| *boot < slot.boot) else {
+                return true;
+            };
+            let Some(process) = &slot.process else { return true };
+            let registered = image.brokers.get(&broker);
+            let is_present = registered
+                .is_some_and(|existing| Some(existing.epoch) == process.epoch() && !existing.fenced);
+            let mut states = image.topics.values().flat_map(|topic| topic.partitions.values());
+            let isr = states.all(|state| !state.replicas.contains(&broker) || state.isr.contains(&broker));
+            !(is_present && isr)
+        };
+        let corrupted = &self.corrupted;
+        self.lost_data
+            .retain(|id, boot| corrupted.contains(id) || is_missing(id, boot));
+        self.killed.retain(is_missing);
+    }
+}

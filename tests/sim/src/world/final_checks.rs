@@ -1,0 +1,429 @@
+//! The end of a run: everything heals, must be well within a bound, and is judged as a whole.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use controller_core::driver::event::Entry;
+use ids::{BrokerId, Offset, PartitionId};
+use metadata::batch::MetadataBatch;
+use metadata::image::Image;
+use partition_log::FirstBatch;
+
+use crate::broker::Broker;
+use crate::client::{self, ProducerKind};
+use crate::message::NodeId;
+use crate::network::LinkProfile;
+use crate::node::{ClientCommand, Input};
+use crate::observation::Observation;
+use crate::oracle::{self, AnomalyClass, History, Partition, Read, Send};
+use crate::setup;
+use crate::streams::Address;
+
+use super::{World, WorldEvent};
+
+/// Between two looks whether everything is well.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// The reader that reads everything in the end.
+const LAST_READER: oracle::Reader = oracle::Reader(9999);
+
+/// Of a compacted partition records may be missing; which ones, "the newest value of each key is kept" judges.
+const ALLOWED_BY_COMPACTION: [AnomalyClass; 4] = [
+    AnomalyClass::Gap,
+    AnomalyClass::Hole,
+    AnomalyClass::Skipped,
+    AnomalyClass::TornBatch,
+];
+
+/// An unclean election loses records, and gives their offsets to others.
+const ALLOWED_BY_UNCLEAN_ELECTION: [AnomalyClass; 3] = [
+    AnomalyClass::Lost,
+    AnomalyClass::Moved,
+    AnomalyClass::AcknowledgedOutOfOrder,
+];
+
+impl World {
+    pub(super) fn heal(&mut self) {
+        self.healed = true;
+        self.log_trace("everything heals".to_owned());
+        self.network.unblock_all();
+        self.network.link_profile = LinkProfile::RELIABLE;
+        let deliveries = self.streams.resume(self.now, &mut self.network);
+        self.schedule_deliveries(deliveries);
+        self.refuse_until = Duration::ZERO;
+        self.repair_disks();
+        let mut down = Vec::new();
+        for (id, slot) in &mut self.controllers {
+            if slot.process.is_none() {
+                down.push(NodeId::Controller(*id));
+            }
+        }
+        for (id, slot) in &mut self.brokers {
+            match &mut slot.process {
+                None => down.push(NodeId::Broker(*id)),
+                Some(process) => process.disk_delay = Duration::ZERO,
+            }
+        }
+        for node in down {
+            self.queue.schedule(self.now, WorldEvent::Restart(node));
+        }
+        for id in self.corrupted.clone() {
+            self.queue.schedule(self.now, WorldEvent::ReplaceDisk(id));
+        }
+        let ids: Vec<u32> = self
+            .producers
+            .keys()
+            .chain(self.members.keys())
+            .chain(self.txn_clients.keys())
+            .copied()
+            .collect();
+        for id in ids {
+            let to = Address {
+                node: NodeId::Client(id),
+                boot: 0,
+            };
+            self.queue.schedule(
+                self.now + Duration::from_secs(2),
+                WorldEvent::Input(to, Input::Client(ClientCommand::Settle)),
+            );
+        }
+        self.queue
+            .schedule(self.now + Duration::from_secs(3), WorldEvent::CheckConvergence);
+    }
+
+    pub(super) fn check_convergence(&mut self) {
+        self.restart_for_failed_dirs();
+        let missing = self.unconverged();
+        match missing {
+            None => self.finish(),
+            Some(_) if self.now < self.plan.safety + self.plan.converge_max => {
+                self.queue
+                    .schedule(self.now + CHECK_INTERVAL, WorldEvent::CheckConvergence);
+            }
+            Some(missing) => self.record_violation("convergence after healing", missing),
+        }
+    }
+
+    /// What is not well yet.
+    fn unconverged(&self) -> Option<String> {
+        let Some(active) = self.active() else {
+            return Some("no controller is active".to_owned());
+        };
+        let image = self.controllers[&active].process.as_ref()?.image();
+        if let Some((id, _)) = self.controllers.iter().find(|(_, slot)| {
+            slot.process
+                .as_ref()
+                .is_none_or(|p| p.image().next_offset.0 + 20 < image.next_offset.0)
+        }) {
+            return Some(format!("controller {id} is behind or down"));
+        }
+        for (id, slot) in &self.brokers {
+            let Some(process) = &slot.process else {
+                return Some(format!("broker {id} is down"));
+            };
+            let existing = image.brokers.get(&BrokerId(*id));
+            if existing.is_none_or(|existing| existing.fenced || Some(existing.epoch) != process.epoch()) {
+                return Some(format!("broker {id} is fenced: {:?}", process.phase()));
+            }
+        }
+        if let Some(id) = self.corrupted.first() {
+            return Some(format!("the disk of broker {id} is damaged"));
+        }
+        let mut indexes = 0..setup::topics(&self.plan).len();
+        if let Some(position) = indexes.find(|position| !self.topics_created.contains(position)) {
+            return Some(format!("topic {position} is not created"));
+        }
+        for topic in image.topics.values() {
+            for (index, state) in &topic.partitions {
+                let partition = PartitionId {
+                    topic: topic.id,
+                    index: *index,
+                };
+                let name = format!("{}-{index}", topic.name);
+                let Some(leader) = state.leader else {
+                    return Some(format!("{name} has no leader: {state:?}"));
+                };
+                if state.isr.len() != state.replicas.len() || state.is_reassigning() {
+                    return Some(format!("{name} has too few in sync: {state:?}"));
+                }
+                if let Some(lag) = self.lag(partition, leader, &state.replicas) {
+                    return Some(format!("{name}: {lag}"));
+                }
+            }
+        }
+        for (id, slot) in &self.brokers {
+            let hosted = slot.process.iter().flat_map(Broker::partitions);
+            for (partition, ..) in hosted {
+                let state = image.partition(partition);
+                if state.is_none_or(|state| !state.replicas.contains(&BrokerId(*id))) {
+                    return Some(format!("broker {id} still holds {partition}"));
+                }
+            }
+        }
+        self.lagging_client(image)
+    }
+
+    fn lagging_client(&self, image: &Image) -> Option<String> {
+        let behind = self.lagging_consumer(image).or_else(|| self.unsettled_group());
+        if let Some(behind) = behind.or_else(|| self.lagging_txn_client(image)) {
+            return Some(behind);
+        }
+        let open = self
+            .producers
+            .iter()
+            .find(|(_, slot)| slot.process.as_ref().is_some_and(|p| !p.is_settled()));
+        open.map(|(id, _)| format!("client {id} has batches without an outcome"))
+    }
+
+    /// A consumer that has not read on to the end.
+    fn lagging_consumer(&self, image: &Image) -> Option<String> {
+        for (id, slot) in &self.consumers {
+            let reader = slot.process.as_ref()?;
+            for partition in self.live_partitions() {
+                let leader = image.partition(partition)?.leader?;
+                let process = self.brokers.get(&leader.0)?.process.as_ref()?;
+                let (_, _, log) = process.partitions().find(|(id, ..)| *id == partition)?;
+                let (next, end) = (reader.position(partition), log.bounds().high_watermark);
+                if next.0 < end.0 {
+                    return Some(format!("client {id} has read {partition} up to {next} of {end}"));
+                }
+            }
+        }
+        None
+    }
+
+    /// A group whose members do not share all partitions among them, or have not read back how far it has come.
+    fn unsettled_group(&self) -> Option<String> {
+        let mut shared: BTreeMap<&str, Vec<PartitionId>> = BTreeMap::new();
+        for (id, slot) in &self.members {
+            let member = slot.process.as_ref()?;
+            let Some(assigned) = member.settled() else {
+                return Some(format!("client {id} is not settled in its group"));
+            };
+            shared.entry(member.group()).or_default().extend(assigned);
+        }
+        let all: BTreeSet<PartitionId> = self.live_partitions().into_iter().collect();
+        let uneven = shared.into_iter().find(|(_, partitions)| {
+            partitions.len() != all.len() || !partitions.iter().all(|partition| all.contains(partition))
+        });
+        uneven.map(|(group, partitions)| format!("{group} works at {partitions:?}"))
+    }
+
+    fn lag(&self, partition: PartitionId, leader: BrokerId, replicas: &[BrokerId]) -> Option<String> {
+        let bounds = |broker: &BrokerId| {
+            let process = self.brokers.get(&broker.0)?.process.as_ref()?;
+            let (_, _, log) = process.partitions().find(|(id, ..)| *id == partition)?;
+            Some(log.bounds())
+        };
+        let Some(leader_bounds) = bounds(&leader) else {
+            return Some(format!("broker {leader} has no log"));
+        };
+        if leader_bounds.high_watermark != leader_bounds.log_end {
+            return Some(format!(
+                "the leader's watermark is {} of {}",
+                leader_bounds.high_watermark, leader_bounds.log_end
+            ));
+        }
+        let behind = replicas.iter().find(|replica| {
+            bounds(replica).is_none_or(|existing| {
+                existing.log_end != leader_bounds.log_end || existing.high_watermark != leader_bounds.log_end
+            })
+        });
+        behind.map(|replica| format!("broker {replica} is behind: {:?}", bounds(replica)))
+    }
+
+    fn finish(&mut self) {
+        let Some(active) = self.active() else { return };
+        let Some(image) = self.controllers[&active]
+            .process
+            .as_ref()
+            .map(|p| Arc::clone(p.image()))
+        else {
+            return;
+        };
+        let replayed = match self.replay_log(&image) {
+            Ok(replayed) => Arc::new(replayed),
+            Err(reason) => return self.record_violation("replay of the log is the image [R5.50]", reason),
+        };
+        let live: BTreeSet<BrokerId> = image
+            .brokers
+            .iter()
+            .filter(|(_, broker)| broker.is_active())
+            .map(|(id, _)| *id)
+            .collect();
+        self.observe(&Observation::Converged {
+            live,
+            image,
+            replayed,
+        });
+        self.finish_txn_clients();
+        let processes = self.brokers.values().filter_map(|slot| slot.process.as_ref());
+        let kept = processes.flat_map(|process| {
+            process
+                .partitions()
+                .filter_map(|(id, ..)| process.compacted_log(id))
+        });
+        for observation in kept.collect::<Vec<_>>() {
+            self.observe(&observation);
+        }
+        if !self.unclean_elections.is_empty()
+            && let Some(partition) = self.diverged(&self.latest_image)
+        {
+            self.record_violation("replicas agree after unclean elections", partition);
+        }
+        self.run_oracle();
+    }
+
+    fn run_oracle(&mut self) {
+        let [verdict, deleted_verdict, mut compacted_verdict] =
+            self.histories().map(|history| oracle::check(&history));
+        compacted_verdict
+            .anomalies
+            .retain(|anomaly| !ALLOWED_BY_COMPACTION.contains(&anomaly.class));
+        self.stats.acknowledged =
+            verdict.acknowledged + deleted_verdict.acknowledged + compacted_verdict.acknowledged;
+        let anomalies: Vec<String> = verdict
+            .anomalies
+            .iter()
+            .chain(&deleted_verdict.anomalies)
+            .chain(&compacted_verdict.anomalies)
+            .filter(|anomaly| anomaly.class != AnomalyClass::ProvesNothing)
+            .filter(|anomaly| {
+                self.unclean_elections.is_empty() || !ALLOWED_BY_UNCLEAN_ELECTION.contains(&anomaly.class)
+            })
+            .map(|anomaly| format!("{:?} × {}: {}", anomaly.class, anomaly.count, anomaly.example))
+            .collect();
+        if !anomalies.is_empty() {
+            self.record_violation("the oracle", anomalies.join("; "));
+        }
+        self.digest
+            .update(format!("{verdict}{deleted_verdict}").as_bytes());
+        self.verdict = Some(verdict);
+        self.done = true;
+    }
+
+    /// The committed log replayed from nothing, up to where an image is.
+    fn replay_log(&self, up_to: &Image) -> Result<Image, String> {
+        let mut image = Image::default();
+        for entry in self.quorum.committed() {
+            let Entry::Batch(bytes) = &entry.entry else {
+                continue;
+            };
+            if up_to.next_offset <= image.next_offset {
+                break;
+            }
+            let batch = MetadataBatch::decode(bytes).map_err(|error| error.to_string())?;
+            image
+                .apply(&batch, entry.term)
+                .map_err(|error| error.to_string())?;
+        }
+        Ok(image)
+    }
+
+    /// What clients did and saw: of the partitions that are there, of those that were deleted, and of compacted ones. Of the
+    /// latter two nobody can read everything in the end, so nothing can be missed there.
+    fn histories(&self) -> [History; 3] {
+        let mut numbers = PartitionNumbers::default();
+        for partition in &self.compacted {
+            numbers.assign(*partition, 2);
+        }
+        for partition in self.live_partitions() {
+            numbers.assign(partition, 0);
+        }
+        let mut histories = <[History; 3]>::default();
+        for (id, slot) in &self.producers {
+            let Some(producer) = &slot.process else { continue };
+            for sent in &producer.sent {
+                let (history_index, partition) = numbers.number_for(sent.partition);
+                let number = id * 1000 + sent.generation;
+                if producer.kind() == ProducerKind::NonIdempotent {
+                    histories[history_index].non_idempotent.insert(number);
+                }
+                histories[history_index].sends.push(Send {
+                    producer: number,
+                    partition,
+                    payload: sent.payload.clone(),
+                    batch: Some(sent.batch),
+                    outcome: sent.outcome,
+                });
+            }
+        }
+        let mut read = |reader: oracle::Reader, seen: &client::ConsumedRecord| {
+            let (history_index, partition) = numbers.number_for(seen.partition);
+            histories[history_index].reads.push(Read {
+                reader,
+                partition,
+                offset: seen.offset,
+                payload: seen.payload.clone(),
+            });
+        };
+        for (id, slot) in &self.consumers {
+            let seen = slot.process.iter().flat_map(|reader| &reader.consumed);
+            seen.for_each(|seen| read(oracle::Reader(*id), seen));
+        }
+        for partition in self.live_partitions() {
+            self.read_committed_log(partition)
+                .iter()
+                .for_each(|seen| read(LAST_READER, seen));
+        }
+        histories[0].complete.insert(LAST_READER);
+        histories[0].settled = self.consumers.keys().map(|id| oracle::Reader(*id)).collect();
+        histories
+    }
+
+    /// The partitions that clients read and write.
+    fn live_partitions(&self) -> Vec<PartitionId> {
+        let topics = self
+            .latest_image
+            .topics
+            .values()
+            .filter(|topic| setup::is_plain(&topic.name));
+        let partitions = topics.flat_map(|topic| {
+            let topic_id = topic.id;
+            topic.partitions.keys().map(move |index| PartitionId {
+                topic: topic_id,
+                index: *index,
+            })
+        });
+        partitions.collect()
+    }
+
+    /// Everything that a consumer can read of a partition at its leader.
+    fn read_committed_log(&self, partition: PartitionId) -> Vec<client::ConsumedRecord> {
+        let mut seen: Vec<client::ConsumedRecord> = Vec::new();
+        let leader = self
+            .latest_image
+            .partition(partition)
+            .and_then(|state| state.leader);
+        let process = leader.and_then(|leader| self.brokers.get(&leader.0)?.process.as_ref());
+        let hosted = process.and_then(|process| process.partitions().find(|(id, ..)| *id == partition));
+        let Some((_, _, log)) = hosted else { return seen };
+        let (view, high_watermark) = (log.view(), log.bounds().high_watermark);
+        let mut from = log.log_start();
+        while let Ok(Some(slice)) = view.read(from, high_watermark, u32::MAX, FirstBatch::Always) {
+            let Ok(bytes) = slice.read() else { break };
+            let (records, next) = client::decode_records(partition, Offset(from.0), bytes.into());
+            if next.0 == from.0 {
+                break;
+            }
+            from = ids::Offset(next.0);
+            seen.extend(records);
+        }
+        seen
+    }
+}
+
+/// Numbers of partitions, and whether they belong to the history of what is there (0), was deleted (1) or is compacted (2).
+#[derive(Default)]
+struct PartitionNumbers(BTreeMap<PartitionId, (usize, Partition)>);
+
+impl PartitionNumbers {
+    fn assign(&mut self, partition: PartitionId, history_index: usize) -> (usize, Partition) {
+        let next = Partition(u32::try_from(self.0.len()).expect("few"));
+        *self.0.entry(partition).or_insert((history_index, next))
+    }
+
+    fn number_for(&mut self, partition: PartitionId) -> (usize, Partition) {
+        self.assign(partition, 1)
+    }
+}

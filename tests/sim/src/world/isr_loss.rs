@@ -1,0 +1,154 @@
+//! A partition loses its followers one after the other, and then its leader: only an unclean election can follow, among logs of
+//! different lengths.
+//!
+//! From the first one on, nothing is promised of acknowledged records; the choice must be right, and the replicas must agree again.
+
+use std::time::Duration;
+
+use controller_core::command::UncleanElection;
+use ids::{BrokerId, PartitionId};
+use metadata::delta::Delta;
+use metadata::image::{Image, LogEndPosition};
+use partition_log::FirstBatch;
+
+use super::steps::IsrLossStep as Step;
+use super::{World, WorldEvent};
+use crate::coverage::Mark;
+use crate::message::NodeId;
+use crate::observation::Observation;
+use crate::plan::Fault;
+use crate::rng::Rng;
+
+impl World {
+    pub(super) fn lose_isr(&mut self, fault: Fault) -> Option<String> {
+        let mut rng = Rng::new(fault.entropy, "losing");
+        let all: Vec<_> = self
+            .latest_image
+            .topics
+            .values()
+            .flat_map(|topic| topic.partitions.values())
+            .collect();
+        let state = (!all.is_empty()).then(|| *rng.pick(&all))?;
+        let leader = state.leader?.0;
+        let mut followers: Vec<i32> = state
+            .replicas
+            .iter()
+            .map(|id| id.0)
+            .filter(|id| *id != leader)
+            .collect();
+        followers.sort_by_cached_key(|_| rng.next_u64());
+        let mut at = self.now;
+        for follower in &followers {
+            self.queue
+                .schedule(at, WorldEvent::IsrLoss(Step::Partition(*follower, leader)));
+            at += self.plan.lag_max * 2;
+        }
+        self.queue
+            .schedule(at, WorldEvent::IsrLoss(Step::Kill(leader, followers)));
+        Some(format!("broker {leader} loses its followers, and then its life"))
+    }
+
+    pub(super) fn step_isr_loss(&mut self, step: Step) {
+        let both = |one, other| {
+            [(one, other), (other, one)].map(|(from, to)| (NodeId::Broker(from), NodeId::Broker(to)))
+        };
+        match step {
+            _ if self.healed => {}
+            Step::Partition(follower, leader) => both(follower, leader)
+                .into_iter()
+                .for_each(|(from, to)| self.network.block(from, to)),
+            Step::Kill(leader, followers) => {
+                self.kill(
+                    NodeId::Broker(leader),
+                    self.plan.session_timeout + Duration::from_secs(3),
+                );
+                for (from, to) in followers.into_iter().flat_map(|follower| both(follower, leader)) {
+                    self.network.unblock(from, to);
+                }
+            }
+        }
+    }
+
+    pub(super) fn track_unclean(&mut self, before: &Image, after: &Image) {
+        if !self.plan.unclean {
+            return;
+        }
+        for (id, change) in Delta::between(before, after).partitions {
+            if let Some(was) = change
+                .before
+                .filter(|was| change.after.was_elected_uncleanly(was))
+            {
+                self.unclean_elections.insert(id, was.last_known_leader);
+                self.invariants
+                    .retain(|invariant| !invariant.is_void_after_unclean_election());
+            }
+        }
+    }
+
+    /// Shows the judges what the logs of those who were heard really hold.
+    pub(super) fn track_election(&mut self, election: &UncleanElection, last_known: Option<BrokerId>) {
+        let reported = election
+            .replicas
+            .iter()
+            .filter(|it| it.can_lead && it.log_end.is_some());
+        let logs: Vec<(BrokerId, LogEndPosition)> = reported
+            .filter_map(|it| Some((it.broker, self.log_end_position(it.broker, election.id)?)))
+            .collect();
+        let Some(leader) = election.chosen.filter(|leader| Some(*leader) != last_known) else {
+            return;
+        };
+        if logs.first().is_some_and(|(first, _)| *first != leader) {
+            self.coverage.hit(Mark::BetterLogElected);
+        }
+        self.observe(&Observation::ElectionCandidates {
+            partition: election.id,
+            leader,
+            logs,
+        });
+    }
+
+    fn log_of(&self, broker: BrokerId, partition: PartitionId) -> Option<&partition_log::Log> {
+        let mut hosted = self.brokers.get(&broker.0)?.process.as_ref()?.partitions();
+        hosted.find(|(id, ..)| *id == partition).map(|(.., log)| log)
+    }
+
+    fn log_end_position(&self, broker: BrokerId, partition: PartitionId) -> Option<LogEndPosition> {
+        self.log_of(broker, partition)
+            .map(crate::broker::log_end_position)
+    }
+
+    /// A partition whose replicas do not hold the same bytes.
+    pub(super) fn diverged(&self, image: &Image) -> Option<String> {
+        let bytes = |broker: &BrokerId, id| {
+            let log = self.log_of(*broker, id)?;
+            let (view, mut from, mut all) = (log.view(), log.log_start(), Vec::new());
+            while let Some(slice) = view
+                .read(from, log.log_end(), u32::MAX, FirstBatch::Always)
+                .ok()?
+            {
+                let read = slice.read().ok()?;
+                all.extend_from_slice(&read);
+                from.0 = crate::client::decode_records(id, ids::Offset(from.0), read.into())
+                    .1
+                    .0;
+            }
+            Some(all)
+        };
+        let mut partitions = image.topics.values().flat_map(|topic| {
+            topic.partitions.iter().map(|(index, state)| {
+                (
+                    PartitionId {
+                        topic: topic.id,
+                        index: *index,
+                    },
+                    state,
+                )
+            })
+        });
+        let (id, _) = partitions.find(|(id, state)| {
+            let logs: Vec<Option<Vec<u8>>> = state.replicas.iter().map(|broker| bytes(broker, *id)).collect();
+            logs.iter().any(|log| log.is_none() || *log != logs[0])
+        })?;
+        Some(format!("{id}"))
+    }
+}

@@ -1,0 +1,46 @@
+//! An administrator gives partitions other replicas while they are used, more or fewer, and changes his mind.
+
+use controller_core::command::{AlterPartitionReassignments, Command, Reassignment};
+use ids::BrokerId;
+use metadata::image::Partition;
+
+use crate::rng::Rng;
+
+use super::World;
+
+/// What the faults take from one broker must be on another.
+const REPLICAS_MIN: usize = 2;
+const REPLICAS_MAX: usize = 4;
+
+impl World {
+    pub(super) fn reassign(&mut self, entropy: u64, filter: fn(&Partition) -> bool) -> Option<String> {
+        let active = self.active()?;
+        let mut rng = Rng::new(entropy, "reassign");
+        let mut partitions = Vec::new();
+        for topic in self.latest_image.topics.values() {
+            for (index, state) in topic.partitions.iter().filter(|(_, state)| filter(state)) {
+                let is_cancelled = state.is_reassigning() && rng.per_mille(500);
+                partitions.push(Reassignment {
+                    topic: topic.name.clone(),
+                    partition: index.0,
+                    target: (!is_cancelled).then(|| self.random_replicas(&mut rng)),
+                });
+            }
+        }
+        let description = format!("reassigned: {partitions:?}");
+        let command = Command::AlterPartitionReassignments(AlterPartitionReassignments {
+            partitions,
+            keep_replication_factor: false,
+            timeout_ms: 5000,
+        });
+        self.send_command(active, command);
+        Some(description)
+    }
+
+    fn random_replicas(&self, rng: &mut Rng) -> Vec<BrokerId> {
+        let mut brokers: Vec<BrokerId> = self.brokers.keys().copied().map(BrokerId).collect();
+        brokers.sort_by_cached_key(|_| rng.next_u64());
+        brokers.truncate(*rng.pick(&[REPLICAS_MIN, 3, 3, REPLICAS_MAX]));
+        brokers
+    }
+}

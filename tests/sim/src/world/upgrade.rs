@@ -1,0 +1,111 @@
+//! An operator rolls brokers to this release and back, and tries at any moment to finalise it, to use what it brings, and to lower
+//! the level again. The older release differs in the levels that its brokers register with.
+
+use std::time::Duration;
+
+use controller_core::command::{
+    AlterClientQuotas, Command, FeatureUpdate, QuotaAlteration, QuotaOp, UpdateFeatures, UpgradeType,
+};
+use metadata::feature::{self, MILLRACE_VERSION, SupportedFeatures};
+use metadata::image::Image;
+use metadata::security::Rate;
+
+use super::steps::UpgradeStep as Step;
+use super::{World, WorldEvent};
+use crate::coverage::Mark;
+use crate::plan::Fault;
+use crate::rng::Rng;
+
+impl World {
+    pub(super) fn upgrade(&mut self, fault: Fault) -> String {
+        let mut rng = Rng::new(fault.entropy, "upgrade");
+        let brokers: Vec<i32> = self.brokers.keys().copied().collect();
+        let mut steps: Vec<(u64, Step)> = brokers
+            .iter()
+            .map(|id| (rng.below(1_500), Step::Roll(*id)))
+            .collect();
+        let actions = [
+            Step::Level(2, UpgradeType::Upgrade),
+            Step::Level(1, UpgradeType::Upgrade),
+            Step::Level(0, UpgradeType::SafeDowngrade),
+            Step::Level(0, UpgradeType::UnsafeDowngrade),
+            Step::Quota(true),
+            Step::Quota(false),
+        ];
+        steps.extend((0..24).map(|_| (rng.below(9_000), *rng.pick(&actions))));
+        steps.push((rng.between(4_000, 9_000), Step::RollBack(*rng.pick(&brokers))));
+        for (after_ms, step) in steps {
+            self.queue.schedule(
+                self.now + Duration::from_millis(after_ms),
+                WorldEvent::Upgrade(step),
+            );
+        }
+        "an upgrade begins".to_owned()
+    }
+
+    pub(super) fn step_upgrade(&mut self, step: Step) {
+        if self.healed {
+            return;
+        }
+        let command = match step {
+            Step::Roll(id) | Step::RollBack(id) => {
+                let is_newer = matches!(step, Step::Roll(_));
+                if self.upgraded.insert(id, is_newer).unwrap_or(false) != is_newer && self.stop(id) {
+                    self.log_trace(format!("{step:?}"));
+                }
+                return;
+            }
+            Step::Level(level, kind) => Command::UpdateFeatures(UpdateFeatures {
+                updates: vec![FeatureUpdate {
+                    name: MILLRACE_VERSION.to_owned(),
+                    level,
+                    kind: Some(kind),
+                }],
+                validate_only: false,
+                controllers: [].into(),
+            }),
+            Step::Quota(is_set) => quota(is_set),
+        };
+        if let Some(active) = self.active() {
+            self.send_command(active, command);
+        }
+    }
+
+    pub(super) fn track_levels(&mut self, before: &Image, after: &Image) {
+        let [was, is] = [before, after].map(|image| image.feature_level(MILLRACE_VERSION));
+        let coverage = [
+            (was < is && !before.is_empty(), Mark::LevelRaised),
+            (is < was, Mark::LevelLowered),
+            (before.security != after.security, Mark::NewRecordWritten),
+        ];
+        coverage
+            .into_iter()
+            .filter(|(is_reached, _)| *is_reached)
+            .for_each(|(_, mark)| self.coverage.hit(mark));
+    }
+
+    /// What the next process of a broker runs. Nobody starts the older release once he has seen that the newer one is finalised.
+    pub(super) fn supported_features(&self, broker: i32) -> SupportedFeatures {
+        let is_older = self.plan.upgrades && self.upgraded.get(&broker) != Some(&true);
+        match is_older && self.latest_image.feature_level(MILLRACE_VERSION) == 0 {
+            true => feature::first_release_features(),
+            false => feature::supported_features(),
+        }
+    }
+}
+
+fn quota(is_set: bool) -> Command {
+    let request = QuotaAlteration {
+        entity: vec![("user".to_owned(), Some("alice".to_owned()))],
+        ops: vec![(
+            "producer_byte_rate".to_owned(),
+            Rate::new(1_024.0)
+                .filter(|_| is_set)
+                .map_or(QuotaOp::Remove, QuotaOp::Set),
+        )],
+    };
+    Command::AlterClientQuotas(AlterClientQuotas {
+        entries: vec![request],
+        validate_only: false,
+    })
+}

@@ -1,0 +1,41 @@
+//! Malformed frames, lengths that lie, connections that stay silent: the right error or a close, no panic, and
+//! memory that stays flat.
+
+use crate::acceptance::Report;
+use crate::cluster::Cluster;
+use crate::scenarios::frames;
+
+/// How many silent connections a broker must bear.
+const SILENT: usize = 2_000;
+
+/// How much memory may grow over everything.
+const GROWTH_BYTES_MAX: u64 = 24 << 20;
+
+/// One row each.
+pub fn checks(report: &mut Report) {
+    if !report.selects_any("hostile") {
+        return;
+    }
+    let cluster = match Cluster::builder().start() {
+        Ok(cluster) => cluster,
+        Err(error) => return report.check("hostile", || Err(error)),
+    };
+    let id = cluster.brokers()[0];
+    // The first connections make a process grow by what it keeps for all later ones.
+    let before = frames::bad_lengths(&cluster).and_then(|_| cluster.process_stats(id));
+    report.check("hostile lengths", || frames::bad_lengths(&cluster));
+    report.check("hostile bodies", || frames::absurd_lengths(&cluster));
+    report.check("hostile silence", || frames::idle_connections(&cluster, SILENT));
+    report.check("hostile memory", || {
+        let (before, after) = (before?.resident_bytes, cluster.process_stats(id)?.resident_bytes);
+        let grown = after.saturating_sub(before);
+        anyhow::ensure!(
+            grown < GROWTH_BYTES_MAX,
+            "from {} MiB to {} MiB",
+            before >> 20,
+            after >> 20
+        );
+        Ok(format!("{} MiB before, {} MiB after", before >> 20, after >> 20))
+    });
+    report.check("hostile logs", || super::scenarios::check_logs(cluster));
+}

@@ -1,0 +1,29 @@
+//! `cargo show path`: the thin path is real. Controllers, brokers, stock Kafka clients, and nothing is lost
+//! when processes are killed.
+
+pub(super) mod clean_clone;
+pub(super) mod conformance;
+mod dump;
+mod hostile;
+mod kills;
+pub mod mutants;
+mod scenarios;
+mod store;
+mod tools;
+
+pub(super) use scenarios::check_logs;
+
+use super::Report;
+
+/// All rows, the quick ones first.
+pub fn run_suite(report: &mut Report) {
+    clean_clone::checks(report);
+    tools::checks(report);
+    conformance::checks(report);
+    dump::checks(report);
+    hostile::checks(report);
+    scenarios::checks(report);
+    kills::checks(report);
+    store::checks(report);
+    mutants::checks(report);
+}

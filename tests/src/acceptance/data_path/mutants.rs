@@ -1,0 +1,84 @@
+//! Planted faults that processes on real disks and sockets must show, and the two laws beside them.
+
+use anyhow::bail;
+
+use crate::acceptance::Report;
+use crate::acceptance::mutants::{self, Checker, Mutant, check_caught};
+use crate::cluster::Role;
+use crate::scenarios::{produce, replicas};
+
+const MUTANTS: &[Mutant] = &[
+    Mutant {
+        name: "watermark_ignores_min_isr",
+        checker: Checker::Scenario {
+            suite: "path",
+            roles: &[Role::Broker],
+            brokers: 3,
+            scenario: replicas::high_watermark_below_min_isr,
+            message: "the watermark is",
+        },
+    },
+    Mutant {
+        name: "commit_before_sync",
+        checker: Checker::Test {
+            package: "controller",
+            program: "power_loss",
+            test: "what_was_acknowledged_survives_a_power_loss",
+            message: "an acknowledged entry was lost with the power",
+        },
+    },
+    Mutant {
+        name: "epoch_not_bumped",
+        checker: Checker::Scenario {
+            suite: "path",
+            roles: &[Role::Controller, Role::Broker],
+            brokers: 3,
+            scenario: replicas::new_leader_bumps_epoch,
+            message: "its predecessor in",
+        },
+    },
+    Mutant {
+        name: "truncate_one_too_few",
+        checker: Checker::Scenario {
+            suite: "path",
+            roles: &[Role::Broker],
+            brokers: 3,
+            scenario: replicas::diverged_leader_truncates,
+            // What it keeps makes every further fetch diverge: it is cut back for ever and never in sync again.
+            message: "all of diverged in sync",
+        },
+    },
+    Mutant {
+        name: "duplicate_sequence_accepted",
+        checker: Checker::Scenario {
+            suite: "path",
+            roles: &[Role::Broker],
+            brokers: 1,
+            scenario: |cluster| produce::sequences(cluster),
+            message: "a repeated batch",
+        },
+    },
+    Mutant {
+        name: "skipped_chain_check",
+        checker: Checker::Test {
+            package: "tests",
+            program: "properties",
+            test: "a_batch_never_applies_without_the_one_that_it_was_decided_on",
+            message: "panicked",
+        },
+    },
+];
+
+/// One row for each fault.
+pub fn checks(report: &mut Report) {
+    mutants::checks(report, MUTANTS);
+}
+
+/// The row of one fault.
+pub fn check_one(report: &mut Report, name: &str) {
+    let mutant = MUTANTS.iter().find(|mutant| mutant.name == name);
+    report.check(&format!("mutant {name}"), || match mutant {
+        Some(mutant) => check_caught(mutant),
+        None => bail!("there is none of that name"),
+    });
+}

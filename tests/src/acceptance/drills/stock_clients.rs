@@ -1,0 +1,79 @@
+//! What librdkafka and the Java client make of a leader that is killed or falls silent, as they come and as the manual says.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+
+use crate::acceptance::Report;
+use crate::client_config::ConnectionConfig;
+use crate::cluster::{Cluster, NodeId, broker};
+use crate::load::java::JavaLoad;
+use crate::load::{Load, LoadConfig, under_load};
+use crate::{librdkafka_metadata, quorum, wait};
+
+const PARTITIONS: i32 = 12;
+const TIMEOUT: Duration = Duration::from_secs(150);
+/// What deploy/docs/failover.md advises.
+const LIBRDKAFKA: &[(&str, &str)] = &[("socket.timeout.ms", "3000"), ("request.timeout.ms", "3000")];
+const JAVA: &[(&str, &str)] = &[("request.timeout.ms", "3000")];
+
+type InjectFault = fn(&mut Cluster, NodeId) -> Result<()>;
+
+pub fn checks(report: &mut Report) {
+    report.check("clients as they come, host killed", || {
+        gaps(Cluster::kill, 2, &[], &[])
+    });
+    report.check("clients as they come, host silent", || {
+        gaps(Cluster::pause, 2, &[], &[])
+    });
+    // It matters whether a client also asks this one for metadata.
+    for id in 1..=3 {
+        report.check(&format!("clients as advised, host {id} silent"), || {
+            gaps(Cluster::pause, id, LIBRDKAFKA, JAVA)
+        });
+    }
+}
+
+/// The host carries the active controller and a broker, and does not come back.
+fn gaps(inject: InjectFault, id: u32, librdkafka: &[(&str, &str)], java: &[(&str, &str)]) -> Result<String> {
+    let mut cluster = Cluster::builder().controllers(3).brokers(3).start()?;
+    let client_config = ConnectionConfig::from(cluster.bootstrap().as_str());
+    librdkafka_metadata::create_topic(&client_config, "librdkafka", PARTITIONS)?;
+    librdkafka_metadata::create_topic(&client_config, "java", PARTITIONS)?;
+    let mut plan = LoadConfig::new(&client_config.bootstrap, "librdkafka", PARTITIONS).with_defaults();
+    plan.settings.extend(
+        librdkafka
+            .iter()
+            .map(|(key, value)| ((*key).to_owned(), (*value).to_owned())),
+    );
+    let (load, java) = (
+        Load::start(plan)?,
+        JavaLoad::start_with(client_config.clone(), "java", java)?,
+    );
+    java.wait_for_more(6_000, TIMEOUT)?;
+    let (active, from) = (quorum::active(&cluster)?, Instant::now());
+    inject(&mut cluster, active)?;
+    inject(&mut cluster, broker(id))?;
+    let since = Instant::now() + Duration::from_millis(500);
+    wait::until("every partition is written again", TIMEOUT, || {
+        wait::sleep(Duration::from_millis(200));
+        let written =
+            [load.acknowledgements(), java.report().acknowledgements].map(|it| it.partitions_since(since));
+        ensure!(written == [PARTITIONS as usize; 2], "{written:?}");
+        Ok(())
+    })?;
+    let to = Instant::now();
+    let (record, java_report) = (load.finish()?, java.finish()?);
+    ensure!(java_report.errors.is_empty(), "{:?}", java_report.errors.first());
+    let [rd, java] = [&record.acknowledgements, &java_report.acknowledgements]
+        .map(|it| it.longest_gap(from, to).as_secs_f64());
+    let verdict = under_load::verify(
+        &ConnectionConfig::from(cluster.address(broker(id % 3 + 1))?.as_str()),
+        "librdkafka",
+        PARTITIONS,
+        record,
+    )?;
+    Ok(format!(
+        "longest gap: librdkafka {rd:.2} s, Java {java:.2} s\nlibrdkafka: {verdict}"
+    ))
+}

@@ -1,0 +1,202 @@
+//! One trial: a cluster of three replicas under the load of two stock clients, something that its hosts do to it, and an
+//! account of every record. It must not know what the trouble is.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, bail, ensure};
+
+use super::reading;
+use super::record_audit::RecordAudit;
+use crate::cluster::{Cluster, ClusterBuilder, NodeId};
+use crate::load::java::JavaLoad;
+use crate::load::{Acknowledgements, Load, LoadConfig};
+use crate::raw::requests::NewTopic;
+use crate::{http_probe, queries, wait};
+
+/// The topics: one for each client, since the oracle must know every record.
+const TOPICS: [&str; 2] = ["librdkafka", "java"];
+const PARTITIONS: i32 = 6;
+/// Small, so that segments are finished, and synced, while the trouble lasts.
+const SEGMENT_BYTES: &str = "1048576";
+const PAYLOAD_BYTES: usize = 500;
+/// The fewest records acknowledged to a client under which a row proves anything.
+const RECORDS_MIN: usize = 10_000;
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
+/// A follower hears how far the last records are committed with the next answer: `replica.fetch.wait.max.ms` later at most. Who
+/// is left alone before that, with fewer in sync than the minimum, holds them and may not show them.
+const HIGH_WATERMARK_DELAY: Duration = Duration::from_millis(1500);
+
+/// The broker whose host is in trouble, where it is one.
+pub const FAULTY_BROKER: NodeId = NodeId(1);
+
+/// Three replicas, each with a host of its own.
+pub fn three_brokers() -> ClusterBuilder {
+    Cluster::builder().controllers(1).brokers(3)
+}
+
+/// A cluster under load.
+pub struct FaultRun<'a> {
+    /// The cluster.
+    pub cluster: &'a mut Cluster,
+    load: Load,
+    java: JavaLoad,
+}
+
+impl FaultRun<'_> {
+    /// Makes trouble under load, waits until the cluster is whole, and counts. `trouble` says what it did.
+    pub fn run(
+        cluster: &mut Cluster,
+        fault: impl FnOnce(&mut FaultRun<'_>) -> Result<String>,
+    ) -> Result<String> {
+        let (summary, audits) = FaultRun::run_load(cluster, fault)?;
+        verify(cluster, summary, &audits)
+    }
+
+    /// The same, and every record must be there on `id` alone too: the others could hide what it has lost.
+    pub fn run_and_verify_replica(
+        cluster: &mut Cluster,
+        id: NodeId,
+        fault: impl FnOnce(&mut FaultRun<'_>) -> Result<String>,
+    ) -> Result<String> {
+        let (summary, mut audits) = FaultRun::run_load(cluster, fault)?;
+        let summary = summary.and_then(|summary| {
+            stop_other_brokers(cluster, id)?;
+            read(&cluster.address(id)?, &format!("broker {id} alone"), &mut audits);
+            Ok(summary)
+        });
+        verify(cluster, summary, &audits)
+    }
+
+    fn run_load(
+        cluster: &mut Cluster,
+        fault: impl FnOnce(&mut FaultRun<'_>) -> Result<String>,
+    ) -> Result<(Result<String>, [RecordAudit; 2])> {
+        let bootstrap = cluster.bootstrap();
+        for topic in TOPICS {
+            let topic = NewTopic::new(topic, PARTITIONS, 3).with("min.insync.replicas", "2");
+            queries::create_topic(&bootstrap, topic.with("segment.bytes", SEGMENT_BYTES))?;
+        }
+        let plan = LoadConfig {
+            payload_bytes: PAYLOAD_BYTES,
+            ..LoadConfig::new(&bootstrap, TOPICS[0], PARTITIONS)
+        };
+        let mut run = FaultRun {
+            cluster,
+            load: Load::start(plan.with_defaults())?,
+            java: JavaLoad::start(&bootstrap, TOPICS[1])?,
+        };
+        run.wait_for_acks(2_000)?;
+        let from = Instant::now();
+        let summary = fault(&mut run).and_then(|summary| run.wait_until_healthy().map(|()| summary));
+        let to = Instant::now();
+        // The figures are wanted above all where something went wrong.
+        let (written, java_report) = (run.load.finish_lenient(), run.java.finish_lenient());
+        let audit = |client, acknowledgements: &Acknowledgements, sends, failed| RecordAudit {
+            client,
+            acknowledged: acknowledgements.count(),
+            gap: acknowledgements.longest_gap(from, to),
+            failed,
+            sends,
+            read_results: Vec::new(),
+        };
+        let sends = java_report.sends();
+        let mut audits = [
+            audit(
+                "librdkafka",
+                &written.acknowledgements,
+                written.sends,
+                written.errors,
+            ),
+            audit("Java", &java_report.acknowledgements, sends, java_report.errors),
+        ];
+        read(&bootstrap, "read back", &mut audits);
+        Ok((summary, audits))
+    }
+
+    /// Waits for so many further records of each client.
+    pub fn wait_for_acks(&self, records: usize) -> Result<()> {
+        self.load.wait_for_more(records, RECOVERY_TIMEOUT)?;
+        self.java.wait_for_more(records, RECOVERY_TIMEOUT)
+    }
+
+    /// Starts `id` again, as often as it ends, until it serves: what a service manager does. How often that was.
+    pub fn restart_until_ready(&mut self, id: NodeId) -> Result<u32> {
+        let (mut starts, address) = (0, self.cluster.metrics_address(id)?);
+        wait::until(&format!("broker {id} serves again"), RECOVERY_TIMEOUT, || {
+            starts += u32::from(self.cluster.restart_if_exited(id)?.is_some());
+            http_probe::ready(&address)
+        })?;
+        Ok(starts)
+    }
+
+    /// Waits until every replica is in sync and every partition acknowledges to both clients.
+    pub fn wait_until_healthy(&mut self) -> Result<()> {
+        self.cluster.wait_until_serving()?;
+        for topic in TOPICS {
+            queries::wait_for_full_isr(&self.cluster.bootstrap(), topic, RECOVERY_TIMEOUT)?;
+        }
+        let since = Instant::now();
+        let all = PARTITIONS.unsigned_abs() as usize;
+        wait::until_equal(
+            "every partition acknowledges",
+            RECOVERY_TIMEOUT,
+            [all, all],
+            || {
+                let (load, java) = (self.load.acknowledgements(), self.java.report().acknowledgements);
+                Ok([load.partitions_since(since), java.partitions_since(since)])
+            },
+        )
+    }
+}
+
+/// Stops all other brokers in order, and waits until `id` leads everything.
+fn stop_other_brokers(cluster: &mut Cluster, id: NodeId) -> Result<()> {
+    wait::sleep(HIGH_WATERMARK_DELAY);
+    for other in cluster.brokers().into_iter().filter(|other| *other != id) {
+        let status = cluster.terminate(other)?;
+        ensure!(status.success(), "broker {other} ended with {status}");
+    }
+    let (address, leader) = (cluster.address(id)?, id.0.cast_signed());
+    for topic in TOPICS {
+        wait::until(
+            &format!("broker {id} leads all of {topic}"),
+            RECOVERY_TIMEOUT,
+            || {
+                let partitions = queries::partitions(&address, topic)?;
+                let other = partitions.iter().find(|partition| partition.leader != leader);
+                ensure!(other.is_none(), "{other:?}");
+                Ok(())
+            },
+        )?;
+    }
+    Ok(())
+}
+
+fn read(bootstrap: &str, source: &str, audits: &mut [RecordAudit; 2]) {
+    for (topic, audit) in TOPICS.into_iter().zip(audits) {
+        audit.verify(source, reading::read(bootstrap, topic, PARTITIONS));
+    }
+}
+
+fn verify(cluster: &mut Cluster, summary: Result<String>, audits: &[RecordAudit; 2]) -> Result<String> {
+    let result = summarize(summary, audits);
+    if result.is_err() {
+        cluster.keep_if_requested();
+    }
+    result
+}
+
+fn summarize(summary: Result<String>, audits: &[RecordAudit; 2]) -> Result<String> {
+    let stats = format!("{}\n{}", audits[0], audits[1]);
+    let summary = match summary {
+        Ok(summary) => format!("{summary}\n{stats}"),
+        Err(error) => bail!("{error:#}\n{stats}"),
+    };
+    ensure!(audits.iter().all(RecordAudit::is_clean), "{summary}");
+    let min = audits.iter().map(|audit| audit.acknowledged).min();
+    ensure!(
+        min >= Some(RECORDS_MIN),
+        "fewer than {RECORDS_MIN} acknowledged prove nothing: {summary}"
+    );
+    Ok(summary)
+}

@@ -1,0 +1,33 @@
+//! `cargo show hosts`: what hosts do to brokers, and that clients lose nothing by it. Three replicas under idempotent load
+//! while a disk fills, a disk fails a write, descriptors run out, and all brokers stop at once.
+
+mod descriptors;
+mod disks;
+mod fault_run;
+mod mutants;
+pub(super) mod reading;
+pub(super) mod record_audit;
+mod shutdowns;
+
+use std::time::Duration;
+
+use super::Report;
+use crate::wait;
+use fault_run::{FaultRun, three_brokers};
+
+/// How long nothing is done, to have something to compare with.
+const BASELINE_DURATION: Duration = Duration::from_secs(20);
+
+/// All rows.
+pub fn run_suite(report: &mut Report) {
+    report.check("quiet", || {
+        FaultRun::run(&mut three_brokers().start()?, |_| {
+            wait::sleep(BASELINE_DURATION);
+            Ok(format!("nothing was done for {} s", BASELINE_DURATION.as_secs()))
+        })
+    });
+    disks::checks(report);
+    descriptors::checks(report);
+    shutdowns::checks(report);
+    mutants::checks(report);
+}

@@ -1,0 +1,72 @@
+//! Reads whatever can be read of a topic, batch by batch: where a log has a hole, a client would give up or worse, and
+//! nobody would learn how much is missing.
+
+use anyhow::{Result, ensure};
+
+use crate::oracle::{Partition, Read, Reader};
+use crate::queries;
+use crate::raw::Connection;
+use crate::raw::batch::decode_records;
+use crate::raw::requests::{FetchLimits, code};
+
+/// Little, since what stands in one answer with a damaged batch is not read.
+const LIMITS: FetchLimits = FetchLimits {
+    wait_ms: 1_000,
+    min_bytes: 1,
+    max_bytes: 256 << 10,
+    partition_max_bytes: 256 << 10,
+};
+
+/// What was read, and where it could not go on.
+#[derive(Default)]
+pub struct ReadResult {
+    /// The records.
+    pub reads: Vec<Read>,
+    /// Why the rest of a partition was not read.
+    pub errors: Vec<String>,
+}
+
+/// Everything in a topic that its leaders give.
+pub fn read(bootstrap: &str, topic: &str, partitions: i32) -> ReadResult {
+    let mut reading = ReadResult::default();
+    for index in 0..partitions {
+        let mut leader = match queries::leader(bootstrap, topic, index) {
+            Ok(leader) => leader,
+            // Each further one would be waited for as long.
+            Err(error) => {
+                reading.errors.push(format!("{error:#}"));
+                return reading;
+            }
+        };
+        if let Err(error) = read_partition(&mut leader, topic, index, &mut reading.reads) {
+            reading.errors.push(format!("{topic}-{index}: {error:#}"));
+        }
+    }
+    reading
+}
+
+fn read_partition(leader: &mut Connection, topic: &str, index: i32, reads: &mut Vec<Read>) -> Result<()> {
+    let (error, _, end) = leader.list_offset(topic, index, -1)?;
+    ensure!(error == code::NONE, "its end is answered with error {error}");
+    let mut next = 0;
+    while next < end {
+        let fetched = leader.fetch(topic, index, next, LIMITS)?;
+        ensure!(
+            fetched.error == code::NONE,
+            "offset {next} is answered with error {}",
+            fetched.error
+        );
+        let records = decode_records(&fetched.records)?;
+        let new = records.into_iter().filter(|record| next <= record.offset);
+        let before = reads.len();
+        reads.extend(new.map(|record| Read {
+            reader: Reader(1),
+            partition: Partition(index.cast_unsigned()),
+            offset: record.offset,
+            payload: record.value,
+        }));
+        ensure!(before < reads.len(), "nothing at offset {next} of {end}");
+        next = reads.last().map_or(next, |last| last.offset + 1);
+    }
+    Ok(())
+}

@@ -1,0 +1,42 @@
+//! All brokers are stopped in order at the same moment, and started again.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+
+use super::fault_run::{FaultRun, three_brokers};
+use crate::acceptance::Report;
+use crate::cluster::Cluster;
+
+/// How often.
+const ROUNDS: u32 = 3;
+
+/// The row.
+pub fn checks(report: &mut Report) {
+    report.check("all brokers stop at once, and start", || {
+        restart_all_brokers(&mut three_brokers().start()?)
+    });
+}
+
+/// The trial.
+pub fn restart_all_brokers(cluster: &mut Cluster) -> Result<String> {
+    FaultRun::run(cluster, |run| {
+        let mut longest = Duration::ZERO;
+        for _ in 0..ROUNDS {
+            let (started, brokers) = (Instant::now(), run.cluster.brokers());
+            brokers.iter().try_for_each(|id| run.cluster.send_sigterm(*id))?;
+            for id in &brokers {
+                let status = run.cluster.wait_for_exit(*id)?;
+                ensure!(status.success(), "broker {id} ended with {status}");
+            }
+            longest = longest.max(started.elapsed());
+            brokers.iter().try_for_each(|id| run.cluster.start(*id))?;
+            run.wait_until_healthy()?;
+            run.wait_for_acks(1_000)?;
+        }
+        Ok(format!(
+            "{ROUNDS} times, stopped within {} ms",
+            longest.as_millis()
+        ))
+    })
+}

@@ -1,0 +1,112 @@
+//! What this program does inside of the cluster: it is the client, and it kills and times where `kubectl` would be too slow.
+
+use std::fs;
+use std::io::{self, Read};
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use metadata::config::format_host_port;
+use rustix::process::{Pid, Signal, kill_process};
+
+use super::kube_cluster::TIMEOUT;
+use crate::client_config::{ConnectionConfig, SaslCredentials};
+use crate::load::{Load, LoadConfig, under_load};
+use crate::{http_probe, librdkafka_metadata, wait};
+
+/// The first argument that asks for it.
+pub const NAME: &str = "in-pod";
+/// Where the admin's name and password are, and whom to trust.
+pub const CREDENTIALS_DIR: &str = "/etc/login";
+/// The line after which the drill may begin.
+pub const STARTED: &str = "begun";
+/// 1 at the active controller, which has committed in its term.
+pub const ACTIVE: &str = "kafka_controller_kafkacontroller_activecontrollercount";
+
+const PARTITIONS: i32 = 6;
+
+/// Does what the words say, and prints what came of it.
+pub fn run(args: &[String]) -> ExitCode {
+    let outcome = match args.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        ["stay"] => loop {
+            std::thread::park();
+        },
+        ["load", bootstrap, topic] => load(bootstrap, topic, PARTITIONS),
+        ["wide", bootstrap, topic] => load(bootstrap, topic, 300),
+        ["ballast", bootstrap, topic] => ballast(bootstrap, topic),
+        ["kill", namespace, ref others @ ..] => kill(namespace, others),
+        _ => Err(anyhow::anyhow!("{args:?} is nothing that runs in a pod")),
+    };
+    let code = ExitCode::from(u8::from(outcome.is_err()));
+    println!("{}", outcome.unwrap_or_else(|error| format!("{error:#}")));
+    code
+}
+
+/// As the admin.
+fn admin_config(bootstrap: &str) -> Result<ConnectionConfig> {
+    let file = |name: &str| Path::new(CREDENTIALS_DIR).join(name);
+    Ok(
+        ConnectionConfig::tls(bootstrap, &file("ca.crt")).with_sasl(&SaslCredentials::Password {
+            mechanism: "SCRAM-SHA-512",
+            user: fs::read_to_string(file("username"))?,
+            password: fs::read_to_string(file("password"))?,
+        }),
+    )
+}
+
+/// Writes throughout a drill.
+fn load(bootstrap: &str, topic: &str, partitions: i32) -> Result<String> {
+    under_load::run(&admin_config(bootstrap)?, topic, partitions, wait_for_drill)
+}
+
+/// The drill is over when the input ends.
+fn wait_for_drill() -> Result<()> {
+    println!("{STARTED}");
+    io::stdin().read_to_end(&mut Vec::new())?;
+    Ok(())
+}
+
+/// Writes half a gigabyte before a drill, so that a broker on an empty volume has something to copy.
+fn ballast(bootstrap: &str, topic: &str) -> Result<String> {
+    let client_config = admin_config(bootstrap)?;
+    librdkafka_metadata::create_topic(&client_config, topic, PARTITIONS)?;
+    let load = Load::start(LoadConfig {
+        records_per_second: 400,
+        payload_bytes: 100_000,
+        ..LoadConfig::new(bootstrap, topic, PARTITIONS)
+            .with_defaults()
+            .with_connection(&client_config)
+    })?;
+    load.wait_for_more(5_000, TIMEOUT)?;
+    let record = load.finish()?;
+    wait_for_drill()?;
+    Ok(format!(
+        "ballast of 100 kB each: {}",
+        under_load::verify(&client_config, topic, PARTITIONS, record)?
+    ))
+}
+
+/// SIGKILL for the controller of a namespace on this machine; the milliseconds until one of the others is active.
+fn kill(namespace: &str, others: &[&str]) -> Result<String> {
+    let found = fs::read_dir("/proc")?.flatten().find_map(|entry| {
+        let line = fs::read_to_string(entry.path().join("cmdline")).ok()?;
+        let variables = fs::read_to_string(entry.path().join("environ")).ok()?;
+        let matches =
+            line.starts_with("millrace-controller\0") && variables.contains(&format!(".{namespace}.svc."));
+        Pid::from_raw(entry.file_name().to_str()?.parse().ok()?).filter(|_| matches)
+    });
+    let is_active = |host: &&str| {
+        let scrape = http_probe::scrape(&format_host_port(host, 9404));
+        scrape
+            .and_then(|scrape| http_probe::value(&scrape.body, ACTIVE))
+            .is_ok_and(|active| active == 1.0)
+    };
+    ensure!(!others.iter().any(is_active), "another one is active already");
+    let started = Instant::now();
+    kill_process(found.context("no controller runs on this machine")?, Signal::KILL)?;
+    wait::until_equal("another is active", Duration::from_secs(30), true, || {
+        Ok(others.iter().any(is_active))
+    })?;
+    Ok(started.elapsed().as_millis().to_string())
+}

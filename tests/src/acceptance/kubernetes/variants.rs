@@ -1,0 +1,211 @@
+//! The chart by Helm, with other values than its own.
+
+use std::fs;
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+
+use super::kube_cluster::{KubeCluster, Namespace, should_keep, until};
+use super::release::{NODES, first_record, pods};
+use super::scaling::wait_for_size;
+use crate::certificates::CertificateAuthority;
+use crate::client_config::{ConnectionConfig, SaslCredentials};
+use crate::process::Process;
+use crate::{chart, clients, librdkafka_metadata};
+
+/// A release in a namespace of its own.
+struct HelmRelease {
+    namespace: Namespace,
+    files: tempfile::TempDir,
+}
+
+impl HelmRelease {
+    /// Nothing is installed yet.
+    fn in_namespace(suffix: &str) -> Result<HelmRelease> {
+        Ok(HelmRelease {
+            namespace: Namespace::create(&format!("millrace-show-{suffix}"))?,
+            files: tempfile::tempdir()?,
+        })
+    }
+
+    /// Up to the first record.
+    fn install(&self, kube: &KubeCluster, mut values: Value) -> Result<String> {
+        let (repository, tag) = kube.image.rsplit_once(':').context("a tag")?;
+        values["image"] = json!({ "repository": repository, "tag": tag });
+        let started = Instant::now();
+        chart::helm(
+            &format!("install --namespace {} millrace", self.namespace.0),
+            &values,
+        )?;
+        first_record(&self.namespace)?;
+        Ok(format!(
+            "first record after {:.1} s",
+            started.elapsed().as_secs_f64()
+        ))
+    }
+
+    fn secret(&self, name: &str, key: &str) -> Result<String> {
+        let mut command = self.namespace.command(&format!("get secret {name}"))?;
+        command.arg(format!("--template={{{{index .data {key:?} | base64decode}}}}"));
+        Ok(String::from_utf8(clients::run(command, &[])?)?)
+    }
+
+    /// The way in for the user of one Secret, who trusts the authority of another.
+    fn client_config(&self, bootstrap: &str, admin: &str, trust: &str) -> Result<ConnectionConfig> {
+        let trusted = self.files.path().join("ca.crt");
+        fs::write(&trusted, self.secret(trust, "ca.crt")?)?;
+        Ok(
+            ConnectionConfig::tls(bootstrap, &trusted).with_sasl(&SaslCredentials::Password {
+                mechanism: "SCRAM-SHA-512",
+                user: self.secret(admin, "username")?,
+                password: self.secret(admin, "password")?,
+            }),
+        )
+    }
+
+    /// Has kcat write and read through `kubectl port-forward`.
+    fn check_port_forward(&self, client_config: &ConnectionConfig) -> Result<()> {
+        let log = self.files.path().join("forward.log");
+        let _forward = Process::start(
+            self.namespace.command("port-forward millrace-broker-0 9094")?,
+            &log,
+        )?;
+        until("the port is forwarded", || {
+            fs::read_to_string(&log)?.find("Forwarding").context("not yet")
+        })?;
+        clients::kcat_produce(client_config.clone(), "forwarded", "none", b"one\n")?;
+        ensure!(clients::kcat_consume(client_config.clone(), "forwarded", 0, 1)? == b"one\n");
+        Ok(())
+    }
+}
+
+impl Drop for HelmRelease {
+    fn drop(&mut self) {
+        if let (false, Ok(mut helm)) = (should_keep(), chart::tool("helm")) {
+            // For what is outside of the namespace; there is nothing where the install failed.
+            let _ = helm
+                .args(["uninstall", "millrace", "--namespace", &self.namespace.0])
+                .output();
+        }
+    }
+}
+
+/// With `laptop.yaml`, as its first lines say.
+pub fn laptop(kube: &KubeCluster) -> Result<String> {
+    let release = HelmRelease::in_namespace("laptop")?;
+    let first = release.install(kube, chart::values("laptop.yaml")?)?;
+    release.check_port_forward(&ConnectionConfig::from("localhost:9094"))?;
+    Ok(format!("{first}; kcat writes and reads at localhost:9094"))
+}
+
+/// From this machine, which must reach those of the cluster.
+pub fn node_port(kube: &KubeCluster) -> Result<String> {
+    let release = HelmRelease::in_namespace("external")?;
+    let first = release.install(kube, json!({ "external": { "type": "NodePort" } }))?;
+    let located = release
+        .namespace
+        .kubectl("logs millrace-broker-0 -c locate")?
+        .replace('\\', "");
+    let address = located
+        .lines()
+        .find_map(|line| line.split_once("EXTERNAL://"))
+        .context("no address")?
+        .1;
+    let client_config = release.client_config(address, "millrace-admin", "millrace-trust")?;
+    let leaders = librdkafka_metadata::create_topic(&client_config, "outside", 3)?;
+    for partition in ["0", "1", "2"] {
+        let mut kcat = clients::kcat(&client_config);
+        kcat.args([
+            "-P",
+            "-t",
+            "outside",
+            "-p",
+            partition,
+            "-X",
+            "ssl.endpoint.identification.algorithm=https",
+        ]);
+        clients::run(kcat, b"one\n")?;
+    }
+    Ok(format!(
+        "{first}; kcat begins at {address} and writes to brokers {leaders:?}, by TLS with a login"
+    ))
+}
+
+/// A certificate of another authority, and a password that means something to each syntax on its way.
+pub fn existing_secrets(kube: &KubeCluster) -> Result<String> {
+    let (release, ca) = (
+        HelmRelease::in_namespace("given")?,
+        CertificateAuthority::new("shop")?,
+    );
+    let name = |start: &str| format!("{start}.{}.svc.cluster.local", release.namespace.0);
+    let names = [
+        &name("*.millrace-broker"),
+        &name("*.millrace-controller"),
+        &name("millrace"),
+        "localhost",
+    ];
+    let both = ca.issue("nodes", &names)?;
+    let (key, certificate) = both.split_at(both.find("-----BEGIN CERTIFICATE").context("a certificate")?);
+    for (name, texts) in [
+        (
+            "nodes",
+            json!({ "tls.key": key, "tls.crt": certificate, "ca.crt": ca.certificate }),
+        ),
+        (
+            "boss",
+            json!({ "username": "boss", "password": "a,b] =c;$(POD)" }),
+        ),
+    ] {
+        let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": name }, "stringData": texts });
+        release.namespace.kubectl_with_input("create -f -", secret)?;
+    }
+    let (mut values, given) = (
+        chart::values("laptop.yaml")?,
+        json!({ "secret": "nodes", "subject": "CN=nodes" }),
+    );
+    values["tls"] = json!({ "source": "existing", "existing": { "broker": given, "controller": given } });
+    values["admin"] = json!({ "existingSecret": "boss" });
+    values["clients"] = json!({});
+    values["external"]["protocol"] = json!("SASL_SSL");
+    let first = release.install(kube, values)?;
+    release.check_port_forward(&release.client_config("localhost:9094", "boss", "nodes")?)?;
+    ensure!(
+        pods(&release.namespace, "pods")?.len() == pods(&release.namespace, NODES)?.len(),
+        "something keeps Secrets"
+    );
+    Ok(format!("{first}; the given user logs in"))
+}
+
+/// By the values of the chart, from one node of each kind and back.
+pub fn scaled(kube: &KubeCluster) -> Result<String> {
+    let release = HelmRelease::in_namespace("scaled")?;
+    let mut values = chart::values("laptop.yaml")?;
+    values["external"] = json!({});
+    release.install(kube, values)?;
+    let millrace = |line: &str| {
+        release
+            .namespace
+            .kubectl(&format!("exec millrace-broker-0 -- millrace {line}"))
+    };
+    let steps = [[3, 2], [5, 2], [3, 1], [1, 1]];
+    for [controllers, brokers] in steps {
+        let values = json!({ "controller": { "replicas": controllers }, "broker": { "replicas": brokers } });
+        chart::helm(
+            &format!(
+                "upgrade --reuse-values --namespace {} millrace",
+                release.namespace.0
+            ),
+            &values,
+        )?;
+        release
+            .namespace
+            .kubectl("rollout status statefulset --timeout=240s")?;
+        wait_for_size(&release.namespace, [controllers, brokers])?;
+        millrace("partition balance --execute")?;
+    }
+    ensure!(millrace("consume orders --from-beginning --exit-at-end")? == "hello");
+    Ok(format!(
+        "controllers and brokers: [1, 1], then {steps:?}; the first record is there"
+    ))
+}

@@ -1,0 +1,152 @@
+//! What an issue must show: rows of *what*, *figure*, *held or not*, printed as they are measured.
+//!
+//! A row that proves too little does not hold: each states the least that it must have done. Rows stand in
+//! modules by subject; nothing here measures anything itself.
+#![allow(clippy::print_stdout, reason = "the rows are what the command is for")]
+
+pub mod application;
+pub mod compaction;
+pub mod data_path;
+pub mod drills;
+pub mod exactly_once;
+pub mod host_faults;
+pub mod kubernetes;
+pub mod membership;
+pub mod mutants;
+pub mod security;
+pub mod sim;
+pub mod tls_cluster;
+pub mod versions;
+
+use std::fmt::Display;
+use std::time::Instant;
+
+use anyhow::Result;
+
+/// The rows so far.
+pub struct Report {
+    only: Vec<String>,
+    passed: usize,
+    failed: Vec<String>,
+    started: Instant,
+}
+
+impl Report {
+    /// A board that measures only rows whose name begins with one of `only`; all of them where there is none.
+    pub fn new(only: Vec<String>) -> Report {
+        Report {
+            only,
+            passed: 0,
+            failed: Vec::new(),
+            started: Instant::now(),
+        }
+    }
+
+    /// Whether a row of this name is wanted.
+    pub fn is_selected(&self, name: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|prefix| name.starts_with(prefix.as_str()))
+    }
+
+    /// Whether any row whose name begins with `group` can be wanted, so that nothing is started for nothing.
+    pub fn selects_any(&self, group: &str) -> bool {
+        let overlaps = |prefix: &String| prefix.starts_with(group) || group.starts_with(prefix.as_str());
+        self.only.is_empty() || self.only.iter().any(overlaps)
+    }
+
+    /// Measures one row. The figure of a row that does not hold is the reason.
+    pub fn check(&mut self, name: &str, measure: impl FnOnce() -> Result<String>) {
+        if !self.is_selected(name) {
+            return;
+        }
+        let started = Instant::now();
+        let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(measure));
+        let summary = caught.unwrap_or_else(|panic| {
+            let text = panic.downcast_ref::<String>().map_or("a panic", String::as_str);
+            Err(anyhow::anyhow!("{text}"))
+        });
+        let (passed, summary) = match summary {
+            Ok(summary) => (true, summary),
+            Err(error) => (false, format!("{error:#}")),
+        };
+        self.record(name, &summary, passed, started);
+    }
+
+    /// Measures a row that others stand on, wanted or not, and gives what it made.
+    pub fn setup<T>(&mut self, name: &str, make: impl FnOnce() -> Result<(T, String)>) -> Option<T> {
+        let started = Instant::now();
+        let created = make();
+        match &created {
+            Ok((_, summary)) => self.record(name, summary, true, started),
+            Err(error) => self.record(name, &format!("{error:#}"), false, started),
+        }
+        created.ok().map(|(created, _)| created)
+    }
+
+    fn record(&mut self, name: &str, summary: &str, passed: bool, started: Instant) {
+        let mut lines = summary.lines();
+        let verdict = if passed { "held" } else { "NOT HELD" };
+        let seconds = started.elapsed().as_secs_f64();
+        println!(
+            "{name:<44} {verdict:<8} {seconds:>6.1} s  {}",
+            lines.next().unwrap_or_default()
+        );
+        lines.for_each(|line| println!("{:62}{line}", ""));
+        if passed {
+            self.passed += 1;
+        } else {
+            self.failed.push(name.to_owned());
+        }
+    }
+
+    /// The last line, and whether everything held.
+    pub fn finish(self) -> bool {
+        let minutes = self.started.elapsed().as_secs_f64() / 60.0;
+        let (passed, failed) = (self.passed, self.failed.len());
+        println!("{passed} held, {failed} not held, {minutes:.1} minutes");
+        self.failed.iter().for_each(|name| println!("  not held: {name}"));
+        failed == 0 && passed > 0
+    }
+}
+
+/// Fails unless `got` is at least `least`: a row that did less proves nothing.
+pub fn at_least(name: &str, actual: impl Into<u64>, min: u64) -> Result<u64> {
+    let actual = actual.into();
+    anyhow::ensure!(actual >= min, "only {actual} {name}, at least {min} are needed");
+    Ok(actual)
+}
+
+/// Fails unless `got` is at most `most`.
+pub fn at_most<T: PartialOrd + Display>(name: &str, actual: T, max: &T) -> Result<T> {
+    anyhow::ensure!(actual <= *max, "{name}: {actual}, at most {max} is allowed");
+    Ok(actual)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_board_holds_only_if_every_row_does() {
+        let mut report = Report::new(Vec::new());
+        report.check("one", || Ok("1".to_owned()));
+        assert!(report.finish());
+        let mut report = Report::new(Vec::new());
+        report.check("one", || Ok("1".to_owned()));
+        report.check("two", || anyhow::bail!("no"));
+        assert!(!report.finish());
+    }
+
+    #[test]
+    fn a_board_without_rows_does_not_hold() {
+        let mut report = Report::new(vec!["other".to_owned()]);
+        report.check("one", || Ok("1".to_owned()));
+        assert!(!report.finish());
+    }
+
+    #[test]
+    fn a_row_that_panics_does_not_hold() {
+        let mut report = Report::new(Vec::new());
+        report.check("one", || panic!("a surprise"));
+        assert!(!report.finish());
+    }
+}

@@ -1,0 +1,53 @@
+//! Planted faults: each must be caught by the judge that it names, for the reason that it names, and the judge must hold
+//! without the fault. They exist only in builds with the cargo feature `mutants`, and are chosen at run time.
+
+mod mutant;
+mod runner;
+mod table;
+
+use crate::acceptance::Report;
+
+pub use mutant::{Checker, Mutant};
+pub use runner::check_caught;
+pub use table::ALL;
+
+/// One row for each fault of a table.
+pub fn checks(report: &mut Report, table: &[Mutant]) {
+    for mutant in table {
+        report.check(&format!("mutant {}", mutant.name), || check_caught(mutant));
+    }
+}
+
+/// The table of the simulator's README.
+pub fn markdown_table() -> String {
+    let mut table = "| Bug | Judge | Needs | Command |\n|---|---|---|---|\n".to_owned();
+    for Mutant { name, checker } in ALL {
+        let (description, needs, command) = (checker.description(), checker.needs(), checker.command(name));
+        table += &format!("| `{name}` | {description} | {needs} | `{command}` |\n");
+    }
+    table
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn the_readme_of_the_simulator_has_the_table() {
+        let readme =
+            std::fs::read_to_string(crate::binaries::workspace().join("tests/sim/README.md")).unwrap();
+        assert!(
+            readme.contains(&markdown_table()),
+            "it should read:\n{}",
+            markdown_table()
+        );
+    }
+
+    #[test]
+    fn there_are_enough_and_no_name_comes_twice() {
+        let names: BTreeSet<&str> = ALL.iter().map(|mutant| mutant.name).collect();
+        assert_eq!(names.len(), ALL.len());
+        assert!(20 <= names.len(), "{}", names.len());
+    }
+}

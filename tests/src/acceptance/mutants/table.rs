@@ -1,0 +1,268 @@
+//! The faults that the proof of the control plane and of replication stands on.
+
+use super::{Checker, Mutant};
+
+/// A fault that the simulator sees in one of its first runs.
+const fn by_sim(name: &'static str, max_seeds: u64, invariant: &'static str) -> Mutant {
+    Mutant {
+        name,
+        checker: Checker::Seeds {
+            max_seeds,
+            options: "",
+            invariant,
+        },
+    }
+}
+
+/// A fault that needs runs which are held to these options.
+const fn by_sim_with(name: &'static str, options: &'static str, invariant: &'static str) -> Mutant {
+    Mutant {
+        name,
+        checker: Checker::Seeds {
+            max_seeds: MANY,
+            options,
+            invariant,
+        },
+    }
+}
+
+/// A fault of compaction, in runs that all have it.
+const fn by_cleaner_sim(name: &'static str, invariant: &'static str) -> Mutant {
+    by_sim_with(name, "--only cleaner-crash,isolate", invariant)
+}
+
+/// A fault that a test sees; `package` and `program` as in `cargo test -p PACKAGE --test PROGRAM`.
+const fn by_test(
+    name: &'static str,
+    (package, program): (&'static str, &'static str),
+    test: &'static str,
+    message: &'static str,
+) -> Mutant {
+    Mutant {
+        name,
+        checker: Checker::Test {
+            package,
+            program,
+            test,
+            message,
+        },
+    }
+}
+
+/// Seeds for a fault that shows wherever it can.
+const FEW: u64 = 20;
+/// For one that takes some luck.
+const MANY: u64 = 100;
+
+const DRIVER: (&str, &str) = ("controller-core", "it");
+const FOLLOWER: (&str, &str) = ("broker-core", "properties");
+const STORE: (&str, &str) = ("controller", "power_loss");
+const QUORUM: (&str, &str) = ("controller", "turmoil");
+
+/// All of them.
+pub const ALL: &[Mutant] = &[
+    by_sim(
+        "watermark_ignores_min_isr",
+        MANY,
+        "no watermark moves below min.insync.replicas",
+    ),
+    by_sim(
+        "isr_expanded_below_watermark",
+        MANY,
+        "who joins holds what is committed",
+    ),
+    by_sim(
+        "acknowledged_before_replicated",
+        MANY,
+        "leaders hold what was acknowledged",
+    ),
+    by_sim("read_past_watermark", MANY, "the oracle"),
+    by_sim(
+        "offsets_loaded_to_watermark",
+        MANY,
+        "committed offsets never back",
+    ),
+    by_sim("truncate_one_too_few", MANY, "convergence after healing"),
+    by_sim("duplicate_sequence_accepted", MANY, "the oracle: Duplicate"),
+    by_sim("producer_state_not_rebuilt", MANY, "the oracle"),
+    by_sim(
+        "barrier_missing_in_pipeline",
+        FEW,
+        "answers in the order of requests",
+    ),
+    by_sim(
+        "published_before_registration",
+        MANY,
+        "leaders hold what was acknowledged",
+    ),
+    by_sim(
+        "image_published_mid_batch",
+        FEW,
+        "images are published between batches",
+    ),
+    by_sim(
+        "applied_reported_early",
+        FEW,
+        "applied means applied by every lane",
+    ),
+    by_sim("epoch_not_bumped", FEW, "epochs never back"),
+    by_sim(
+        "elected_outside_in_sync",
+        MANY,
+        "leaders hold what was acknowledged",
+    ),
+    by_sim(
+        "stale_alter_partition_accepted",
+        MANY,
+        "fenced brokers in no in-sync set",
+    ),
+    by_sim("skipped_chain_check", MANY, "nobody calls for help"),
+    by_sim(
+        "snapshot_without_next_offset",
+        FEW,
+        "replay of the log is the image",
+    ),
+    Mutant {
+        name: "parked_reply_released_by_index",
+        checker: Checker::Seeds {
+            max_seeds: MANY,
+            // A broker that starts among others may wait for a word that went to somebody else.
+            options: "--without stop-all,reassign",
+            invariant: "what is granted is committed",
+        },
+    },
+    by_sim(
+        "activated_before_the_log_is_applied",
+        MANY,
+        "the active controller has applied the log",
+    ),
+    Mutant {
+        name: "unclean_restart_keeps_its_place",
+        checker: Checker::Seeds {
+            max_seeds: MANY,
+            // Nobody is eligible without being in sync before the set is below its minimum, and it must be one that
+            // lost its power: both at once are rare where everything else happens too.
+            options: "--only power-loss,cut-controllers --topology 3+3",
+            invariant: "who comes back eligible holds what was acknowledged",
+        },
+    },
+    by_sim(
+        "unsynced_trusted_after_restart",
+        MANY,
+        "what is committed can be read",
+    ),
+    by_sim(
+        "orderly_stop_keeps_one_batch",
+        FEW,
+        "producers go on where they were",
+    ),
+    by_sim(
+        "lost_directory_keeps_its_replicas",
+        FEW,
+        "replicas in failed directories in no in-sync set",
+    ),
+    by_sim("full_disk_is_broken", FEW, "a full disk is not given up"),
+    Mutant {
+        name: "reassigned_before_in_sync",
+        checker: Checker::Seeds {
+            max_seeds: MANY,
+            // With other faults a fenced broker is called in sync before anything is lost.
+            options: "--only reassign",
+            invariant: "who comes back eligible holds what was acknowledged",
+        },
+    },
+    by_cleaner_sim("keys_taken_for_one", "the newest value of each key is kept"),
+    by_cleaner_sim("tombstones_go_at_once", "the newest value of each key is kept"),
+    by_cleaner_sim(
+        "last_batch_of_producer_cleaned",
+        "the newest value of each key is kept",
+    ),
+    by_cleaner_sim("cleaned_past_watermark", "the newest value of each key is kept"),
+    by_cleaner_sim("cleaned_segment_not_synced", "what is committed can be read"),
+    by_cleaner_sim("old_segments_go_first", "the newest value of each key is kept"),
+    by_sim("markers_before_decision", MANY, "atomic across partitions"),
+    by_sim("prepared_completed_unmarked", MANY, "convergence after healing"),
+    by_sim("failed_marker_counts_as_written", FEW, "no aborted read"),
+    by_sim("fence_keeps_epoch", FEW, "atomic across partitions"),
+    by_sim(
+        "transaction_answered_before_written",
+        FEW,
+        "atomic across partitions",
+    ),
+    by_sim("aborted_offsets_count", FEW, "no aborted read"),
+    by_sim("aborted_not_indexed_again", FEW, "no aborted read"),
+    by_sim("stable_past_open_transaction", FEW, "no aborted read"),
+    by_sim_with(
+        "finalised_past_old_broker",
+        "--only upgrade",
+        "every registered broker can read the metadata",
+    ),
+    by_sim_with(
+        "written_below_its_level",
+        "--only upgrade",
+        "every registered broker can read the metadata",
+    ),
+    by_sim_with(
+        "unclean_takes_the_first",
+        "--only lose-in-sync",
+        "the best log is elected",
+    ),
+    by_test(
+        "two_changes_at_once",
+        QUORUM,
+        "seeds_keep_every_law",
+        "several at once",
+    ),
+    by_test(
+        "silent_newcomer_counted",
+        QUORUM,
+        "seeds_keep_every_law",
+        "a vote without the log",
+    ),
+    by_test(
+        "old_incarnation_votes",
+        QUORUM,
+        "seeds_keep_every_law",
+        "committed is durable",
+    ),
+    by_sim_with(
+        "fences_on_one_witness",
+        "--trouble",
+        "no broker that serves is given up",
+    ),
+    by_sim_with(
+        "ignores_busy_controller",
+        "--trouble",
+        "no broker that serves is given up",
+    ),
+    by_test(
+        "truncate_to_wrong_epoch",
+        FOLLOWER,
+        "a_diverged_follower_comes_to_hold_what_its_leader_holds",
+        "takes nothing off a log",
+    ),
+    by_test(
+        "refused_batch_proposed_again",
+        DRIVER,
+        "driver::a_refused_proposal_is_never_proposed_again",
+        "a batch is never proposed twice",
+    ),
+    by_test(
+        "fence_before_moving_leaders",
+        DRIVER,
+        "driver::fencing_a_broker_with_many_partitions_takes_several_batches_and_the_fence_comes_last",
+        "leaderships move first, the fence comes last",
+    ),
+    by_test(
+        "commit_before_sync",
+        STORE,
+        "what_was_acknowledged_survives_a_power_loss",
+        "an acknowledged entry was lost with the power",
+    ),
+    by_test(
+        "vote_not_synced",
+        STORE,
+        "a_vote_that_was_given_survives_a_power_loss",
+        "a vote that was given was lost with the power",
+    ),
+];

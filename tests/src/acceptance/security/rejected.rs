@@ -1,0 +1,121 @@
+//! Who may not log in hears why from his client, soon, and not that the network failed.
+
+use std::process::{Command, Output};
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+
+use super::clients::supports_oauth;
+use super::sasl_cluster::SaslCluster;
+use crate::acceptance::Report;
+use crate::acceptance::tls_cluster::programs::ClientProgram;
+use crate::binaries::binary;
+use crate::client_config::{ConnectionConfig, SaslCredentials};
+use crate::clients;
+use crate::kafka;
+use crate::oauth_server::OAuthServer;
+
+/// Java alone takes seconds until it speaks.
+const REJECTION_TIMEOUT: Duration = Duration::from_secs(45);
+
+/// How a client asks for what every one is told; all that it says.
+type ClientProbe = fn(&ConnectionConfig) -> Result<String>;
+
+const CLIENTS: &[(&str, ClientProbe)] = &[
+    ("Java", |access| {
+        let (mut command, _settings) = kafka::tool_with(access, "kafka-topics")?;
+        failure_output(command.arg("--list"))
+    }),
+    ("kcat", |access| {
+        failure_output(clients::kcat(access).args(["-L", "-m", "10"]))
+    }),
+    ("millrace", |access| {
+        let settings = tempfile::NamedTempFile::new()?;
+        std::fs::write(settings.path(), access.properties())?;
+        let mut command = Command::new(binary("millrace")?);
+        command.args(["topic", "list", "--bootstrap", &access.bootstrap]);
+        failure_output(command.arg("--command-config").arg(settings.path()))
+    }),
+    ("kafka-python", |access| {
+        run_program(ClientProgram::Python("with_kafka_python.py"), access)
+    }),
+    ("aiokafka", |access| {
+        run_program(ClientProgram::Python("with_aiokafka.py"), access)
+    }),
+    ("franz-go", |access| run_program(ClientProgram::Franz, access)),
+];
+
+/// Two rows for passwords and two for tokens, for each client.
+pub fn checks(report: &mut Report, sasl: &SaslCluster) {
+    for (client, probe) in CLIENTS {
+        let mut rejected = |reason: &str, credentials: Result<SaslCredentials>, expected: &str| {
+            report.check(&format!("refused {client} {reason}"), || {
+                let [_, over_tls] = sasl.cluster.sasl_configs(&credentials?);
+                let started = Instant::now();
+                let output = probe(&over_tls)?;
+                let elapsed = started.elapsed();
+                ensure!(
+                    output.contains(expected),
+                    "it does not say {expected:?}:\n{output}"
+                );
+                ensure!(
+                    elapsed < REJECTION_TIMEOUT,
+                    "it says so only after {} s",
+                    elapsed.as_secs()
+                );
+                Ok(format!(
+                    "it says {expected:?}{}",
+                    known_client_bug(client, reason)
+                ))
+            });
+        };
+        let wrong = |mechanism| Ok(SaslCluster::password_credentials(mechanism, "wander"));
+        let by_scram = "invalid credentials with SASL mechanism SCRAM-SHA-512";
+        let [plain_error, scram_error, token_error] = match *client {
+            "kafka-python" => ["Unable to bootstrap"; 3],
+            "aiokafka" => ["Invalid username or password", by_scram, "AttributeError"],
+            _ => ["Invalid username or password", by_scram, "invalid_token"],
+        };
+        rejected("wrong password", wrong("PLAIN"), plain_error);
+        rejected("wrong password SCRAM", wrong("SCRAM-SHA-512"), scram_error);
+        if !supports_oauth(client) {
+            continue;
+        }
+        rejected(
+            "expired token",
+            sasl.token_credentials(OAuthServer::EXPIRED),
+            token_error,
+        );
+        rejected(
+            "token of others",
+            sasl.token_credentials(OAuthServer::WRONG_AUDIENCE),
+            token_error,
+        );
+    }
+}
+
+/// What a client does with Apache Kafka as well, though it should not.
+fn known_client_bug(client: &str, reason: &str) -> &'static str {
+    match client {
+        "kafka-python" => ": it drops an answer after which the connection ends, with Apache Kafka as well",
+        "aiokafka" if reason.contains("token") => {
+            ": it takes the reason for a welcome, with Apache Kafka as well"
+        }
+        _ => "",
+    }
+}
+
+fn run_program(program: ClientProgram, client_config: &ConnectionConfig) -> Result<String> {
+    failure_output(&mut program.command(client_config, "never-made", 1)?)
+}
+
+/// What a command says that must fail.
+fn failure_output(command: &mut Command) -> Result<String> {
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = command.output()?;
+    ensure!(!status.success(), "it succeeds");
+    Ok(String::from_utf8_lossy(&[stdout, stderr].concat()).into_owned())
+}

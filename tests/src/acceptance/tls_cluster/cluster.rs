@@ -1,0 +1,327 @@
+//! A cluster with a machine for each node: three controllers, three brokers. What it is told is what an operator would write;
+//! it must decide nothing about Kafka.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+
+use super::lan::{self, Lan};
+use super::listeners;
+use super::pki::Pki;
+use super::secret::Secret;
+use crate::client_config::ConnectionConfig;
+use crate::cluster::node::{Program, is_error_line};
+use crate::cluster::{NodeId, Role, broker, controller};
+use crate::process::Process;
+use crate::{kafka, librdkafka_metadata, wait};
+
+/// Where clients are.
+pub const CLIENT: &str = "client";
+/// The machines, clients' last.
+pub const MACHINES: [&str; 7] = [
+    "controller-101",
+    "controller-102",
+    "controller-103",
+    "broker-1",
+    "broker-2",
+    "broker-3",
+    CLIENT,
+];
+
+/// Where controllers are heard.
+pub const CONTROLLER_PORT: u16 = 9093;
+/// The key and the certificate of a node or a client.
+pub const KEYSTORE: &str = "keystore.pem";
+/// Whom it trusts.
+pub const TRUSTSTORE: &str = "truststore.pem";
+const SERVING_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// What nodes and clients speak.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SecurityMode {
+    /// Plain text.
+    Plain,
+    /// TLS.
+    Tls,
+    /// TLS, and listeners that are set up wrongly beside those that are not.
+    TlsMisconfigured,
+}
+
+/// The cluster. Dropping it kills all nodes.
+pub struct NetworkedCluster<'a> {
+    /// The network that it is in.
+    pub lan: &'a Lan,
+    /// The certificates of nodes and clients.
+    pub pki: Pki,
+    /// A client of the listener that brokers use as well.
+    pub client_config: ConnectionConfig,
+    nodes: BTreeMap<NodeId, NetworkedNode>,
+    dir: tempfile::TempDir,
+}
+
+/// One node.
+struct NetworkedNode {
+    program: Program,
+    properties: PathBuf,
+    data: PathBuf,
+    log: PathBuf,
+    secret: Secret,
+    process: Option<Process>,
+}
+
+/// The name of the machine of a node.
+pub fn hostname(id: NodeId) -> String {
+    match id.role() {
+        Role::Controller => format!("controller-{id}"),
+        Role::Broker => format!("broker-{id}"),
+    }
+}
+
+/// The brokers, as clients are told, by a port of theirs.
+pub fn bootstrap_servers(port: u16) -> String {
+    let ports = (1..=3).map(|n| format!("{}:{port}", lan::fqdn(&hostname(broker(n)))));
+    ports.collect::<Vec<_>>().join(",")
+}
+
+impl<'a> NetworkedCluster<'a> {
+    /// Starts all nodes, and waits until they serve.
+    pub fn start(lan: &'a Lan, mode: SecurityMode) -> Result<NetworkedCluster<'a>> {
+        let mut dir = tempfile::Builder::new().prefix("millrace-test-").tempdir()?;
+        dir.disable_cleanup(std::env::var_os("MILLRACE_TEST_KEEP").is_some());
+        let pki = Pki::create(dir.path().join("pki"))?;
+        let bootstrap = bootstrap_servers(listeners::SSL);
+        let client_config = match mode {
+            SecurityMode::Plain => ConnectionConfig::from(&bootstrap),
+            SecurityMode::Tls | SecurityMode::TlsMisconfigured => {
+                let files = pki.client();
+                ConnectionConfig::tls(&bootstrap, &files.join(TRUSTSTORE))
+                    .with_keystore(&files.join(KEYSTORE))
+            }
+        };
+        let mut cluster = NetworkedCluster {
+            lan,
+            pki,
+            client_config,
+            nodes: BTreeMap::new(),
+            dir,
+        };
+        for id in (1..=3).map(controller).chain((1..=3).map(broker)) {
+            let machine = cluster.prepare(id, mode)?;
+            cluster.nodes.insert(id, machine);
+        }
+        cluster
+            .ids()
+            .into_iter()
+            .rev()
+            .try_for_each(|id| cluster.start_node(id))?;
+        cluster.wait_until_serving()?;
+        Ok(cluster)
+    }
+
+    fn prepare(&self, id: NodeId, mode: SecurityMode) -> Result<NetworkedNode> {
+        let (name, program) = (hostname(id), program(id)?);
+        let dir = self.dir.path().join(&name);
+        let (data, mut secret) = (dir.join("data"), Secret::mount(dir.join("tls"))?);
+        std::fs::create_dir_all(&data)?;
+        let mut text = properties(id, &data);
+        if matches!(program, Program::ApacheKafka(_)) {
+            let extra = kafka::extra_settings(3).into_iter();
+            text.extend(extra.map(|(key, value)| format!("{key}={value}\n")));
+        }
+        if mode == SecurityMode::Plain {
+            // A network of its own is what it may be trusted for.
+            text += "controller.listener.trusted.network=true\n";
+        } else {
+            let created = self.pki.node(&name);
+            distribute_certificates(&created, &mut secret)?;
+            let lines = std::fs::read_to_string(created.join("tls.properties"))?;
+            text += &lines.replace(&display_path(&created), &display_path(&dir.join("tls")));
+        }
+        text += &match (id.role(), mode) {
+            (Role::Controller, _) => format!("listeners=CONTROLLER://:{CONTROLLER_PORT}\n"),
+            (Role::Broker, SecurityMode::Plain) => listeners::plain(),
+            (Role::Broker, SecurityMode::Tls) => listeners::tls(""),
+            (Role::Broker, SecurityMode::TlsMisconfigured) => {
+                listeners::misconfigured(&dir, &self.pki.ca()?, &lan::fqdn(&name))?
+            }
+        };
+        let properties = dir.join("server.properties");
+        std::fs::write(&properties, text)?;
+        Ok(NetworkedNode {
+            program,
+            properties,
+            data,
+            log: dir.join("log"),
+            secret,
+            process: None,
+        })
+    }
+
+    /// Gives every node the files that are made for it now, as Kubernetes does it with a secret that has changed.
+    pub fn distribute_certificates(&mut self) -> Result<()> {
+        for (id, node) in &mut self.nodes {
+            distribute_certificates(&self.pki.node(&hostname(*id)), &mut node.secret)?;
+        }
+        Ok(())
+    }
+
+    /// All nodes, brokers first.
+    pub fn ids(&self) -> Vec<NodeId> {
+        self.nodes.keys().copied().collect()
+    }
+
+    /// Keeps a text for a client, as long as the cluster lives: where.
+    pub fn write_file(&self, name: &str, text: &str) -> Result<PathBuf> {
+        let file = self.dir.path().join(name);
+        std::fs::write(&file, text)?;
+        Ok(file)
+    }
+
+    fn node(&self, id: NodeId) -> Result<&NetworkedNode> {
+        self.nodes
+            .get(&id)
+            .with_context(|| format!("there is no node {id}"))
+    }
+
+    fn node_mut(&mut self, id: NodeId) -> Result<&mut NetworkedNode> {
+        let found = self.nodes.get_mut(&id);
+        found.with_context(|| format!("there is no node {id}"))
+    }
+
+    /// Starts a node that is down.
+    pub fn start_node(&mut self, id: NodeId) -> Result<()> {
+        let node = self.node(id)?;
+        let command = match &node.program {
+            Program::Millrace(binary) => {
+                let mut command = Command::new(binary);
+                command.arg("--config").arg(&node.properties);
+                command
+            }
+            Program::ApacheKafka(jars) => {
+                kafka::format(jars, &node.properties, &node.data)?;
+                kafka::node_command(jars, &node.properties)
+            }
+        };
+        let mut command = self.lan.command_on(&hostname(id), &command);
+        command.env("NO_COLOR", "1").env("RUST_BACKTRACE", "1");
+        command.current_dir(node.data.parent().context("data lies in a folder")?);
+        let process = Process::start(command, &node.log)?;
+        self.node_mut(id)?.process = Some(process);
+        Ok(())
+    }
+
+    /// SIGKILL.
+    pub fn kill(&mut self, id: NodeId) -> Result<()> {
+        let process = self.node_mut(id)?.process.take();
+        process.with_context(|| format!("node {id} is down"))?.kill()
+    }
+
+    /// Waits until brokers and clients find each other.
+    pub fn wait_until_serving(&mut self) -> Result<()> {
+        let dead = wait::until("three brokers serve", SERVING_TIMEOUT, || {
+            for (id, node) in &mut self.nodes {
+                if let Some(status) = node.process.as_mut().and_then(Process::exit_status) {
+                    // It will not come back: nothing is left to wait for.
+                    return Ok(Some(format!("node {id} ended: {status}\n{}", log_tail(node))));
+                }
+            }
+            let known = librdkafka_metadata::brokers(&self.client_config)?;
+            ensure!(known == [1, 2, 3], "clients are told of brokers {known:?}");
+            Ok(None)
+        })?;
+        ensure!(dead.is_none(), "{}", dead.unwrap_or_default());
+        Ok(())
+    }
+
+    /// The controller that is active, as Kafka's own tool is told.
+    pub fn active(&self) -> Result<NodeId> {
+        self.active_with(&self.client_config)
+    }
+
+    /// The same, asked by another client.
+    pub fn active_with(&self, client_config: &ConnectionConfig) -> Result<NodeId> {
+        let output = kafka::run_with(client_config, "kafka-metadata-quorum", &["describe", "--status"])?;
+        let leader = output.lines().find_map(|line| line.strip_prefix("LeaderId:"));
+        Ok(NodeId(leader.context("no LeaderId")?.trim().parse()?))
+    }
+
+    /// What a node has logged so far.
+    pub fn log(&self, id: NodeId) -> Result<String> {
+        let bytes = std::fs::read(&self.node(id)?.log)?;
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    /// The processes as they are now: who was started again has another one.
+    pub fn pids(&self) -> Vec<Option<u32>> {
+        let processes = self.nodes.values().map(|node| node.process.as_ref());
+        processes.map(|process| process.map(Process::id)).collect()
+    }
+
+    /// Fails if a node has logged an alarm.
+    pub fn expect_no_errors(&self) -> Result<()> {
+        for (id, node) in &self.nodes {
+            if matches!(node.program, Program::Millrace(_)) {
+                let log = self.log(*id)?;
+                let error = log.lines().find(|line| is_error_line(line));
+                ensure!(
+                    error.is_none(),
+                    "{}: {}",
+                    hostname(*id),
+                    error.unwrap_or_default()
+                );
+            }
+        }
+        Ok(())
+    }
+}
+
+fn log_tail(node: &NetworkedNode) -> String {
+    let text = std::fs::read_to_string(&node.log).unwrap_or_default();
+    let lines: Vec<&str> = text.lines().collect();
+    lines[lines.len().saturating_sub(5)..].join("\n")
+}
+
+fn distribute_certificates(created: &Path, secret: &mut Secret) -> Result<()> {
+    let read = |name: &str| std::fs::read_to_string(created.join(name));
+    let (own, trusted) = (read(KEYSTORE)?, read(TRUSTSTORE)?);
+    secret.put(&[(KEYSTORE, &own), (TRUSTSTORE, &trusted)])
+}
+
+fn display_path(path: &Path) -> String {
+    path.display().to_string()
+}
+
+/// Ours, or Apache Kafka's with `MILLRACE_TEST_PEER=apache-kafka`: it shows what the rows demand of the reference.
+fn program(id: NodeId) -> Result<Program> {
+    if std::env::var("MILLRACE_TEST_PEER").is_ok_and(|peer| peer == "apache-kafka") {
+        return Ok(Program::ApacheKafka(kafka::jars()?));
+    }
+    let name = match id.role() {
+        Role::Controller => "millrace-controller",
+        Role::Broker => "millrace-broker",
+    };
+    Ok(Program::Millrace(crate::binaries::binary(name)?))
+}
+
+/// What every node of the cluster is told. Its listeners have no host: a node listens at all of its addresses, and others are
+/// told the name of its machine.
+fn properties(id: NodeId, data: &Path) -> String {
+    let voters = (1..=3).map(controller).map(|id| {
+        let host = lan::fqdn(&hostname(id));
+        format!("{id}@{host}:{CONTROLLER_PORT}")
+    });
+    let (role, voters) = (id.role(), voters.collect::<Vec<_>>().join(","));
+    let role = if role == Role::Broker {
+        "broker"
+    } else {
+        "controller"
+    };
+    format!(
+        "process.roles={role}\nnode.id={id}\ncontroller.quorum.voters={voters}\ncontroller.listener.names=CONTROLLER\n\
+         log.dirs={}\nmin.insync.replicas=2\ndefault.replication.factor=3\n",
+        data.display()
+    )
+}

@@ -1,0 +1,53 @@
+//! `cargo show network`: a cluster of six machines by TLS, each in a network namespace of its own, and real clients on a
+//! seventh. What may pass passes, also while certificates are exchanged; what may not is refused with its reason.
+
+mod capture;
+pub(super) mod clients;
+mod cluster;
+mod failover;
+mod lan;
+mod listeners;
+mod loads;
+mod pki;
+pub(super) mod programs;
+mod rejected;
+mod renewal;
+mod secret;
+
+use anyhow::Result;
+
+use super::Report;
+use crate::binaries;
+use cluster::{CLIENT, MACHINES, NetworkedCluster, SecurityMode};
+use lan::Lan;
+
+/// All rows.
+pub fn run_suite(report: &mut Report) {
+    let lan = match create_lan(report) {
+        Ok(lan) => lan,
+        Err(error) => return report.check("", || Err(error)),
+    };
+    failover::checks(report, &lan);
+    renewal::checks(report, &lan);
+    if !(report.selects_any("client") || report.selects_any("refused")) {
+        return;
+    }
+    match NetworkedCluster::start(&lan, SecurityMode::TlsMisconfigured) {
+        Ok(cluster) => {
+            clients::checks(report, &cluster);
+            rejected::checks(report, &cluster);
+        }
+        Err(error) => report.check("client", || Err(error)),
+    }
+}
+
+/// The machines; from now on this process is on the clients' one, where nothing can be fetched any more.
+fn create_lan(report: &Report) -> Result<Lan> {
+    binaries::binary("millrace")?;
+    if report.selects_any("client") {
+        clients::prepare();
+    }
+    let lan = Lan::create(&std::env::temp_dir(), &MACHINES)?;
+    lan.enter(CLIENT)?;
+    Ok(lan)
+}

@@ -1,0 +1,143 @@
+//! Apache Kafka's tools of the control plane, by one table of commands and what they print: `tools.txt`. Both must print that.
+//!
+//! `$ TOOL ARGUMENTS` is followed by the exit code and the lines. One that begins with `kafka: ` or `millrace: ` is printed by that
+//! one alone: those are the differences. `! WHAT` is done to the cluster. With `MILLRACE_TRANSCRIPTS=write` the lines are written
+//! instead of compared.
+
+use anyhow::{Context, Result, bail, ensure};
+
+use crate::acceptance::Report;
+use crate::cluster::{Cluster, ClusterBuilder, broker};
+use crate::{binaries, kafka, queries, wait};
+
+const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
+
+pub(super) fn checks(report: &mut Report) {
+    report.check("tools, BC-158", table);
+}
+
+fn table() -> Result<String> {
+    let file = binaries::workspace().join("tests/src/acceptance/versions/tools.txt");
+    let expected = std::fs::read_to_string(&file)?;
+    let script: Vec<&str> = expected
+        .lines()
+        .filter(|line| line.starts_with(['$', '!', '#']))
+        .collect();
+    let nodes = || {
+        Cluster::builder()
+            .brokers(3)
+            .set("auto.leader.rebalance.enable", false)
+    };
+    let (ours, theirs) = std::thread::scope(|scope| {
+        let ours = scope.spawn(|| run_script(nodes(), &script));
+        let theirs = run_script(nodes().apache_kafka(), &script);
+        anyhow::Ok((ours.join().ok().context("it panicked")??, theirs?))
+    })?;
+    let mut lines = Vec::new();
+    for ((line, ours_output), theirs_output) in script.iter().zip(&ours).zip(&theirs) {
+        lines.push((*line).to_owned());
+        let mark = |line: &String, others: &[String], who: &str| {
+            if others.contains(line) {
+                format!("  {line}")
+            } else {
+                format!("  {who}: {line}")
+            }
+        };
+        lines.extend(theirs_output.iter().map(|line| mark(line, ours_output, "kafka")));
+        lines.extend(
+            ours_output
+                .iter()
+                .filter(|line| !theirs_output.contains(line))
+                .map(|line| mark(line, theirs_output, "millrace")),
+        );
+    }
+    let output = lines.join("\n") + "\n";
+    if std::env::var("MILLRACE_TRANSCRIPTS").is_ok_and(|it| it == "write") {
+        std::fs::write(file, &output)?;
+        bail!("it was written: read it");
+    }
+    let first = expected
+        .lines()
+        .zip(output.lines())
+        .find(|(expected, output)| expected != output);
+    ensure!(output == expected, "{first:#?} in\n{output}");
+    let commands = script.iter().filter(|line| line.starts_with('$')).count();
+    let differ = ours
+        .iter()
+        .zip(&theirs)
+        .filter(|(ours_output, theirs_output)| ours_output != theirs_output)
+        .count();
+    Ok(format!(
+        "{commands} commands print what the table says; in {differ} it lists a difference"
+    ))
+}
+
+/// What each line of the script prints.
+fn run_script(builder: ClusterBuilder, script: &[&str]) -> Result<Vec<Vec<String>>> {
+    let mut cluster = builder.start()?;
+    let one = |line: &&str| match line.split(' ').collect::<Vec<_>>().as_slice() {
+        ["$", tool, arguments @ ..] => tool_output(&cluster, tool, arguments),
+        ["!", what @ ..] => act(&mut cluster, what).map(|()| Vec::new()),
+        _ => Ok(Vec::new()),
+    };
+    script.iter().map(one).collect()
+}
+
+fn act(cluster: &mut Cluster, what: &[&str]) -> Result<()> {
+    match what {
+        ["stop", id] => cluster.terminate(broker(id.parse()?)).map(drop),
+        ["start", id] => {
+            cluster.start(broker(id.parse()?))?;
+            cluster.wait_until_serving()
+        }
+        ["until", topic, "is", "in", "sync"] => {
+            queries::wait_for_full_isr(&cluster.bootstrap(), topic, TIMEOUT)
+        }
+        ["until", topic, "is", "led", "by", id] => {
+            wait::until_equal("the leader", TIMEOUT, id.parse()?, || {
+                Ok(queries::partitions(&cluster.address(broker(1))?, topic)?
+                    .remove(0)
+                    .leader)
+            })
+        }
+        _ => bail!("nobody knows how to {what:?}"),
+    }
+}
+
+fn tool_output(cluster: &Cluster, tool: &str, arguments: &[&str]) -> Result<Vec<String>> {
+    let mut command = kafka::tool(tool)?;
+    let output = command
+        .args(["--bootstrap-server", &cluster.address(broker(1))?])
+        .args(arguments)
+        .output()?;
+    let text = String::from_utf8([output.stdout, output.stderr].concat())?;
+    // Where in its code the tool gave up is its own affair, and so is its log.
+    let lines = text.lines().filter(|line| {
+        !line.trim().is_empty()
+            && !line.starts_with(['['])
+            && !line.starts_with("\tat ")
+            && !line.starts_with("\t...")
+    });
+    Ok(std::iter::once(output.status.to_string())
+        .chain(lines.map(normalize))
+        .collect())
+}
+
+/// Without ids and offsets, and without the words of a refusal: those are each one's own.
+fn normalize(line: &str) -> String {
+    let behind_its_name = line
+        .find("errors.")
+        .and_then(|at| Some(at + line[at..].find(':')?));
+    let end = behind_its_name.or_else(|| line.find("Exception:").map(|at| at + "Exception".len()));
+    let end = end
+        .or_else(|| line.find(". The update failed"))
+        .or_else(|| line.find(". no level was"))
+        .or_else(|| line.find(" with args"));
+    let mut words: Vec<&str> = line[..end.unwrap_or(line.len())].split_whitespace().collect();
+    for at in 1..words.len() {
+        if ["Epoch:", "TopicId:"].contains(&words[at - 1]) {
+            words[at] = "*";
+        }
+    }
+    words.join(" ")
+}

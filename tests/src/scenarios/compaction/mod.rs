@@ -1,0 +1,50 @@
+//! Topics that keep the newest value of each key, on processes. Each case starts the cluster that it needs.
+
+pub mod cleaner;
+pub mod topics;
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Result;
+
+use crate::cluster::{Cluster, ClusterBuilder, NodeId};
+use crate::raw::requests::NewTopic;
+use crate::{http_probe, wait};
+
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Brokers whose cleaner looks for work often.
+pub fn fast_cleaner() -> ClusterBuilder {
+    Cluster::builder().set("log.cleaner.backoff.ms", 50)
+}
+
+/// A topic that is compacted up to its last record soon after that was written.
+pub fn compacted_topic(name: &str, partitions: i32, replicas: i16) -> NewTopic {
+    NewTopic::new(name, partitions, replicas)
+        .with("cleanup.policy", "compact")
+        .with("max.compaction.lag.ms", "300")
+}
+
+/// The sizes of the files in a folder whose names end so.
+pub fn file_sizes(dir: &Path, suffix: &str) -> Result<Vec<u64>> {
+    let files = fs::read_dir(dir)?.flatten();
+    let files = files.filter(|file| file.file_name().to_string_lossy().ends_with(suffix));
+    Ok(files
+        .filter_map(|file| Some(file.metadata().ok()?.len()))
+        .collect())
+}
+
+fn metric(cluster: &Cluster, id: NodeId, series: &str) -> Result<f64> {
+    http_probe::value(&http_probe::scrape(&cluster.metrics_address(id)?)?.body, series)
+}
+
+/// The first line with these words that a node logs.
+pub fn wait_for_log_line(cluster: &Cluster, id: NodeId, words: &[&str]) -> Result<String> {
+    wait::until(&format!("{id} logs {words:?}"), TIMEOUT, || {
+        let log = cluster.log(id)?;
+        let line = log.lines().find(|line| words.iter().all(|it| line.contains(it)));
+        line.map(str::to_owned).ok_or_else(|| anyhow::anyhow!("not yet"))
+    })
+}

@@ -1,0 +1,71 @@
+//! `millrace drill --hook` on a cluster of the harness: the hook is a script that asks this process.
+
+use std::io::{BufRead, BufReader, Write};
+use std::net::{TcpListener, TcpStream};
+use std::os::unix::fs::PermissionsExt;
+
+use anyhow::{Context, Result, bail};
+
+use super::output::DrillOutput;
+use crate::clients;
+use crate::cluster::{Cluster, NodeId};
+
+/// Plays a drill, and does what its hook is asked for.
+pub fn run_with_hook(
+    cluster: &mut Cluster,
+    line: &str,
+    mut act: impl FnMut(&mut Cluster, &str, NodeId) -> Result<()>,
+) -> Result<DrillOutput> {
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let (address, hook) = (listener.local_addr()?, cluster.dir().join("hook"));
+    let script = format!(
+        "#!/usr/bin/env bash\nexec 3<>/dev/tcp/127.0.0.1/{}\necho \"$1 $3\" >&3\nread -r answer <&3\necho \"$answer\"\n[ \"$answer\" = done ]\n",
+        address.port()
+    );
+    std::fs::write(&hook, script)?;
+    std::fs::set_permissions(&hook, PermissionsExt::from_mode(0o755))?;
+    let mut command = clients::millrace_command(&cluster.bootstrap(), &format!("drill {line}"))?;
+    command.arg("--hook").arg(hook);
+    let drill = std::thread::spawn(move || {
+        let output = command.output();
+        // Says nothing, and so ends the listening.
+        TcpStream::connect(address).and(output)
+    });
+    loop {
+        let (mut stream, mut request) = (listener.accept()?.0, String::new());
+        BufReader::new(&stream).read_line(&mut request)?;
+        let Some((action, id)) = request.trim().split_once(' ') else {
+            break;
+        };
+        let done = act(cluster, action, NodeId(id.parse()?));
+        writeln!(
+            stream,
+            "{}",
+            done.map_or_else(|reason| format!("{reason:#}"), |()| "done".to_owned())
+        )?;
+    }
+    DrillOutput::from_output(drill.join().ok().context("the thread of the drill")??)
+}
+
+/// By signals.
+pub fn signal_hook(cluster: &mut Cluster, action: &str, id: NodeId) -> Result<()> {
+    match action {
+        "kill" => cluster.kill(id),
+        "term" => cluster.terminate(id).map(drop),
+        "start" => cluster.start(id),
+        "pause" => cluster.pause(id),
+        "resume" => cluster.resume(id),
+        other => bail!("no hook is asked to {other}"),
+    }
+}
+
+/// The same, but who is silent goes on running and is only cut off from the other nodes.
+pub fn partition_hook(cluster: &mut Cluster, action: &str, id: NodeId) -> Result<()> {
+    let all = [cluster.controllers(), cluster.brokers()].concat();
+    match action {
+        "pause" => cluster.isolate(id, &all),
+        "resume" => cluster.heal(id, &all),
+        _ => return signal_hook(cluster, action, id),
+    }
+    Ok(())
+}

@@ -1,0 +1,248 @@
+//! Consumers that read at a replica in their own rack (KIP-392). Broker 1 leads; broker n stands in `rack-n`.
+
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use rdkafka::consumer::{BaseConsumer, Consumer as _};
+use rdkafka::{ClientConfig, Message as _, Offset, TopicPartitionList};
+
+use super::expect;
+use crate::cluster::{Cluster, ClusterBuilder, broker};
+use crate::process::Process;
+use crate::raw::Connection;
+use crate::raw::batch::{Batch, decode_records};
+use crate::raw::requests::{FetchContext, FetchLimits, FetchResult, NewTopic, code};
+use crate::{http_probe, kafka, queries, wait};
+
+const TOPIC: &str = "orders";
+const RACK_AWARE: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// Longer than anybody waits here: what is answered at all was not answered because a wait ended.
+const NEVER_MS: i32 = 600_000;
+
+/// A stock consumer.
+#[derive(Clone, Copy, Debug)]
+pub enum RackClient {
+    /// kcat. Its librdkafka is old, and stays with a follower that is dead for minutes.
+    Kcat,
+    /// The librdkafka that is linked here.
+    Librdkafka,
+    /// `kafka-console-consumer`
+    Console,
+}
+
+/// So many brokers with this selector, and one partition on all of them.
+fn cluster(builder: ClusterBuilder, brokers: i32, selector: &str) -> Result<Cluster> {
+    let builder = builder.brokers(brokers.cast_unsigned());
+    let mut cluster = builder.set("replica.selector.class", selector).prepare()?;
+    for id in cluster.brokers() {
+        cluster.configure(id, &[("broker.rack", &format!("rack-{id}"))])?;
+    }
+    cluster.start_all()?;
+    let replicas: Vec<i32> = (1..=brokers).collect();
+    queries::create_topic(
+        &cluster.bootstrap(),
+        NewTopic::new(TOPIC, 1, 1).assigned(&[(0, &replicas)]),
+    )?;
+    Ok(cluster)
+}
+
+fn produce(cluster: &Cluster, value: &str) -> Result<()> {
+    let mut leader = queries::leader(&cluster.address(broker(1))?, TOPIC, 0)?;
+    let produced = leader.produce(TOPIC, 0, -1, &Batch::new(&[value.as_bytes()]).bytes())?;
+    expect("a record", produced.error, &[code::NONE])
+}
+
+/// One fetch that would wait for ever; nothing where the answer leaves the partition out.
+fn fetch(at: &mut Connection, fetcher: &mut FetchContext, offset: i64) -> Result<Option<FetchResult>> {
+    let limits = FetchLimits {
+        wait_ms: NEVER_MS,
+        ..FetchLimits::default()
+    };
+    Ok(at.fetch_as(fetcher, &[(TOPIC, 0, offset)], limits)?.pop())
+}
+
+/// The code, the replica that is named, the watermark, and how many records there are.
+fn summarize(fetched: Option<FetchResult>) -> Result<(i16, i32, i64, usize)> {
+    let fetched = fetched.ok_or_else(|| anyhow::anyhow!("the partition is left out"))?;
+    let records = decode_records(&fetched.records)?.len();
+    Ok((
+        fetched.error,
+        fetched.preferred_read_replica,
+        fetched.high_watermark,
+        records,
+    ))
+}
+
+/// Who is sent where (F-44, F-45), in a session too (F-19), and that a follower serves what is committed without waiting for
+/// more (F-14).
+pub fn preferred_read_replica() -> Result<String> {
+    let builder = Cluster::builder()
+        .set("replica.fetch.wait.max.ms", NEVER_MS)
+        .set("replica.socket.timeout.ms", 2 * NEVER_MS)
+        .set("replica.lag.time.max.ms", 2 * NEVER_MS);
+    let cluster = cluster(builder, 3, RACK_AWARE)?;
+    produce(&cluster, "first")?;
+    let mut leader = Connection::open(&cluster.address(broker(1))?)?;
+    for (rack, offset, expected) in [
+        ("rack-2", 0, (code::NONE, 2, 1, 0)),
+        ("rack-3", 1, (code::NONE, 3, 1, 0)),
+        ("rack-1", 0, (code::NONE, -1, 1, 1)),
+        ("rack-9", 0, (code::NONE, -1, 1, 1)),
+        ("", 0, (code::NONE, -1, 1, 1)),
+        ("rack-2", 2, (code::OFFSET_OUT_OF_RANGE, -1, -1, 0)),
+    ] {
+        let actual = summarize(fetch(&mut leader, &mut FetchContext::for_rack(rack), offset)?)?;
+        ensure!(
+            actual == expected,
+            "{rack:?} at {offset}: {actual:?} instead of {expected:?}"
+        );
+    }
+    let mut session = FetchContext::for_rack("rack-2").with_session();
+    for request in 0..3 {
+        let actual = summarize(fetch(&mut leader, &mut session, 1)?)?;
+        ensure!(
+            actual == (code::NONE, 2, 1, 0),
+            "request {request} of a session: {actual:?}"
+        );
+    }
+    ensure!(session.session_id != 0, "there was no session");
+
+    let mut follower = Connection::open(&cluster.address(broker(2))?)?;
+    let mut session = FetchContext::for_rack("rack-2").with_session();
+    for offset in 1..20 {
+        produce(&cluster, "next")?;
+        let actual = summarize(fetch(&mut follower, &mut session, offset)?)?;
+        ensure!(
+            actual == (code::NONE, -1, offset + 1, 1),
+            "at the follower, {offset}: {actual:?}"
+        );
+    }
+    Ok(
+        "sent by rack, in sessions too; 19 records at a follower whose fetches would wait ten minutes"
+            .to_owned(),
+    )
+}
+
+/// A class that cannot run here is told of, and consumers read at the leader.
+pub fn unknown_selector() -> Result<String> {
+    let cluster = cluster(Cluster::builder(), 2, "com.example.Nearest")?;
+    produce(&cluster, "first")?;
+    let mut leader = Connection::open(&cluster.address(broker(1))?)?;
+    let actual = summarize(fetch(&mut leader, &mut FetchContext::for_rack("rack-2"), 0)?)?;
+    ensure!(actual == (code::NONE, -1, 1, 1), "{actual:?}");
+    let warns = |line: &str| line.contains("WARN") && line.contains("com.example.Nearest");
+    ensure!(
+        cluster.log(broker(1))?.lines().any(warns),
+        "no warning names the class"
+    );
+    Ok("a warning, and the record from the leader".to_owned())
+}
+
+/// One consumer in the rack of broker 2 and one in that of broker 3 get their bytes there, and go on at the leader when the
+/// one is cut off from it and the other is killed.
+pub fn consumers_fall_back_to_leader(clients: [RackClient; 2]) -> Result<String> {
+    let builder = Cluster::builder()
+        .partitionable()
+        .set("replica.lag.time.max.ms", 5000);
+    let mut cluster = cluster(builder, 3, RACK_AWARE)?;
+    produce(&cluster, "record-1")?;
+    let mut consumers = [
+        clients[0].start(&cluster, "rack-2")?,
+        clients[1].start(&cluster, "rack-3")?,
+    ];
+    let mut both_read = |value: &str| {
+        wait::until(&format!("both have read {value}"), TIMEOUT, || {
+            let texts = [consumers[0]()?, consumers[1]()?];
+            ensure!(texts.iter().all(|text| text.contains(value)), "{texts:?}");
+            Ok(())
+        })
+    };
+
+    both_read("record-1")?;
+    produce(&cluster, "record-2")?;
+    both_read("record-2")?;
+    let given = [
+        bytes_out(&cluster, 1)?,
+        bytes_out(&cluster, 2)?,
+        bytes_out(&cluster, 3)?,
+    ];
+    ensure!(
+        given[0] == 0.0 && 0.0 < given[1] && 0.0 < given[2],
+        "brokers gave {given:?} bytes"
+    );
+
+    cluster.partition(broker(1), broker(2));
+    cluster.kill(broker(3))?;
+    wait::until_equal("the leader is alone in sync", TIMEOUT, vec![1], || {
+        // A follower that has everything is in sync, however silent it is.
+        let mut leader = Connection::open(&cluster.address(broker(1))?)?;
+        leader.produce(TOPIC, 0, 1, &Batch::new(&[b"more"]).bytes())?;
+        Ok(queries::partitions(&cluster.address(broker(1))?, TOPIC)?
+            .remove(0)
+            .isr)
+    })?;
+    produce(&cluster, "record-3")?;
+    both_read("record-3")?;
+    Ok(format!(
+        "{clients:?}: bytes from the three brokers {given:?}; both went on at the leader"
+    ))
+}
+
+/// Bytes that a broker has given to consumers.
+fn bytes_out(cluster: &Cluster, number: u32) -> Result<f64> {
+    let scrape = http_probe::scrape(&cluster.metrics_address(broker(number))?)?;
+    http_probe::value(&scrape.body, "kafka_server_brokertopicmetrics_bytesout_total")
+}
+
+/// A consumer at work, which ends when this is dropped. Gives everything that it has read so far.
+type Consumer = Box<dyn FnMut() -> Result<String>>;
+
+impl RackClient {
+    /// Reads the partition from its start.
+    fn start(self, cluster: &Cluster, rack: &str) -> Result<Consumer> {
+        let bootstrap = cluster.bootstrap();
+        let (mut command, line) = match self {
+            RackClient::Librdkafka => return librdkafka_consumer(&bootstrap, rack),
+            RackClient::Kcat => (
+                Command::new("kcat"),
+                format!("-C -u -E -b {bootstrap} -t {TOPIC} -p 0 -o beginning -X client.rack={rack}"),
+            ),
+            RackClient::Console => (
+                kafka::tool("kafka-console-consumer")?,
+                format!(
+                    "--bootstrap-server {bootstrap} --topic {TOPIC} --partition 0 --offset earliest \
+                     --command-property client.rack={rack}"
+                ),
+            ),
+        };
+        command.args(line.split(' '));
+        let output = cluster.dir().join(format!("{rack}.out"));
+        let mut process = Process::start(command, &output)?;
+        Ok(Box::new(move || {
+            let text = std::fs::read_to_string(&output)?;
+            ensure!(process.exit_status().is_none(), "{self:?} has ended: {text}");
+            Ok(text)
+        }))
+    }
+}
+
+fn librdkafka_consumer(bootstrap: &str, rack: &str) -> Result<Consumer> {
+    let consumer: BaseConsumer = ClientConfig::new()
+        .set("bootstrap.servers", bootstrap)
+        .set("group.id", "none")
+        .set("enable.auto.commit", "false")
+        .set("client.rack", rack)
+        .create()?;
+    let mut partitions = TopicPartitionList::new();
+    partitions.add_partition_offset(TOPIC, 0, Offset::Beginning)?;
+    consumer.assign(&partitions)?;
+    let mut text = String::new();
+    Ok(Box::new(move || {
+        while let Some(message) = consumer.poll(Duration::from_millis(10)) {
+            text += &String::from_utf8_lossy(message?.payload().unwrap_or_default());
+        }
+        Ok(text.clone())
+    }))
+}

@@ -1,0 +1,335 @@
+//! Brokers that leave and come back: BC-002, BC-008 to BC-010, BC-012, BC-013.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+
+use super::expect;
+use crate::cluster::{Cluster, NodeId};
+use crate::raw::Connection;
+use crate::raw::admin::{ConfigOp, resource};
+use crate::raw::batch::Batch;
+use crate::raw::requests::{NewTopic, code};
+use crate::verified_load::{self, PARTITIONS, VerifiedLoad};
+use crate::{http_probe, queries, wait};
+
+/// How soon a broker that was stopped in order must be back.
+pub const RESTART_TIMEOUT: Duration = Duration::from_secs(5);
+
+fn other_broker(cluster: &Cluster, than: NodeId) -> Result<String> {
+    let other = cluster
+        .brokers()
+        .into_iter()
+        .find(|id| *id != than)
+        .context("a second broker")?;
+    cluster.address(other)
+}
+
+fn expect_listed(address: &str, id: NodeId) -> Result<()> {
+    let known = queries::brokers(address)?;
+    ensure!(known.contains(&id.0.cast_signed()), "it lists {known:?}");
+    Ok(())
+}
+
+/// TERM, start at once; how long until another broker lists it again.
+fn timed_restart(cluster: &mut Cluster, id: NodeId, timeout: Duration) -> Result<Duration> {
+    let other_address = other_broker(cluster, id)?;
+    cluster.terminate(id)?;
+    let started = Instant::now();
+    cluster.start(id)?;
+    wait::until(&format!("broker {id} is back"), timeout, || {
+        expect_listed(&other_address, id)
+    })?;
+    Ok(started.elapsed())
+}
+
+/// BC-002: a broker that was stopped in order may come back at once; a second live process with its id may not.
+pub fn quick_restart(cluster: &mut Cluster, id: NodeId, timeout: Duration) -> Result<String> {
+    let elapsed = timed_restart(cluster, id, timeout)?;
+    let other_address = other_broker(cluster, id)?;
+    let own = cluster.address(id)?;
+    let mut duplicate = cluster.start_duplicate(id)?;
+    let until = Instant::now() + Duration::from_secs(4);
+    while Instant::now() < until {
+        let brokers = Connection::open(&other_address)?.metadata(Some(&[]))?.brokers;
+        let listed = brokers.iter().find(|(known, _)| *known == id.0.cast_signed());
+        ensure!(
+            listed.is_some_and(|(_, address)| *address == own),
+            "with a twin it is listed as {listed:?}"
+        );
+        wait::sleep(Duration::from_millis(50));
+    }
+    let end = duplicate
+        .exit_status()
+        .map_or("was kept out".to_owned(), |status| format!("ended: {status}"));
+    Ok(format!("back after {} ms; its twin {end}", elapsed.as_millis()))
+}
+
+/// BC-009: a broker is unfenced although the metadata log never stands still.
+pub fn busy_metadata(cluster: &mut Cluster, id: NodeId) -> Result<String> {
+    let other_address = other_broker(cluster, id)?;
+    let (stop, created) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
+    let (ended, counted) = (Arc::clone(&stop), Arc::clone(&created));
+    let writer = std::thread::spawn(move || -> Result<()> {
+        let mut connection = Connection::open(&other_address)?;
+        while !ended.load(Ordering::Relaxed) {
+            let name = format!("bc-009-{}", counted.load(Ordering::Relaxed));
+            let response = connection.create_topics(&[NewTopic::new(&name, 1, 1)])?;
+            ensure!(response[0].1 == code::NONE, "create {name}: {response:?}");
+            counted.fetch_add(1, Ordering::Relaxed);
+            wait::sleep(Duration::from_millis(100));
+        }
+        Ok(())
+    });
+    let elapsed = timed_restart(cluster, id, RESTART_TIMEOUT);
+    stop.store(true, Ordering::Relaxed);
+    writer
+        .join()
+        .map_err(|_| anyhow::anyhow!("the writer panicked"))??;
+    let (elapsed, created) = (elapsed?, created.load(Ordering::Relaxed));
+    ensure!(created > 0, "nothing was written meanwhile");
+    Ok(format!(
+        "back after {} ms while {created} topics were created",
+        elapsed.as_millis()
+    ))
+}
+
+/// BC-013: a broker that has just started never shows less than the cluster. `rounds` full rolls.
+pub fn metadata_complete_at_startup(cluster: &mut Cluster, rounds: usize) -> Result<String> {
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("bc-013", 3, 3))?;
+    let all = cluster.brokers();
+    let mut responses = 0;
+    for id in all.iter().cycle().take(rounds * all.len()).copied() {
+        let address = cluster.address(id)?;
+        cluster.terminate(id)?;
+        cluster.start(id)?;
+        let started = Instant::now();
+        let mut complete = false;
+        while !complete {
+            ensure!(
+                started.elapsed() < Duration::from_secs(30),
+                "broker {id} does not know itself"
+            );
+            let Ok(mut connection) = Connection::open(&address) else {
+                wait::sleep(Duration::from_millis(5));
+                continue;
+            };
+            while !complete && started.elapsed() < Duration::from_secs(30) {
+                let Ok(response) = connection.metadata(None) else {
+                    break;
+                };
+                responses += 1;
+                ensure!(
+                    response.brokers.len() + 1 >= all.len(),
+                    "broker {id} lists {:?}",
+                    response.brokers
+                );
+                let topic = response.topics.iter().find(|topic| topic.name == "bc-013");
+                let Some(topic) = topic else {
+                    bail!("broker {id} does not show the topic")
+                };
+                ensure!(
+                    topic.error == code::NONE,
+                    "broker {id} shows the topic with error {}",
+                    topic.error
+                );
+                ensure!(
+                    topic.partitions.len() == 3,
+                    "broker {id} shows {} partitions",
+                    topic.partitions.len()
+                );
+                complete = response.brokers.len() == all.len();
+                wait::sleep(Duration::from_millis(5));
+            }
+        }
+        queries::wait_for_full_isr(&cluster.bootstrap(), "bc-013", Duration::from_secs(30))?;
+    }
+    Ok(format!(
+        "{responses} answers over {} restarts, none short",
+        rounds * all.len()
+    ))
+}
+
+/// Fewer changes are no flood.
+const FLOOD_MIN: usize = 100;
+const ROLLS_MAX: u32 = 10;
+
+/// BC-008: brokers that take in a flood of metadata still say that they live. Every broker is stopped and started in
+/// turn, without a pause, while configurations change all the time. The cluster needs short sessions for it to matter.
+pub fn heartbeats_under_metadata_flood(cluster: &mut Cluster, partitions: i32) -> Result<String> {
+    let name = "bc-008";
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new(name, partitions, 3))?;
+    let stop = Arc::new(AtomicBool::new(false));
+    let addresses = cluster.brokers().into_iter().map(|id| cluster.address(id));
+    let changes = Arc::new(AtomicUsize::new(0));
+    let addresses = addresses.collect::<Result<_>>()?;
+    let writer = flood(addresses, name, Arc::clone(&stop), Arc::clone(&changes));
+    let rolled = roll_until(cluster, || FLOOD_MIN <= changes.load(Ordering::Relaxed));
+    stop.store(true, Ordering::Relaxed);
+    writer
+        .join()
+        .map_err(|_| anyhow::anyhow!("the writer panicked"))??;
+    let (rolls, elapsed) = rolled?;
+    queries::wait_for_full_isr(&cluster.bootstrap(), name, ROLL_TIMEOUT)?;
+    Ok(format!(
+        "{} changes during {rolls} rolls of at most {} ms, nobody fenced who was not stopped",
+        changes.load(Ordering::Relaxed),
+        elapsed.as_millis()
+    ))
+}
+
+/// How long a roll of all brokers may take.
+const ROLL_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Changes a configuration of a topic all the time, through whichever broker answers; how often.
+fn flood(
+    addresses: Vec<String>,
+    topic: &'static str,
+    stop: Arc<AtomicBool>,
+    changes: Arc<AtomicUsize>,
+) -> JoinHandle<Result<()>> {
+    std::thread::spawn(move || {
+        while !stop.load(Ordering::Relaxed) {
+            for address in &addresses {
+                // A broker that is away, or on its way, changes nothing.
+                let Ok(mut connection) = Connection::open(address) else {
+                    continue;
+                };
+                while !stop.load(Ordering::Relaxed) {
+                    let value = (100_000 + changes.load(Ordering::Relaxed)).to_string();
+                    let set = [("retention.ms", ConfigOp::Set(&value))];
+                    if connection.alter_config(resource::TOPIC, topic, &set).is_err() {
+                        break;
+                    }
+                    changes.fetch_add(1, Ordering::Relaxed);
+                }
+            }
+        }
+        Ok(())
+    })
+}
+
+/// Rolls again and again until `enough` happened meanwhile; how often, and how long the longest took.
+fn roll_until(cluster: &mut Cluster, enough: impl Fn() -> bool) -> Result<(u32, Duration)> {
+    let mut longest = Duration::ZERO;
+    for rolls in 1..=ROLLS_MAX {
+        longest = longest.max(rolling_restart(cluster)?);
+        if enough() {
+            return Ok((rolls, longest));
+        }
+    }
+    anyhow::bail!("{ROLLS_MAX} rolls, and too little happened meanwhile")
+}
+
+fn rolling_restart(cluster: &mut Cluster) -> Result<Duration> {
+    let started = Instant::now();
+    for id in cluster.brokers() {
+        cluster.terminate(id)?;
+        cluster.start(id)?;
+        let metrics_address = cluster.metrics_address(id)?;
+        wait::until("it is ready", ROLL_TIMEOUT, || {
+            http_probe::ready(&metrics_address)
+        })?;
+        for other in cluster.brokers() {
+            let scrape = http_probe::scrape(&cluster.metrics_address(other)?)?.body;
+            let fenced = http_probe::value(&scrape, "millrace_broker_fenced_total")?;
+            ensure!(
+                fenced.abs() < 0.5,
+                "broker {other} was fenced while {id} was restarted"
+            );
+        }
+    }
+    let elapsed = started.elapsed();
+    ensure!(elapsed < ROLL_TIMEOUT, "the roll took {elapsed:?}");
+    Ok(elapsed)
+}
+
+/// BC-010: leaders come back, after a stop in order or none, and take their leadership again; what followers know of
+/// producers must be what leaders knew, or an idempotent producer gives up.
+pub fn leadership_returns(cluster: Cluster) -> Result<String> {
+    let mut load = VerifiedLoad::start(cluster, Duration::from_secs(1))?;
+    let all = load.cluster.brokers();
+    let rounds = all
+        .iter()
+        .chain(&all)
+        .copied()
+        .zip([true, false].into_iter().cycle());
+    let mut elected = 0;
+    for (id, graceful) in rounds {
+        load.inject(|load| {
+            if graceful {
+                load.cluster.terminate(id)?;
+            } else {
+                load.cluster.kill(id)?;
+            }
+            load.wait_for_acks(1_000)?;
+            load.cluster.start(id)
+        })?;
+        load.wait_until_healthy()?;
+        let mut connection = Connection::open(&load.cluster.address(id)?)?;
+        for partition in 0..PARTITIONS {
+            let actual = connection.elect_leader(PREFERRED, verified_load::TOPIC, partition)?;
+            expect("an election", actual, &[code::NONE, code::ELECTION_NOT_NEEDED])?;
+            elected += usize::from(actual == code::NONE);
+        }
+        load.wait_for_acks(1_000)?;
+    }
+    ensure!(elected > 0, "no leadership came back");
+    let verdict = load.finish()?;
+    ensure!(verdict.is_valid(), "{verdict}");
+    Ok(format!("{verdict}; {elected} leaderships came back"))
+}
+
+const PREFERRED: i8 = 0;
+
+/// BC-012: a broker with the only replica of something stops all the same, and nobody takes its place meanwhile.
+pub fn only_replica_leaves(cluster: &mut Cluster, id: NodeId) -> Result<String> {
+    let (alone, shared) = ("bc-012-alone", "bc-012-shared");
+    let (bootstrap, me) = (cluster.bootstrap(), id.0.cast_signed());
+    queries::create_topic(&bootstrap, NewTopic::new(alone, 1, 1).assigned(&[(0, &[me])]))?;
+    queries::create_topic(&bootstrap, NewTopic::new(shared, 6, 3))?;
+    let mut leader = queries::leader(&bootstrap, alone, 0)?;
+    let records = vec![&b"the only copy"[..]; 1_000];
+    let actual = leader.produce(alone, 0, -1, &Batch::new(&records).bytes())?;
+    expect("the records", actual.error, &[code::NONE])?;
+
+    let other_address = other_broker(cluster, id)?;
+    let started = Instant::now();
+    let status = cluster.terminate(id)?;
+    let elapsed = started.elapsed();
+    ensure!(
+        status.success() && elapsed < Duration::from_secs(10),
+        "{status} after {elapsed:?}"
+    );
+    let left = Connection::open(&other_address)?.metadata(Some(&[alone, shared]))?;
+    for topic in &left.topics {
+        for partition in &topic.partitions {
+            if topic.name == alone {
+                expect("without a leader", partition.error, &[code::LEADER_NOT_AVAILABLE])?;
+                ensure!(partition.leader == -1, "led by {}", partition.leader);
+                let nobody_else = partition.isr.iter().all(|other| *other == me);
+                ensure!(nobody_else, "in sync: {:?}", partition.isr);
+            } else {
+                let led = partition.leader >= 0 && partition.leader != me;
+                ensure!(led && !partition.isr.contains(&me), "{partition:?}");
+            }
+        }
+    }
+    cluster.start(id)?;
+    cluster.wait_until_serving()?;
+    let mut leader = queries::leader(&bootstrap, alone, 0)?;
+    let led_by = queries::partitions(&bootstrap, alone)?[0].leader;
+    ensure!(led_by == me, "led by {led_by}");
+    let (error, _, end) = leader.list_offset(alone, 0, -1)?;
+    ensure!(
+        (error, end) == (code::NONE, 1_000),
+        "error {error}, {end} records"
+    );
+    Ok(format!(
+        "ended after {} ms, back with 1000 records",
+        elapsed.as_millis()
+    ))
+}

@@ -1,0 +1,220 @@
+//! Coordinators that are away, or have much to forget: BC-109, BC-110.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use wire::ErrorCode;
+
+use super::{
+    OFFSETS_TOPIC, ORDERS, TIMEOUT, TOPIC, TXN_STATE_TOPIC, brokers, configure_topic,
+    create_partition_per_broker, expect, expect_read, partition_of, restart_with, start_with_topic,
+};
+use crate::cluster::{NodeId, broker};
+use crate::load::transactional::{
+    LONG_TIMEOUT_MS, TxnProducer, TxnVersion, coordinator, retry_until_ok, stable_offset,
+};
+use crate::raw::Connection;
+use crate::raw::transactions::{TxnIdentity, TxnResult};
+use crate::{queries, wait};
+
+/// BC-109: so many ids expire at one look, though their tombstones are several times what a batch may hold.
+pub fn many_ids_expire_together(ids: usize) -> Result<String> {
+    const BATCH_BYTES: usize = 16 << 10;
+    let name = |number: usize| format!("a-job-that-takes-a-new-id-for-each-checkpoint-{number}");
+    ensure!(3 * BATCH_BYTES < ids * name(0).len(), "{ids} ids are too few");
+    let mut cluster = brokers(1).start()?;
+    let bootstrap = cluster.bootstrap();
+    let first = TxnProducer::start(&bootstrap, &name(0), TxnVersion::Second)?;
+    configure_topic(
+        &cluster,
+        TXN_STATE_TOPIC,
+        &[("max.message.bytes", &BATCH_BYTES.to_string())],
+    )?;
+    let mut connection = first.coordinator()?;
+    for number in 1..ids {
+        retry_until_ok("an id", || {
+            connection.init_txn_producer(&TxnIdentity::named(&name(number)), LONG_TIMEOUT_MS)
+        })?;
+    }
+    ensure!(connection.list_transactions()?.len() == ids, "not all are listed");
+
+    let expiration = "transactional.id.expiration.ms";
+    let interval = (
+        "transaction.remove.expired.transaction.cleanup.interval.ms",
+        "200",
+    );
+    restart_with(&mut cluster, &[(expiration, "1"), interval])?;
+    let started = Instant::now();
+    let end = 2 * i64::try_from(ids)?;
+    wait::until_equal(
+        "tombstones, and ids left",
+        Duration::from_secs(30),
+        (end, 0),
+        || {
+            let mut leader = queries::leader(&bootstrap, TXN_STATE_TOPIC, 0)?;
+            Ok((
+                leader.list_offset(TXN_STATE_TOPIC, 0, -1)?.2,
+                leader.list_transactions()?.len(),
+            ))
+        },
+    )?;
+    let elapsed = started.elapsed();
+
+    restart_with(&mut cluster, &[(expiration, "")])?;
+    let again = TxnProducer::start(&bootstrap, &name(0), TxnVersion::Second)?;
+    ensure!(
+        again.identity.producer_id != first.identity.producer_id && again.identity.epoch == 0,
+        "{:?} after {:?}",
+        again.identity,
+        first.identity
+    );
+    let listed = again.coordinator()?.list_transactions()?;
+    ensure!(
+        listed == [name(0)],
+        "{} ids are back after a restart",
+        listed.len()
+    );
+    Ok(format!(
+        "{ids} ids gone in {elapsed:.1?}, and for good; an id can be used again"
+    ))
+}
+
+/// BC-110: while the coordinator is dead or loading, old clients hear only what they know to be retriable.
+pub fn old_clients_get_known_errors() -> Result<String> {
+    let builder = brokers(2).set("transaction.state.log.replication.factor", 1);
+    let builder = builder.set("offsets.topic.replication.factor", 1);
+    let mut cluster = builder.set("offsets.topic.num.partitions", 4).start()?;
+    let bootstrap = cluster.bootstrap();
+    create_partition_per_broker(&cluster, TOPIC)?;
+    let (victim, _) = coordinator(&bootstrap, "any")?;
+    let survivor = broker(3 - victim.0);
+    let (partition, group) = ((TOPIC, partition_of(survivor)), group_at(&bootstrap, survivor)?);
+    let mut done = TxnProducer::start(&bootstrap, "done", TxnVersion::First)?;
+    done.write(partition, &["before"])?;
+    done.complete(TxnResult::Commit)?;
+    let mut open = TxnProducer::start(&bootstrap, "open", TxnVersion::First)?;
+    open.add_partition(partition)?;
+    open.add_offsets(&group)?;
+
+    cluster.kill(victim)?;
+    let (mut other, identity) = (
+        Connection::open(&cluster.address(survivor)?)?,
+        open.identity.clone(),
+    );
+    let no_replicas = [ErrorCode::NOT_ENOUGH_REPLICAS];
+    let no_coordinator = [
+        ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
+        ErrorCode::COORDINATOR_NOT_AVAILABLE,
+    ];
+    let retriable = [no_coordinator[0], no_coordinator[1], ErrorCode::NOT_COORDINATOR];
+    let produce = |at: &mut Connection| at.produce_txn(10, &identity, partition, (0, &["after"]));
+    let commit_offset = |at: &mut Connection| at.txn_offset_commit(3, &identity, &group, (partition, 7));
+    let codes = [
+        produce(&mut other)?,
+        commit_offset(&mut other)?,
+        other.add_partition(&identity, partition)?,
+    ];
+    expect("Produce v10", codes[0], &no_replicas)?;
+    expect("TxnOffsetCommit v3", codes[1], &no_coordinator)?;
+    expect("AddPartitionsToTxn v3", codes[2], &retriable)?;
+
+    cluster.start(victim)?;
+    let back = cluster.address(victim)?;
+    std::thread::scope(|scope| {
+        let at_other = || Connection::open(&cluster.address(survivor)?);
+        let threads = [
+            scope.spawn(move || {
+                retry_until_success("Produce v10", &no_replicas, || produce(&mut at_other()?))
+            }),
+            scope.spawn(move || {
+                retry_until_success("TxnOffsetCommit v3", &retriable, || {
+                    commit_offset(&mut at_other()?)
+                })
+            }),
+            scope.spawn(|| {
+                retry_until_success("AddPartitionsToTxn v3", &retriable, || {
+                    Connection::open(&back)?.add_partition(&identity, partition)
+                })
+            }),
+            scope.spawn(|| {
+                retry_until_success("EndTxn v1 again", &retriable, || {
+                    Ok(Connection::open(&back)?
+                        .end_txn(1, &done.identity, TxnResult::Commit)?
+                        .0)
+                })
+            }),
+        ];
+        threads
+            .into_iter()
+            .try_for_each(|thread| thread.join().ok().context("it panicked")?)
+    })?;
+    open.end(TxnResult::Commit)?;
+    expect_read(&bootstrap, 2, &["before", "after"])?;
+    ensure!(
+        stable_offset(&bootstrap, &group, partition)? == 7,
+        "the offset is lost"
+    );
+    Ok(format!(
+        "{}, {}, {}; then all go on",
+        codes[0], codes[1], codes[2]
+    ))
+}
+
+fn group_at(bootstrap: &str, id: NodeId) -> Result<String> {
+    let mut names = (0..).map(|number| format!("group-{number}"));
+    let group = wait::until("a group of that broker", TIMEOUT, || {
+        let group = names.next().context("names have no end")?;
+        ensure!(
+            queries::coordinator(bootstrap, &group)?.0 == id.0.cast_signed(),
+            "elsewhere"
+        );
+        Ok(group)
+    })?;
+    queries::wait_for_full_isr(bootstrap, OFFSETS_TOPIC, TIMEOUT)?;
+    stable_offset(bootstrap, &group, ORDERS).map(|_| group)
+}
+
+/// Asks as long as there is no answer or one of `meanwhile`; the next one must be no error.
+fn retry_until_success(
+    what: &str,
+    retriable: &[ErrorCode],
+    request: impl Fn() -> Result<ErrorCode>,
+) -> Result<()> {
+    let code = wait::until(what, TIMEOUT, || {
+        let code = request()?;
+        ensure!(!retriable.contains(&code), "{code}");
+        Ok(code)
+    })?;
+    expect(what, code, &[ErrorCode::NONE])
+}
+
+/// As Flink recovers: somebody who has only the id and epoch from a checkpoint commits, and does so again after the next
+/// failure. The coordinator is killed before each.
+pub fn commit_is_resumed() -> Result<String> {
+    let (mut cluster, bootstrap) = start_with_topic(brokers(3))?;
+    let mut checkpoint = Vec::new();
+    for txn_version in TxnVersion::BOTH {
+        let mut producer = TxnProducer::start(&bootstrap, &format!("sink-{txn_version:?}"), txn_version)?;
+        producer.write(ORDERS, &[&format!("{txn_version:?}")])?;
+        checkpoint.push((producer.identity, txn_version));
+    }
+    let resumed = || {
+        checkpoint
+            .iter()
+            .map(|(identity, txn_version)| TxnProducer::resume(&bootstrap, identity.clone(), *txn_version))
+    };
+    for _ in 0..2 {
+        [TXN_STATE_TOPIC, TOPIC]
+            .iter()
+            .try_for_each(|topic| queries::wait_for_full_isr(&bootstrap, topic, TIMEOUT))?;
+        cluster.restart(coordinator(&bootstrap, "any")?.0)?;
+        resumed().try_for_each(|mut producer| producer.complete(TxnResult::Commit))?;
+        cluster.wait_until_serving()?;
+        expect_read(&bootstrap, 1, &["First", "Second"])?;
+    }
+    for producer in resumed() {
+        TxnProducer::start(&bootstrap, &producer.identity.transactional_id, TxnVersion::First)?;
+        producer.expect_fenced()?;
+    }
+    Ok("committed twice after a kill each, stored once, and fenced by a successor; both versions".to_owned())
+}

@@ -1,0 +1,136 @@
+//! Transactions on processes. Each case starts the cluster that it needs.
+
+pub mod acls;
+pub mod coordinator;
+pub mod epochs;
+pub mod hanging;
+pub mod keys;
+pub mod metrics;
+pub mod offsets;
+pub mod peers;
+pub mod reading;
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use wire::ErrorCode;
+
+use crate::cluster::{Cluster, ClusterBuilder, NodeId};
+use crate::load::read::for_each_record_with;
+use crate::raw::Connection;
+use crate::raw::admin::{ConfigOp, resource};
+use crate::raw::requests::{NewTopic, code};
+use crate::raw::transactions::TopicPartition;
+use crate::{queries, wait};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Where coordinators keep transactions.
+pub const TXN_STATE_TOPIC: &str = "__transaction_state";
+/// Where they keep groups.
+pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
+/// The topic of most cases.
+pub const TOPIC: &str = "orders";
+/// Its first partition.
+pub const ORDERS: TopicPartition<'static> = (TOPIC, 0);
+
+/// So many brokers, each of which holds the only partition of both internal topics. All but one must be in sync.
+pub fn brokers(count: u32) -> ClusterBuilder {
+    Cluster::builder()
+        .brokers(count)
+        .set("offsets.topic.num.partitions", 1)
+        .set("offsets.topic.replication.factor", count)
+        .set("transaction.state.log.num.partitions", 1)
+        .set("transaction.state.log.replication.factor", count)
+        .set("transaction.state.log.min.isr", (count - 1).max(1))
+}
+
+/// Starts them, with one partition of the topic on every broker.
+pub fn start_with_topic(builder: ClusterBuilder) -> Result<(Cluster, String)> {
+    let cluster = builder.start()?;
+    let bootstrap = cluster.bootstrap();
+    queries::create_topic(
+        &bootstrap,
+        NewTopic::new(TOPIC, 1, i16::try_from(cluster.brokers().len())?),
+    )?;
+    Ok((cluster, bootstrap))
+}
+
+/// Gives each broker a partition of its own of a new topic: broker n has partition n − 1.
+fn create_partition_per_broker(cluster: &Cluster, topic: &str) -> Result<()> {
+    let mut new = NewTopic::new(topic, -1, -1);
+    new.assignment = (0..)
+        .zip(cluster.brokers())
+        .map(|(index, id)| (index, vec![id.0.cast_signed()]))
+        .collect();
+    queries::create_topic(&cluster.bootstrap(), new)
+}
+
+fn partition_of(id: NodeId) -> i32 {
+    id.0.cast_signed() - 1
+}
+
+fn expect(what: &str, actual: ErrorCode, allowed: &[ErrorCode]) -> Result<()> {
+    ensure!(
+        allowed.contains(&actual),
+        "{what}: {actual} instead of {allowed:?}"
+    );
+    Ok(())
+}
+
+/// Waits until librdkafka with `read_committed` gets exactly these values from the first partitions of the topic. Any other
+/// value fails at once.
+fn expect_read(bootstrap: &str, partitions: i32, expected: &[&str]) -> Result<()> {
+    let settings = [("isolation.level", "read_committed")];
+    let mut expected = expected.to_vec();
+    expected.sort_unstable();
+    let read = wait::until("what was committed", TIMEOUT, || {
+        let mut read = Vec::new();
+        for_each_record_with(
+            &bootstrap.into(),
+            &settings,
+            (TOPIC, partitions),
+            TIMEOUT,
+            |message| {
+                let value = rdkafka::Message::payload(message).unwrap_or_default();
+                read.push(String::from_utf8_lossy(value).into_owned());
+                Ok(())
+            },
+        )?;
+        let has_other = read.iter().any(|value| !expected.contains(&value.as_str()));
+        ensure!(has_other || expected.len() <= read.len(), "only {read:?}");
+        read.sort();
+        Ok(read)
+    })?;
+    ensure!(read == expected, "read {read:?} instead of {expected:?}");
+    Ok(())
+}
+
+/// Sets keys of a topic, and waits until every broker has them.
+fn configure_topic(cluster: &Cluster, topic: &str, keys: &[(&str, &str)]) -> Result<()> {
+    let changes: Vec<_> = keys
+        .iter()
+        .map(|(key, value)| (*key, ConfigOp::Set(value)))
+        .collect();
+    let actual =
+        queries::leader(&cluster.bootstrap(), topic, 0)?.alter_config(resource::TOPIC, topic, &changes)?;
+    super::expect(topic, actual, &[code::NONE])?;
+    for id in cluster.brokers() {
+        let mut connection = Connection::open(&cluster.address(id)?)?;
+        for (key, value) in keys {
+            wait::until_equal(key, TIMEOUT, (*value).to_owned(), || {
+                Ok(connection.describe_config(resource::TOPIC, topic, key)?.value)
+            })?;
+        }
+    }
+    Ok(())
+}
+
+/// Stops every broker in order, and starts them with these keys.
+fn restart_with(cluster: &mut Cluster, keys: &[(&str, &str)]) -> Result<()> {
+    for id in cluster.brokers() {
+        cluster.terminate(id)?;
+        cluster.configure(id, keys)?;
+    }
+    cluster.start_all()
+}

@@ -1,0 +1,133 @@
+//! Who leads when those in sync are gone: BC-014, BC-018, BC-022, and the best log.
+
+use anyhow::{Result, ensure};
+
+use super::{Cli, TIMEOUT, metric, write};
+use crate::cluster::{Cluster, NodeId, broker, controller};
+use crate::raw::Connection;
+use crate::raw::batch::Batch;
+use crate::raw::requests::{NewTopic, code};
+use crate::scenarios::expect;
+use crate::{queries, wait};
+
+const TOPIC: &str = "orders";
+const EXPLAIN: &str = "explain partition orders-0";
+const UNCLEAN: &str = "kafka_controller_controllerstats_uncleanleaderelections_total";
+
+fn led_by_3(minimum: &str) -> Result<(Cluster, Cli)> {
+    let cluster = Cluster::builder().brokers(3).start()?;
+    let topic = NewTopic::new(TOPIC, 1, 3).assigned(&[(0, &[3, 1, 2])]);
+    queries::create_topic(&cluster.bootstrap(), topic.with("min.insync.replicas", minimum))?;
+    let cli = Cli::for_cluster(&cluster)?;
+    Ok((cluster, cli))
+}
+
+fn wait_for_end_offset(cluster: &Cluster, leader: NodeId, end: i64) -> Result<()> {
+    wait::until_equal("the end", TIMEOUT, (code::NONE, end), || {
+        let (error, _, offset) = Connection::open(&cluster.address(leader)?)?.list_offset(TOPIC, 0, -1)?;
+        Ok((error, offset))
+    })
+}
+
+/// BC-014, BC-018: the first to come back does not lead with its short log; the eligible one does, and that is no unclean election.
+pub fn last_replica_standing() -> Result<String> {
+    let (mut cluster, cli) = led_by_3("2")?;
+    write(&cluster, TOPIC, -1, 50)?;
+    cluster.kill(broker(1))?;
+    write(&cluster, TOPIC, -1, 20)?;
+    cluster.terminate(broker(2))?;
+    wait::until_equal("broker 3 alone", TIMEOUT, vec![3], || {
+        Ok(queries::partitions(&cluster.address(broker(3))?, TOPIC)?
+            .remove(0)
+            .isr)
+    })?;
+    let rejected = Connection::open(&cluster.address(broker(3))?)?.produce(
+        TOPIC,
+        0,
+        -1,
+        &Batch::new(&[b"x"]).bytes(),
+    )?;
+    expect("under the minimum", rejected.error, &[code::NOT_ENOUGH_REPLICAS])?;
+    cluster.kill(broker(3))?;
+    cluster.start(broker(1))?;
+    cluster.wait_until_serving()?;
+    // A preview waits for all that an election would.
+    cli.wait_for_output("partition recover orders-0", "which ends at 50")?;
+    cli.expect_exit(EXPLAIN, 0, &["has no leader; ISR none, ELR 3,2"])?;
+    cluster.start(broker(2))?;
+    cli.wait_for_output(EXPLAIN, "leader 2")?;
+    wait_for_end_offset(&cluster, broker(2), 70)?;
+    ensure!(
+        metric(&cluster, controller(1), UNCLEAN)? < 1.0,
+        "it was counted as unclean"
+    );
+    Ok("nobody led until broker 2 was back with all 70 records; no unclean election".to_owned())
+}
+
+/// The second replica has more than the first. It is shown, elected and counted (BC-018), and the old leader cuts off what was given up.
+pub fn best_log() -> Result<String> {
+    let (mut cluster, cli) = led_by_3("1")?;
+    for (count, leaves) in [(10, 1), (20, 2)] {
+        write(&cluster, TOPIC, -1, count)?;
+        cluster.terminate(broker(leaves))?;
+    }
+    write(&cluster, TOPIC, -1, 7)?;
+    cluster.terminate(broker(3))?;
+    cluster.start(broker(1))?;
+    cluster.start(broker(2))?;
+    cluster.wait_until_serving()?;
+    let verdict = "the log of broker 2, which ends at 30: at least 7 committed records are given up";
+    let output = cli.wait_for_output("partition recover orders-0 --preview", verdict)?;
+    cli.expect_exit(EXPLAIN, 0, &["has no leader"])?;
+    cli.expect_exit("partition recover orders-0 --execute", 0, &[verdict])?;
+    wait_for_end_offset(&cluster, broker(2), 30)?;
+    cli.expect_exit("partition recover orders-0", 1, &["orders-0"])?;
+    cluster.start(broker(3))?;
+    queries::wait_for_full_isr(&cluster.bootstrap(), TOPIC, TIMEOUT)?;
+    let counts = [
+        (controller(1), UNCLEAN, 1.0),
+        (
+            controller(1),
+            "millrace_controller_unclean_records_given_up_total",
+            7.0,
+        ),
+        (broker(3), "millrace_broker_committed_records_cut_total", 7.0),
+    ];
+    for (id, series, count) in counts {
+        wait::until_equal(series, TIMEOUT, count, || metric(&cluster, id, series))?;
+    }
+    ensure!(
+        cluster.log(controller(1))?.contains(verdict),
+        "it is not in the log"
+    );
+    cli.expect_exit(EXPLAIN, 0, &["it had an unclean election", verdict])?;
+    Ok(output)
+}
+
+/// BC-022: two brokers die in the same moment, pair after pair.
+pub fn two_brokers_killed(rounds: u32) -> Result<String> {
+    let mut cluster = Cluster::builder().brokers(5).start()?;
+    queries::create_topic(
+        &cluster.bootstrap(),
+        NewTopic::new(TOPIC, 60, 3).with("min.insync.replicas", "2"),
+    )?;
+    for round in 0..rounds {
+        let nth = |step: u32| broker(1 + (round + step) % 5);
+        let (pair, address) = ([nth(0), nth(1 + round / 5 % 2)], cluster.address(nth(3))?);
+        queries::wait_for_full_isr(&cluster.bootstrap(), TOPIC, TIMEOUT)?;
+        cluster.kill_all(&pair)?;
+        wait::until("leaders and in-sync replicas that live", TIMEOUT, || {
+            let is_alive = |id: &i32| 0 < *id && !pair.contains(&broker(id.cast_unsigned()));
+            let partitions = queries::partitions(&address, TOPIC)?;
+            let wrong = partitions
+                .iter()
+                .find(|it| !is_alive(&it.leader) || !it.isr.iter().all(is_alive));
+            ensure!(wrong.is_none(), "{wrong:?}");
+            Ok(())
+        })?;
+        cluster.start_all()?;
+    }
+    Ok(format!(
+        "{rounds} pairs, each time 60 partitions led by the living"
+    ))
+}

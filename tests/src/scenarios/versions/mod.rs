@@ -1,0 +1,93 @@
+//! What an operator does to the control plane and asks of it: levels, elections, the history, explanations.
+
+pub mod dry_runs;
+pub mod explained;
+pub mod history;
+pub mod leaders;
+pub mod levels;
+pub mod store;
+
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+
+use crate::cluster::{Cluster, NodeId};
+use crate::raw::batch::Batch;
+use crate::raw::requests::code;
+use crate::{clients, http_probe, queries, wait};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// `millrace`, told where all nodes of a cluster are.
+#[derive(Clone)]
+pub struct Cli {
+    bootstrap: String,
+    controllers: String,
+}
+
+impl Cli {
+    /// Of this cluster.
+    pub fn for_cluster(cluster: &Cluster) -> Result<Cli> {
+        let controllers = cluster.controllers().into_iter().map(|id| cluster.address(id));
+        Ok(Cli {
+            bootstrap: cluster.bootstrap(),
+            controllers: controllers.collect::<Result<Vec<_>>>()?.join(","),
+        })
+    }
+
+    fn command(&self, line: &str) -> Result<Command> {
+        let mut command = clients::millrace_command(&self.bootstrap, line)?;
+        command.env("MILLRACE_CONTROLLERS", &self.controllers);
+        Ok(command)
+    }
+
+    /// All that a command prints, which must end with `code` and say each of `parts`.
+    pub fn expect_exit(&self, line: &str, code: i32, parts: &[&str]) -> Result<String> {
+        let output = self.command(line)?.output()?;
+        let text = String::from_utf8([output.stdout, output.stderr].concat())?;
+        let missing: Vec<_> = parts.iter().filter(|part| !text.contains(*part)).collect();
+        ensure!(
+            output.status.code() == Some(code) && missing.is_empty(),
+            "`millrace {line}`, {}, without {missing:?}:\n{text}",
+            output.status
+        );
+        Ok(text)
+    }
+
+    /// Of one that succeeds.
+    pub fn run(&self, line: &str) -> Result<String> {
+        self.expect_exit(line, 0, &[])
+    }
+
+    /// The same, once it says `part`.
+    pub fn wait_for_output(&self, line: &str, part: &str) -> Result<String> {
+        wait::until(line, TIMEOUT, || self.expect_exit(line, 0, &[part]))
+    }
+
+    /// What it prints with `--json`.
+    pub fn json(&self, line: &str) -> Result<serde_json::Value> {
+        Ok(serde_json::from_slice(&clients::run(
+            self.command(&format!("{line} --json"))?,
+            &[],
+        )?)?)
+    }
+}
+
+/// Writes so many records to partition 0, each once.
+fn write(cluster: &Cluster, topic: &str, acks: i16, count: usize) -> Result<()> {
+    let batch = Batch::new(&vec![&b"a record"[..]; count]).bytes();
+    let error = wait::until("a leader that takes it", TIMEOUT, || {
+        let error = queries::leader(&cluster.bootstrap(), topic, 0)?
+            .produce(topic, 0, acks, &batch)?
+            .error;
+        let is_early = [code::NOT_LEADER_OR_FOLLOWER, code::UNKNOWN_TOPIC_OR_PARTITION].contains(&error);
+        ensure!(!is_early, "error {error}");
+        Ok(error)
+    })?;
+    super::expect("the write", error, &[code::NONE])
+}
+
+fn metric(cluster: &Cluster, id: NodeId, series: &str) -> Result<f64> {
+    http_probe::value(&http_probe::scrape(&cluster.metrics_address(id)?)?.body, series)
+}

@@ -1,0 +1,279 @@
+//! What controllers keep on their disks: BC-026, BC-032, BC-035, BC-038, BC-042, BC-137, BC-161.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+
+use super::{Cli, TIMEOUT};
+use crate::cluster::{Cluster, ClusterBuilder, NodeId, broker, controller};
+use crate::quorum::{active, status};
+use crate::raw::Connection;
+use crate::raw::admin::{ConfigOp, resource};
+use crate::raw::requests::{NewTopic, code};
+use crate::scenarios::expect;
+use crate::scenarios::quorum::wait_for_convergence;
+use crate::{queries, wait};
+
+fn with_snapshots_every(bytes: u32) -> ClusterBuilder {
+    Cluster::builder().set("metadata.log.max.record.bytes.between.snapshots", bytes)
+}
+
+/// Oldest first.
+pub fn snapshots(cluster: &Cluster, id: NodeId) -> Result<Vec<PathBuf>> {
+    let files = fs::read_dir(cluster.data_dir(id)?.join("__cluster_metadata-0/snapshots"))?;
+    let files = files.flatten().map(|it| it.path());
+    let mut files: Vec<PathBuf> = files
+        .filter(|it| it.extension().is_some_and(|it| it == "snapshot"))
+        .collect();
+    files.sort();
+    Ok(files)
+}
+
+/// Changes of so many bytes more each. A controller keeps 4 MiB of its log behind a snapshot.
+fn churn_configs(cluster: &Cluster, count: u32, bytes: usize) -> Result<()> {
+    let mut connection = Connection::open(&cluster.address(broker(1))?)?;
+    (0..count).try_for_each(|n| {
+        let value = (1_000_000 + n).to_string();
+        let filler = format!("{value}{}", "x".repeat(bytes));
+        let changes = [
+            ("log.retention.ms", ConfigOp::Set(&value)),
+            ("filler", ConfigOp::Set(&filler)),
+        ];
+        let changed = connection.alter_config(resource::BROKER, "", &changes)?;
+        expect("a change", changed, &[code::NONE])
+    })
+}
+
+/// Starts a node that must end at once with these words.
+fn expect_start_failure(cluster: &mut Cluster, id: NodeId, message: &str) -> Result<()> {
+    cluster.expect_in_logs(message);
+    let known = cluster.log(id)?.len();
+    cluster.start(id)?;
+    let (status, log) = (cluster.wait_for_exit(id)?, cluster.log(id)?);
+    ensure!(
+        !status.success() && log[known..].contains(message),
+        "{status}: {}",
+        &log[known..]
+    );
+    Ok(())
+}
+
+/// BC-026: without the snapshots that took the place of its log, a controller does not start with what is left.
+pub fn snapshots_deleted(changes: u32) -> Result<String> {
+    const HOLE: &str = "the log begins behind the newest snapshot";
+    let mut cluster = with_snapshots_every(2_000)
+        .set("metadata.max.retention.bytes", 4_096)
+        .start()?;
+    churn_configs(&cluster, changes, 30_000)?;
+    let (cli, id, last) = (
+        Cli::for_cluster(&cluster)?,
+        controller(1),
+        (1_000_000 + changes - 1).to_string(),
+    );
+    cluster.expect_in_logs(HOLE);
+    // Nothing tells when the log is cut. Until then it holds everything, and a start is right.
+    for _ in 0..20 {
+        wait::sleep(Duration::from_secs(2));
+        cluster.terminate(id)?;
+        snapshots(&cluster, id)?.iter().try_for_each(fs::remove_file)?;
+        cluster.start(id)?;
+        let runs = wait::until("its end, or all that was set", TIMEOUT, || {
+            match cluster.is_running(id) {
+                true => cli
+                    .expect_exit("metadata show /brokers", 0, &[&last])
+                    .map(|_| true),
+                false => Ok(false),
+            }
+        })?;
+        if !runs {
+            break;
+        }
+    }
+    let status = cluster.wait_for_exit(id)?;
+    ensure!(!status.success() && cluster.log(id)?.contains(HOLE), "{status}");
+    Ok(format!(
+        "{changes} changes; without its snapshots it does not start"
+    ))
+}
+
+/// BC-035, BC-038: controllers are killed and wiped between large batches and snapshots, and all end with the same metadata as the
+/// one that never stopped.
+pub fn restarts_from_snapshots(rounds: u32) -> Result<String> {
+    let mut cluster = with_snapshots_every(10_240).controllers(3).start()?;
+    let (cli, all) = (Cli::for_cluster(&cluster)?, cluster.controllers());
+    for round in 0..rounds {
+        wait::until("a topic", TIMEOUT, || {
+            let response = Connection::open(&cluster.address(broker(1))?)?
+                .create_topics(&[NewTopic::new(&format!("t{round}"), 300, 1)])?;
+            expect(
+                "a topic",
+                response[0].1,
+                &[code::NONE, code::TOPIC_ALREADY_EXISTS],
+            )
+        })?;
+        churn_configs(&cluster, 100, 30_000)?;
+        let end = status(&cluster.address(active(&cluster)?)?)?.committed_end;
+        let one = all[round as usize / 3 % 3];
+        let before = cli.wait_for_output("metadata show /topics", &format!("/t{round}/"))?;
+        cluster.kill_all(if round % 3 == 2 {
+            &all
+        } else {
+            std::slice::from_ref(&one)
+        })?;
+        if round % 3 == 1 {
+            cluster.wipe(one)?;
+        }
+        cluster.start_all()?;
+        wait_for_convergence(&cluster, TIMEOUT)?;
+        wait::until("three that vote", TIMEOUT, || {
+            let voters = status(&cluster.address(active(&cluster)?)?)?.voters;
+            ensure!(
+                voters.len() == 3 && voters.iter().all(|it| it.log_end.is_some()),
+                "{voters:?}"
+            );
+            Ok(())
+        })?;
+        for id in &all {
+            ensure!(
+                end <= status(&cluster.address(*id)?)?.committed_end,
+                "controller {id} went back"
+            );
+            let own = crate::quorum::image(&cluster.address(*id)?)?;
+            let own = metadata::history::values(&own, &"/topics".parse()?).into_iter();
+            let own: String = own.map(|(path, value)| format!("{path} = {value}\n")).collect();
+            ensure!(own == before, "controller {id} has other topics in round {round}");
+        }
+    }
+    Ok(format!(
+        "{rounds} rounds; the same {} partitions everywhere",
+        300 * rounds
+    ))
+}
+
+/// BC-032: requests that are too large are refused whole, and the controller stays.
+pub fn huge_requests() -> Result<String> {
+    let cluster = Cluster::builder().start()?;
+    let term = || Ok::<_, anyhow::Error>(status(&cluster.address(controller(1))?)?.term);
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("small", 1, 1))?;
+    let (before, mut connection) = (term()?, Connection::open(&cluster.address(broker(1))?)?);
+    let many: Vec<NewTopic> = (0..20).map(|n| NewTopic::new(&format!("t{n}"), 600, 1)).collect();
+    for _ in 0..5 {
+        for topics in [&[NewTopic::new("huge", 10_001, 1)][..], &many] {
+            for (name, error, reason) in connection.create_topics(topics)? {
+                ensure!(
+                    error == code::POLICY_VIOLATION && !reason.is_empty(),
+                    "{name}: {error} {reason}"
+                );
+            }
+        }
+        expect(
+            "more partitions",
+            connection.create_partitions("small", 10_050)?,
+            &[code::POLICY_VIOLATION],
+        )?;
+    }
+    let created: usize = connection
+        .metadata(None)?
+        .topics
+        .iter()
+        .map(|it| it.partitions.len())
+        .sum();
+    ensure!(
+        created == 1 && term()? == before,
+        "{created} partitions, term {}",
+        term()?
+    );
+    Ok("15 refused, nothing made, the same term".to_owned())
+}
+
+/// BC-042, BC-137: files of a newer format are named with both versions, and left as they are.
+pub fn written_by_a_newer_release() -> Result<String> {
+    let mut cluster = Cluster::builder().start()?;
+    cluster.terminate(broker(1))?;
+    cluster.terminate(controller(1))?;
+    let properties: fn(&[u8]) -> Vec<u8> = |text| {
+        String::from_utf8_lossy(text)
+            .replace("version=1", "version=99")
+            .into()
+    };
+    let floor: fn(&[u8]) -> Vec<u8> = |bytes| {
+        let slot = [b"MFL9", &bytes[4..44]].concat();
+        [&slot[..], &crc32c::crc32c(&slot).to_be_bytes(), &bytes[48..]].concat()
+    };
+    for (id, file, newer, message) in [
+        (
+            broker(1),
+            "meta.properties",
+            properties,
+            "version 99 where 1 is known",
+        ),
+        (
+            controller(1),
+            "meta.properties",
+            properties,
+            "version 99 where 1 is known",
+        ),
+        (
+            controller(1),
+            "metadata.floor",
+            floor,
+            "format MFL9 where MFL1 is known",
+        ),
+    ] {
+        let file = cluster.data_dir(id)?.join(file);
+        let original = fs::read(&file)?;
+        fs::write(&file, newer(&original))?;
+        expect_start_failure(&mut cluster, id, message)?;
+        ensure!(
+            fs::read(&file)? == newer(&original),
+            "{} was changed",
+            file.display()
+        );
+        fs::write(&file, original)?;
+    }
+    cluster.start_all()?;
+    Ok("3 files refused and untouched".to_owned())
+}
+
+fn size(path: &Path) -> u64 {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flatten().map(|it| size(&it.path())).sum(),
+        Err(_) => path.metadata().map_or(0, |it| it.len()),
+    }
+}
+
+/// BC-161: disk and memory grow with the state and not with the changes.
+pub fn store_stays_small(changes: u32, topics: u32) -> Result<String> {
+    let cluster = with_snapshots_every(100_000)
+        .set("metadata.max.retention.bytes", 200_000)
+        .start()?;
+    let mut connection = Connection::open(&cluster.address(broker(1))?)?;
+    let mut seen = Vec::new();
+    for part in 0..10 {
+        churn_configs(&cluster, changes / 10, 1_000)?;
+        let names: Vec<String> = (0..topics / 10).map(|n| format!("t{part}-{n}")).collect();
+        for names in names.chunks(100) {
+            let created = connection
+                .create_topics(&names.iter().map(|it| NewTopic::new(it, 1, 1)).collect::<Vec<_>>())?;
+            let deleted = connection.delete_topics(&names.iter().map(String::as_str).collect::<Vec<_>>())?;
+            ensure!(
+                created.iter().all(|it| it.1 == 0) && deleted.iter().all(|it| it.1 == 0),
+                "{created:?} {deleted:?}"
+            );
+        }
+        seen.push((
+            size(&cluster.data_dir(controller(1))?) >> 10,
+            cluster.process_stats(controller(1))?.resident_bytes >> 10,
+        ));
+    }
+    let max = |part: &[(u64, u64)]| (part.iter().map(|it| it.0).max(), part.iter().map(|it| it.1).max());
+    let ((Some(disk), Some(memory)), last) = (max(&seen[..5]), seen.last().context("nothing")?) else {
+        anyhow::bail!("nothing was measured");
+    };
+    let output =
+        format!("{changes} changes and {topics} topics; KiB on disk and resident after each tenth: {seen:?}");
+    ensure!(last.0 <= disk * 3 / 2 && last.1 <= memory * 3 / 2, "{output}");
+    Ok(output)
+}
