@@ -28,7 +28,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "controller-core",
         ],
     ),
-    ("broker/wire", "wire", &[]),
+    ("proto/wire", "wire", &[]),
     ("broker/log", "partition-log", &["host", "wire"]),
     ("broker/core", "broker-core", &["metadata"]),
     (

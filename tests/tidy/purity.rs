@@ -17,7 +17,7 @@ const WITHOUT_ASYNC: &[&str] = &[
     "proto/host/src",
     "controller/core/src",
     "broker/core/src",
-    "broker/wire/src",
+    "proto/wire/src",
     "broker/log/src",
 ];
 
@@ -31,7 +31,7 @@ const OUTSIDE_HOST: &[&str] = &[
     "controller/core/src",
     "broker/src",
     "broker/core/src",
-    "broker/wire/src",
+    "proto/wire/src",
     "broker/log/src",
     "deploy/src",
 ];

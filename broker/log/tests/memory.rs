@@ -1,6 +1,6 @@
 //! What compressed batches cost: memory follows the blocks of their codec, and not what they hold.
 
-#[path = "../../wire/tests/protocol/counting_allocator.rs"]
+#[path = "../../../proto/wire/tests/protocol/counting_allocator.rs"]
 mod counting_allocator;
 mod support;
 
