@@ -13,7 +13,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     ("proto/observe", "observe", &["host", "tls", "net"]),
     ("proto", "millrace-proto", &["metadata"]),
     ("controller/core", "controller-core", &["metadata"]),
-    ("controller/histogram", "base2histogram", &[]),
+    ("controller/patches/base2histogram", "base2histogram", &[]),
     (
         "controller",
         "controller",
