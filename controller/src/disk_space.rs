@@ -11,7 +11,7 @@ use std::time::Duration;
 use host::Disk;
 use tokio::sync::watch;
 
-use crate::quorum::reserve::DiskReserve;
+use crate::quorum::storage::reserve::DiskReserve;
 
 /// Below this no command is taken that makes the metadata grow. Four times the largest batch, with the store's own
 /// waste (a segment being rewritten) on top.

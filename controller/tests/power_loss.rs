@@ -6,8 +6,8 @@
 use std::sync::mpsc::channel;
 
 use bytes::Bytes;
-use controller::quorum::crash_test_store::{CrashTestStore, PendingWrite};
-use controller::quorum::mem_backend::MemMedium;
+use controller::quorum::storage::crash_test_store::{CrashTestStore, PendingWrite};
+use controller::quorum::storage::mem_backend::MemMedium;
 use host::OsDisk;
 
 /// Makes a change and loses the power when its sync begins, or when it is acknowledged without one. Returns whether it was

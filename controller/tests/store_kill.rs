@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use controller::quorum::StoreOpenError;
-use controller::quorum::crash_test_store::CrashTestStore;
+use controller::quorum::storage::crash_test_store::CrashTestStore;
 use host::{Disk, Entropy, OsDisk, SeededEntropy};
 
 const WRITER: &str = "--write-until-killed";

@@ -15,16 +15,16 @@ use openraft::{Config, SnapshotPolicy};
 use parking_lot::Mutex;
 use tokio::sync::{RwLock, RwLockReadGuard, mpsc};
 
-use super::caught_up::{CatchUpTracker, RaftInstant};
-use super::client::{RaftNetwork, TrafficStats};
-use super::learner_catch_up::LearnerCatchUp;
-use super::log_store::LogStore;
-use super::open::RaftStorage;
-use super::peers::PeerRegistry;
-use super::snapshots::{SnapshotContents, SnapshotStore};
-use super::state_machine::{Committed, StateMachine};
+use super::election::vote_guard::VoteGuard;
+use super::membership::caught_up::{CatchUpTracker, RaftInstant};
+use super::membership::learner_catch_up::LearnerCatchUp;
+use super::storage::log_store::LogStore;
+use super::storage::open::RaftStorage;
+use super::storage::snapshots::{SnapshotContents, SnapshotStore};
+use super::storage::state_machine::{Committed, StateMachine};
+use super::transport::client::{RaftNetwork, TrafficStats};
+use super::transport::peers::PeerRegistry;
 use super::types::{CommittedLeader, Proposal, Runtime, TypeConfig, position};
-use super::vote_guard::VoteGuard;
 
 type Raft = openraft::Raft<TypeConfig, StateMachine>;
 

@@ -64,8 +64,8 @@ mod tests {
 
     use openraft::Membership;
 
-    use super::super::types::Peer;
     use super::*;
+    use crate::quorum::types::Peer;
 
     fn membership(voters: &[&[u64]]) -> StoredMembership {
         let peer = |id| Peer {

@@ -10,8 +10,8 @@ use ids::{ControllerId, Term};
 use openraft::ServerState;
 use openraft::async_runtime::{Instant, WatchReceiver};
 
-use super::caught_up::last_response_at;
-use super::encoding::decode_members;
+use super::membership::caught_up::last_response_at;
+use super::membership::encoding::decode_members;
 use super::raft_node::RaftNode;
 use super::types::{RaftMetrics, TypeConfig, position, raft_id, wire_id};
 

@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use controller::quorum::crash_test_store::voters_in;
-use controller::quorum::log_backend::{LoadedLog, PURGED, VOTE};
-use controller::quorum::mem_backend::MemMedium;
+use controller::quorum::storage::crash_test_store::voters_in;
+use controller::quorum::storage::log_backend::{LoadedLog, PURGED, VOTE};
+use controller::quorum::storage::mem_backend::MemMedium;
 use controller::quorum::{QuorumConfig, RaftTiming, StorageLayout};
 use controller_core::voters::requests::VoterChange;
 use host::{Disk, SimDisk};

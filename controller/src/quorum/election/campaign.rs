@@ -1,0 +1,126 @@
+//! Whether this member may stand for election and give its vote. The consensus library would let it do both on whatever its
+//! disk holds, and a disk that was lost or put back holds less than was promised in its name.
+//!
+//! It stands only where the newest membership that it knows gives the vote to the directory that it has now: a controller on
+//! a new disk that has learnt no more than the first entries, in which it may have been alone, does not lead alone. After a
+//! start it neither stands nor votes before the other controllers have said how far they are, or a leader has filled it up;
+//! for a while it then supports nobody who has less than one of them.
+
+use std::time::Duration;
+
+use ids::ControllerId;
+use millrace_proto::v1;
+use openraft::ServerState;
+use openraft::async_runtime::WatchReceiver;
+use openraft::storage::RaftLogStorage;
+
+use super::rollback_check::{LastLogId, PeerLogState, RollbackCheck, WaitPhase};
+use crate::quorum::raft_node::RaftNode;
+use crate::quorum::types::{LogId, Peer, RaftMetrics, raft_id};
+
+/// Controllers that were started together have all answered so long after the first majority did.
+const PEER_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Whoever has more than the others leads by then, if it can.
+const NEWEST_LEADER_TIMEOUT: Duration = Duration::from_secs(5);
+
+impl RaftNode {
+    /// Lets this member stand for election while it may, and only then: for as long as it is polled.
+    pub(crate) async fn run_vote_guard(&self) {
+        tokio::join!(self.gate_elections(), self.advance_wait_phases());
+    }
+
+    async fn gate_elections(&self) {
+        let mut metrics = self.raft.metrics();
+        let mut rollback_check = self.vote_guard.rollback_check();
+        loop {
+            let (is_voter, leads) = {
+                let raft_metrics = metrics.borrow_watched();
+                let leads = raft_metrics.state == ServerState::Leader && raft_metrics.vote.committed;
+                (self.is_voter_in(&raft_metrics), leads)
+            };
+            if leads {
+                self.vote_guard.mark_verified();
+            }
+            rollback_check.mark_unchanged();
+            let may_campaign = is_voter && self.may_vote_for(self.last_log_id().await);
+            self.raft.runtime_config().elect(may_campaign);
+            tokio::select! {
+                changed = metrics.changed() => if changed.is_err() {
+                    return;
+                },
+                // Its sender lives as long as this member.
+                _ = rollback_check.changed() => {}
+            }
+        }
+    }
+
+    /// Whether the newest membership known here gives a vote to this directory.
+    fn is_voter_in(&self, raft_metrics: &RaftMetrics) -> bool {
+        let membership = raft_metrics.membership_config.membership();
+        let me = self.peers.me();
+        let own = |peer: &Peer| peer.directory == self.peers.directory();
+        membership.voter_ids().any(|voter| voter == me) && membership.get_node(&me).is_some_and(own)
+    }
+
+    /// Whether a candidate whose log ends there may have this member's vote, as far as is known after a start.
+    pub(crate) fn may_vote_for(&self, last: Option<LogId>) -> bool {
+        self.vote_guard.allows(last.map(to_last_log_id))
+    }
+
+    /// The last entry of this member's log.
+    pub(crate) async fn last_log_id(&self) -> Option<LogId> {
+        // It is in memory, and can always be asked.
+        self.store.clone().get_log_state().await.ok()?.last_log_id
+    }
+
+    /// Whether the newest membership known here gives this member its vote.
+    pub(crate) fn is_voter(&self) -> bool {
+        let metrics = self.raft.metrics();
+        let raft_metrics = metrics.borrow_watched();
+        self.is_voter_in(&raft_metrics)
+    }
+
+    /// The last entry of this member's log, for those that are in doubt.
+    pub(crate) async fn log_position(&self) -> Option<v1::LogPosition> {
+        let LastLogId(term, index) = to_last_log_id(self.last_log_id().await?);
+        Some(v1::LogPosition { term, index })
+    }
+
+    /// Another controller was asked, and has answered so or not at all.
+    pub(crate) async fn record_probe(&self, id: ControllerId, reply: Option<&v1::ProbeReply>) {
+        let peer_state = reply.map(|reply| PeerLogState {
+            last: reply.last.map(|last| LastLogId(last.term, last.index)),
+            is_leader: reply.leads_live_quorum,
+        });
+        let (own, theirs) = (
+            self.last_log_id().await.map(to_last_log_id),
+            peer_state.and_then(|peer_state| peer_state.last),
+        );
+        let named = reply.filter(|reply| self.peers.accepts_cluster_id(&reply.cluster_id));
+        let named = named.into_iter().flat_map(|reply| &reply.voters);
+        let others = named.filter_map(|voter| u64::try_from(voter.id).ok());
+        let others: Vec<u64> = others.filter(|id| *id != self.peers.me()).collect();
+        self.vote_guard.update(|rollback_check| {
+            if own < theirs && !others.is_empty() {
+                rollback_check.update_peers(theirs, others);
+            }
+            rollback_check.record_response(raft_id(id), peer_state);
+        });
+    }
+
+    async fn advance_wait_phases(&self) {
+        let mut rollback_check = self.vote_guard.rollback_check();
+        // Its sender lives as long as this member.
+        let _ = rollback_check.wait_for(RollbackCheck::has_majority).await;
+        tokio::time::sleep(PEER_RESPONSE_TIMEOUT).await;
+        self.vote_guard
+            .update(|rollback_check| rollback_check.advance_phase(WaitPhase::NewestLog));
+        tokio::time::sleep(NEWEST_LEADER_TIMEOUT).await;
+        self.vote_guard
+            .update(|rollback_check| rollback_check.advance_phase(WaitPhase::MajorityOnly));
+    }
+}
+
+fn to_last_log_id(last: LogId) -> LastLogId {
+    LastLogId(last.leader_id.term, last.index)
+}

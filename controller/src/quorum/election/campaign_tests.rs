@@ -1,0 +1,125 @@
+//! Who stands for election on which disk. Time is the runtime's own here: a minute passes at once.
+
+use std::collections::BTreeMap;
+use std::net::TcpListener;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use host::{Disk, SeededEntropy, SimDisk};
+use ids::ControllerId;
+use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
+
+use crate::quorum::storage::mem_backend::MemMedium;
+use crate::quorum::{PeerRegistry, QuorumConfig, RaftNode, RaftStorage, RaftTiming, StorageLayout};
+
+const TIMING: RaftTiming = RaftTiming {
+    election_timeout_min: Duration::from_millis(150),
+    election_timeout_max: Duration::from_millis(300),
+    snapshot_bytes: u64::MAX,
+    snapshot_age: None,
+    retained_entries: 3,
+};
+/// Hundreds of elections would fit in.
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// A disk that outlives the members on it.
+#[derive(Default)]
+struct TestDisk {
+    medium: MemMedium,
+    disk: SimDisk,
+}
+
+struct TestNode {
+    quorum: Arc<RaftNode>,
+    tasks: Vec<JoinHandle<()>>,
+}
+
+impl TestDisk {
+    async fn start(&self, directory: &str, voters: &BTreeMap<ControllerId, String>) -> TestNode {
+        let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
+        let latency = || Duration::from_millis(1);
+        let layout = StorageLayout::in_dir(Path::new("/metadata"));
+        let storage = RaftStorage::in_memory(&self.medium, &disk, &layout, latency).unwrap();
+        let adopt = Box::new(|_: &str| Ok(()));
+        let (me, cluster_id) = (ControllerId(1), Some("ours".to_owned()));
+        let peers = PeerRegistry::new(
+            me,
+            directory.into(),
+            QuorumConfig::from_voters(voters.clone(), me),
+            cluster_id,
+            adopt,
+        );
+        let (committed_tx, mut committed) = mpsc::unbounded_channel();
+        let entropy = Arc::new(SeededEntropy::new(7));
+        let (quorum, _) = RaftNode::start(storage, Arc::new(peers), TIMING, entropy, committed_tx)
+            .await
+            .unwrap();
+        let (bootstrapper, maintainer) = (quorum.clone(), quorum.clone());
+        let tasks = vec![
+            tokio::spawn(async move { while committed.recv().await.is_some() {} }),
+            tokio::spawn(async move { bootstrapper.bootstrap().await.unwrap() }),
+            tokio::spawn(async move { maintainer.maintain_membership().await }),
+        ];
+        TestNode { quorum, tasks }
+    }
+}
+
+impl TestNode {
+    /// Whether it leads at any time within a minute.
+    async fn becomes_leader(&self) -> bool {
+        let mut changes = self.quorum.watch_status();
+        let leading = async {
+            while self.quorum.status().leader_term().is_none() {
+                changes.changed().await;
+            }
+        };
+        tokio::time::timeout(MINUTE, leading).await.is_ok()
+    }
+
+    async fn stop(self) {
+        self.tasks.iter().for_each(JoinHandle::abort);
+        self.quorum.stop().await;
+    }
+}
+
+fn alone() -> BTreeMap<ControllerId, String> {
+    BTreeMap::from([(ControllerId(1), "nowhere".to_owned())])
+}
+
+/// The first entries of a quorum that began with one controller say that it is alone. Whoever learns them on a new disk has
+/// just these when the others go.
+#[tokio::test(start_paused = true)]
+async fn a_log_that_gives_the_vote_to_another_disk_makes_no_leader() {
+    let test_disk = TestDisk::default();
+    let bootstrapper = test_disk.start("the old disk", &alone()).await;
+    assert!(bootstrapper.becomes_leader().await);
+    bootstrapper.stop().await;
+
+    let learner = test_disk.start("a new disk", &alone()).await;
+    assert!(!learner.becomes_leader().await);
+    learner.stop().await;
+
+    let bootstrapper = test_disk.start("the old disk", &alone()).await;
+    assert!(bootstrapper.becomes_leader().await, "on its own disk it does");
+}
+
+/// Its directory may be a copy from the time when it was alone.
+#[tokio::test(start_paused = true)]
+async fn one_of_three_does_not_lead_on_a_log_in_which_it_was_alone() {
+    let test_disk = TestDisk::default();
+    let bootstrapper = test_disk.start("disk", &alone()).await;
+    assert!(bootstrapper.becomes_leader().await);
+    bootstrapper.stop().await;
+    // They listen and never answer.
+    let silent = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let mut voters = alone();
+    for (id, listener) in (2..).zip(&silent) {
+        voters.insert(ControllerId(id), listener.local_addr().unwrap().to_string());
+    }
+
+    let one = test_disk.start("disk", &voters).await;
+
+    assert!(!one.becomes_leader().await);
+}

@@ -1,0 +1,9 @@
+//! When this controller may vote or stand for election.
+//!
+//! `vote_guard` and `rollback_check` keep a controller with a lost or restored disk from voting. `campaign` starts elections.
+
+pub(super) mod campaign;
+#[cfg(test)]
+mod campaign_tests;
+pub(super) mod rollback_check;
+pub(super) mod vote_guard;

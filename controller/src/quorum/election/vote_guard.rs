@@ -1,0 +1,210 @@
+//! What a member knows of its own right to vote: how far its disk is in doubt, and whether somebody knows better than it
+//! does.
+//!
+//! Must not ask anybody, and must not say yes in the place of the consensus library: it only holds back.
+
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
+
+use controller_core::voters::members::{MemberRole, QuorumMembers};
+use ids::ControllerId;
+use millrace_proto::v1;
+use openraft::EntryPayload;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+
+use super::rollback_check::{LastLogId, RollbackCheck};
+use crate::quorum::membership::encoding::decode_members;
+use crate::quorum::storage::open::RaftStorage;
+use crate::quorum::transport::peers::PeerRegistry;
+use crate::quorum::types::{position, raft_id};
+
+/// What a directory held when its process began.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StartupLogState {
+    /// The term of its last vote.
+    pub term: u64,
+    /// The number of entries in its log and below it.
+    pub log_end: u64,
+}
+
+impl StartupLogState {
+    /// Why this is not all that the directory acknowledged, if it is not.
+    pub fn rollback_reason(self, acknowledged: &v1::Acknowledged) -> Option<String> {
+        let v1::Acknowledged {
+            term,
+            log_end,
+            committed_end,
+        } = *acknowledged;
+        // A later leader may have taken entries back, but none that were committed.
+        let expected = match self.term.cmp(&term) {
+            Ordering::Greater => committed_end,
+            Ordering::Equal | Ordering::Less => log_end,
+        };
+        (self.term < term || self.log_end < expected).then(|| {
+            format!(
+                "it was put back to an older state: it ends at {} in term {}, and had acknowledged {expected} in term {term}",
+                self.log_end, self.term
+            )
+        })
+    }
+}
+
+impl RaftStorage {
+    /// What its directory holds.
+    pub fn log_state(&self) -> StartupLogState {
+        let snapshot = self
+            .latest_snapshot
+            .as_ref()
+            .and_then(|(meta, ..)| meta.last_log_id);
+        StartupLogState {
+            term: self.store.vote().map_or(0, |vote| vote.leader_id.term),
+            log_end: self.store.next_index().max(position(snapshot)),
+        }
+    }
+
+    /// The directory of a controller that is the only voter by the newest membership here.
+    pub fn sole_voter_directory(&self, me: ControllerId) -> Option<String> {
+        let mut voters = self.members();
+        voters.retain(|_, member| member.role == MemberRole::Voter);
+        voters
+            .remove(&me)
+            .filter(|_| voters.is_empty())
+            .map(|member| member.directory)
+    }
+
+    /// By the newest membership here.
+    pub fn members(&self) -> QuorumMembers {
+        let snapshot = self.latest_snapshot.as_ref();
+        let older = snapshot.map(|(meta, ..)| meta.last_membership.membership().clone());
+        let entries = self.store.entries().into_iter().rev();
+        let newest = entries.into_iter().find_map(|entry| match entry.payload {
+            EntryPayload::Membership(membership) => Some(membership),
+            EntryPayload::Blank | EntryPayload::Normal(_) => None,
+        });
+        newest.or(older).as_ref().map(decode_members).unwrap_or_default()
+    }
+
+    /// Whether it never voted and holds nothing.
+    pub fn is_uninitialized(&self) -> bool {
+        self.store.is_uninitialized()
+    }
+}
+
+/// What a member knows of its own right to vote.
+pub struct VoteGuard {
+    rollback_check: watch::Sender<RollbackCheck>,
+    startup_state: StartupLogState,
+    /// Who has spoken to this process: a word about what was before it counts once.
+    checked_senders: Mutex<BTreeSet<i32>>,
+    /// Why this process must end, once it is known that its directory was put back.
+    rollback_detected: watch::Sender<Option<String>>,
+}
+
+impl VoteGuard {
+    /// That of a member that begins.
+    pub fn new(peers: &PeerRegistry, storage: &RaftStorage) -> VoteGuard {
+        // Who has promised nothing has nothing to doubt.
+        let rollback_check = match storage.is_uninitialized() {
+            true => RollbackCheck::passed(),
+            false => {
+                let voters = peers.address_book().voters().into_iter().map(raft_id);
+                RollbackCheck::with_peers(voters.filter(|id| *id != peers.me()))
+                    .with_discovery(peers.quorum_config().other_bootstrap_servers().next().is_some())
+            }
+        };
+        VoteGuard {
+            rollback_check: watch::Sender::new(rollback_check),
+            startup_state: storage.log_state(),
+            checked_senders: Mutex::default(),
+            rollback_detected: watch::Sender::new(None),
+        }
+    }
+
+    /// How far the disk is in doubt, and every change of that.
+    pub fn rollback_check(&self) -> watch::Receiver<RollbackCheck> {
+        self.rollback_check.subscribe()
+    }
+
+    /// Whether a log that ends at `last` may lead, as far as is known.
+    pub fn allows(&self, last: Option<LastLogId>) -> bool {
+        self.rollback_check.borrow().allows(last)
+    }
+
+    /// Something was heard, or time has passed.
+    pub fn update(&self, change: impl FnOnce(&mut RollbackCheck)) {
+        self.rollback_check.send_modify(change);
+    }
+
+    /// A leader filled this member up, or it leads.
+    pub fn mark_verified(&self) {
+        self.rollback_check.send_if_modified(|rollback_check| {
+            let was_pending = !rollback_check.is_finished();
+            rollback_check.finish();
+            was_pending
+        });
+    }
+
+    /// Judges what another controller knows of this directory, with its first word.
+    ///
+    /// # Errors
+    /// Why the directory is not what it was.
+    pub fn check_message(&self, message: &v1::Addressed) -> Result<(), String> {
+        if !self.checked_senders.lock().insert(message.sender) {
+            return Ok(());
+        }
+        let acknowledged = message.acknowledged.as_ref();
+        match acknowledged.and_then(|acknowledged| self.startup_state.rollback_reason(acknowledged)) {
+            None => Ok(()),
+            Some(reason) => {
+                self.rollback_detected.send_replace(Some(reason.clone()));
+                Err(reason)
+            }
+        }
+    }
+
+    /// Resolves when the directory turns out to be an older state of itself, with how that is known.
+    pub async fn wait_for_rollback(&self) -> String {
+        let mut rollback_detected = self.rollback_detected.subscribe();
+        // The sender lives as long as this.
+        let reported = rollback_detected.wait_for(Option::is_some).await;
+        reported
+            .ok()
+            .and_then(|reason| reason.clone())
+            .unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ACKNOWLEDGED: v1::Acknowledged = v1::Acknowledged {
+        term: 7,
+        log_end: 90,
+        committed_end: 80,
+    };
+
+    fn is_rolled_back(term: u64, log_end: u64) -> bool {
+        StartupLogState { term, log_end }
+            .rollback_reason(&ACKNOWLEDGED)
+            .is_some()
+    }
+
+    #[test]
+    fn a_directory_that_has_less_than_it_acknowledged_was_put_back() {
+        assert!(is_rolled_back(6, 95), "it had voted in term 7");
+        assert!(
+            is_rolled_back(7, 89),
+            "nobody took entries of term 7 back in term 7"
+        );
+        assert!(is_rolled_back(9, 79), "what is committed is never taken back");
+    }
+
+    #[test]
+    fn a_directory_that_only_lost_what_a_later_leader_took_back_was_not() {
+        assert!(!is_rolled_back(7, 90));
+        assert!(!is_rolled_back(7, 120));
+        assert!(!is_rolled_back(8, 80));
+    }
+}

@@ -1,0 +1,63 @@
+//! Whether a learner keeps up: it takes all that the log held at some moment in a short time, and still answers a while later.
+//! To be near the end once says nothing of one that hangs.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use ids::ControllerId;
+use openraft::async_runtime::Instant;
+use openraft::type_config::TypeConfigExt;
+
+use super::caught_up::{RaftInstant, last_response_at};
+use super::encoding::controller_id_of;
+use crate::quorum::types::{LogId, RaftMetrics, TypeConfig, position};
+
+/// It must answer so long after a trial began.
+const ROUND_MIN: Duration = Duration::from_millis(200);
+/// Who needs longer would hold up a quorum that counts on it.
+const ROUND_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Those of one leadership under one membership: in the next an id may be another directory.
+#[derive(Debug, Default)]
+pub struct LearnerCatchUp {
+    term_and_membership: (u64, Option<LogId>),
+    rounds: BTreeMap<u64, CatchUpRound>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct CatchUpRound {
+    started_at: RaftInstant,
+    end: u64,
+    passed_previous: bool,
+}
+
+impl LearnerCatchUp {
+    /// Takes a look, and tells who keeps up.
+    pub fn caught_up_members(&mut self, raft_metrics: &RaftMetrics) -> BTreeSet<ControllerId> {
+        let term_and_membership = (
+            raft_metrics.current_term,
+            *raft_metrics.membership_config.log_id(),
+        );
+        if std::mem::replace(&mut self.term_and_membership, term_and_membership) != term_and_membership {
+            self.rounds.clear();
+        }
+        let begin = |passed_previous| CatchUpRound {
+            started_at: TypeConfig::now(),
+            end: raft_metrics.last_log_index.map_or(0, |index| index + 1),
+            passed_previous,
+        };
+        let mut caught_up = BTreeSet::new();
+        for (node, matched) in raft_metrics.replication.iter().flatten() {
+            let round = self.rounds.entry(*node).or_insert_with(|| begin(false));
+            let has_responded =
+                last_response_at(raft_metrics, *node).is_some_and(|at| round.started_at + ROUND_MIN <= at);
+            if ROUND_TIMEOUT < round.started_at.elapsed() {
+                *round = begin(false);
+            } else if has_responded && round.end <= position(*matched) {
+                *round = begin(true);
+            }
+            caught_up.extend(controller_id_of(*node).filter(|_| round.passed_previous));
+        }
+        caught_up
+    }
+}

@@ -1,0 +1,188 @@
+//! The way back when most controllers have lost their data: at an operator's word the quorum goes on with the best log that is
+//! left, and every controller gets a vote on the disk that it has now.
+//!
+//! Must not happen by itself: what only the lost disks held is given up, and they may yet turn up. Must not happen while any
+//! controller is silent, or a majority is left: there would be two histories.
+
+use std::collections::BTreeMap;
+
+use controller_core::voters::members::{DesiredRole, MemberRole, QuorumMember, QuorumMembers};
+use futures::StreamExt;
+use ids::ControllerId;
+use millrace_proto::v1;
+use openraft::async_runtime::WatchReceiver;
+use openraft::entry::RaftEntry;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::{EntryPayload, Membership};
+
+use super::encoding::{decode_members, encode_membership};
+use crate::quorum::raft_node::RaftNode;
+use crate::quorum::transport::probe::locate_all;
+use crate::quorum::types::{CommittedLeader, Entry, LogId, Peer, Vote, position, raft_id, wire_id};
+
+/// The lost majority may have gone on for some terms without this member. None of them is used again, so that brokers can tell
+/// the two histories apart.
+const TERMS_SKIPPED: u64 = 1_000;
+
+/// What every controller says of itself that has a vote or is to get one.
+type ProbeReplies = BTreeMap<u64, v1::ProbeReply>;
+
+impl RaftNode {
+    /// Goes on with this member's log, or with `execute` false only says that it would.
+    ///
+    /// # Errors
+    /// Why not, for the operator.
+    pub(crate) async fn recover(&self, execute: bool) -> Result<v1::RecoverReply, String> {
+        if self.store.is_uninitialized() {
+            return Err("it holds nothing".into());
+        }
+        let own = self
+            .peers
+            .address_book()
+            .member(self.peers.controller_id())
+            .cloned();
+        if own.is_some_and(|member| {
+            member.desired_role == DesiredRole::Removed && !member.is_or_will_be_voter()
+        }) {
+            return Err("it was removed".into());
+        }
+        let replies = self.probe_all_voters().await?;
+        let known = self.raft.metrics().borrow_watched().membership_config.clone();
+        let lost = lost_voters(self.peers.me(), known.membership(), &replies)?;
+        if execute {
+            self.force_membership(decode_members(known.membership()), &replies, lost[0])
+                .await?;
+            tracing::warn!(
+                ?lost,
+                "the quorum was recovered from this log; what only the lost controllers held is given up"
+            );
+        }
+        Ok(v1::RecoverReply {
+            survivor: self.peers.controller_id().0,
+            lost: lost.into_iter().map(wire_id).collect(),
+        })
+    }
+
+    async fn probe_all_voters(&self) -> Result<ProbeReplies, String> {
+        let own = self.handle_probe(&v1::ProbeRequest::default()).await;
+        let mut replies = ProbeReplies::new();
+        let mut others = self
+            .peers
+            .address_book()
+            .members_matching(QuorumMember::is_or_will_be_voter);
+        others.remove(&self.peers.controller_id());
+        for (id, probe) in locate_all(&self.peers, others).collect::<BTreeMap<_, _>>().await {
+            let probe = probe.ok_or_else(|| {
+                let address = self.address_of(id).unwrap_or_default();
+                format!("controller {id} does not answer at {address}; start it, on an empty directory if its own is lost")
+            })?;
+            let address = probe.address;
+            let reply = v1::ProbeReply {
+                address,
+                ..probe.reply
+            };
+            if !reply.cluster_id.is_empty() && reply.cluster_id != own.cluster_id {
+                return Err(format!("controller {id} belongs to cluster {}", reply.cluster_id));
+            }
+            replies.insert(raft_id(id), reply);
+        }
+        replies.insert(self.peers.me(), own);
+        Ok(replies)
+    }
+
+    /// Appends the new membership as if `lost` had led once more and sent it. All the rest is an ordinary election, which this
+    /// log wins: no other has an entry of so late a term.
+    async fn force_membership(
+        &self,
+        mut members: QuorumMembers,
+        replies: &ProbeReplies,
+        lost: u64,
+    ) -> Result<(), String> {
+        for reply in replies.values() {
+            let member = QuorumMember {
+                address: reply.address.clone(),
+                directory: reply.directory.clone(),
+                role: MemberRole::Voter,
+                desired_role: DesiredRole::Vote,
+            };
+            members.insert(ControllerId(reply.id), member);
+        }
+        let membership = encode_membership(&members)?;
+        let (term, last) = (self.status().term.0 + TERMS_SKIPPED, self.last_log_id().await);
+        let id = LogId::new(CommittedLeader::new(term), position(last));
+        let request = AppendEntriesRequest {
+            vote: Vote::new_committed(term, lost),
+            prev_log_id: last,
+            entries: vec![Entry::new(id, EntryPayload::Membership(membership))],
+            leader_commit: None,
+        };
+        match self.raft.append_entries(request).await {
+            Ok(AppendEntriesResponse::Success) => Ok(()),
+            Ok(_) => Err("its log has changed meanwhile; look again".into()),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+}
+
+/// The other voters whose directories are gone, if they are too many and `me` has the best log of those left. Never none.
+fn lost_voters(me: u64, known: &Membership<u64, Peer>, replies: &ProbeReplies) -> Result<Vec<u64>, String> {
+    let has_same_directory = |id: &u64| {
+        let both = known.get_node(id).zip(replies.get(id));
+        both.is_some_and(|(peer, reply)| peer.directory == reply.directory)
+    };
+    let lost: Vec<u64> = known
+        .voter_ids()
+        .filter(|id| *id != me && !has_same_directory(id))
+        .collect();
+    let mut configs = known.get_joint_config().iter();
+    if lost.is_empty()
+        || configs.all(|voters| voters.len() < 2 * voters.iter().filter(|id| has_same_directory(id)).count())
+    {
+        return Err("a majority still has its data, and takes the others back by itself".into());
+    }
+    let best = replies
+        .iter()
+        .max_by_key(|(_, reply)| (reply.last.map(|last| (last.term, last.index)), !reply.pristine));
+    match best {
+        Some((best, _)) if *best != me => {
+            Err(format!("the log of controller {best} is the one to go on with"))
+        }
+        _ => Ok(lost),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Who of five would go on, where each has a log that ends so, or a new disk.
+    fn recoverable_nodes(ends: [Option<(u64, u64)>; 5]) -> Vec<(u64, Vec<u64>)> {
+        let peer = || Peer {
+            address: String::new(),
+            directory: "old".into(),
+        };
+        let nodes: BTreeMap<u64, Peer> = (0..5).map(|id| (id, peer())).collect();
+        let known = Membership::new(vec![(0..5).collect()], nodes).unwrap();
+        let reply = |end: Option<(u64, u64)>| v1::ProbeReply {
+            directory: end.map_or("new", |_| "old").into(),
+            pristine: end.is_none(),
+            last: end.map(|(term, index)| v1::LogPosition { term, index }),
+            ..v1::ProbeReply::default()
+        };
+        let replies: ProbeReplies = (0..).zip(ends.map(reply)).collect();
+        (0..5)
+            .filter_map(|id| Some((id, lost_voters(id, &known, &replies).ok()?)))
+            .collect()
+    }
+
+    #[test]
+    fn one_goes_on_with_the_newest_log_and_none_while_a_majority_is_left() {
+        let (newer, longer) = (Some((4, 10)), Some((3, 99)));
+        assert_eq!(
+            recoverable_nodes([None, newer, None, longer, None]),
+            [(1, vec![0, 2, 4])]
+        );
+        assert_eq!(recoverable_nodes([newer, newer, None, None, None]).len(), 1);
+        assert_eq!(recoverable_nodes([newer, newer, longer, None, None]), []);
+    }
+}

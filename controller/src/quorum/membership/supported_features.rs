@@ -1,0 +1,33 @@
+//! Which feature levels the controllers run. Each says it whenever it asks another one or answers, and it asks all as it starts.
+
+use std::collections::BTreeSet;
+
+use futures::StreamExt;
+use ids::ControllerId;
+use metadata::feature::SupportedFeatures;
+use metadata::feature_update::ControllerFeatures;
+
+use crate::quorum::raft_node::RaftNode;
+use crate::quorum::transport::probe::locate_all;
+
+impl RaftNode {
+    /// What another controller said last.
+    pub fn supported_features_of(&self, id: ControllerId) -> Option<SupportedFeatures> {
+        self.peers.address_book().supported_features_of(id)
+    }
+
+    /// Of everybody who has a vote or is to get one: as it says now, else as it did last.
+    pub async fn supported_features(&self) -> ControllerFeatures {
+        let me = self.peers.controller_id();
+        let counted = self
+            .member_statuses()
+            .into_iter()
+            .filter(|it| it.id != me && (it.is_voter || it.is_desired_voter));
+        let others: BTreeSet<ControllerId> = counted.map(|it| it.id).collect();
+        locate_all(&self.peers, others.clone()).count().await;
+        let others = others.into_iter().map(|id| (id, self.supported_features_of(id)));
+        others
+            .chain([(me, Some(metadata::feature::supported_features()))])
+            .collect()
+    }
+}

@@ -1,0 +1,293 @@
+//! Carries out [`controller_core::voters`]: looks at the controllers, writes one seat at a time, and waits with an operator.
+//!
+//! Must not decide who gets a vote; must not write on another membership than the one that was decided on.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use controller_core::refusal::Refusal;
+use controller_core::voters::members::{
+    DesiredRole, MemberRole, MembershipView, ProbedController, QuorumMember, QuorumMembers,
+};
+use controller_core::voters::reconcile::{self, ReconcileStep};
+use controller_core::voters::requests::VoterRequest;
+use futures::StreamExt;
+use ids::ControllerId;
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::Precondition;
+use openraft::{ChangeMembers, EntryPayload};
+
+use super::encoding::{self, decode_members, encode_membership};
+use crate::quorum::raft_node::RaftNode;
+use crate::quorum::transport::probe::{ProbeResult, locate_all};
+use crate::quorum::types::{LogId, raft_id};
+
+const RECONCILE_INTERVAL: Duration = Duration::from_millis(200);
+/// A step that takes longer is looked at anew.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long an operator is kept waiting (R5.13); less than a broker waits for one answer.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+const REQUEST_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The entry of the membership that something was decided on.
+type MembershipLogId = Option<LogId>;
+
+/// What a leader has told its operator.
+#[derive(Default)]
+struct MembershipLogger {
+    /// Who had a vote on another disk.
+    returning: BTreeSet<ControllerId>,
+    /// Who is left out, on which directory.
+    excluded: BTreeMap<ControllerId, String>,
+}
+
+impl RaftNode {
+    /// Makes votes follow claims whenever this node leads.
+    pub(crate) async fn reconcile_voters(&self) {
+        let mut logger = MembershipLogger::default();
+        loop {
+            if self.leads_live_quorum(None) && self.is_joint_config() {
+                self.leave_joint_config().await;
+            }
+            if self.reconcile_once(&mut logger).await.is_none() {
+                tokio::time::sleep(RECONCILE_INTERVAL).await;
+            }
+        }
+    }
+
+    /// Nothing, where no seat has changed.
+    async fn reconcile_once(&self, logger: &mut MembershipLogger) -> Option<()> {
+        let probed = self.probe_members(&self.membership_view()?.0).await;
+        // That may have taken its time.
+        let (view, membership_log_id) = self.membership_view()?;
+        let view = MembershipView { probed, ..view };
+        logger.log_excluded(&view);
+        let ReconcileStep::SetMember(id, member) = reconcile::next_step(&view)? else {
+            self.transfer_leadership(WRITE_TIMEOUT).await;
+            return None;
+        };
+        let written = tokio::time::timeout(
+            WRITE_TIMEOUT,
+            self.write_member(&view.members, membership_log_id, id, member.clone()),
+        )
+        .await;
+        written
+            .ok()?
+            .map_err(|reason| tracing::debug!(why = reason, "a seat was not changed"))
+            .ok()?;
+        logger.log_change(id, view.members.get(&id), member.as_ref());
+        Some(())
+    }
+
+    /// What this node knows, if it leads and no change is open (R5.14).
+    fn membership_view(&self) -> Option<(MembershipView, MembershipLogId)> {
+        let is_free = self.leads_live_quorum(None) && !self.is_joint_config();
+        let metrics = self.raft.metrics();
+        let current = metrics.borrow_watched();
+        let membership_log_id = *current.membership_config.log_id();
+        if !is_free || membership_log_id != *current.committed_membership_config.log_id() {
+            return None;
+        }
+        let (members, quorum_config) = (
+            decode_members(current.membership_config.membership()),
+            self.peers.quorum_config(),
+        );
+        let view = MembershipView {
+            leader: self.peers.controller_id(),
+            static_voters: quorum_config.static_voters.keys().copied().collect(),
+            is_static_config: quorum_config.bootstrap_servers.is_empty() && !quorum_config.auto_join,
+            responsive: members
+                .keys()
+                .copied()
+                .filter(|id| self.is_responsive(&current, raft_id(*id)))
+                .collect(),
+            caught_up: self.learner_catch_up.lock().caught_up_members(&current),
+            probed: BTreeMap::new(),
+            members,
+        };
+        Some((view, membership_log_id))
+    }
+
+    /// Looks for everybody about whom something may have to be done.
+    async fn probe_members(&self, view: &MembershipView) -> BTreeMap<ControllerId, Option<ProbedController>> {
+        let mut targets = self.peers.address_book().others();
+        targets.retain(|id| {
+            let Some(member) = view.members.get(id) else {
+                return true;
+            };
+            let is_waiting = member.role != MemberRole::Voter && member.desired_role != DesiredRole::Removed;
+            let has_moved = self.peers.address_book().address(*id) != Some(&member.address);
+            is_waiting || has_moved || !view.responsive.contains(id)
+        });
+        let results = locate_all(&self.peers, targets);
+        let probed =
+            results.map(|(id, results)| (id, results.and_then(|results| self.to_probed_controller(results))));
+        let mut probed: BTreeMap<_, _> = probed.collect().await;
+        let own = ProbedController {
+            address: self.peers.quorum_config().advertised_address.clone(),
+            directory: self.peers.directory().to_owned(),
+            ..ProbedController::default()
+        };
+        probed.insert(view.leader, Some(own));
+        probed
+    }
+
+    fn to_probed_controller(&self, ProbeResult { address, reply }: ProbeResult) -> Option<ProbedController> {
+        self.peers
+            .accepts_cluster_id(&reply.cluster_id)
+            .then_some(ProbedController {
+                address,
+                directory: reply.directory,
+                is_static_voter: reply.is_listed,
+                auto_join: reply.auto_join,
+                claims_to_be_voter: !reply.pristine && !reply.is_learning,
+            })
+    }
+
+    /// Commits one seat, in one entry.
+    async fn write_member(
+        &self,
+        before: &QuorumMembers,
+        membership_log_id: MembershipLogId,
+        id: ControllerId,
+        member: Option<QuorumMember>,
+    ) -> Result<(), String> {
+        let unchanged = [Precondition::LastMembershipLogId {
+            last_membership_log_id: membership_log_id,
+        }];
+        let written = match (before.get(&id), member) {
+            (Some(current), Some(member)) if *current == member => return Ok(()),
+            (Some(current), Some(member)) if current.role == member.role => {
+                let change = ChangeMembers::SetNodes([encoding::encode_member((&id, &member))].into());
+                self.raft.change_membership_if(change, true, unchanged).await
+            }
+            #[cfg(feature = "mutants")]
+            (_, Some(member))
+                if member.role == MemberRole::Voter && crate::mutants::two_changes_at_once() =>
+            {
+                let all = before
+                    .iter()
+                    .filter(|(_, member)| member.role == MemberRole::Learner && member.is_or_will_be_voter());
+                let change = ChangeMembers::AddVoterIds(all.map(|(id, _)| raft_id(*id)).collect());
+                self.raft.change_membership(change, true).await
+            }
+            (_, member) => {
+                let mut after = before.clone();
+                after.remove(&id);
+                after.extend(member.map(|member| (id, member)));
+                self.raft
+                    .append_membership(encode_membership(&after)?, EntryPayload::Blank, unchanged)
+                    .await
+            }
+        };
+        written.map(drop).map_err(|error| error.to_string())
+    }
+
+    /// Carries an operator's wish out, or only judges it. What is not possible yet is waited for a moment.
+    ///
+    /// # Errors
+    /// Why it does not hold. Once it is written down it is carried out all the same, and the refusal says so.
+    pub async fn change_voter(&self, request: &VoterRequest, validate_only: bool) -> Result<(), Refusal> {
+        let mut cause = "another change of the voters is open".to_owned();
+        let trying = async {
+            loop {
+                match self.try_change_voter(request, validate_only).await {
+                    Ok(true) => break,
+                    Ok(false) => {}
+                    Err(Refusal::VotersNotYet(reason)) => cause = reason,
+                    Err(refusal) => return Err(refusal),
+                }
+                tokio::time::sleep(REQUEST_POLL_INTERVAL).await;
+            }
+            cause = "the change is written down, and is made as soon as the controllers answer".to_owned();
+            while !validate_only && !request.is_complete(&self.committed_members()) {
+                tokio::time::sleep(REQUEST_POLL_INTERVAL).await;
+            }
+            Ok(())
+        };
+        let done = tokio::time::timeout(REQUEST_TIMEOUT, trying).await;
+        done.unwrap_or(Err(Refusal::VotersNotYet(cause)))
+    }
+
+    /// False while another change is in the way.
+    async fn try_change_voter(&self, request: &VoterRequest, validate_only: bool) -> Result<bool, Refusal> {
+        if !self.leads_live_quorum(None) {
+            return Err(Refusal::NotActive);
+        }
+        let Some((view, membership_log_id)) = self.membership_view() else {
+            return Ok(false);
+        };
+        if !validate_only && request.is_complete(&view.members) {
+            return Ok(true);
+        }
+        let member = request.validate(&view)?;
+        Ok(validate_only
+            || self
+                .write_member(&view.members, membership_log_id, request.controller, member)
+                .await
+                .is_ok())
+    }
+
+    /// Releases with static voters make a change in two entries. Where the lead was lost between them nobody writes the second, and until then
+    /// the old voters need a majority as well as the new ones: of two old ones neither could go.
+    fn is_joint_config(&self) -> bool {
+        let known = self.raft.metrics().borrow_watched().membership_config.clone();
+        1 < known.membership().get_joint_config().len()
+    }
+
+    /// Who loses his vote by it stays a learner, or he would never hear of it.
+    async fn leave_joint_config(&self) {
+        let second = self
+            .raft
+            .change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), true);
+        // Otherwise the next look finds it open again.
+        if let Ok(Ok(_)) = tokio::time::timeout(WRITE_TIMEOUT, second).await {
+            tracing::info!("a change of the voters that was left halfway is finished");
+        }
+    }
+}
+
+impl MembershipLogger {
+    fn log_change(&mut self, id: ControllerId, before: Option<&QuorumMember>, after: Option<&QuorumMember>) {
+        let Some(member) = after else {
+            return tracing::info!(controller = id.0, "an observer is gone");
+        };
+        let is_replaced = before.is_some_and(|before| before.directory != member.directory);
+        let what = match (before.map(|before| before.role), member.role) {
+            _ if is_replaced && member.desired_role == DesiredRole::Vote => {
+                self.returning.insert(id);
+                "taking a controller back, on another data directory"
+            }
+            (Some(MemberRole::Learner), MemberRole::Voter) if self.returning.remove(&id) => {
+                "controller has its vote again"
+            }
+            (Some(MemberRole::Learner), MemberRole::Voter) => "controller has got a vote",
+            (Some(MemberRole::Voter), MemberRole::Learner) => "controller has no vote any more",
+            (None | Some(MemberRole::Vacant), MemberRole::Learner) => "controller is sent the log",
+            (_, MemberRole::Vacant) => "controller is not sent the log",
+            _ => "controller's entry is updated",
+        };
+        tracing::info!(controller = id.0, member.address, member.directory, "{what}");
+    }
+
+    fn log_excluded(&mut self, view: &MembershipView) {
+        for (id, current) in &view.probed {
+            let Some(current) = current.as_ref().filter(|current| current.claims_to_be_voter) else {
+                continue;
+            };
+            if view
+                .members
+                .get(id)
+                .is_none_or(|member| member.directory != current.directory)
+                && self.excluded.insert(*id, current.directory.clone()).as_ref() != Some(&current.directory)
+            {
+                tracing::warn!(
+                    controller = id.0,
+                    directory = current.directory,
+                    "a controller is left out: its directory believes in a vote that this quorum does not give it. Start it on \
+                     an empty one"
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,556 @@
+//! Members of a quorum in one process, over real connections and real stores, without a driver.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use host::{Disk, OsDisk, OsEntropy};
+use ids::{ControllerId, Term};
+use openraft::async_runtime::WatchReceiver;
+use parking_lot::Mutex;
+use tokio::net::TcpListener;
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinHandle;
+use tonic::transport::server::TcpIncoming;
+
+use super::server;
+use super::{
+    Committed, PeerRegistry, QuorumConfig, RaftNode, RaftStorage, RaftTiming, SnapshotContents,
+    StorageLayout, StoreOpenError,
+};
+
+const TEST_TIMEOUT: Duration = Duration::from_secs(60);
+
+const TIMING: RaftTiming = RaftTiming {
+    election_timeout_min: Duration::from_millis(150),
+    election_timeout_max: Duration::from_millis(300),
+    snapshot_bytes: u64::MAX,
+    snapshot_age: None,
+    retained_entries: 3,
+};
+
+/// What a member was told, replayed by the simplest of machines: a list.
+#[derive(Clone, Debug, Default)]
+struct AppliedState {
+    batches: Vec<Bytes>,
+    replaced: bool,
+}
+
+struct TestNode {
+    quorum: Arc<RaftNode>,
+    applied: watch::Receiver<AppliedState>,
+    tasks: Vec<JoinHandle<()>>,
+    stop: watch::Sender<bool>,
+}
+
+impl TestNode {
+    /// Starts a member on `listener`, in a directory of this id.
+    async fn start(
+        id: i32,
+        directory: &str,
+        dir: &Path,
+        voters: BTreeMap<ControllerId, String>,
+        listener: TcpListener,
+    ) -> TestNode {
+        let disk: Arc<dyn Disk> = Arc::new(OsDisk);
+        let adopt = Box::new(|_: &str| Ok(()));
+        let cluster_id = Some("ours".to_owned());
+        let voters = QuorumConfig::from_voters(voters, ControllerId(id));
+        let peers = PeerRegistry::new(ControllerId(id), directory.into(), voters, cluster_id, adopt);
+        let opening = async {
+            loop {
+                match RaftStorage::open(&disk, &StorageLayout::in_dir(dir)) {
+                    Ok(storage) => return storage,
+                    // Connections of the member before hold the store until the others have noticed.
+                    Err(StoreOpenError::Io(_)) => tokio::task::yield_now().await,
+                    Err(damaged) => panic!("{damaged}"),
+                }
+            }
+        };
+        let storage = tokio::time::timeout(TEST_TIMEOUT, opening)
+            .await
+            .expect("the store is free");
+        let (sender, committed) = mpsc::unbounded_channel();
+        let entropy = Arc::new(OsEntropy);
+        let (quorum, snapshot) = RaftNode::start(storage, Arc::new(peers), TIMING, entropy, sender)
+            .await
+            .unwrap();
+        let start = AppliedState {
+            batches: snapshot.map(|(_, contents)| contents.records).unwrap_or_default(),
+            replaced: false,
+        };
+        let (telling, applied) = watch::channel(start);
+        let (stop, mut stopped) = watch::channel(false);
+        let serving = tonic::transport::Server::builder()
+            .add_service(server(quorum.clone()))
+            .serve_with_incoming_shutdown(TcpIncoming::from(listener), async move {
+                let _ = stopped.wait_for(|stop| *stop).await;
+            });
+        let (bootstrapper, maintainer) = (quorum.clone(), quorum.clone());
+        let tasks = vec![
+            tokio::spawn(apply_committed(committed, telling)),
+            tokio::spawn(async move { serving.await.unwrap() }),
+            tokio::spawn(async move { bootstrapper.bootstrap().await.unwrap() }),
+            tokio::spawn(async move { maintainer.maintain_membership().await }),
+        ];
+        TestNode {
+            quorum,
+            applied,
+            tasks,
+            stop,
+        }
+    }
+
+    /// Leaves without a word, and waits until its store is free.
+    async fn stop(self) {
+        self.stop.send_replace(true);
+        self.tasks.iter().for_each(JoinHandle::abort);
+        self.quorum.stop().await;
+    }
+
+    async fn wait_for_batches(&self, count: usize) -> AppliedState {
+        let mut applied = self.applied.clone();
+        let waiting = applied.wait_for(|applied| count <= applied.batches.len());
+        let applied = tokio::time::timeout(TEST_TIMEOUT, waiting).await;
+        applied
+            .unwrap_or_else(|_| panic!("never {count} batches"))
+            .unwrap()
+            .clone()
+    }
+}
+
+async fn apply_committed(
+    mut committed: mpsc::UnboundedReceiver<Committed>,
+    sender: watch::Sender<AppliedState>,
+) {
+    let current = Mutex::new(sender.borrow().clone());
+    while let Some(next) = committed.recv().await {
+        match next {
+            Committed::Entry { batch, .. } => current.lock().batches.extend(batch),
+            Committed::SnapshotInstalled { snapshot, .. } => {
+                *current.lock() = AppliedState {
+                    batches: snapshot.records,
+                    replaced: true,
+                };
+            }
+            Committed::CaptureSnapshot(reply_tx) => {
+                let records = current.lock().batches.clone();
+                let snapshot = SnapshotContents {
+                    next_offset: i64::try_from(records.len()).unwrap(),
+                    last_term: 1,
+                    records,
+                };
+                let _ = reply_tx.send(Box::new(move || snapshot));
+            }
+        }
+        sender.send_replace(current.lock().clone());
+    }
+}
+
+struct TestQuorum {
+    dir: tempfile::TempDir,
+    voters: BTreeMap<ControllerId, String>,
+    members: Vec<Option<TestNode>>,
+}
+
+impl TestQuorum {
+    async fn start() -> TestQuorum {
+        let dir = tempfile::tempdir().unwrap();
+        let mut voters = BTreeMap::new();
+        let mut listeners = Vec::new();
+        for id in (0..3).map(ControllerId) {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            voters.insert(id, listener.local_addr().unwrap().to_string());
+            listeners.push(listener);
+        }
+        let mut cluster = TestQuorum {
+            dir,
+            voters,
+            members: Vec::new(),
+        };
+        for (id, listener) in (0_i32..).zip(listeners) {
+            let (dir, voters) = (cluster.dir.path().join(id.to_string()), cluster.voters.clone());
+            let member = TestNode::start(id, &format!("disk-{id}"), &dir, voters, listener).await;
+            cluster.members.push(Some(member));
+        }
+        cluster
+    }
+
+    fn running(&self) -> impl Iterator<Item = &TestNode> {
+        self.members.iter().flatten()
+    }
+
+    /// The member that leads, and its term.
+    async fn leader(&self) -> (usize, Term) {
+        let waiting = async {
+            let mut ticks = tokio::time::interval(Duration::from_millis(5));
+            loop {
+                ticks.tick().await;
+                for (at, member) in self.members.iter().enumerate() {
+                    let status = member.as_ref().map(|member| member.quorum.status());
+                    if let Some(term) = status.as_ref().and_then(|status| status.leader_term())
+                        && status
+                            .is_some_and(|status| status.acknowledged_ago < Some(TIMING.election_timeout_max))
+                    {
+                        return (at, term);
+                    }
+                }
+            }
+        };
+        tokio::time::timeout(TEST_TIMEOUT, waiting)
+            .await
+            .expect("somebody leads in the end")
+    }
+
+    /// Proposes until the quorum takes it.
+    async fn commit(&self, text: String) {
+        loop {
+            let (at, term) = self.leader().await;
+            let member = self.members[at].as_ref().unwrap();
+            if member
+                .quorum
+                .propose(term, Bytes::from(text.clone()))
+                .await
+                .await
+                .is_ok()
+            {
+                return;
+            }
+        }
+    }
+
+    async fn stop(&mut self, at: usize) {
+        self.members[at].take().unwrap().stop().await;
+    }
+
+    async fn restart(&mut self, at: usize, directory: &str) {
+        let id = i32::try_from(at).unwrap();
+        let address = self.voters[&ControllerId(id)].clone();
+        let listener = TcpListener::bind(address).await.unwrap();
+        let dir = self.dir.path().join(id.to_string());
+        self.members[at] = Some(TestNode::start(id, directory, &dir, self.voters.clone(), listener).await);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_one_member_is_told_all_are_told_in_the_same_order() {
+    let cluster = TestQuorum::start().await;
+    for n in 0..20 {
+        cluster.commit(format!("batch {n}")).await;
+    }
+    let mut lists = Vec::new();
+    for member in cluster.running() {
+        lists.push(member.wait_for_batches(20).await.batches);
+    }
+    assert_eq!(lists[0], lists[1]);
+    assert_eq!(lists[0], lists[2]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_proposal_bound_to_another_term_is_refused() {
+    let cluster = TestQuorum::start().await;
+    cluster.commit("first".into()).await;
+    let (at, term) = cluster.leader().await;
+    let leader = &cluster.members[at].as_ref().unwrap().quorum;
+
+    let older = leader
+        .propose(Term(term.0 - 1), Bytes::from_static(b"older"))
+        .await
+        .await;
+    let later = leader
+        .propose(Term(term.0 + 1), Bytes::from_static(b"later"))
+        .await
+        .await;
+
+    assert!(older.is_err());
+    assert!(later.is_err());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_stops_answers_what_others_asked_and_takes_no_more() {
+    let cluster = TestQuorum::start().await;
+    let (at, _) = cluster.leader().await;
+    let quorum = &cluster.members[at].as_ref().unwrap().quorum;
+    let reply_tx = quorum.running_guard().await.unwrap();
+    let mut stopping = std::pin::pin!(quorum.stop());
+    assert!(
+        futures::poll!(&mut stopping).is_pending(),
+        "stopped, with a call of another controller in the core"
+    );
+    let running = quorum.raft.metrics().borrow_watched().running_state.clone();
+    assert_eq!(running, Ok(()), "the core ended before it answered");
+    drop(reply_tx);
+    tokio::time::timeout(TEST_TIMEOUT, stopping).await.unwrap();
+    assert!(quorum.running_guard().await.is_none());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_that_was_away_is_told_what_it_missed() {
+    let mut cluster = TestQuorum::start().await;
+    cluster.commit("before".into()).await;
+    let (leader, _) = cluster.leader().await;
+    let away = (leader + 1) % 3;
+    cluster.stop(away).await;
+    cluster.commit("meanwhile".into()).await;
+
+    cluster.restart(away, &format!("disk-{away}")).await;
+
+    let applied = cluster.members[away].as_ref().unwrap().wait_for_batches(2).await;
+    assert_eq!(applied.batches.last().unwrap(), "meanwhile");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_on_a_new_disk_learns_from_a_snapshot_what_the_log_no_longer_has() {
+    let mut cluster = TestQuorum::start().await;
+    let (leader, _) = cluster.leader().await;
+    let lost = (leader + 1) % 3;
+    cluster.stop(lost).await;
+    std::fs::remove_dir_all(cluster.dir.path().join(lost.to_string())).unwrap();
+    for n in 0..40 {
+        cluster.commit(format!("batch {n}")).await;
+    }
+    let snapshots = cluster.dir.path().join(leader.to_string()).join("snapshots");
+    cluster.members[leader]
+        .as_ref()
+        .unwrap()
+        .quorum
+        .take_snapshot()
+        .await;
+    cluster.members[leader]
+        .as_ref()
+        .unwrap()
+        .wait_until_purged(30)
+        .await;
+    assert_eq!(std::fs::read_dir(snapshots).unwrap().count(), 1);
+
+    cluster.restart(lost, "another disk").await;
+
+    let applied = cluster.members[lost].as_ref().unwrap().wait_for_batches(40).await;
+    assert!(applied.replaced, "the log alone does not reach back");
+    let expected = cluster.members[leader]
+        .as_ref()
+        .unwrap()
+        .wait_for_batches(40)
+        .await
+        .batches;
+    assert_eq!(applied.batches[..40], expected[..40]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_restarts_from_its_snapshot_and_what_follows() {
+    let mut cluster = TestQuorum::start().await;
+    for n in 0..30 {
+        cluster.commit(format!("batch {n}")).await;
+    }
+    let (leader, _) = cluster.leader().await;
+    cluster.members[leader]
+        .as_ref()
+        .unwrap()
+        .quorum
+        .take_snapshot()
+        .await;
+    cluster.members[leader]
+        .as_ref()
+        .unwrap()
+        .wait_until_purged(20)
+        .await;
+    cluster.commit("behind the snapshot".into()).await;
+    let expected = cluster.members[leader]
+        .as_ref()
+        .unwrap()
+        .wait_for_batches(31)
+        .await
+        .batches;
+    cluster.stop(leader).await;
+
+    cluster.restart(leader, &format!("disk-{leader}")).await;
+
+    assert_eq!(
+        cluster.members[leader]
+            .as_ref()
+            .unwrap()
+            .wait_for_batches(31)
+            .await
+            .batches,
+        expected
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_controller_that_an_earlier_leader_left_without_its_vote_gets_it_back() {
+    let cluster = TestQuorum::start().await;
+    cluster.commit("first".into()).await;
+    let (leader, _) = cluster.leader().await;
+    let left = u64::try_from((leader + 1) % 3).unwrap();
+    let quorum = &cluster.members[leader].as_ref().unwrap().quorum;
+    let only = std::collections::BTreeSet::from([left]);
+    let removal = openraft::ChangeMembers::RemoveVoters(only);
+    quorum.raft.change_membership(removal, true).await.unwrap();
+
+    let votes = async {
+        let mut ticks = tokio::time::interval(Duration::from_millis(5));
+        while quorum
+            .member_statuses()
+            .iter()
+            .filter(|member| member.is_voter)
+            .count()
+            < 3
+        {
+            ticks.tick().await;
+        }
+    };
+    tokio::time::timeout(TEST_TIMEOUT, votes)
+        .await
+        .expect("it votes again");
+}
+
+fn copy(from: &Path, to: &Path) {
+    std::fs::create_dir_all(to).unwrap();
+    for entry in std::fs::read_dir(from).unwrap().map(Result::unwrap) {
+        let target = to.join(entry.file_name());
+        match entry.file_type().unwrap().is_dir() {
+            true => copy(&entry.path(), &target),
+            false => drop(std::fs::copy(entry.path(), target).unwrap()),
+        }
+    }
+}
+
+/// As a backup does it, or a snapshot of the machine.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_disk_that_was_put_back_to_an_older_state_is_found_out() {
+    let mut cluster = TestQuorum::start().await;
+    cluster.commit("before the copy".into()).await;
+    let (leader, _) = cluster.leader().await;
+    let (at, directory) = ((leader + 1) % 3, format!("disk-{}", (leader + 1) % 3));
+    cluster.stop(at).await;
+    let (disk, older) = (
+        cluster.dir.path().join(at.to_string()),
+        cluster.dir.path().join("older"),
+    );
+    copy(&disk, &older);
+    cluster.commit("meanwhile".into()).await;
+    cluster.restart(at, &directory).await;
+    cluster.commit("behind it".into()).await;
+    cluster.wait_until_caught_up(at).await;
+    cluster.stop(at).await;
+    std::fs::remove_dir_all(&disk).unwrap();
+    copy(&older, &disk);
+
+    cluster.restart(at, &directory).await;
+
+    let ended = cluster.members[at].as_ref().unwrap().quorum.wait_for_failure();
+    let reason = tokio::time::timeout(TEST_TIMEOUT, ended)
+        .await
+        .expect("it does not go on");
+    assert!(reason.contains("it was put back to an older state"), "{reason}");
+}
+
+/// Its log is that of another directory, or of a leader that went before it had everything.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_controller_that_holds_some_of_the_log_without_a_vote_gets_one() {
+    let mut cluster = TestQuorum::start().await;
+    cluster.commit("first".into()).await;
+    let (leader, _) = cluster.leader().await;
+    let at = (leader + 1) % 3;
+    cluster.members[at].as_ref().unwrap().wait_for_batches(1).await;
+    cluster.stop(at).await;
+    cluster.commit("second".into()).await;
+
+    cluster.restart(at, "a new id").await;
+
+    let votes = async {
+        let mut ticks = tokio::time::interval(Duration::from_millis(5));
+        let votes = |member: &super::MemberStatus| member.is_voter && member.directory == "a new id";
+        while !cluster
+            .running()
+            .any(|one| one.quorum.member_statuses().iter().any(votes))
+        {
+            ticks.tick().await;
+        }
+    };
+    tokio::time::timeout(TEST_TIMEOUT, votes).await.expect("it votes");
+}
+
+impl TestQuorum {
+    /// Waits until a leader knows that a member holds its whole log.
+    async fn wait_until_caught_up(&self, at: usize) {
+        let id = ControllerId(i32::try_from(at).unwrap());
+        let waiting = async {
+            let mut ticks = tokio::time::interval(Duration::from_millis(5));
+            loop {
+                ticks.tick().await;
+                let (leader, _) = self.leader().await;
+                let quorum = &self.members[leader].as_ref().unwrap().quorum;
+                let end = quorum.status().log_end;
+                let has_all =
+                    |member: &super::MemberStatus| member.id == id && member.progress.matched == Some(end);
+                if quorum.member_statuses().iter().any(has_all) {
+                    return;
+                }
+            }
+        };
+        tokio::time::timeout(TEST_TIMEOUT, waiting)
+            .await
+            .expect("it catches up");
+    }
+}
+
+impl TestNode {
+    /// Waits until the log begins behind an index.
+    async fn wait_until_purged(&self, index: u64) {
+        let waiting = async {
+            let mut ticks = tokio::time::interval(Duration::from_millis(5));
+            while self
+                .quorum
+                .store
+                .purged()
+                .is_none_or(|purged| purged.index < index)
+            {
+                ticks.tick().await;
+            }
+        };
+        tokio::time::timeout(TEST_TIMEOUT, waiting)
+            .await
+            .expect("the log is purged behind a snapshot");
+    }
+}
+
+/// A leader that is deposed between the two entries of a change leaves two sets of voters, and each needs a majority.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_of_the_voters_that_was_left_halfway_is_finished() {
+    let cluster = TestQuorum::start().await;
+    cluster.commit("first".into()).await;
+    let (leader, _) = cluster.leader().await;
+    let left = (leader + 1) % 3;
+    let quorum = &cluster.members[leader].as_ref().unwrap().quorum;
+    let removal = openraft::ChangeMembers::RemoveVoters([left as u64].into());
+    let before = quorum.raft.metrics().borrow_watched().membership_config.clone();
+    // The second entry is proposed by whoever waits for the first.
+    assert!(futures::FutureExt::now_or_never(quorum.raft.change_membership(removal, true)).is_none());
+
+    let waiting = quorum.raft.wait(Some(TEST_TIMEOUT));
+    let is_whole = |raft_metrics: &super::types::RaftMetrics| {
+        let now = &raft_metrics.committed_membership_config;
+        now.log_id() != before.log_id() && now.membership() == before.membership()
+    };
+    waiting.metrics(is_whole, "all three vote again").await.unwrap();
+}
+
+/// As between the end of the driver and that of the quorum, when a node stops while another leads.
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_committed_after_the_driver_has_ended_is_no_fault() {
+    let mut cluster = TestQuorum::start().await;
+    let driver = cluster.members[0].as_mut().unwrap().tasks.remove(0);
+    driver.abort();
+    assert!(driver.await.is_err());
+    cluster.commit("late".into()).await;
+    cluster.members[1].as_ref().unwrap().wait_for_batches(1).await;
+    let raft = &cluster.members[0].as_ref().unwrap().quorum.raft;
+    let end = cluster.members[1].as_ref().unwrap().quorum.store.next_index();
+    raft.wait(Some(TEST_TIMEOUT))
+        .applied_index_at_least(Some(end - 1), "it goes on")
+        .await
+        .unwrap();
+}

@@ -1,0 +1,228 @@
+//! The floor under a store: a small synced file that holds the vote last given and a lower bound of what was synced.
+//! A store found below it has lost what it had promised, which no checksum can tell when a tail is gone cleanly.
+//!
+//! Two slots are written in turn, so that a torn write leaves the other. Must not be raised before the store is
+//! synced, and must be lowered before the store is truncated.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use host::{Disk, File, OpenMode};
+
+use super::corruption::classify_io_error;
+use crate::quorum::types::{Vote, corrupt_data};
+
+/// Slots stand a disk block apart: one torn write never touches both.
+const SLOT_STRIDE_BYTES: u64 = 4096;
+const SLOT_BYTES: usize = 48;
+const MAGIC: &[u8; 4] = b"MFL1";
+
+/// What a store must at least hold.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StoreFloor {
+    /// The vote last given.
+    pub vote: Option<Vote>,
+    /// Every entry up to and with this index was synced.
+    pub index: Option<u64>,
+}
+
+/// The file that keeps a [`StoreFloor`].
+#[derive(Debug)]
+pub struct FloorFile {
+    file: Arc<dyn File>,
+    sequence: u64,
+    current: StoreFloor,
+}
+
+impl FloorFile {
+    /// Opens or creates the file.
+    ///
+    /// # Errors
+    /// `InvalidData` if the file has bytes and neither slot is whole; `Unsupported` if a newer release wrote it; the
+    /// disk's otherwise.
+    pub fn open(disk: &dyn Disk, path: &Path) -> io::Result<FloorFile> {
+        let file = disk
+            .open(path, OpenMode::CreateOrWrite)
+            .map_err(classify_io_error)?;
+        let length = file.len()?;
+        let mut newest: Option<(u64, StoreFloor)> = None;
+        for slot in 0..2 {
+            let at = slot * SLOT_STRIDE_BYTES;
+            if length < at + SLOT_BYTES as u64 {
+                continue;
+            }
+            let mut bytes = [0; SLOT_BYTES];
+            file.read_exact_at(&mut bytes, at)?;
+            reject_newer_format(&bytes)?;
+            if let Some((sequence, floor)) = decode_slot(&bytes)
+                && newest
+                    .as_ref()
+                    .is_none_or(|(raft_metrics, _)| *raft_metrics < sequence)
+            {
+                newest = Some((sequence, floor));
+            }
+        }
+        if newest.is_none() && 0 < length {
+            return Err(corrupt_data("the floor file has no whole slot"));
+        }
+        let fresh = newest.is_none();
+        let (sequence, current) = newest.unwrap_or_default();
+        let mut floor_file = FloorFile {
+            file,
+            sequence,
+            current,
+        };
+        if fresh {
+            // Both slots are laid out at once: later writes change no length.
+            floor_file.write(StoreFloor::default())?;
+            floor_file.write(StoreFloor::default())?;
+            if let Some(dir) = path.parent() {
+                disk.sync_dir(dir)?;
+            }
+        }
+        Ok(floor_file)
+    }
+
+    /// What is held now.
+    pub fn current(&self) -> &StoreFloor {
+        &self.current
+    }
+
+    /// Whether there is anything in a floor file. An empty one was never written, or lost what it held.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn is_written(disk: &dyn Disk, path: &Path) -> io::Result<bool> {
+        match disk.open(path, OpenMode::Read) {
+            Ok(file) => Ok(!file.is_empty()?),
+            Err(fault) if fault.kind() == io::ErrorKind::NotFound => Ok(false),
+            Err(fault) => Err(classify_io_error(fault)),
+        }
+    }
+
+    /// Writes both slots, so that what was read of them is on the disk for certain.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn rewrite(&mut self) -> io::Result<()> {
+        self.write(self.current.clone())?;
+        self.write(self.current.clone())
+    }
+
+    /// Replaces the floor, durably; does nothing if it would not change.
+    ///
+    /// # Errors
+    /// The disk's.
+    pub fn set(&mut self, floor: StoreFloor) -> io::Result<()> {
+        if floor == self.current {
+            return Ok(());
+        }
+        self.write(floor)
+    }
+
+    fn write(&mut self, floor: StoreFloor) -> io::Result<()> {
+        let sequence = self.sequence + 1;
+        let at = (sequence % 2) * SLOT_STRIDE_BYTES;
+        self.file.write_at(&encode_slot(sequence, &floor), at)?;
+        self.file.sync_data()?;
+        self.sequence = sequence;
+        self.current = floor;
+        Ok(())
+    }
+}
+
+fn encode_slot(sequence: u64, floor: &StoreFloor) -> [u8; SLOT_BYTES] {
+    let mut out = [0; SLOT_BYTES];
+    out[..4].copy_from_slice(MAGIC);
+    out[4..12].copy_from_slice(&sequence.to_be_bytes());
+    if let Some(vote) = &floor.vote {
+        out[12] = 1 + u8::from(vote.committed);
+        out[13..21].copy_from_slice(&vote.leader_id.term.to_be_bytes());
+        out[21..29].copy_from_slice(&vote.leader_id.voted_for.to_be_bytes());
+    }
+    if let Some(index) = floor.index {
+        out[29] = 1;
+        out[30..38].copy_from_slice(&index.to_be_bytes());
+    }
+    let crc = crc32c::crc32c(&out[..44]);
+    out[44..].copy_from_slice(&crc.to_be_bytes());
+    out
+}
+
+fn has_valid_checksum(bytes: &[u8; SLOT_BYTES]) -> bool {
+    bytes.last_chunk::<4>() == Some(&crc32c::crc32c(&bytes[..44]).to_be_bytes())
+}
+
+/// Taken for damage, the directory would be set aside and its vote forgotten (BC-042).
+fn reject_newer_format(bytes: &[u8; SLOT_BYTES]) -> io::Result<()> {
+    if !has_valid_checksum(bytes) || bytes.starts_with(MAGIC) {
+        return Ok(());
+    }
+    let (found, known) = (bytes[..4].escape_ascii(), MAGIC.escape_ascii());
+    let reason = format!(
+        "the floor file has format {found} where {known} is known: a newer release wrote it, start that one"
+    );
+    Err(io::Error::new(io::ErrorKind::Unsupported, reason))
+}
+
+fn decode_slot(bytes: &[u8; SLOT_BYTES]) -> Option<(u64, StoreFloor)> {
+    let number = |at: usize| bytes[at..].first_chunk::<8>().copied().map(u64::from_be_bytes);
+    if !has_valid_checksum(bytes) {
+        return None;
+    }
+    let (term, node) = (number(13)?, number(21)?);
+    let vote = match bytes[12] {
+        0 => None,
+        1 => Some(Vote::new(term, node)),
+        _ => Some(Vote::new_committed(term, node)),
+    };
+    let index = (bytes[29] != 0).then(|| number(30)).flatten();
+    Some((number(4)?, StoreFloor { vote, index }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use host::OsDisk;
+
+    #[test]
+    fn the_floor_survives_a_torn_write_of_either_slot() {
+        for torn in 0..2_u64 {
+            let dir = tempfile::tempdir().unwrap();
+            let path = dir.path().join("floor");
+            let older = StoreFloor {
+                vote: Some(Vote::new(3, 1)),
+                index: Some(7),
+            };
+            let newer = StoreFloor {
+                vote: Some(Vote::new_committed(4, 2)),
+                index: Some(9),
+            };
+            let mut file = FloorFile::open(&OsDisk, &path).unwrap();
+            file.set(older.clone()).unwrap();
+            file.set(newer.clone()).unwrap();
+            let newest_slot = file.sequence % 2;
+            file.file.write_at(&[0xFF; 20], torn * SLOT_STRIDE_BYTES).unwrap();
+
+            let reopened = FloorFile::open(&OsDisk, &path).unwrap();
+
+            let expected = if torn == newest_slot { older } else { newer };
+            assert_eq!(*reopened.current(), expected);
+        }
+    }
+
+    #[test]
+    fn a_floor_file_without_a_whole_slot_is_an_error() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("floor");
+        let file = FloorFile::open(&OsDisk, &path).unwrap();
+        file.file.write_at(&[0xFF; 20], 0).unwrap();
+        file.file.write_at(&[0xFF; 20], SLOT_STRIDE_BYTES).unwrap();
+
+        assert_eq!(
+            FloorFile::open(&OsDisk, &path).unwrap_err().kind(),
+            io::ErrorKind::InvalidData
+        );
+    }
+}

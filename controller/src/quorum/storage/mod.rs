@@ -1,0 +1,25 @@
+//! The Raft log, the vote and the snapshots on disk.
+//!
+//! `log_store` and `state_machine` implement openraft's storage traits, and `open` loads them at startup. `writer` makes changes
+//! durable through a [`log_backend`]. [`floor`] and `corruption` detect a store that has lost data, and [`reserve`] keeps disk
+//! space for a full disk.
+
+pub(super) mod corruption;
+pub mod crash_test_store;
+pub mod floor;
+pub mod log_backend;
+pub(super) mod log_store;
+pub mod mem_backend;
+pub(super) mod open;
+pub mod reserve;
+pub(super) mod rewrite_files;
+pub mod sled_backend;
+pub(super) mod sled_dir;
+pub(super) mod snapshot_policy;
+pub(super) mod snapshots;
+pub(super) mod state_machine;
+#[cfg(test)]
+mod store_tests;
+#[cfg(test)]
+mod suite_tests;
+pub(super) mod writer;

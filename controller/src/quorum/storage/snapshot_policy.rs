@@ -1,0 +1,96 @@
+//! Keeps the log as short as the cluster is small: takes snapshots when they are due, and lets go of entries that one
+//! stands for.
+//!
+//! Must not ask for a purge while a snapshot is on its way, or the other way round: the consensus library expects its own
+//! rule for purges to go further than whatever was asked for before.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use openraft::async_runtime::WatchReceiver;
+
+use crate::quorum::raft_node::RaftNode;
+
+/// How often it is looked at what is due.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// A snapshot is due before its time when the log grew by this much since the last one, and by this many times its size.
+const GROWTH_BYTES_MIN: u64 = 2 * 1024 * 1024;
+const GROWTH_FACTOR: u64 = 4;
+
+/// What was asked of the consensus library and is not done yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum PendingAction {
+    /// A snapshot behind the one that ends here.
+    Snapshot(Option<u64>),
+    /// A purge up to here.
+    Purge(u64),
+}
+
+impl RaftNode {
+    /// Takes snapshots and shortens the log when that is due, for as long as it is polled.
+    pub async fn run_snapshot_policy(&self) {
+        let mut ticks = tokio::time::interval(INTERVAL);
+        let mut age = Duration::ZERO;
+        let mut pending = None;
+        let mut purge_target = self.purge_target.subscribe();
+        loop {
+            tokio::select! {
+                biased;
+                _ = ticks.tick() => age += INTERVAL,
+                _ = purge_target.changed() => {}
+            }
+            let purge_index = purge_target.borrow_and_update().checked_sub(1);
+            let (snapshot, purged) = {
+                let metrics = self.raft.metrics();
+                let raft_metrics = metrics.borrow_watched();
+                let index = |id: &Option<crate::quorum::types::LogId>| id.as_ref().map(|id| id.index);
+                (index(&raft_metrics.snapshot), index(&raft_metrics.purged))
+            };
+            let is_done = match pending {
+                None => true,
+                Some(PendingAction::Snapshot(before)) => before < snapshot,
+                Some(PendingAction::Purge(upto)) => Some(upto) <= purged,
+            };
+            if !is_done {
+                continue;
+            }
+            pending = None;
+            let done = if snapshot < purge_index || self.snapshot_is_due(age).await {
+                age = Duration::ZERO;
+                pending = Some(PendingAction::Snapshot(snapshot));
+                self.raft.trigger().snapshot().await
+            } else if let Some(upto) = snapshot
+                .and_then(|end| self.store.purgeable_index(end))
+                .max(purge_index.filter(|_| purged < purge_index))
+            {
+                pending = Some(PendingAction::Purge(upto));
+                self.raft.trigger().purge_log(upto).await
+            } else {
+                Ok(())
+            };
+            if done.is_err() {
+                return;
+            }
+        }
+    }
+
+    async fn snapshot_is_due(&self, age: Duration) -> bool {
+        let bytes = self.bytes_since_snapshot.load(Ordering::Relaxed);
+        let is_old = self.timing.snapshot_age.is_some_and(|max| max <= age);
+        if self.timing.snapshot_bytes <= bytes || (is_old && 0 < bytes) {
+            return true;
+        }
+        GROWTH_BYTES_MIN <= bytes && GROWTH_FACTOR * self.snapshots.latest_size_bytes().await <= bytes
+    }
+
+    /// Puts a snapshot in the place of the log up to a position that is applied, so that nobody replays it again.
+    pub fn purge_upto(&self, position: u64) {
+        self.purge_target.send_replace(position);
+    }
+
+    /// Takes a snapshot now, whatever the policy says.
+    pub async fn take_snapshot(&self) {
+        // A core that has ended is told about by `died`.
+        let _ = self.raft.trigger().snapshot().await;
+    }
+}

@@ -1,0 +1,370 @@
+//! The one thread (in simulations: task) that owns the store. It drains its queue and merges everything queued into one batch and one sync:
+//! group commit is what makes the store fast enough.
+//!
+//! Order of a commit: lower the floor (if entries go), apply, sync, raise the floor, only then acknowledge. Must not
+//! acknowledge anything that a power loss could still take back.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+
+use super::corruption::{is_transient, operator_hint};
+use super::floor::{FloorFile, StoreFloor};
+use super::log_backend::{COMMITTED, LogBackend, LogContents, MetaKey, PURGED, VOTE, WriteBatch};
+use crate::quorum::types::{LogId, Vote, encode_log_id, encode_vote};
+
+/// A merged batch stops growing here; what is queued behind goes into the next one.
+const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// A store that takes more than this, and far more than it holds, is written anew.
+const LARGE_BYTES: u64 = 32 * 1024 * 1024;
+const LARGE_FACTOR: u64 = 4;
+/// Pause between two attempts to write a store anew.
+const RETRY_BACKOFF: Duration = Duration::from_millis(200);
+/// After so many the disk counts as broken, unless it only lacks something.
+const ATTEMPTS_MAX: u32 = 5;
+/// A disk that lacks something for long is told of again after so many.
+const ATTEMPTS_PER_WARNING: u32 = 150;
+
+/// Called once the change is durable, or failed.
+pub type WriteCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
+
+/// One change to the store.
+pub enum StoreChange {
+    /// Entries behind the last one.
+    Append(Vec<(u64, Bytes)>),
+    /// Drops entries from this index on.
+    TruncateFrom(u64),
+    /// Drops entries up to and with this one.
+    Purge(LogId),
+    /// The vote given.
+    Vote(Vote),
+    /// What is known to be committed. A hint: it is written with the next change and waits for none.
+    Committed(LogId),
+}
+
+struct Job {
+    change: StoreChange,
+    done: Option<WriteCallback>,
+}
+
+/// Hands changes to whoever owns the store. Dropping it waits until a thread has ended and the store is closed; a task
+/// ends by itself.
+pub struct StoreWriter {
+    jobs: Option<UnboundedSender<Job>>,
+    thread: Option<JoinHandle<()>>,
+    /// Set once nobody waits any more for a disk that lacks something.
+    shutting_down: Arc<AtomicBool>,
+}
+
+impl StoreWriter {
+    /// Starts the thread on a store that was loaded, above its floor.
+    ///
+    /// # Errors
+    /// The operating system's, when it gives no thread.
+    pub fn start(
+        backend: impl LogBackend,
+        floor: FloorFile,
+        contents: LogContents,
+    ) -> io::Result<StoreWriter> {
+        let (jobs, queue) = unbounded_channel();
+        let committer = GroupCommitter::new(backend, floor, contents);
+        let shutting_down = committer.shutting_down.clone();
+        let thread = std::thread::Builder::new()
+            .name("metadata-log".into())
+            .spawn(move || committer.run(queue))?;
+        Ok(StoreWriter {
+            jobs: Some(jobs),
+            thread: Some(thread),
+            shutting_down,
+        })
+    }
+
+    /// Starts a task in place of the thread, on the runtime's time: every commit takes `latency()`, a new draw each
+    /// time, between the write and its sync.
+    pub fn start_task(
+        backend: impl LogBackend,
+        floor: FloorFile,
+        contents: LogContents,
+        latency: impl FnMut() -> Duration + Send + 'static,
+    ) -> StoreWriter {
+        let (jobs, queue) = unbounded_channel();
+        let committer = GroupCommitter::new(backend, floor, contents);
+        let shutting_down = committer.shutting_down.clone();
+        tokio::spawn(committer.run_simulated(queue, latency));
+        StoreWriter {
+            jobs: Some(jobs),
+            thread: None,
+            shutting_down,
+        }
+    }
+
+    /// Fails what cannot be written now, instead of waiting until it can: this node is about to stop.
+    pub fn begin_shutdown(&self) {
+        self.shutting_down.store(true, Ordering::Relaxed);
+    }
+
+    /// Queues a change; `done` is called on the writer's thread.
+    pub fn write(&self, change: StoreChange, done: WriteCallback) {
+        self.send(Job {
+            change,
+            done: Some(done),
+        });
+    }
+
+    /// Queues a hint that nobody waits for.
+    pub fn write_hint(&self, change: StoreChange) {
+        self.send(Job { change, done: None });
+    }
+
+    fn send(&self, job: Job) {
+        let jobs = self.jobs.as_ref().expect("the sender lives until drop");
+        if let Err(unsent) = jobs.send(job)
+            && let Some(done) = unsent.0.done
+        {
+            done(Err(io::Error::other("the writer of the metadata log has ended")));
+        }
+    }
+}
+
+impl Drop for StoreWriter {
+    fn drop(&mut self) {
+        self.begin_shutdown();
+        self.jobs = None;
+        if let Some(thread) = self.thread.take()
+            && thread.join().is_err()
+        {
+            tracing::error!("the writer of the metadata log panicked");
+        }
+    }
+}
+
+struct GroupCommitter<B> {
+    backend: B,
+    floor: FloorFile,
+    /// What the store holds, or should.
+    contents: LogContents,
+    batch: WriteBatch,
+    vote: Option<Vote>,
+    waiting: Vec<WriteCallback>,
+    /// The failure that the store did not outlive; everything after it fails alike, for what is on disk is unknown.
+    failed: Option<String>,
+    shutting_down: Arc<AtomicBool>,
+}
+
+/// A batch on its way to the disk.
+struct UnsyncedBatch {
+    /// What may be promised until it is durable, and then.
+    floors: [StoreFloor; 2],
+    result: io::Result<()>,
+}
+
+impl<B: LogBackend> GroupCommitter<B> {
+    fn new(backend: B, floor: FloorFile, contents: LogContents) -> Self {
+        Self {
+            backend,
+            floor,
+            contents,
+            shutting_down: Arc::default(),
+            batch: WriteBatch::default(),
+            vote: None,
+            waiting: Vec::new(),
+            failed: None,
+        }
+    }
+
+    fn run(mut self, mut queue: UnboundedReceiver<Job>) {
+        self.maybe_compact();
+        while let Some(job) = queue.blocking_recv() {
+            self.drain_queue(job, &mut queue);
+            if !self.waiting.is_empty() {
+                let written = self.write();
+                self.sync_and_acknowledge(written);
+                self.maybe_compact();
+            }
+        }
+        if !self.batch.is_empty() {
+            let written = self.write();
+            self.sync_and_acknowledge(written);
+        }
+    }
+
+    async fn run_simulated(
+        mut self,
+        mut queue: UnboundedReceiver<Job>,
+        mut latency: impl FnMut() -> Duration + Send,
+    ) {
+        while let Some(job) = queue.recv().await {
+            self.drain_queue(job, &mut queue);
+            if !self.waiting.is_empty() {
+                let written = self.write();
+                tokio::time::sleep(latency()).await;
+                self.sync_and_acknowledge(written);
+            }
+        }
+    }
+
+    /// Takes a job and everything queued behind it, up to a size.
+    fn drain_queue(&mut self, job: Job, queue: &mut UnboundedReceiver<Job>) {
+        let mut size_bytes = self.merge(job);
+        while size_bytes < BATCH_BYTES_MAX
+            && let Ok(job) = queue.try_recv()
+        {
+            size_bytes += self.merge(job);
+        }
+    }
+
+    /// Merges a job into the open batch, so that applying the batch is applying its jobs in order.
+    fn merge(&mut self, job: Job) -> usize {
+        let Job { change, done } = job;
+        #[cfg(feature = "mutants")]
+        let done = match (done, &change) {
+            (Some(done), StoreChange::Vote(_)) if crate::mutants::vote_not_synced() => {
+                done(Ok(()));
+                None
+            }
+            (done, _) => done,
+        };
+        let batch = &mut self.batch;
+        let mut size_bytes = 0;
+        match change {
+            StoreChange::Append(entries) => {
+                size_bytes = entries.iter().map(|(_, entry)| entry.len()).sum();
+                batch.append.extend(entries);
+            }
+            StoreChange::TruncateFrom(from) => {
+                batch.append.retain(|(index, _)| *index < from);
+                batch.truncate_from = Some(batch.truncate_from.map_or(from, |other| other.min(from)));
+            }
+            StoreChange::Purge(upto) => {
+                batch.append.retain(|(index, _)| upto.index < *index);
+                batch.purge_upto = batch.purge_upto.max(Some(upto.index));
+                put_meta(&mut batch.meta, PURGED, encode_log_id(&upto));
+            }
+            StoreChange::Vote(vote) => {
+                put_meta(&mut batch.meta, VOTE, encode_vote(&vote));
+                self.vote = Some(vote);
+            }
+            StoreChange::Committed(committed) => {
+                put_meta(&mut batch.meta, COMMITTED, encode_log_id(&committed));
+            }
+        }
+        self.waiting.extend(done);
+        size_bytes
+    }
+
+    /// Writes what was gathered; not durable yet.
+    fn write(&mut self) -> UnsyncedBatch {
+        let batch = std::mem::take(&mut self.batch);
+        let vote = self.vote.take();
+        #[cfg(feature = "mutants")]
+        if crate::mutants::commit_before_sync() {
+            self.waiting.drain(..).for_each(|done| done(Ok(())));
+        }
+        let mut lowered = self.floor.current().clone();
+        if let Some(from) = batch.truncate_from
+            && lowered.index.is_some_and(|index| from <= index)
+        {
+            lowered.index = from.checked_sub(1);
+        }
+        let last = batch.append.last().map(|(index, _)| *index);
+        let raised = StoreFloor {
+            vote: vote.or(lowered.vote),
+            index: lowered.index.max(last).max(batch.purge_upto),
+        };
+        // First the promise goes, then what it was about: the other way round a crash in between would look like damage.
+        let result = match &self.failed {
+            Some(reason) => Err(io::Error::other(reason.clone())),
+            None => {
+                let written = self.floor.set(lowered.clone());
+                written.and_then(|()| self.backend.apply(&batch))
+            }
+        };
+        self.contents.apply(&batch);
+        UnsyncedBatch {
+            floors: [lowered, raised],
+            result,
+        }
+    }
+
+    /// Makes it durable, raises the floor, and tells everybody who waits.
+    fn sync_and_acknowledge(&mut self, written: UnsyncedBatch) {
+        let UnsyncedBatch { floors, result } = written;
+        let [_, raised] = &floors;
+        let durable = result
+            .and_then(|()| self.backend.sync())
+            .and_then(|()| self.floor.set(raised.clone()));
+        let result = match durable {
+            Err(fault) if self.failed.is_none() => self.rebuild_with_retry(fault, &floors),
+            done => done,
+        };
+        if let Err(fault) = &result
+            && self.failed.is_none()
+        {
+            tracing::error!(%fault, "the metadata log cannot be written");
+            self.failed = Some(fault.to_string());
+        }
+        for done in self.waiting.drain(..) {
+            done(match &result {
+                Ok(()) => Ok(()),
+                Err(fault) => Err(io::Error::new(fault.kind(), fault.to_string())),
+            });
+        }
+    }
+
+    /// Nobody knows what a store holds that failed, but what it should hold is known: a new one gets that. A disk that is
+    /// full, or a process that ran out of something, is waited for, and nothing is promised meanwhile.
+    fn rebuild_with_retry(&mut self, fault: io::Error, floors: &[StoreFloor; 2]) -> io::Result<()> {
+        let mut attempts = 0_u32;
+        loop {
+            let again = match self.rebuild(floors) {
+                Ok(()) => {
+                    tracing::warn!(%fault, "the metadata log could not be written, and was written anew");
+                    return Ok(());
+                }
+                Err(again) if again.kind() == io::ErrorKind::Unsupported => return Err(fault),
+                Err(again) => again,
+            };
+            let is_fatal = ATTEMPTS_MAX <= attempts && !is_transient(&again);
+            if is_fatal || self.shutting_down.load(Ordering::Relaxed) {
+                return Err(again);
+            }
+            if attempts.is_multiple_of(ATTEMPTS_PER_WARNING) {
+                let next_step = operator_hint(&again);
+                tracing::warn!(%fault, %again, next_step, "the metadata log cannot be written for now, this node waits");
+            }
+            attempts += 1;
+            std::thread::sleep(RETRY_BACKOFF);
+        }
+    }
+
+    fn rebuild(&mut self, [lowered, raised]: &[StoreFloor; 2]) -> io::Result<()> {
+        self.floor.set(lowered.clone())?;
+        self.floor.rewrite()?;
+        self.backend.rebuild(&self.contents)?;
+        self.floor.set(raised.clone())
+    }
+
+    /// Writes a store anew that takes far more room than it holds, which bounds what sled keeps in memory, too.
+    fn maybe_compact(&mut self) {
+        let size_bytes = self.backend.size_bytes();
+        if size_bytes < LARGE_BYTES || size_bytes < LARGE_FACTOR * self.contents.size_bytes() {
+            return;
+        }
+        match self.backend.rebuild(&self.contents) {
+            Ok(()) => tracing::debug!(size_bytes, "the metadata log was written anew, to take less room"),
+            Err(fault) => tracing::debug!(%fault, "the metadata log stays as large as it is for now"),
+        }
+    }
+}
+
+fn put_meta(meta: &mut Vec<(MetaKey, Bytes)>, key: MetaKey, value: Bytes) {
+    match meta.iter_mut().find(|(name, _)| *name == key) {
+        Some((_, current)) => *current = value,
+        None => meta.push((key, value)),
+    }
+}

@@ -1,0 +1,393 @@
+//! The consensus library's messages to other controllers, over gRPC.
+//!
+//! Replication, heartbeats and snapshots have a connection each, so that a large message never delays a small one.
+//! Names are resolved at every dial, and failing to resolve is one more way of being unreachable. Must not retry: the
+//! library does.
+
+use std::collections::HashMap;
+use std::future::Future;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use futures::StreamExt;
+use millrace_proto::v1::quorum_client::QuorumClient;
+use millrace_proto::v1::{Acknowledged, Addressed, Answer, SnapshotChunk};
+use net::ChannelTimeouts;
+use openraft::OptionalSend;
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
+};
+use parking_lot::Mutex;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::Status;
+use tonic::transport::Channel;
+
+use super::append_stream::AppendStream;
+use super::peers::PeerRegistry;
+use crate::quorum::membership::encoding;
+use crate::quorum::storage::snapshots::{SnapshotFile, SnapshotStore};
+use crate::quorum::types::{Peer, TypeConfig, Vote, encode_snapshot_meta, encode_vote, position};
+
+/// Largest message taken: a batch is at most 4 MiB.
+pub const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
+const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
+/// A follower has taken an append by then, or does not keep up.
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
+const CHANNEL_TIMEOUTS: ChannelTimeouts = ChannelTimeouts {
+    connect: Duration::from_millis(500),
+    keep_alive: Some(Duration::from_secs(1)),
+};
+/// A snapshot of hundreds of MiB takes a while; a follower without any would wait longer.
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Marks what a `Vote` message carries, in its first byte.
+pub const REAL_VOTE: u8 = 0;
+/// A question whether a vote would be given; it changes nothing.
+pub const PRE_VOTE: u8 = 1;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum ChannelKind {
+    Replication,
+    Heartbeat,
+    Snapshot,
+}
+
+/// What went to other controllers, and what came back.
+#[derive(Debug, Default)]
+pub struct TrafficStats {
+    /// Appends, heartbeats, questions for votes, pieces of snapshots.
+    pub requests: MessageCounter,
+    /// Their answers.
+    pub responses: MessageCounter,
+}
+
+/// Counts messages of one direction.
+#[derive(Debug, Default)]
+pub struct MessageCounter {
+    count: AtomicU64,
+    bytes: AtomicU64,
+}
+
+impl MessageCounter {
+    fn record(&self, payload: &[u8]) {
+        self.count.fetch_add(1, Ordering::Relaxed);
+        self.bytes.fetch_add(payload.len() as u64, Ordering::Relaxed);
+    }
+
+    /// How many there were, and the bytes of their payloads.
+    pub fn totals(&self) -> (u64, u64) {
+        (
+            self.count.load(Ordering::Relaxed),
+            self.bytes.load(Ordering::Relaxed),
+        )
+    }
+}
+
+/// Makes connections to peers; those with one purpose to one address share a channel.
+#[derive(Clone)]
+pub struct RaftNetwork {
+    peers: Arc<PeerRegistry>,
+    snapshots: SnapshotStore,
+    traffic: Arc<TrafficStats>,
+    channels: Arc<Mutex<HashMap<(ChannelKind, String), Channel>>>,
+}
+
+impl RaftNetwork {
+    /// A network in the name of this node.
+    pub fn new(
+        peers: Arc<PeerRegistry>,
+        snapshots: SnapshotStore,
+        traffic: Arc<TrafficStats>,
+    ) -> RaftNetwork {
+        RaftNetwork {
+            peers,
+            snapshots,
+            traffic,
+            channels: Arc::default(),
+        }
+    }
+
+    fn connection(&self, target: u64, peer: &Peer, channel_kind: ChannelKind) -> PeerClient {
+        PeerClient {
+            target,
+            peer: peer.clone(),
+            channel_kind,
+            network: self.clone(),
+            stream: None,
+        }
+    }
+
+    /// A channel that dials when it is used and again after every loss, resolving the name each time.
+    fn channel(&self, channel_kind: ChannelKind, address: &str) -> Channel {
+        let mut channels = self.channels.lock();
+        let dialled = || self.peers.dialer()(address, CHANNEL_TIMEOUTS);
+        channels
+            .entry((channel_kind, address.to_owned()))
+            .or_insert_with(dialled)
+            .clone()
+    }
+}
+
+fn client(channel: Channel) -> QuorumClient<Channel> {
+    QuorumClient::new(channel)
+        .max_decoding_message_size(MESSAGE_BYTES_MAX)
+        .max_encoding_message_size(MESSAGE_BYTES_MAX)
+}
+
+impl RaftNetworkFactory<TypeConfig> for RaftNetwork {
+    type Network = PeerClient;
+
+    async fn new_client(&mut self, target: u64, node: &Peer) -> PeerClient {
+        self.connection(target, node, ChannelKind::Replication)
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> PeerClient {
+        self.connection(target, node, ChannelKind::Heartbeat)
+    }
+
+    async fn new_snapshot_client(&mut self, target: u64, node: &Peer) -> PeerClient {
+        self.connection(target, node, ChannelKind::Snapshot)
+    }
+}
+
+/// One peer, for one purpose.
+pub struct PeerClient {
+    target: u64,
+    peer: Peer,
+    channel_kind: ChannelKind,
+    network: RaftNetwork,
+    /// None until something is to be appended, and after a failure.
+    stream: Option<AppendStream>,
+}
+
+type RpcError = RPCError<TypeConfig>;
+
+impl PeerClient {
+    /// To where the peer is now; the membership knows which disk is meant.
+    fn client(&self) -> Result<QuorumClient<Channel>, RpcError> {
+        let id = encoding::controller_id_of(self.target).ok_or_else(|| unreachable("its seat is vacant"))?;
+        let known = self.network.peers.address_book().address(id).cloned();
+        let address = known.as_deref().unwrap_or(encoding::split_address(&self.peer).0);
+        Ok(client(self.network.channel(self.channel_kind, address)))
+    }
+
+    fn encode_request<T: Serialize>(&self, tag: Option<u8>, message: &T) -> Result<Addressed, RpcError> {
+        let mut payload: Vec<u8> = tag.into_iter().collect();
+        payload.extend(postcard::to_allocvec(message).map_err(|error| network_error(&error))?);
+        self.network.traffic.requests.record(&payload);
+        Ok(self
+            .network
+            .peers
+            .envelope(self.target, &self.peer.directory, payload))
+    }
+
+    fn decode_response<T: DeserializeOwned>(&self, response: Answer) -> Result<T, RpcError> {
+        self.network.traffic.responses.record(&response.payload);
+        if let Some(reason) = response.misdirected {
+            return Err(unreachable(&reason));
+        }
+        postcard::from_bytes(&response.payload).map_err(|error| network_error(&error))
+    }
+
+    /// A call came to nothing.
+    fn call_failed(&self, status: &Status) -> RpcError {
+        self.network.peers.report_failure(&self.target, status);
+        unreachable(&status.to_string())
+    }
+
+    async fn append(&mut self, rpc: &AppendEntriesRequest<TypeConfig>) -> Result<Answer, RpcError> {
+        let stream = match self.stream.take() {
+            Some(open) => open,
+            None => AppendStream::open(self.client()?),
+        };
+        let message = self.encode_request(None, rpc)?;
+        let stream = self.stream.insert(stream);
+        // The library's own limit, one heartbeat, would cut off a large message to a loaded machine for ever.
+        let result = tokio::time::timeout(RESPONSE_TIMEOUT, stream.call(message)).await;
+        let result = result.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer in time")));
+        result.map_err(|status| {
+            self.stream = None;
+            self.call_failed(&status)
+        })
+    }
+
+    async fn send_snapshot(
+        &self,
+        vote: Vote,
+        snapshot: openraft::alias::SnapshotOf<TypeConfig, SnapshotFile>,
+    ) -> Result<SnapshotResponse<TypeConfig>, RpcError> {
+        let mut header = encode_vote(&vote).to_vec();
+        header.extend_from_slice(&encode_snapshot_meta(&snapshot.meta));
+        let header = self
+            .network
+            .peers
+            .envelope(self.target, &self.peer.directory, header);
+        let (chunks, outbound) = mpsc::channel(4);
+        let mut client = self.client()?;
+        let first = SnapshotChunk {
+            description: Some(header),
+            bytes: bytes::Bytes::new(),
+        };
+        let sending = send_chunks(self.network.snapshots.clone(), snapshot.snapshot, first, chunks);
+        let traffic = self.network.traffic.clone();
+        let outbound =
+            ReceiverStream::new(outbound).inspect(move |chunk| traffic.requests.record(&chunk.bytes));
+        let install = client.install(outbound);
+        let (sent, response) = tokio::join!(sending, install);
+        let response = response.map_err(|status| self.call_failed(&status))?;
+        sent.map_err(|error| network_error(&error))?;
+        self.decode_response(response.into_inner())
+    }
+}
+
+/// Sends a file in pieces; ends early when the receiver has gone.
+async fn send_chunks(
+    snapshots: SnapshotStore,
+    snapshot: SnapshotFile,
+    first: SnapshotChunk,
+    chunks: mpsc::Sender<SnapshotChunk>,
+) -> std::io::Result<()> {
+    let mut at = 0;
+    let mut next = Some(first);
+    let disk = snapshots.disk().clone();
+    let opening = move || disk.open(&snapshot.path, host::OpenMode::Read);
+    let file = snapshots.blocking(opening).await?;
+    while let Some(chunk) = next {
+        if chunks.send(chunk).await.is_err() {
+            return Ok(());
+        }
+        let file = file.clone();
+        let reading = move || {
+            let mut bytes = vec![0; SNAPSHOT_CHUNK_BYTES];
+            let count = file.read_at(&mut bytes, at)?;
+            bytes.truncate(count);
+            Ok(bytes)
+        };
+        let read = snapshots.blocking(reading).await?;
+        at += read.len() as u64;
+        next = (!read.is_empty()).then(|| SnapshotChunk {
+            description: None,
+            bytes: read.into(),
+        });
+    }
+    Ok(())
+}
+
+impl RaftNetworkV2<TypeConfig> for PeerClient {
+    type SnapshotData = SnapshotFile;
+
+    async fn append_entries(
+        &mut self,
+        rpc: AppendEntriesRequest<TypeConfig>,
+        _option: RPCOption,
+    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+        let response = self.append(&rpc).await?;
+        // Somebody else may have its old address by now.
+        let result = self
+            .decode_response(response)
+            .inspect_err(|_| self.stream = None)?;
+        self.record_acknowledged(&rpc, &result);
+        Ok(result)
+    }
+
+    async fn vote(
+        &mut self,
+        rpc: VoteRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        self.request_vote(REAL_VOTE, &rpc, &option).await
+    }
+
+    async fn pre_vote(
+        &mut self,
+        rpc: VoteRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        self.request_vote(PRE_VOTE, &rpc, &option).await
+    }
+
+    async fn full_snapshot(
+        &mut self,
+        vote: Vote,
+        snapshot: openraft::alias::SnapshotOf<TypeConfig, SnapshotFile>,
+        cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
+        _option: RPCOption,
+    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
+        tokio::select! {
+            closed = cancel => Err(StreamingError::Closed(closed)),
+            sent = tokio::time::timeout(SNAPSHOT_TIMEOUT, self.send_snapshot(vote, snapshot)) => match sent {
+                Ok(response) => response.map_err(StreamingError::from),
+                Err(_) => Err(unreachable("the snapshot was not taken in time").into()),
+            },
+        }
+    }
+
+    async fn transfer_leader(
+        &mut self,
+        req: TransferLeaderRequest<TypeConfig>,
+        option: RPCOption,
+    ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
+        let message = self.encode_request(None, &req)?;
+        let mut client = self.client()?;
+        let response = tokio::time::timeout(option.soft_ttl(), client.transfer(message)).await;
+        let response = response.map_err(|_| unreachable("no answer in time"))?;
+        let response = response.map_err(|status| self.call_failed(&status))?;
+        self.decode_response(response.into_inner())
+    }
+}
+
+impl PeerClient {
+    /// Remembers what the target now holds for good.
+    fn record_acknowledged(
+        &self,
+        rpc: &AppendEntriesRequest<TypeConfig>,
+        response: &AppendEntriesResponse<TypeConfig>,
+    ) {
+        let sent = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
+        let matched = match response {
+            AppendEntriesResponse::Success => sent,
+            AppendEntriesResponse::PartialSuccess(matched) => *matched,
+            AppendEntriesResponse::Conflict | AppendEntriesResponse::HigherVote(_) => None,
+        };
+        if matched.is_some() {
+            let log_end = position(matched);
+            let acknowledged = Acknowledged {
+                term: rpc.vote.leader_id.term,
+                log_end,
+                committed_end: log_end.min(position(rpc.leader_commit)),
+            };
+            self.network
+                .peers
+                .record_acknowledged(self.target, &self.peer.directory, acknowledged);
+        }
+    }
+
+    async fn request_vote(
+        &mut self,
+        kind: u8,
+        rpc: &VoteRequest<TypeConfig>,
+        option: &RPCOption,
+    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+        let message = self.encode_request(Some(kind), rpc)?;
+        let mut client = self.client()?;
+        let response = tokio::time::timeout(option.soft_ttl(), client.vote(message)).await;
+        let response = response.map_err(|_| unreachable("no answer in time"))?;
+        let response = response.map_err(|status| self.call_failed(&status))?;
+        self.decode_response(response.into_inner())
+    }
+}
+
+fn unreachable(reason: &str) -> RpcError {
+    RPCError::Unreachable(Unreachable::from_string(reason))
+}
+
+fn network_error(error: &impl std::fmt::Display) -> RpcError {
+    RPCError::Network(NetworkError::from_string(error))
+}

@@ -1,0 +1,100 @@
+//! How controllers find each other: whoever is not led calls everybody, and so tells where it is. A quorum at rest asks nothing.
+//!
+//! Must not change a membership.
+
+use std::time::Duration;
+
+use futures::StreamExt;
+use ids::ControllerId;
+use millrace_proto::{convert, v1};
+use openraft::async_runtime::{Instant, WatchReceiver};
+use openraft::type_config::TypeConfigExt;
+
+use super::probe::{locate_all, probe_bootstrap_servers};
+use crate::quorum::election::rollback_check::RollbackCheck;
+use crate::quorum::membership::encoding::decode_members;
+use crate::quorum::raft_node::RaftNode;
+use crate::quorum::types::{TypeConfig, raft_id};
+
+/// Pause between two rounds of questions.
+const PROBE_INTERVAL: Duration = Duration::from_millis(100);
+
+impl RaftNode {
+    /// Knows where the others are, for as long as it is polled.
+    pub(crate) async fn discover_peers(&self) {
+        tokio::join!(self.track_membership(), self.probe_peers());
+    }
+
+    async fn track_membership(&self) {
+        let mut metrics = self.raft.server_metrics();
+        loop {
+            let members = decode_members(metrics.borrow_watched().membership_config.membership());
+            // The library has none until it has read the log.
+            if !members.is_empty() {
+                self.peers.address_book().set_members(members);
+            }
+            if metrics.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    async fn probe_peers(&self) {
+        loop {
+            let mut targets = self.peers.address_book().take_to_probe();
+            if !self.has_leader() || !self.vote_guard.rollback_check().borrow().is_finished() {
+                probe_bootstrap_servers(&self.peers).await;
+                targets.extend(self.peers.address_book().others());
+            }
+            let mut request = locate_all(&self.peers, targets);
+            while let Some((id, probe)) = request.next().await {
+                self.record_probe(id, probe.as_ref().map(|probe| &probe.reply))
+                    .await;
+            }
+            self.vote_guard.update(RollbackCheck::finish_discovery);
+            tokio::time::sleep(PROBE_INTERVAL).await;
+        }
+    }
+
+    /// A leader has spoken to this member.
+    pub(crate) fn record_leader_contact(&self) {
+        *self.last_leader_contact.lock() = Some(TypeConfig::now());
+    }
+
+    fn has_leader(&self) -> bool {
+        let last_contact = *self.last_leader_contact.lock();
+        last_contact.is_some_and(|at| at.elapsed() < self.timing.election_timeout_max)
+            || self.leads_live_quorum(None)
+    }
+
+    /// What this node tells another that asks.
+    pub(crate) async fn handle_probe(&self, request: &v1::ProbeRequest) -> v1::ProbeReply {
+        let current = self.peers.cluster_id().unwrap_or_default();
+        let same_cluster = request.cluster_id.is_empty() || request.cluster_id == current;
+        let sender = raft_id(ControllerId(request.sender.max(0)));
+        if same_cluster {
+            let levels = convert::controller_features(&request.features);
+            self.peers
+                .address_book()
+                .set_supported_features(ControllerId(request.sender), levels);
+        }
+        let (uninitialized, votes) = (self.store.is_uninitialized(), self.is_voter());
+        let (me, quorum_config) = (self.peers.controller_id(), self.peers.quorum_config());
+        v1::ProbeReply {
+            cluster_id: current,
+            id: me.0,
+            directory: self.peers.directory().to_owned(),
+            pristine: uninitialized,
+            leads_live_quorum: same_cluster && self.leads_live_quorum(Some(sender)),
+            acknowledged: self.peers.acknowledged_by(sender, &request.directory),
+            last: self.log_position().await.filter(|_| votes),
+            is_learning: !uninitialized && !votes,
+            founding: Some(self.peers.founding_id().unwrap_or_default()),
+            address: quorum_config.advertised_address.clone(),
+            voters: self.peers.voters(),
+            is_listed: quorum_config.static_voters.contains_key(&me),
+            auto_join: quorum_config.auto_join,
+            features: convert::supported_features(),
+        }
+    }
+}

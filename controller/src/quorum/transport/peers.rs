@@ -1,0 +1,424 @@
+//! Who this node is, whom it may believe a message from, and where the others are.
+//!
+//! Every message between controllers names the cluster and the one incarnation it is meant for; a message for anybody
+//! else is refused before the consensus library sees it. Must not decode payloads.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error as _;
+use std::io;
+use std::sync::Arc;
+
+use ids::ControllerId;
+use millrace_proto::v1;
+use net::{ChannelTimeouts, NodeSecurity};
+use parking_lot::{Mutex, MutexGuard};
+use tokio::sync::watch;
+use tonic::Status;
+use tonic::transport::Channel;
+
+use super::address_book::{AddressBook, QuorumConfig};
+use crate::caller_identity::CallerIdentity;
+use crate::quorum::types::{raft_id, wire_id};
+
+/// Reasons for not being let in that are told. What others say has no end.
+const REPORTED_REJECTIONS_MAX: usize = 64;
+
+/// Called when the cluster's id becomes known, before anything is done in its name. It makes the id durable.
+pub type PersistId = Box<dyn Fn(&str) -> io::Result<()> + Send + Sync>;
+
+/// Makes the channel to an address: it dials when it is used, and again after every loss.
+pub type Dialer = Arc<dyn Fn(&str, ChannelTimeouts) -> Channel + Send + Sync>;
+
+/// Dials over the machine's network: by TLS where it is told how, else in plain text.
+pub fn network_dialer(node_security: Option<NodeSecurity>) -> Dialer {
+    Arc::new(move |address, timeout| net::channel(address, timeout, node_security.as_ref()))
+}
+
+/// The node's own address, and those of its peers.
+pub struct PeerRegistry {
+    me: ControllerId,
+    directory: String,
+    quorum_config: QuorumConfig,
+    address_book: Mutex<AddressBook>,
+    cluster_id: watch::Sender<Option<String>>,
+    /// What was drawn when the cluster was founded; empty if nothing was.
+    founding_id: watch::Sender<Option<String>>,
+    adopt_lock: Mutex<()>,
+    persist_cluster_id: PersistId,
+    persist_founding_id: PersistId,
+    dialer: Dialer,
+    /// Ids that somebody else claimed.
+    rejected_senders: Mutex<BTreeSet<i32>>,
+    /// Peers that did not let this node in, and why: each is told once.
+    reported_rejections: Mutex<BTreeSet<(String, String)>>,
+    /// What each directory of a peer acknowledged to this process. A directory that has less later was put back.
+    acknowledged: Mutex<BTreeMap<(u64, String), v1::Acknowledged>>,
+}
+
+impl PeerRegistry {
+    /// A controller that knows of the others what it was configured with.
+    pub fn new(
+        me: ControllerId,
+        directory: String,
+        quorum_config: QuorumConfig,
+        cluster_id: Option<String>,
+        persist_cluster_id: PersistId,
+    ) -> PeerRegistry {
+        PeerRegistry {
+            me,
+            directory,
+            address_book: Mutex::new(AddressBook::new(me, &quorum_config)),
+            quorum_config,
+            cluster_id: watch::Sender::new(cluster_id),
+            founding_id: watch::Sender::new(None),
+            adopt_lock: Mutex::new(()),
+            persist_cluster_id,
+            persist_founding_id: Box::new(|_| Ok(())),
+            dialer: network_dialer(None),
+            rejected_senders: Mutex::default(),
+            reported_rejections: Mutex::default(),
+            acknowledged: Mutex::default(),
+        }
+    }
+
+    /// Reaches the others in another way than in plain text over the machine's network.
+    #[must_use]
+    pub fn with_dialer(self, dialer: Dialer) -> PeerRegistry {
+        PeerRegistry { dialer, ..self }
+    }
+
+    /// What is known of the cluster's founding when this node begins, and how it is kept once it is known.
+    #[must_use]
+    pub fn with_founding_id(
+        self,
+        founding_id: Option<String>,
+        persist_cluster_id: PersistId,
+    ) -> PeerRegistry {
+        self.founding_id.send_replace(founding_id);
+        PeerRegistry {
+            persist_founding_id: persist_cluster_id,
+            ..self
+        }
+    }
+
+    /// How the others are reached.
+    pub fn dialer(&self) -> &Dialer {
+        &self.dialer
+    }
+
+    /// This node.
+    pub fn me(&self) -> u64 {
+        raft_id(self.me)
+    }
+
+    /// This node, as the domain names it.
+    pub fn controller_id(&self) -> ControllerId {
+        self.me
+    }
+
+    /// Base64url id of this node's data directory.
+    pub fn directory(&self) -> &str {
+        &self.directory
+    }
+
+    /// What is configured.
+    pub(crate) fn quorum_config(&self) -> &QuorumConfig {
+        &self.quorum_config
+    }
+
+    /// What is known of the others.
+    pub(crate) fn address_book(&self) -> MutexGuard<'_, AddressBook> {
+        self.address_book.lock()
+    }
+
+    /// Who has a vote, as far as is known, and where.
+    pub fn voters(&self) -> Vec<v1::ControllerAddress> {
+        self.addresses_of(AddressBook::voters)
+    }
+
+    /// Every other controller that may run, and where.
+    pub fn others(&self) -> Vec<v1::ControllerAddress> {
+        self.addresses_of(AddressBook::others)
+    }
+
+    fn addresses_of(&self, which: fn(&AddressBook) -> BTreeSet<ControllerId>) -> Vec<v1::ControllerAddress> {
+        let known = self.address_book();
+        let named = |id: ControllerId| {
+            let address = known.address(id)?.clone();
+            Some(v1::ControllerAddress { id: id.0, address })
+        };
+        which(&known).into_iter().filter_map(named).collect()
+    }
+
+    /// Whether a node that names this cluster, or none, can belong with this one.
+    pub(crate) fn accepts_cluster_id(&self, cluster_id: &str) -> bool {
+        cluster_id.is_empty()
+            || self
+                .cluster_id
+                .borrow()
+                .as_ref()
+                .is_none_or(|own| own == cluster_id)
+    }
+
+    /// The cluster's id, once known.
+    pub fn cluster_id(&self) -> Option<String> {
+        self.cluster_id.borrow().clone()
+    }
+
+    /// The cluster's id, as soon as it is known.
+    pub async fn wait_for_cluster_id(&self) -> String {
+        wait_for_value(&self.cluster_id).await
+    }
+
+    /// What was drawn when the cluster was founded, once that is known; empty if nothing was.
+    pub fn founding_id(&self) -> Option<String> {
+        self.founding_id.borrow().clone()
+    }
+
+    /// The same, as soon as it is known.
+    pub async fn wait_for_founding_id(&self) -> String {
+        wait_for_value(&self.founding_id).await
+    }
+
+    /// Takes on what was drawn when the cluster was founded, durably. Others may not have known it before.
+    ///
+    /// # Errors
+    /// `InvalidInput` if another one is held; the disk's otherwise.
+    pub fn adopt_founding_id(&self, given: &str) -> io::Result<()> {
+        let _guard = self.adopt_lock.lock();
+        match self.founding_id() {
+            Some(current) if current == given || given.is_empty() => return Ok(()),
+            Some(current) if !current.is_empty() => {
+                return Err(io::Error::new(
+                    io::ErrorKind::InvalidInput,
+                    format!("this node belongs to founding {current} of the cluster, not to {given}"),
+                ));
+            }
+            _ => {}
+        }
+        if !given.is_empty() {
+            (self.persist_founding_id)(given)?;
+        }
+        self.founding_id.send_replace(Some(given.to_owned()));
+        Ok(())
+    }
+
+    /// Takes on a cluster id, durably; one that differs from the one held is an error.
+    ///
+    /// # Errors
+    /// `InvalidInput` if another id is held; the disk's otherwise.
+    pub fn adopt_cluster_id(&self, given: &str) -> io::Result<()> {
+        let _guard = self.adopt_lock.lock();
+        let current = self.cluster_id();
+        match current.as_deref() {
+            Some(current) if current == given => Ok(()),
+            Some(current) => Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                format!("this node belongs to cluster {current}, not to {given}"),
+            )),
+            None => {
+                (self.persist_cluster_id)(given)?;
+                self.cluster_id.send_replace(Some(given.to_owned()));
+                Ok(())
+            }
+        }
+    }
+
+    /// Puts an envelope around a payload for one incarnation of a peer.
+    pub fn envelope(&self, target: u64, directory: &str, payload: Vec<u8>) -> v1::Addressed {
+        v1::Addressed {
+            cluster_id: self.cluster_id().unwrap_or_default(),
+            target: wire_id(target),
+            target_directory: directory.to_owned(),
+            sender: self.me.0,
+            payload: payload.into(),
+            acknowledged: self.acknowledged_by(target, directory),
+            founding: self.founding_id().unwrap_or_default(),
+        }
+    }
+
+    /// Notes what a directory acknowledged.
+    pub fn record_acknowledged(&self, target: u64, directory: &str, given: v1::Acknowledged) {
+        let mut known = self.acknowledged.lock();
+        let current = known.entry((target, directory.to_owned())).or_default();
+        if current.term < given.term {
+            (current.term, current.log_end) = (given.term, 0);
+        }
+        if current.term == given.term {
+            current.log_end = current.log_end.max(given.log_end);
+        }
+        current.committed_end = current.committed_end.max(given.committed_end);
+    }
+
+    /// What a directory is known to have acknowledged.
+    pub fn acknowledged_by(&self, target: u64, directory: &str) -> Option<v1::Acknowledged> {
+        let known = self.acknowledged.lock();
+        known.get(&(target, directory.to_owned())).copied()
+    }
+
+    /// Whether a caller may speak for a controller: for one that is known, and for no other than his certificate names. In plain
+    /// text everybody may.
+    ///
+    /// # Errors
+    /// Why not. It is told here once, for whoever sends it may have no way to.
+    pub fn verify_sender(&self, caller: &CallerIdentity, sender: i32) -> Result<(), String> {
+        let is_unknown = || self.address_book().address(ControllerId(sender)).is_none();
+        let expected = match caller.is_authenticated() && is_unknown() {
+            true => Err(format!(
+                "it says that it is controller {sender}, and neither controller.quorum.voters nor the log has one of that id"
+            )),
+            false => caller.verify_controller(sender),
+        };
+        if let Err(reason) = &expected
+            && self.rejected_senders.lock().insert(sender)
+        {
+            tracing::warn!(why = %reason, "a message between controllers was refused");
+        }
+        expected
+    }
+
+    /// Why a message is not for this node, if it is not. The first message of a cluster to a node that knows none
+    /// makes it a member.
+    pub fn rejection_reason(&self, message: &v1::Addressed) -> Option<String> {
+        if message.target != self.me.0 {
+            return Some(format!("this is controller {}, not {}", self.me, message.target));
+        }
+        let is_target = message.target_directory == self.directory;
+        #[cfg(feature = "mutants")]
+        let is_target = is_target || crate::mutants::old_incarnation_votes();
+        if !is_target {
+            return Some(format!(
+                "{ANOTHER_INCARNATION}: controller {} has directory {} here, not {}",
+                self.me, self.directory, message.target_directory
+            ));
+        }
+        if message.cluster_id.is_empty() {
+            return Some("the message names no cluster".into());
+        }
+        let taken = self.adopt_cluster_id(&message.cluster_id);
+        taken
+            .and_then(|()| self.adopt_founding_id(&message.founding))
+            .err()
+            .map(|error| error.to_string())
+    }
+
+    /// Notes that a call to a peer came to nothing. Most of those who do not answer are away; one that does not let this node in
+    /// stays so until somebody mends it.
+    pub fn report_failure(&self, target: &dyn std::fmt::Display, status: &Status) {
+        let Some(reason) = auth_failure_reason(status) else {
+            return;
+        };
+        let mut closed = self.reported_rejections.lock();
+        if closed.len() < REPORTED_REJECTIONS_MAX && closed.insert((target.to_string(), reason.clone())) {
+            tracing::warn!(
+                controller = %target,
+                why = reason,
+                "another controller does not let this one in"
+            );
+        }
+    }
+}
+
+/// Why a dial ended before the first word, where the two ends do not take each other for nodes.
+fn auth_failure_reason(status: &Status) -> Option<String> {
+    let mut next = status.source();
+    while let Some(error) = next {
+        if let Some(error) = error.downcast_ref::<io::Error>() {
+            let is_refusal = matches!(
+                error.kind(),
+                io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidData
+            );
+            return is_refusal.then(|| error.to_string());
+        }
+        next = error.source();
+    }
+    None
+}
+
+/// What a watched value is, as soon as it is anything.
+async fn wait_for_value(value: &watch::Sender<Option<String>>) -> String {
+    let mut value = value.subscribe();
+    loop {
+        if let Some(known) = value.borrow_and_update().clone() {
+            return known;
+        }
+        if value.changed().await.is_err() {
+            std::future::pending::<()>().await;
+        }
+    }
+}
+
+const ANOTHER_INCARNATION: &str = "another incarnation";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn node(id: i32, directory: &str, cluster_id: Option<&str>) -> PeerRegistry {
+        let cluster_id = cluster_id.map(str::to_owned);
+        let persist_cluster_id = Box::new(|_: &str| Ok(()));
+        PeerRegistry::new(
+            ControllerId(id),
+            directory.into(),
+            QuorumConfig::default(),
+            cluster_id,
+            persist_cluster_id,
+        )
+    }
+
+    #[test]
+    fn a_message_for_another_node_incarnation_or_cluster_is_refused() {
+        let sender = node(1, "one", Some("ours"));
+        let me = node(2, "two", Some("ours"));
+
+        assert_eq!(me.rejection_reason(&sender.envelope(2, "two", Vec::new())), None);
+        assert!(
+            me.rejection_reason(&sender.envelope(3, "two", Vec::new()))
+                .unwrap()
+                .contains("not 3")
+        );
+        assert!(
+            me.rejection_reason(&sender.envelope(2, "older", Vec::new()))
+                .unwrap()
+                .starts_with(ANOTHER_INCARNATION)
+        );
+        let stranger = node(1, "one", Some("theirs")).envelope(2, "two", Vec::new());
+        assert!(
+            me.rejection_reason(&stranger)
+                .unwrap()
+                .contains("belongs to cluster ours")
+        );
+        assert!(
+            me.rejection_reason(&node(1, "one", None).envelope(2, "two", Vec::new()))
+                .is_some()
+        );
+    }
+
+    #[test]
+    fn the_first_message_makes_a_new_node_a_member_and_the_next_of_another_cluster_is_refused() {
+        let me = node(2, "two", None);
+        let first = node(1, "one", Some("ours")).envelope(2, "two", Vec::new());
+        let second = node(1, "one", Some("theirs")).envelope(2, "two", Vec::new());
+
+        assert_eq!(me.rejection_reason(&first), None);
+        assert_eq!(me.cluster_id().as_deref(), Some("ours"));
+        assert!(me.rejection_reason(&second).is_some());
+    }
+
+    #[test]
+    fn an_id_that_cannot_be_kept_makes_no_member() {
+        let full = || io::Error::from(io::ErrorKind::StorageFull);
+        let persist_cluster_id = Box::new(move |_: &str| Err(full()));
+        let me = PeerRegistry::new(
+            ControllerId(2),
+            "two".into(),
+            QuorumConfig::default(),
+            None,
+            persist_cluster_id,
+        );
+        let first = node(1, "one", Some("ours")).envelope(2, "two", Vec::new());
+
+        assert!(me.rejection_reason(&first).is_some());
+        assert_eq!(me.cluster_id(), None);
+    }
+}

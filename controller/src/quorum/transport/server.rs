@@ -1,0 +1,315 @@
+//! What other controllers ask of this one: the gRPC side of [`crate::quorum::network`].
+//!
+//! Every message is checked for its address first. Must not decide anything: the consensus library does.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use futures::stream::{BoxStream, StreamExt};
+use host::OpenMode;
+use ids::ControllerId;
+use millrace_proto::v1;
+use millrace_proto::v1::quorum_server::{Quorum as QuorumRpc, QuorumServer};
+use openraft::Snapshot;
+use openraft::errors::RaftError;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tonic::{Request, Response, Status, Streaming};
+
+use super::append_stream::IN_FLIGHT_MAX;
+use super::client::{MESSAGE_BYTES_MAX, PRE_VOTE, REAL_VOTE};
+use crate::caller_identity::CallerIdentity;
+use crate::quorum::raft_node::RaftNode;
+use crate::quorum::storage::snapshots::SnapshotFile;
+use crate::quorum::types::{
+    SnapshotMeta, TypeConfig, Vote, corrupt_data, decode_snapshot_meta, decode_vote, position,
+};
+
+const VOTE_BYTES: usize = 17;
+
+/// The server for controllers.
+pub fn server(quorum: Arc<RaftNode>) -> QuorumServer<QuorumService> {
+    QuorumServer::new(QuorumService {
+        quorum,
+        installs: AtomicU64::new(0),
+    })
+    .max_decoding_message_size(MESSAGE_BYTES_MAX)
+    .max_encoding_message_size(MESSAGE_BYTES_MAX)
+}
+
+/// Answers other controllers.
+pub struct QuorumService {
+    quorum: Arc<RaftNode>,
+    /// Numbers the snapshots that come in, so that two never share a file.
+    installs: AtomicU64,
+}
+
+/// A message for this node, or the answer that says why it is not.
+fn decode_request<T: DeserializeOwned>(
+    quorum: &RaftNode,
+    caller: &CallerIdentity,
+    message: &v1::Addressed,
+    skip: usize,
+) -> Result<T, v1::Answer> {
+    verify_envelope(quorum, caller, message)?;
+    let payload = message.payload.get(skip..).unwrap_or_default();
+    postcard::from_bytes(payload).map_err(|error| misdirected(&format!("not understood: {error}")))
+}
+
+fn verify_envelope(
+    quorum: &RaftNode,
+    caller: &CallerIdentity,
+    message: &v1::Addressed,
+) -> Result<(), v1::Answer> {
+    quorum
+        .peers
+        .verify_sender(caller, message.sender)
+        .map_err(|reason| misdirected(&reason))?;
+    if let Some(reason) = quorum.peers.rejection_reason(message) {
+        return Err(misdirected(&reason));
+    }
+    quorum
+        .vote_guard
+        .check_message(message)
+        .map_err(|reason| misdirected(&reason))
+}
+
+fn misdirected(reason: &str) -> v1::Answer {
+    v1::Answer {
+        payload: Bytes::new(),
+        misdirected: Some(reason.to_owned()),
+    }
+}
+
+/// Has the consensus core answer, unless this node is stopping.
+async fn respond<T, E>(
+    quorum: &RaftNode,
+    call: impl Future<Output = Result<T, E>>,
+) -> Result<v1::Answer, Status>
+where
+    T: Serialize,
+    E: std::fmt::Display,
+{
+    let Some(_running) = quorum.running_guard().await else {
+        return Err(Status::unavailable("this controller is stopping"));
+    };
+    let value = call
+        .await
+        .map_err(|error| Status::unavailable(error.to_string()))?;
+    let payload = postcard::to_allocvec(&value).map_err(|error| Status::internal(error.to_string()))?;
+    Ok(v1::Answer {
+        payload: payload.into(),
+        misdirected: None,
+    })
+}
+
+async fn handle_append(
+    quorum: &RaftNode,
+    caller: &CallerIdentity,
+    message: &v1::Addressed,
+) -> Result<v1::Answer, Status> {
+    match decode_request::<AppendEntriesRequest<TypeConfig>>(quorum, caller, message, 0) {
+        Ok(request) => respond(quorum, append(quorum, request)).await,
+        Err(refused) => Ok(refused),
+    }
+}
+
+/// Appends what a leader sent. A member that then has everything that was committed need not doubt its disk any more.
+async fn append(
+    quorum: &RaftNode,
+    request: AppendEntriesRequest<TypeConfig>,
+) -> Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConfig>> {
+    let committed_end = position(request.leader_commit);
+    let sent_end = position(
+        request
+            .entries
+            .last()
+            .map(|entry| entry.log_id)
+            .or(request.prev_log_id),
+    );
+    let response = quorum.raft.append_entries(request).await?;
+    if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+        quorum.record_leader_contact();
+    }
+    if matches!(response, AppendEntriesResponse::Success) && committed_end <= sent_end {
+        quorum.record_caught_up();
+    }
+    let is_accepted = matches!(
+        response,
+        AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_)
+    );
+    if is_accepted && committed_end <= quorum.store.next_index() {
+        quorum.vote_guard.mark_verified();
+    }
+    Ok(response)
+}
+
+#[tonic::async_trait]
+impl QuorumRpc for QuorumService {
+    type AppendStream = BoxStream<'static, Result<v1::Answer, Status>>;
+
+    /// Messages go to the core as they come: a heartbeat must not wait until the entries before it are durable, or a
+    /// slow disk would look like a leader that is gone. Answers leave in the order of the messages.
+    async fn append(
+        &self,
+        request: Request<Streaming<v1::Addressed>>,
+    ) -> Result<Response<Self::AppendStream>, Status> {
+        let (quorum, caller) = (self.quorum.clone(), CallerIdentity::from_request(&request));
+        let responses = request.into_inner().map(move |message| {
+            let (quorum, caller) = (quorum.clone(), caller.clone());
+            async move { handle_append(&quorum, &caller, &message?).await }
+        });
+        Ok(Response::new(responses.buffered(IN_FLIGHT_MAX).boxed()))
+    }
+
+    async fn vote(&self, request: Request<v1::Addressed>) -> Result<Response<v1::Answer>, Status> {
+        let (caller, message) = (CallerIdentity::from_request(&request), request.into_inner());
+        let rpc = match decode_request::<VoteRequest<TypeConfig>>(&self.quorum, &caller, &message, 1) {
+            Ok(rpc) => rpc,
+            Err(refused) => return Ok(Response::new(refused)),
+        };
+        let (quorum, raft) = (&self.quorum, &self.quorum.raft);
+        // Who stands at the wish of a leader has everything that this one had.
+        if !rpc.leadership_transfer && !quorum.may_vote_for(rpc.last_log_id) {
+            let reason =
+                "this controller has just started, and does not know yet whether another one has more";
+            return Err(Status::unavailable(reason));
+        }
+        let response = match message.payload.first() {
+            Some(&REAL_VOTE) => respond(quorum, raft.vote(rpc)).await?,
+            Some(&PRE_VOTE) => respond(quorum, raft.pre_vote(rpc)).await?,
+            _ => misdirected("a vote of unknown kind"),
+        };
+        Ok(Response::new(response))
+    }
+
+    async fn transfer(&self, request: Request<v1::Addressed>) -> Result<Response<v1::Answer>, Status> {
+        let (caller, message) = (CallerIdentity::from_request(&request), request.into_inner());
+        let accepted =
+            decode_request::<TransferLeaderRequest<TypeConfig>>(&self.quorum, &caller, &message, 0);
+        let response = match accepted {
+            Ok(rpc) => respond(&self.quorum, self.quorum.raft.handle_transfer_leader(rpc)).await?,
+            Err(refused) => refused,
+        };
+        Ok(Response::new(response))
+    }
+
+    async fn install(
+        &self,
+        request: Request<Streaming<v1::SnapshotChunk>>,
+    ) -> Result<Response<v1::Answer>, Status> {
+        let (caller, mut chunks) = (CallerIdentity::from_request(&request), request.into_inner());
+        let first = chunks.message().await?;
+        let Some(description) = first.and_then(|chunk| chunk.description) else {
+            return Err(Status::invalid_argument("a snapshot without its description"));
+        };
+        if let Err(refused) = verify_envelope(&self.quorum, &caller, &description) {
+            return Ok(Response::new(refused));
+        }
+        let undecodable = |error: io::Error| Status::invalid_argument(error.to_string());
+        if description.payload.len() < VOTE_BYTES {
+            return Err(Status::invalid_argument("a snapshot without its vote"));
+        }
+        let vote = decode_vote(&description.payload.slice(..VOTE_BYTES)).map_err(undecodable)?;
+        let meta = decode_snapshot_meta(&description.payload.slice(VOTE_BYTES..)).map_err(undecodable)?;
+        let number = self.installs.fetch_add(1, Ordering::Relaxed);
+        let path = self
+            .quorum
+            .snapshots
+            .temp_path(&format!("{}-{number}", description.sender));
+        let installed = self.install_from(chunks, vote, meta, path.clone()).await;
+        // What did not become a snapshot must not fill the disk.
+        let snapshots = self.quorum.snapshots.clone();
+        if let Err(fault) = self
+            .quorum
+            .snapshots
+            .blocking(move || snapshots.discard(&path))
+            .await
+        {
+            tracing::warn!(%fault, "a snapshot that was not installed is left behind");
+        }
+        installed.map(Response::new)
+    }
+
+    async fn probe(&self, request: Request<v1::ProbeRequest>) -> Result<Response<v1::ProbeReply>, Status> {
+        let (caller, requested) = (CallerIdentity::from_request(&request), request.into_inner());
+        let peers = &self.quorum.peers;
+        if caller.verify_controller(requested.sender).is_ok()
+            && peers.accepts_cluster_id(&requested.cluster_id)
+        {
+            peers
+                .address_book()
+                .learn(ControllerId(requested.sender), &requested.address);
+        }
+        let refused = peers.verify_sender(&caller, requested.sender);
+        refused.map_err(Status::permission_denied)?;
+        Ok(Response::new(self.quorum.handle_probe(&requested).await))
+    }
+
+    async fn recover(
+        &self,
+        request: Request<v1::RecoverRequest>,
+    ) -> Result<Response<v1::RecoverReply>, Status> {
+        let recovered = self.quorum.recover(request.get_ref().execute).await;
+        recovered.map(Response::new).map_err(Status::failed_precondition)
+    }
+}
+
+impl QuorumService {
+    async fn install_from(
+        &self,
+        chunks: Streaming<v1::SnapshotChunk>,
+        vote: Vote,
+        meta: SnapshotMeta,
+        path: PathBuf,
+    ) -> Result<v1::Answer, Status> {
+        let snapshot = self.receive_snapshot(chunks, &meta, path).await?;
+        let snapshot = Snapshot { meta, snapshot };
+        respond(
+            &self.quorum,
+            self.quorum.raft.install_full_snapshot(vote, snapshot),
+        )
+        .await
+    }
+
+    /// Puts the pieces of a snapshot into a synced file. One that is not whole, or another than was announced, is
+    /// refused here: the consensus library would take it for a fault of this node's own disk.
+    async fn receive_snapshot(
+        &self,
+        mut chunks: Streaming<v1::SnapshotChunk>,
+        meta: &SnapshotMeta,
+        path: PathBuf,
+    ) -> Result<SnapshotFile, Status> {
+        let failed = |error: io::Error| Status::unavailable(error.to_string());
+        let snapshots = &self.quorum.snapshots;
+        let (disk, file_path) = (snapshots.disk().clone(), path.clone());
+        let opening = move || {
+            let file = disk.open(&file_path, OpenMode::CreateOrWrite)?;
+            file.set_len(0)?;
+            Ok(file)
+        };
+        let file = snapshots.blocking(opening).await.map_err(failed)?;
+        let mut at = 0;
+        while let Some(chunk) = chunks.message().await? {
+            let (file, bytes, begin) = (file.clone(), chunk.bytes, at);
+            at += bytes.len() as u64;
+            let writing = move || file.write_at(&bytes, begin);
+            snapshots.blocking(writing).await.map_err(failed)?;
+        }
+        let (reader, received, announced) = (snapshots.clone(), path.clone(), meta.last_log_id);
+        let checking = move || {
+            file.sync_data()?;
+            let (actual, _) = reader.read(&received)?;
+            if actual.last_log_id != announced {
+                return Err(corrupt_data("the snapshot received is not the one announced"));
+            }
+            Ok(())
+        };
+        snapshots.blocking(checking).await.map_err(failed)?;
+        Ok(SnapshotFile { path })
+    }
+}
