@@ -1,11 +1,8 @@
 //! Conversions between the types of the broker core, the log and the wire protocol.
 
-use std::collections::BTreeMap;
-
 use broker_core::lifecycle::CleanShutdownMarker;
 use broker_core::offsets::{HighWatermark, LogEnd, LogOffsets, LogStart};
-use broker_core::shard::TopicName;
-use broker_core::transaction::{TopicPartition, TransactionVersion, TxnMarker, TxnResult, VerificationToken};
+use broker_core::transaction::{TransactionVersion, TxnMarker, TxnResult, VerificationToken};
 use ids::BrokerEpoch;
 use partition_log::{CleanShutdown, EpochPolicy, LogBounds, TxnAppend};
 use wire::batch::Batch;
@@ -60,27 +57,4 @@ pub fn marker_batch(marker: TxnMarker, wall_ms: i64) -> (Batch, TxnAppend) {
         written.to_batch(wall_ms),
         TxnAppend::Marker(epoch_policy(marker.version)),
     )
-}
-
-/// Partitions as the wire has them: each topic once, with its numbers.
-pub fn group_by_topic<'a>(
-    partitions: impl IntoIterator<Item = &'a TopicPartition>,
-) -> Vec<(String, Vec<i32>)> {
-    let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-    for (topic, index) in partitions {
-        topics.entry(topic.as_str()).or_default().push(*index);
-    }
-    topics
-        .into_iter()
-        .map(|(topic, indexes)| (topic.to_owned(), indexes))
-        .collect()
-}
-
-/// The partitions of one topic from the wire.
-pub fn topic_partitions<'a>(
-    topic: &str,
-    indexes: &'a [i32],
-) -> impl Iterator<Item = TopicPartition> + use<'a> {
-    let topic = TopicName::from(topic);
-    indexes.iter().map(move |index| (topic.clone(), *index))
 }

@@ -31,6 +31,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     ("proto/wire", "wire", &[]),
     ("broker/log", "partition-log", &["host", "wire"]),
     ("broker/core", "broker-core", &["metadata"]),
+    ("broker/records", "coordinator-records", &["wire", "broker-core"]),
     (
         "broker",
         "broker",
@@ -45,6 +46,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "wire",
             "partition-log",
             "broker-core",
+            "coordinator-records",
         ],
     ),
     // `millrace log dump` reads segments where no broker runs; one reader of the format is enough. The nodes' own crates are
@@ -73,6 +75,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "metadata",
             "controller-core",
             "broker-core",
+            "coordinator-records",
             "partition-log",
             "host",
             "wire",

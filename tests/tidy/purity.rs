@@ -7,6 +7,7 @@ const PURE: &[&str] = &[
     "proto/ids/src",
     "proto/metadata/src",
     "controller/core/src",
+    "broker/records/src",
     "broker/core/src",
 ];
 
@@ -19,6 +20,7 @@ const WITHOUT_ASYNC: &[&str] = &[
     "broker/core/src",
     "proto/wire/src",
     "broker/log/src",
+    "broker/records/src",
 ];
 
 /// Everything that ships, `host` excepted.
@@ -33,6 +35,7 @@ const OUTSIDE_HOST: &[&str] = &[
     "broker/core/src",
     "proto/wire/src",
     "broker/log/src",
+    "broker/records/src",
     "deploy/src",
 ];
 

@@ -10,7 +10,6 @@ use wire::EncodeError;
 use wire::batch::{Batch, BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
-use super::codec;
 use crate::convert;
 
 /// Records are sent off in batches of about this size, well below what a log takes.
@@ -120,7 +119,7 @@ impl BatchAccumulator {
 }
 
 fn encode(records: &[Record]) -> Result<EncodedRecords, EncodeError> {
-    records.iter().map(codec::encode).collect()
+    records.iter().map(coordinator_records::encode).collect()
 }
 
 fn append(builder: &mut BatchBuilder, wall_ms: i64, records: &EncodedRecords) {

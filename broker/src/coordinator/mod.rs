@@ -12,7 +12,6 @@
 //! disk. Must not: decide, or wait.
 
 mod batches;
-mod codec;
 mod event;
 mod lane;
 mod load;

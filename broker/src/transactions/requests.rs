@@ -17,8 +17,6 @@ use wire::messages::write_txn_markers::{
 };
 use wire::{ApiKey, ErrorCode, Request};
 
-use crate::convert;
-
 /// The codes of an answer. A partition that is missing was not answered for.
 pub type PartitionErrors = HashMap<TopicPartition, ErrorCode>;
 
@@ -53,7 +51,7 @@ impl PeerRequest for Verification {
             producer_id: add.producer.id.0,
             producer_epoch: add.producer.epoch,
             verify_only: add.mode == AddMode::VerifyOnly,
-            topics: convert::group_by_topic(&add.partitions)
+            topics: coordinator_records::group_by_topic(&add.partitions)
                 .into_iter()
                 .map(topic)
                 .collect(),
@@ -107,7 +105,7 @@ impl PeerRequest for WriteMarkers {
             producer_id: marker.producer.id.0,
             producer_epoch: marker.producer.epoch,
             transaction_result: marker.txn_result == TxnResult::Commit,
-            topics: convert::group_by_topic(partitions)
+            topics: coordinator_records::group_by_topic(partitions)
                 .into_iter()
                 .map(topic)
                 .collect(),

@@ -16,7 +16,6 @@ use tokio::sync::Notify;
 use tracing::{debug, error, info, warn};
 use wire::batch::{Batch, Batches, EndTxnMarker};
 
-use super::codec;
 use super::event::{CoordinatorHandle, CoordinatorReport};
 use crate::convert;
 use crate::storage::partition_handle::PartitionHandle;
@@ -155,7 +154,7 @@ fn replay(shard: &mut Shard, kind: CoordinatorType, batch: &Batch, from: Offset)
         }
         let Some(key) = record.key else { continue };
         let value = record.value.map(Bytes::copy_from_slice);
-        match codec::decode(kind, &Bytes::copy_from_slice(key), value) {
+        match coordinator_records::decode(kind, &Bytes::copy_from_slice(key), value) {
             Ok(Some(record)) => shard.replay(record, attributes.is_transactional().then_some(producer)),
             Ok(None) => debug!(
                 at = base_offset,

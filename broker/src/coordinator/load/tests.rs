@@ -61,7 +61,7 @@ fn group(name: &str, value: Option<GroupValue>) -> Record {
 fn cleaned(base: i64, codec: Codec, remaining: &[(i32, Record)]) -> Vec<u8> {
     let mut builder = BatchBuilder::new(codec).base_offset(base).leader_epoch(0);
     for (delta, record) in remaining {
-        let (key, value) = codec::encode(&coordinator::Record::Group(record.clone())).unwrap();
+        let (key, value) = coordinator_records::encode(&coordinator::Record::Group(record.clone())).unwrap();
         builder.append_at(*delta, 0, Some(&key), value.as_deref(), &[]);
     }
     let mut bytes = builder.build().to_vec();
@@ -180,7 +180,7 @@ fn a_batch_that_the_disk_has_damaged_is_not_read() {
         partition: 0,
         value: Some(OffsetValue::default()),
     };
-    let (key, value) = codec::encode(&coordinator::Record::Group(record)).unwrap();
+    let (key, value) = coordinator_records::encode(&coordinator::Record::Group(record)).unwrap();
     let mut builder = BatchBuilder::new(Codec::None);
     builder.append(0, Some(&key), value.as_deref(), &[]);
     let bytes = builder.build();

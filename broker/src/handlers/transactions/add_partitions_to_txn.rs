@@ -13,7 +13,6 @@ use wire::messages::add_partitions_to_txn::{
 };
 
 use super::transaction;
-use crate::convert;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::{partitions, topic_names};
 use crate::transactions::verify;
@@ -75,7 +74,7 @@ async fn handle_one(
         let add = AddPartitions {
             producer: transaction::producer(requested.producer_id, requested.producer_epoch),
             partitions: topics
-                .flat_map(|topic| convert::topic_partitions(&topic.name, &topic.partitions))
+                .flat_map(|topic| coordinator_records::topic_partitions(&topic.name, &topic.partitions))
                 .collect(),
             mode: match (requested.verify_only, BROKER_ONLY_MIN_VERSION <= ctx.version.0) {
                 (true, _) => AddMode::VerifyOnly,

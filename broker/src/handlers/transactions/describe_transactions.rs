@@ -10,8 +10,8 @@ use wire::messages::describe_transactions::{
 };
 
 use super::transaction;
+use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
-use crate::{convert, errors};
 
 /// Answers the request.
 pub async fn handle(
@@ -38,7 +38,7 @@ async fn handle_one(ctx: &RequestContext, id: &str) -> Result<TransactionState, 
     else {
         return Err(errors::HANDLER_PANICKED);
     };
-    let topics = convert::group_by_topic(&transaction.partitions).into_iter();
+    let topics = coordinator_records::group_by_topic(&transaction.partitions).into_iter();
     let topics =
         topics.filter(|(topic, _)| ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, topic));
     Ok(TransactionState {

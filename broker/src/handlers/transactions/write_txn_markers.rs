@@ -11,7 +11,6 @@ use wire::messages::write_txn_markers::{
 };
 
 use super::transaction;
-use crate::convert;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::transactions::markers;
 
@@ -38,7 +37,7 @@ async fn handle_one(ctx: &RequestContext, requested: &WritableTxnMarker) -> Writ
     };
     let topics = requested.topics.iter();
     let partitions: Vec<_> = topics
-        .flat_map(|topic| convert::topic_partitions(&topic.name, &topic.partition_indexes))
+        .flat_map(|topic| coordinator_records::topic_partitions(&topic.name, &topic.partition_indexes))
         .collect();
     to_result(
         requested,

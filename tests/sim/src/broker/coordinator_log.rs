@@ -14,7 +14,6 @@ use wire::codec::Codec;
 
 use super::coordinator_state::{LoadedShard, WriteBatch};
 use super::partition::LocalPartition;
-use super::{group_log, transaction_log};
 use crate::observation::OffsetKey;
 
 /// A decompressed batch of this simulation is far smaller.
@@ -76,11 +75,7 @@ fn build_batch(run: &[(WriteId, WriteEntry)], wall_ms: i64) -> WriteBatch {
             }
         };
         for record in records {
-            let encoded = match record {
-                Record::Group(record) => group_log::encode(record),
-                Record::Transaction(record) => transaction_log::encode(record),
-            };
-            let (key, value) = encoded.expect("names here are short");
+            let (key, value) = coordinator_records::encode(record).expect("names here are short");
             let index = i64::try_from(builder.count()).expect("few");
             builder.append(wall_ms, Some(&key), value.as_deref(), &[]);
             offsets.extend(committed_offset(record).map(|(offset_key, commit)| (index, offset_key, commit)));
@@ -167,12 +162,11 @@ fn replay(bytes: Bytes, kind: CoordinatorType, shard: &mut Shard) -> Option<ids:
         let body = batch.body(BODY_BYTES_MAX).ok()?;
         for record in batch.records(&body) {
             let record = record.ok()?;
-            let record = match kind {
-                CoordinatorType::Groups => Record::Group(group_log::decode(record.key?, record.value)?),
-                CoordinatorType::Transactions => {
-                    Record::Transaction(transaction_log::decode(record.key?, record.value)?)
-                }
-            };
+            let (key, value) = (
+                Bytes::copy_from_slice(record.key?),
+                record.value.map(Bytes::copy_from_slice),
+            );
+            let record = coordinator_records::decode(kind, &key, value).ok()??;
             shard.replay(record, attributes.is_transactional().then_some(producer));
         }
     }

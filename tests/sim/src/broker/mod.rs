@@ -11,7 +11,6 @@ mod dirs;
 mod dispatch;
 mod fetch_handler;
 mod follower;
-mod group_log;
 mod groups;
 mod lifecycle;
 mod metadata_loader;
@@ -20,7 +19,6 @@ mod partition;
 mod partitions;
 mod pending;
 mod produce;
-mod transaction_log;
 mod transactions;
 mod witness_probe;
 

@@ -1,13 +1,17 @@
 //! The records of coordinators in Kafka's formats, in the versions that Kafka 4.4 writes.
 //!
 //! Must not: decide what is written.
+#![deny(clippy::unwrap_used)]
 
 mod groups;
+mod partitions;
 mod transactions;
 
 use broker_core::coordinator::{CoordinatorType, Record};
 use bytes::Bytes;
 use wire::EncodeError;
+
+pub use self::partitions::{group_by_topic, topic_partitions};
 
 /// Bytes are no record of their kind, or one of a newer version.
 #[derive(Debug, thiserror::Error)]

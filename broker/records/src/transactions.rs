@@ -9,7 +9,7 @@ use wire::internal_topics::transaction_log::PartitionsSchema;
 use wire::internal_topics::{self, RecordKey, TransactionLogKey, TransactionLogValue};
 use wire::{DecodeError, EncodeError};
 
-use crate::convert;
+use crate::partitions::{group_by_topic, topic_partitions};
 
 /// "None", for ids and times.
 const NONE: i64 = -1;
@@ -51,12 +51,7 @@ pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Result<Record,
 
 fn to_wire(value: &TransactionMetadata) -> TransactionLogValue {
     let topic = |(topic, partition_ids)| PartitionsSchema { topic, partition_ids };
-    let partitions = || {
-        convert::group_by_topic(&value.partitions)
-            .into_iter()
-            .map(topic)
-            .collect()
-    };
+    let partitions = || group_by_topic(&value.partitions).into_iter().map(topic).collect();
     let status = (0..).zip(TxnState::ALL).find(|(_, state)| *state == value.state);
     TransactionLogValue {
         producer_id: value.producer.id.0,
@@ -94,7 +89,7 @@ fn from_wire(value: TransactionLogValue) -> Result<TransactionMetadata, i8> {
         timeout_ms: value.transaction_timeout_ms,
         state: *state.ok_or(status)?,
         partitions: topics
-            .flat_map(|topic| convert::topic_partitions(&topic.topic, &topic.partition_ids))
+            .flat_map(|topic| topic_partitions(&topic.topic, &topic.partition_ids))
             .collect(),
         started_ms: present(value.transaction_start_timestamp_ms),
         updated_ms: value.transaction_last_update_timestamp_ms,
