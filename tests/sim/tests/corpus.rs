@@ -368,3 +368,23 @@ fn a_fenced_producer_never_shares_the_epoch_of_its_successor() {
     };
     assert_passes(15_800_033, &limits);
 }
+
+/// Two disks of one broker were full. When the first had space again, the simulator wiped another broker, and the first one then
+/// exited uncleanly. With both replicas out of the ELR, only an unclean election can choose a leader.
+#[test]
+fn no_disk_is_wiped_while_another_broker_has_one_of_two_disk_faults_left() {
+    let limits = Constraints {
+        faults: Some(vec![4, 5, 11, 12, 13]),
+        safety_max: Some(Duration::from_millis(9_700)),
+        without: vec![
+            Extension::BitRot,
+            Extension::FailedSyncs,
+            Extension::StopAll,
+            Extension::Compaction,
+            Extension::Upgrades,
+            Extension::Unclean,
+        ],
+        ..Constraints::default()
+    };
+    assert_passes(15_805_180, &limits);
+}

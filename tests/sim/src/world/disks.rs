@@ -1,7 +1,7 @@
 //! Disks that refuse what they are given: a sync fails once, a disk has room for a little more and then for nothing, the
 //! device of one log directory is gone while the others work.
 //!
-//! A broker may end because of each, which to a controller is a kill: whoever is struck is `shaky` until then.
+//! A broker may end because of each, which to a controller is a kill: the broker is in `may_exit` until then.
 
 use std::path::Path;
 use std::time::Duration;
@@ -36,7 +36,7 @@ impl World {
         if !self.may_kill(broker) {
             return None;
         }
-        self.may_exit.insert(broker);
+        self.may_exit.insert((broker, None));
         self.observe(&Observation::DiskFailed {
             broker: BrokerId(broker),
         });
@@ -82,7 +82,7 @@ impl World {
     }
 
     pub(super) fn lose_unsynced(&mut self, broker: i32, entropy: u64) {
-        self.may_exit.remove(&broker);
+        self.may_exit.remove(&(broker, None));
         for (entropy, disk) in (entropy..).zip(&self.disks[&broker]) {
             disk.crash(entropy);
         }
@@ -94,7 +94,7 @@ impl World {
         if !self.may_kill(broker) {
             return None;
         }
-        self.may_exit.insert(broker);
+        self.may_exit.insert((broker, Some(fault.entropy)));
         let (disk, mut rng) = (
             self.pick_disk(broker, fault),
             Rng::new(fault.entropy, "cramped-disk"),
@@ -125,7 +125,7 @@ impl World {
         if !self.may_kill(broker) {
             return None;
         }
-        self.may_exit.insert(broker);
+        self.may_exit.insert((broker, Some(fault.entropy)));
         self.observe(&Observation::DiskFailed {
             broker: BrokerId(broker),
         });
@@ -143,7 +143,7 @@ impl World {
                 disk.set_inodes_exhausted(false);
             }
         }
-        self.may_exit.remove(&broker);
+        self.may_exit.remove(&(broker, Some(fault.entropy)));
         self.restart_for_failed_dirs();
     }
 

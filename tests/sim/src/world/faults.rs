@@ -86,7 +86,7 @@ impl World {
                 if !self.may_kill(broker) {
                     return None;
                 }
-                self.may_exit.insert(broker);
+                self.may_exit.insert((broker, Some(fault.entropy)));
                 self.pick_disk(broker, fault).set_capacity(Some(0));
                 Some(format!("the disk of broker {broker} is full"))
             }
@@ -160,7 +160,7 @@ impl World {
                 }
             }
             FaultKind::FullDisk => {
-                self.may_exit.remove(&broker);
+                self.may_exit.remove(&(broker, Some(fault.entropy)));
                 self.pick_disk(broker, fault).set_capacity(None);
             }
             FaultKind::NearlyFullDisk | FaultKind::BrokenDisk => self.repair_disk(broker, fault),
@@ -307,7 +307,7 @@ impl World {
         let mut may_be_killed = self
             .killed
             .keys()
-            .chain(&self.may_exit)
+            .chain(self.may_exit.iter().map(|(id, _)| id))
             .chain(self.with_failed_dir());
         others + 1 < self.min_isr && !is_needed && may_be_killed.all(|id| *id == broker)
     }

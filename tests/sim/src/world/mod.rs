@@ -142,8 +142,8 @@ pub struct World {
     lost_data: BTreeMap<i32, u32>,
     /// Brokers that were killed, or ended for want of room, and are not back in every in-sync set.
     killed: BTreeMap<i32, u32>,
-    /// Brokers that may end by themselves: a disk is full, does not answer, or has refused something.
-    may_exit: BTreeSet<i32>,
+    /// Brokers with a disk fault that can make them exit, once for each fault. A failed sync (`None`) lasts until a power loss.
+    may_exit: BTreeSet<(i32, Option<u64>)>,
     /// Brokers whose machine loses its power once they have stopped in order, and what becomes of what was not synced.
     power_cuts: BTreeMap<i32, u64>,
     /// Processes that were asked to end because a log directory of theirs had failed.
