@@ -110,7 +110,7 @@ impl SaslSetup {
             .zip(&controllers.ports)
             .map(|(id, port)| format!("{id}@127.0.0.1:{port}"))
             .collect();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-broker"));
+        let mut command = Command::new(tests::binaries::binary("millrace-broker").unwrap());
         let mut settings = self.settings(dir, "broker", password, "");
         settings.extend([
             "process.roles=broker".to_owned(),

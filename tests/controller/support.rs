@@ -82,7 +82,7 @@ impl Controllers {
         let voters: Vec<String> = (self.ports.iter().enumerate())
             .map(|(index, port)| format!("{}@127.0.0.1:{port}", 101 + index))
             .collect();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-controller"));
+        let mut command = Command::new(tests::binaries::binary("millrace-controller").unwrap());
         let mut set = |pair: String| {
             command.args(["--set", &pair]);
         };

@@ -9,7 +9,7 @@ use crate::harness::Broker;
 
 /// Exit code and what was printed.
 pub fn run(overrides: &[&str]) -> (Option<i32>, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-broker"));
+    let mut command = Command::new(tests::binaries::binary("millrace-broker").unwrap());
     for set in overrides {
         command.args(["--set", set]);
     }
@@ -116,7 +116,7 @@ fn a_broker_that_reaches_no_controller_says_whom_it_tries_and_why_that_fails() {
     let identity = "version=1\ncluster.id=c\nnode.id=1\ndirectory.id=ASNFZ4mrze_-3LqYdlQyEA\n";
     std::fs::write(known.join("meta.properties"), identity).unwrap();
     for dir in [home.path().join("empty"), known] {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-broker"));
+        let mut command = Command::new(tests::binaries::binary("millrace-broker").unwrap());
         for set in minimal_config(&dir, 0) {
             command.args(["--set", &set]);
         }

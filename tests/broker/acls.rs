@@ -137,7 +137,7 @@ impl Controller {
             format!("listeners=CONTROLLER://127.0.0.1:{port}"),
             format!("log.dirs={}", dir.path().join("data").display()),
         ];
-        let mut command = Command::new(env!("CARGO_BIN_EXE_millrace-controller"));
+        let mut command = Command::new(tests::binaries::binary("millrace-controller").unwrap());
         for set in overrides
             .iter()
             .map(String::as_str)

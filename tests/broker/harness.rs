@@ -215,7 +215,9 @@ impl ExitedBroker {
 
 fn spawn(shell: &str, overrides: &[String]) -> Child {
     let mut command = Command::new("sh");
-    command.args(["-c", shell, env!("CARGO_BIN_EXE_millrace-broker")]);
+    command
+        .args(["-c", shell])
+        .arg(tests::binaries::binary("millrace-broker").unwrap());
     for set in overrides {
         command.args(["--set", set]);
     }
