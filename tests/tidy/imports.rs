@@ -52,7 +52,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     // `millrace log dump` reads segments where no broker runs; one reader of the format is enough. The nodes' own crates are
     // for their programs, which are installed with `millrace`: see `nodes_outside_their_programs`.
     (
-        "deploy",
+        "deploy/cli",
         "millrace",
         &[
             "millrace-proto",
@@ -133,8 +133,8 @@ pub fn forbidden_dependencies(tree: &Tree) -> Vec<String> {
 /// Complaints about the operator's command knowing a node from inside: it speaks to them, as any client does.
 pub fn node_imports_in_cli(tree: &Tree) -> Vec<String> {
     let mut violations = Vec::new();
-    let command = tree.rust_below(&["deploy/src/"]);
-    for file in command.filter(|file| !file.path.starts_with("deploy/src/bin/")) {
+    let command = tree.rust_below(&["deploy/cli/src/"]);
+    for file in command.filter(|file| !file.path.starts_with("deploy/cli/src/bin/")) {
         for node in ["use broker", "use controller"] {
             let lines = lines_with(&file.shipped, node).into_iter();
             violations.extend(

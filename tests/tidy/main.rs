@@ -66,13 +66,13 @@ fn a_circle_is_caught_however_the_import_is_written() {
         assert_eq!(cycles::import_cycles(&tree).len(), 1, "{a}");
     }
     let above_its_parts = [
-        ("deploy/src/main.rs", "mod up;\nfn main() { up::run() }\n"),
+        ("deploy/cli/src/main.rs", "mod up;\nfn main() { up::run() }\n"),
         (
-            "deploy/src/up/mod.rs",
+            "deploy/cli/src/up/mod.rs",
             "mod stop;\npub struct Up;\npub fn run() { stop::stop(&Up) }\n",
         ),
         (
-            "deploy/src/up/stop.rs",
+            "deploy/cli/src/up/stop.rs",
             "use super::Up;\npub fn stop(up: &Up) {}\n",
         ),
     ];
@@ -119,8 +119,8 @@ fn the_command_knows_nodes_only_from_outside() {
     assert_no_violations(imports::node_imports_in_cli(&Tree::load_workspace()));
     let inside = "//! x\nuse broker::run;\n";
     let planted = |path| imports::node_imports_in_cli(&Tree::from_file(path, inside)).len();
-    assert_eq!(planted("deploy/src/up/nodes.rs"), 1);
-    assert_eq!(planted("deploy/src/bin/millrace-broker.rs"), 0);
+    assert_eq!(planted("deploy/cli/src/up/nodes.rs"), 1);
+    assert_eq!(planted("deploy/cli/src/bin/millrace-broker.rs"), 0);
 }
 
 #[test]

@@ -36,7 +36,7 @@ const OUTSIDE_HOST: &[&str] = &[
     "proto/wire/src",
     "broker/log/src",
     "broker/records/src",
-    "deploy/src",
+    "deploy/cli/src",
 ];
 
 /// Names that would let the machine, its clock or chance into a decision.

@@ -380,7 +380,7 @@ async fn the_keys_are_printed_as_the_page_has_them() {
         .output()
         .await
         .unwrap();
-    assert_eq!(out(&output), include_str!("../../docs/configuration.md"));
+    assert_eq!(out(&output), include_str!("../../../docs/configuration.md"));
 }
 
 #[tokio::test]

@@ -1,5 +1,5 @@
 //! `millrace up` with programs that stand in for the nodes: how it begins, what it reports, how it ends.
-//! The nodes themselves are tested with the real ones in `tests/`.
+//! The nodes themselves are tested with the real ones in `cli/tests/`.
 
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpListener};
