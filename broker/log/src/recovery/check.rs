@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use wire::batch::{Batch, EndTxnMarker};
 
-use super::segments::LogLoader;
+use super::segments::{LogLoader, SegmentRole};
 use crate::errors::LogFault;
 use crate::files::remove_if_exists;
 use crate::segment::{FileSizes, ReadAhead, ScanError, Segment};
@@ -22,17 +22,6 @@ struct ScanResult {
     /// The position of the first bad batch, and what is wrong with it.
     corruption: Option<(u64, String)>,
     has_aborts: bool,
-}
-
-/// Where a segment is in its log, which decides what later starts do with it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SegmentRole {
-    /// Below the recovery point. Later starts trust its indexes, so a rebuild must never leave them incomplete.
-    Durable,
-    /// It contains the recovery point or follows it. Every start checks it until the log is synced.
-    Unsynced,
-    /// The last segment. Every start after an unclean shutdown checks it.
-    Active,
 }
 
 impl LogLoader<'_> {

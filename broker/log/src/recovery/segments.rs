@@ -4,7 +4,6 @@ use std::cmp::Ordering;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::check::SegmentRole;
 use super::listing::{DirListing, IndexPresence};
 use super::report::{OpenOptions, OpenReport, TruncatedTail};
 use crate::config::LogConfig;
@@ -29,6 +28,17 @@ pub(super) struct LogLoader<'a> {
     pub segments: Vec<Arc<Segment>>,
     pub log_end: Offset,
     pub report: OpenReport,
+}
+
+/// Where a segment is in its log, which decides what later starts do with it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SegmentRole {
+    /// Below the recovery point. Later starts trust its indexes, so a rebuild must never leave them incomplete.
+    Durable,
+    /// It contains the recovery point or follows it. Every start checks it until the log is synced.
+    Unsynced,
+    /// The last segment. Every start after an unclean shutdown checks it.
+    Active,
 }
 
 /// A segment file that recovery has not looked into yet.
