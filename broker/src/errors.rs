@@ -14,7 +14,7 @@ use millrace_proto::v1::{Refusal, RefusalKind};
 use partition_log::{AppendError, AppendRefusal, InvalidRecord, LogFault, ReadError, RecordError};
 use wire::ErrorCode;
 
-use crate::controller_client::forwarding::ForwardError as Unforwarded;
+use crate::controller_client::forwarding::ForwardError;
 use crate::storage::event::DeletionFailure;
 use crate::storage::partition_handle::PartitionUnavailable;
 
@@ -32,10 +32,10 @@ pub const HANDLER_PANICKED: ErrorCode = ErrorCode::UNKNOWN_SERVER_ERROR;
 pub const TIMED_OUT: ErrorCode = ErrorCode::REQUEST_TIMED_OUT;
 
 /// Why a controller gives no reply. What is too large for it is more than one request may ask for (R2.2).
-pub fn code_for_forward_error(reason: Unforwarded) -> ErrorCode {
+pub fn code_for_forward_error(reason: ForwardError) -> ErrorCode {
     match reason {
-        Unforwarded::TimedOut(_) => TIMED_OUT,
-        Unforwarded::TooLarge { .. } => ErrorCode::POLICY_VIOLATION,
+        ForwardError::TimedOut(_) => TIMED_OUT,
+        ForwardError::TooLarge { .. } => ErrorCode::POLICY_VIOLATION,
     }
 }
 

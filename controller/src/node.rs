@@ -126,6 +126,20 @@ pub struct ControllerServer {
     tasks: Vec<JoinHandle<()>>,
 }
 
+/// Fails if another controller with this ID already answers at the address that its peers know.
+async fn check_id_is_free(
+    dial: &quorum::Dialer,
+    settings: &ControllerSettings,
+    address: Option<&str>,
+) -> Result<(), StartError> {
+    if let Some(address) = address
+        && let Some(duplicate) = find_duplicate(dial, settings.node_id, address, None).await
+    {
+        return Err(StartError::DuplicateId(duplicate));
+    }
+    Ok(())
+}
+
 impl ControllerServer {
     /// Starts a controller; it serves when this returns.
     ///
@@ -146,11 +160,7 @@ impl ControllerServer {
         let dial = quorum::network_dialer(security.outbound.clone());
         let listeners = bind(settings)?;
         let elsewhere = external_address(settings, &listeners).await;
-        if let Some(address) = &elsewhere
-            && let Some(duplicate) = find_duplicate(&dial, settings.node_id, address, None).await
-        {
-            return Err(StartError::DuplicateId(duplicate));
-        }
+        check_id_is_free(&dial, settings, elsewhere.as_deref()).await?;
         let directory = MetadataDir::open(
             platform.disk.clone(),
             &settings.metadata_dir,
@@ -376,16 +386,11 @@ impl Components<'_> {
             exit_tx.clone(),
             self.run_driver(outputs, committed, inputs),
         ));
-        let servers = acceptors
-            .into_iter()
-            .map(|acceptor| {
-                spawn_critical(
-                    "a listener",
-                    exit_tx.clone(),
-                    serve(acceptor, context.clone(), stop.clone()),
-                )
-            })
-            .collect();
+        let spawn_server = |acceptor| {
+            let server = serve(acceptor, context.clone(), stop.clone());
+            spawn_critical("a listener", exit_tx.clone(), server)
+        };
+        let servers = acceptors.into_iter().map(spawn_server).collect();
         ControllerServer {
             quorum,
             inbox,

@@ -4,7 +4,7 @@ use std::fs::File;
 use std::path::Path;
 
 use millrace_proto::v1;
-use millrace_proto::v1::broker_says::Says as Said;
+use millrace_proto::v1::broker_says::Says as SessionMessage;
 use millrace_proto::v1::controller_says::Says;
 use millrace_proto::v1::follow_event::Event;
 
@@ -77,7 +77,7 @@ async fn a_damaged_controller_waits_for_the_others_to_lead() {
 async fn register_response(controllers: &Controllers, broker: i32, followed: v1::Followed) -> Says {
     let mut session = Session::open(controllers.channel(0)).await.unwrap();
     let mut registration = registration(broker);
-    if let Said::Register(message) = &mut registration {
+    if let SessionMessage::Register(message) = &mut registration {
         message.followed = Some(followed);
     }
     session.send(registration).await;

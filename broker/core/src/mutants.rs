@@ -2,7 +2,7 @@
 //! broker that breaks the rule it guards. Without the cargo feature `mutants` nothing can be selected and the
 //! questions are constants.
 
-metadata::planted_faults! {
+metadata::define_mutants! {
     /// The watermark moves although the in-sync set is below its minimum (breaks F-35).
     WatermarkIgnoresMinIsr = "watermark_ignores_min_isr",
     /// A diverging follower keeps one record too many (breaks F-23).

@@ -142,11 +142,7 @@ pub async fn serve(
     let limits = &node.settings.limits;
     let (idle, pool) = (limits.idle_timeout, Arc::clone(&node.memory_pool));
     let frame_bytes_max = pool.request_bytes_max.min(limits.request_bytes_max as usize);
-    if let Some(size) = pool.socket_bytes {
-        let buffers = SockRef::from(socket.tcp());
-        buffers.set_recv_buffer_size(size)?;
-        buffers.set_send_buffer_size(size)?;
-    }
+    set_buffer_sizes(&socket, pool.socket_bytes)?;
     let mut stopped = pin!(async move { drop(stopping.wait_for(|stopping| *stopping).await) });
     let mut connection = Connection {
         idle_timer: IdleTimer::new(idle),
@@ -201,6 +197,15 @@ pub async fn serve(
             Wakeup::Stopping => return Ok(CloseReason::Stopping),
         }
     }
+}
+
+fn set_buffer_sizes(socket: &Socket, size: Option<usize>) -> io::Result<()> {
+    if let Some(size) = size {
+        let buffers = SockRef::from(socket.tcp());
+        buffers.set_recv_buffer_size(size)?;
+        buffers.set_send_buffer_size(size)?;
+    }
+    Ok(())
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

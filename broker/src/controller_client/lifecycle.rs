@@ -372,13 +372,13 @@ impl SessionMessage for v1::ControllerSays {
 }
 
 fn convert_response(node: &Node, address: &str, message: controller_says::Says) -> Event {
-    use controller_says::Says as Answer;
+    use controller_says::Says as SessionMessage;
     match message {
-        Answer::Registered(registered) => {
+        SessionMessage::Registered(registered) => {
             node.controllers.record_reachable();
             Event::Registered(BrokerEpoch(registered.epoch))
         }
-        Answer::Heartbeat(reply) => {
+        SessionMessage::Heartbeat(reply) => {
             node.controllers.record_reachable();
             let timeout = node.settings.session_timeout;
             node.health.record_controller_response(node.clock.now(), timeout);
@@ -388,8 +388,8 @@ fn convert_response(node: &Node, address: &str, message: controller_says::Says) 
                 should_shut_down: reply.should_shut_down,
             })
         }
-        Answer::Refused(refusal) => Event::Rejected(convert_refusal(node, address, &refusal)),
-        Answer::Moved(moved) => {
+        SessionMessage::Refused(refusal) => Event::Rejected(convert_refusal(node, address, &refusal)),
+        SessionMessage::Moved(moved) => {
             node.controllers.forget_active(address, moved.active.as_ref());
             Event::ControllerMoved(moved.active.map(|active| ControllerId(active.id)))
         }

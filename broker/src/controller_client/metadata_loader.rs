@@ -239,9 +239,9 @@ async fn read_stream(
 }
 
 fn convert_event(node: &Node, stream: StreamId, event: v1::follow_event::Event) -> Incoming {
-    use v1::follow_event::Event as Said;
+    use v1::follow_event::Event as StreamEvent;
     match event {
-        Said::Hello(hello) => {
+        StreamEvent::Hello(hello) => {
             node.set_cluster_id(&hello.cluster_id);
             let lineage = if hello.lineage_differs {
                 Lineage::Differs
@@ -254,7 +254,7 @@ fn convert_event(node: &Node, stream: StreamId, event: v1::follow_event::Event) 
                 lineage,
             })
         }
-        Said::Snapshot(chunk) => {
+        StreamEvent::Snapshot(chunk) => {
             let header = SnapshotHeader {
                 next_offset: MetadataOffset(chunk.next_offset),
                 last_term: Term(chunk.last_term),
@@ -278,11 +278,11 @@ fn convert_event(node: &Node, stream: StreamId, event: v1::follow_event::Event) 
                 Err(error) => Incoming::Undecodable(error),
             }
         }
-        Said::Batch(bytes) => match MetadataBatch::decode(&bytes) {
+        StreamEvent::Batch(bytes) => match MetadataBatch::decode(&bytes) {
             Ok(batch) => Incoming::Core(Event::Batch { stream, batch }),
             Err(error) => Incoming::Undecodable(error),
         },
-        Said::Progress(progress) => {
+        StreamEvent::Progress(progress) => {
             node.controllers.update_voters(&progress.voters);
             if let Some(active) = &progress.active {
                 node.controllers.set_active(active);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use host::{SimClock, WallMs};
 use ids::MetadataOffset;
 use metadata::image::Image;
-use metadata::security::EntityName::{self, Default as Everybody, Named};
+use metadata::security::EntityName::{self, Default as DefaultEntity, Named};
 
 use super::*;
 
@@ -84,10 +84,10 @@ fn all_connections_of_an_entity_take_from_one_quota() {
 #[test]
 fn a_default_quota_is_everybodys_own() {
     for entity in [
-        QuotaEntity::User(Everybody),
-        QuotaEntity::Client(Everybody),
-        QuotaEntity::UserClient(Everybody, Everybody),
-        QuotaEntity::UserClient(named("u1"), Everybody),
+        QuotaEntity::User(DefaultEntity),
+        QuotaEntity::Client(DefaultEntity),
+        QuotaEntity::UserClient(DefaultEntity, DefaultEntity),
+        QuotaEntity::UserClient(named("u1"), DefaultEntity),
     ] {
         let world = fixture(&[(entity.clone(), QuotaKey::ProducerByteRate, 1000.0)]);
         let (mut entry, mut two) = (ClientQuotas::default(), ClientQuotas::default());
@@ -181,7 +181,11 @@ fn the_time_of_threads_is_told_with_the_next_answer_and_never_more_than_a_window
 
 #[test]
 fn accounts_of_names_that_clients_make_up_are_forgotten() {
-    let world = fixture(&[(QuotaEntity::Client(Everybody), QuotaKey::ProducerByteRate, 1000.0)]);
+    let world = fixture(&[(
+        QuotaEntity::Client(DefaultEntity),
+        QuotaKey::ProducerByteRate,
+        1000.0,
+    )]);
     let mut stays = ClientQuotas::default();
     assert_eq!(world.produces(&mut stays, "u", "stays", 12_000), 11);
     for count in 0..20 * SWEEP_THRESHOLD {
@@ -200,7 +204,7 @@ fn accounts_of_names_that_clients_make_up_are_forgotten() {
 fn an_address_may_make_so_many_connections_and_others_their_own() {
     let ip = |name| QuotaEntity::Ip(name);
     let world = fixture(&[
-        (ip(Everybody), QuotaKey::ConnectionCreationRate, 1.0),
+        (ip(DefaultEntity), QuotaKey::ConnectionCreationRate, 1.0),
         (ip(named("10.0.0.7")), QuotaKey::ConnectionCreationRate, 2.0),
     ]);
     let admitted = |host: &str| {

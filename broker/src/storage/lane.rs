@@ -18,6 +18,7 @@ use wire::batch::Batch;
 
 use super::closing;
 use super::delayed_produce::{AppendState, DelayedProduce};
+use super::dirs::CheckpointOffsets;
 use super::event::{AppendOptions, Event, InlineLane, LaneHandle};
 use super::fetched_data::FetchedData;
 use super::partition::{AppendCost, LocalPartition, OpenFailure};
@@ -172,10 +173,10 @@ impl Lane {
                 delayed_produce: delayed,
             } => self.append(partition, &batch, options, delayed),
             Event::StartVerification(partition, txn_producer, reply) => {
-                self.with_partition(partition, |o, s, _| o.start_verification(s, txn_producer, reply))
+                self.with_partition(partition, |p, s, _| p.start_verification(s, txn_producer, reply))
             }
             Event::DescribeProducers(partition, reply) => {
-                self.with_partition(partition, |o, _, _| drop(reply.send(o.producers())))
+                self.with_partition(partition, |p, _, _| drop(reply.send(p.producers())))
             }
             Event::CancelWait(partition, waiter) => {
                 self.waiters.remove(&waiter);
@@ -185,16 +186,10 @@ impl Lane {
                 partition,
                 follower,
                 fetch,
-            } => {
-                self.with_partition(partition, |local, shared, waiters| {
-                    local.on_follower_fetch(shared, waiters, follower, fetch)
-                });
-            }
+            } => self.with_partition(partition, |p, s, w| p.on_follower_fetch(s, w, follower, fetch)),
             Event::Fetched(part) => self.on_fetched(part),
             Event::AlterPartitionResponse(partition, response) => {
-                self.with_partition(partition, |local, shared, waiters| {
-                    local.on_alter_partition_response(shared, waiters, response)
-                });
+                self.with_partition(partition, |p, s, w| p.on_alter_partition_response(s, w, response));
             }
             Event::Metadata { actions, image, done } => {
                 let mut configs = LogConfigs::new(&image);
@@ -215,33 +210,34 @@ impl Lane {
                 let _ = reply.send(local.low_watermark());
             }),
             Event::Synced(partition, done) => {
-                self.with_partition(partition, |o, s, w| o.on_synced(s, w, done))
+                self.with_partition(partition, |p, s, w| p.on_synced(s, w, done))
             }
             Event::CollectCheckpoints(reply) => {
                 drop(reply.send(self.collect_from_each(LocalPartition::checkpoint_offsets)))
             }
             Event::DirectoryFailed(dir) => {
-                self.for_each_partition(|local, shared, waiters| {
-                    local.on_directory_failed(dir, shared, waiters)
-                });
+                self.for_each_partition(|p, s, w| p.on_directory_failed(dir, s, w));
             }
             Event::ApplyRetention => self.for_each_partition(LocalPartition::apply_retention),
             Event::CollectCleanable(reply) => {
                 drop(reply.send(self.collect_from_each(LocalPartition::cleanable_range)))
             }
-            Event::Clean(partition, step) => self.with_partition(partition, |o, s, w| o.clean(s, w, step)),
+            Event::Clean(partition, step) => self.with_partition(partition, |p, s, w| p.clean(s, w, step)),
             Event::Move(partition, step) => {
-                self.with_partition(partition, |o, s, w| o.finish_move(s, w, *step))
+                self.with_partition(partition, |p, s, w| p.finish_move(s, w, *step))
             }
             Event::Close(reply) => {
-                self.sync_and_respond();
-                let local = self.partitions.drain().map(|(_, local)| local);
-                let offsets = closing::close_all(local.collect(), &self.shared);
-                let _ = reply.send(offsets);
+                let _ = reply.send(self.close_logs());
                 return LoopControl::Stop;
             }
         }
         LoopControl::Continue
+    }
+
+    fn close_logs(&mut self) -> Vec<CheckpointOffsets> {
+        self.sync_and_respond();
+        let local = self.partitions.drain().map(|(_, local)| local);
+        closing::close_all(local.collect(), &self.shared)
     }
 
     fn collect_from_each<T>(

@@ -2,7 +2,7 @@
 //! controller that breaks the rule it guards. Without the cargo feature `mutants` nothing can be selected and the
 //! questions are constants.
 
-metadata::planted_faults! {
+metadata::define_mutants! {
     /// A broker that comes back without a clean stop is trusted like one with it (breaks R1.6).
     UncleanRestartKeepsItsPlace = "unclean_restart_keeps_its_place",
     /// A wish for an in-sync set counts whatever state it was made on (breaks R3.51).

@@ -107,14 +107,7 @@ impl ControllerMetrics {
                 "timedoutbrokerheartbeatcount",
                 "Brokers given up because they were silent, their stream broke, or they left without being let go.",
             ),
-            by_evidence: FenceCause::ALL.map(|cause| {
-                let help = "Brokers that this controller fenced without being asked, by evidence.";
-                metrics.counter_with_label(
-                    "millrace_controller_brokers_given_up_total",
-                    help,
-                    ("evidence", cause.label()),
-                )
-            }),
+            by_evidence: FenceCause::ALL.map(|cause| fenced_counter(&metrics, cause)),
             queue_time: times(
                 "eventqueuetimems",
                 "How long commands wait for the driver, in milliseconds.",
@@ -164,4 +157,13 @@ impl ControllerMetrics {
     pub fn applied_at(&self) -> Moment {
         Moment::from_nanos(self.applied_at.load(Ordering::Relaxed))
     }
+}
+
+fn fenced_counter(metrics: &Metrics, cause: FenceCause) -> Counter {
+    let help = "Brokers that this controller fenced without being asked, by evidence.";
+    metrics.counter_with_label(
+        "millrace_controller_brokers_given_up_total",
+        help,
+        ("evidence", cause.label()),
+    )
 }

@@ -70,14 +70,14 @@ impl AdminService {
     }
 
     fn encode_create_result(&self, creation: CreateTopicResult) -> v1::NewTopicResult {
-        use v1::new_topic_result::Result as Made;
+        use v1::new_topic_result::Result as CreationResult;
         let result = match creation.result {
-            Ok(created) => Made::Made(v1::TopicMade {
+            Ok(created) => CreationResult::Made(v1::TopicMade {
                 topic_id: created.topic.to_string(),
                 partitions: created.partitions,
                 replication_factor: created.replication_factor,
             }),
-            Err(refusal) => Made::Refused(self.0.encode_refusal(&refusal)),
+            Err(refusal) => CreationResult::Refused(self.0.encode_refusal(&refusal)),
         };
         v1::NewTopicResult {
             name: creation.name,

@@ -15,7 +15,7 @@ use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, Uui
 use millrace_proto::convert::{self, MalformedField};
 use millrace_proto::v1;
 use millrace_proto::v1::RefusalKind;
-use millrace_proto::v1::broker_says::Says as Said;
+use millrace_proto::v1::broker_says::Says as SessionMessage;
 use millrace_proto::v1::controller_says::Says;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -70,7 +70,7 @@ impl SessionStream {
         let end = loop {
             tokio::select! {
                 message = messages.message() => match message {
-                    Ok(Some(v1::BrokerSays { says: Some(Said::Goodbye(_)) })) => break StreamEnd::Goodbye,
+                    Ok(Some(v1::BrokerSays { says: Some(SessionMessage::Goodbye(_)) })) => break StreamEnd::Goodbye,
                     Ok(Some(v1::BrokerSays { says: Some(message) })) => responses.push_back(self.submit(message).await),
                     Ok(Some(v1::BrokerSays { says: None })) => {}
                     Ok(None) | Err(_) => break StreamEnd::Broken,
@@ -121,18 +121,18 @@ impl SessionStream {
     }
 
     /// Hands a message to the driver and returns its answer to come.
-    async fn submit(&self, request: Said) -> BoxFuture<'static, Says> {
+    async fn submit(&self, request: SessionMessage) -> BoxFuture<'static, Says> {
         let arrived = self.context.inbox.now();
         let claimed = match &request {
-            Said::Register(message) => self.claims.verify_broker(message.broker),
-            Said::Heartbeat(message) => self.claims.verify_broker(message.broker),
-            Said::Goodbye(_) => Ok(()),
+            SessionMessage::Register(message) => self.claims.verify_broker(message.broker),
+            SessionMessage::Heartbeat(message) => self.claims.verify_broker(message.broker),
+            SessionMessage::Goodbye(_) => Ok(()),
         };
         if let Err(message) = claimed {
             let refused = new_refusal(RefusalKind::InvalidRegistration, message);
             return Box::pin(async move { Says::Refused(refused) });
         }
-        if let Said::Register(message) = &request
+        if let SessionMessage::Register(message) = &request
             && let Some(followed) = &message.followed
             && self.context.inbox.active().is_some()
             && let Some(message) = lineage::check_lineage(&self.context, message.broker, followed).await
@@ -141,12 +141,12 @@ impl SessionStream {
             return Box::pin(async move { Says::Refused(refused) });
         }
         let (broker, command) = match request {
-            Said::Register(message) => (message.broker, registration(message)),
-            Said::Heartbeat(message) => {
+            SessionMessage::Register(message) => (message.broker, registration(message)),
+            SessionMessage::Heartbeat(message) => {
                 self.record_observer(&message);
                 (message.broker, heartbeat(message))
             }
-            Said::Goodbye(_) => unreachable!("a farewell ends the stream before this"),
+            SessionMessage::Goodbye(_) => unreachable!("a farewell ends the stream before this"),
         };
         let command = match command {
             Ok(command) => command,

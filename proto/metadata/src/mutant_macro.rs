@@ -4,7 +4,7 @@
 ///
 /// Each fault names the rule that it breaks. `select` also knows the faults of this crate.
 #[macro_export]
-macro_rules! planted_faults {
+macro_rules! define_mutants {
     ($($(#[$about:meta])* $fault:ident = $name:literal,)+) => {
         /// A rule that can be broken on purpose.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -24,7 +24,7 @@ const PENDING_CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 type Outcome = Result<(), (ErrorCode, String)>;
 
 /// The three answers have the same fields.
-macro_rules! answered_by {
+macro_rules! impl_handler {
     ($request:ident, $response:ident, $from:ident) => {
         fn $from(outcome: Outcome) -> $response {
             let (code, error_message) = outcome.err().unzip();
@@ -43,9 +43,9 @@ macro_rules! answered_by {
     };
 }
 
-answered_by!(AddRaftVoterRequest, AddRaftVoterResponse, added);
-answered_by!(RemoveRaftVoterRequest, RemoveRaftVoterResponse, removed);
-answered_by!(
+impl_handler!(AddRaftVoterRequest, AddRaftVoterResponse, added);
+impl_handler!(RemoveRaftVoterRequest, RemoveRaftVoterResponse, removed);
+impl_handler!(
     UnregisterControllerRequest,
     UnregisterControllerResponse,
     unregistered

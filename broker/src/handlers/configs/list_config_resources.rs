@@ -2,7 +2,7 @@
 //!
 //! Must not: know a key.
 
-use metadata::record::ConfigResource as Configured;
+use metadata::record::ConfigResource as ImageResource;
 use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::list_config_resources::{
@@ -52,8 +52,8 @@ fn resource_names(ctx: &RequestContext, kind: i8) -> Vec<String> {
         }
         kind => {
             let named = image.configs.keys().filter_map(|resource| match resource {
-                Configured::Group(name) if kind == GROUP => Some(name.clone()),
-                Configured::ClientMetrics(name) if kind == CLIENT_METRICS => Some(name.clone()),
+                ImageResource::Group(name) if kind == GROUP => Some(name.clone()),
+                ImageResource::ClientMetrics(name) if kind == CLIENT_METRICS => Some(name.clone()),
                 _ => None,
             });
             named.collect()

@@ -295,7 +295,7 @@ fn require_local_broker(ctx: &RequestContext, name: &str) -> Result<BrokerId, Re
 }
 
 fn to_proto_change(change: ConfigChange) -> Wish {
-    use v1::config_operation::Operation as Sent;
+    use v1::config_operation::Operation as WireOperation;
     match change {
         ConfigChange::Replace(pairs) => Wish::Replace(v1::ConfigEntries {
             entries: pairs
@@ -312,10 +312,10 @@ fn to_proto_change(change: ConfigChange) -> Wish {
                 .map(|(key, operation)| v1::ConfigOperation {
                     key,
                     operation: Some(match operation {
-                        AlterConfigOp::Set(value) => Sent::Set(value),
-                        AlterConfigOp::Delete => Sent::Delete(true),
-                        AlterConfigOp::Append(items) => Sent::Append(items),
-                        AlterConfigOp::Subtract(items) => Sent::Subtract(items),
+                        AlterConfigOp::Set(value) => WireOperation::Set(value),
+                        AlterConfigOp::Delete => WireOperation::Delete(true),
+                        AlterConfigOp::Append(items) => WireOperation::Append(items),
+                        AlterConfigOp::Subtract(items) => WireOperation::Subtract(items),
                     }),
                 })
                 .collect(),

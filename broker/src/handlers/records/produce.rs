@@ -253,12 +253,7 @@ fn authorize_write(ctx: &RequestContext, topic: &TopicProduceData) -> bool {
 type PendingBatches = Vec<(PartitionId, Batch)>;
 
 fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (ValidatedProduce, PendingBatches) {
-    let acks = match request.acks {
-        0 => Some(Acks::None),
-        1 => Some(Acks::Leader),
-        -1 => Some(Acks::All),
-        _ => None,
-    };
+    let acks = parse_acks(request.acks);
     let mut batches: PendingBatches = Vec::new();
     let mut topics: Vec<(TopicProduceData, PartitionStatuses)> = Vec::new();
     // A request may name thousands: looking each up among those before it would take minutes.
@@ -323,6 +318,15 @@ fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (Valid
         dispatched_at: Moment::default(),
     };
     (validated, batches)
+}
+
+fn parse_acks(acks: i16) -> Option<Acks> {
+    match acks {
+        0 => Some(Acks::None),
+        1 => Some(Acks::Leader),
+        -1 => Some(Acks::All),
+        _ => None,
+    }
 }
 
 type PartitionRejection = (ProduceError, Option<(Option<BrokerId>, LeaderEpoch)>);

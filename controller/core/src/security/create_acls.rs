@@ -56,17 +56,21 @@ fn validate_acl(context: &DecisionContext<'_>, raw: &RawAcl) -> Result<Acl, Refu
     let invalid = |reason: String| Err(Refusal::InvalidRequest(reason));
     let acl = Acl {
         resource_type: require_known(
-            ResourceType::numbered(raw.resource_type),
+            ResourceType::from_number(raw.resource_type),
             "type of resource",
             raw.resource_type,
         )?,
         pattern_type: require_known(
-            PatternType::numbered(raw.pattern_type),
+            PatternType::from_number(raw.pattern_type),
             "type of pattern",
             raw.pattern_type,
         )?,
-        operation: require_known(Operation::numbered(raw.operation), "operation", raw.operation)?,
-        permission: require_known(Permission::numbered(raw.permission), "permission", raw.permission)?,
+        operation: require_known(Operation::from_number(raw.operation), "operation", raw.operation)?,
+        permission: require_known(
+            Permission::from_number(raw.permission),
+            "permission",
+            raw.permission,
+        )?,
         name: raw.name.clone(),
         principal: raw.principal.clone(),
         host: raw.host.clone(),

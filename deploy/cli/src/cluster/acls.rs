@@ -171,12 +171,12 @@ fn decode_acl(
     (operation, permission): (i8, i8),
 ) -> Option<Acl> {
     Some(Acl {
-        resource_type: ResourceType::numbered(resource_type)?,
-        pattern_type: PatternType::numbered(pattern_type)?,
+        resource_type: ResourceType::from_number(resource_type)?,
+        pattern_type: PatternType::from_number(pattern_type)?,
         name,
         principal,
         host,
-        operation: Operation::numbered(operation)?,
-        permission: Permission::numbered(permission)?,
+        operation: Operation::from_number(operation)?,
+        permission: Permission::from_number(permission)?,
     })
 }

@@ -85,7 +85,7 @@ const PLAINTEXT_HINT: &str =
 
 /// Why there is no TLS, and what to change where the reason does not name it.
 fn describe_tls_error(error: &Error) -> String {
-    use rustls::{CertificateError as Wrong, Error as Tls};
+    use rustls::{CertificateError, Error as Tls};
 
     let is_closed = matches!(
         error.kind(),
@@ -96,7 +96,7 @@ fn describe_tls_error(error: &Error) -> String {
     );
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<Tls>());
     let hint = match inner {
-        Some(Tls::InvalidCertificate(Wrong::NotValidForName | Wrong::NotValidForNameContext { .. })) => {
+        Some(Tls::InvalidCertificate(CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. })) => {
             "; name the broker as its certificate does; an empty ssl.endpoint.identification.algorithm takes any name".to_owned()
         }
         Some(Tls::InvalidMessage(_)) => format!("; {PLAINTEXT_HINT}"),

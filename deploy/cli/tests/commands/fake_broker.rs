@@ -172,13 +172,7 @@ fn handle_request(
         }
         ApiKey::DescribeCluster => reply(header, &describe_cluster(port)),
         ApiKey::DescribeLogDirs => reply(header, &log_dirs()),
-        ApiKey::DescribeQuorum => {
-            let refused = DescribeQuorumResponse {
-                error_code: ErrorCode::REQUEST_TIMED_OUT,
-                ..Default::default()
-            };
-            reply(header, &refused)
-        }
+        ApiKey::DescribeQuorum => reply(header, &quorum_timeout()),
         ApiKey::DescribeConfigs => {
             let request = DescribeConfigsRequest::decode(version, reader).unwrap();
             reply(header, &describe_configs(&request))
@@ -196,6 +190,13 @@ fn handle_request(
         }
         _ if apis.contains(&ApiKey::OffsetCommit) => handle_group_request(header, reader, note),
         _ => handle_data_request(header, reader),
+    }
+}
+
+fn quorum_timeout() -> DescribeQuorumResponse {
+    DescribeQuorumResponse {
+        error_code: ErrorCode::REQUEST_TIMED_OUT,
+        ..Default::default()
     }
 }
 

@@ -69,17 +69,17 @@ fn acls() -> Vec<Acl> {
 
 fn parse_filter(filter: DeleteAclsFilter) -> AclFilter {
     AclFilter {
-        resource_type: ResourceType::numbered(filter.resource_type_filter),
+        resource_type: ResourceType::from_number(filter.resource_type_filter),
         pattern: match filter.pattern_type_filter {
             1 => PatternFilter::Any,
             2 => PatternFilter::Match,
-            number => PatternFilter::Only(PatternType::numbered(number).unwrap()),
+            number => PatternFilter::Only(PatternType::from_number(number).unwrap()),
         },
         name: filter.resource_name_filter,
         principal: filter.principal_filter,
         host: filter.host_filter,
-        operation: Operation::numbered(filter.operation),
-        permission: Permission::numbered(filter.permission_type),
+        operation: Operation::from_number(filter.operation),
+        permission: Permission::from_number(filter.permission_type),
     }
 }
 

@@ -22,10 +22,7 @@ use ids::{
 pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeError> {
     let fields = FieldReader { kind };
     Ok(match kind {
-        RecordType::NoOp => {
-            decode_message::<messages::Empty>(bytes)?;
-            Record::NoOp
-        }
+        RecordType::NoOp => decode_message(bytes).map(|messages::Empty {}| Record::NoOp)?,
         RecordType::BrokerRegistered => {
             Record::BrokerRegistered(fields.broker_registered(decode_message(bytes)?)?)
         }
@@ -85,10 +82,7 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
         RecordType::QuotaSet => security::decode_quota(fields, decode_message(bytes)?)?,
         RecordType::ScramCredentialSet => security::decode_credential(fields, decode_message(bytes)?)?,
         RecordType::DirectoriesCordoned => fields.directories_cordoned(&decode_message(bytes)?)?,
-        RecordType::AccessBegun => {
-            decode_message::<messages::Empty>(bytes)?;
-            Record::AccessBegun
-        }
+        RecordType::AccessBegun => decode_message(bytes).map(|messages::Empty {}| Record::AccessBegun)?,
     })
 }
 

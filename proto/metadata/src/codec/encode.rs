@@ -72,14 +72,10 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             user,
             mechanism,
             credential,
-        } => (
-            RecordType::ScramCredentialSet,
-            to_bytes(&security::encode_credential(
-                user,
-                *mechanism,
-                credential.as_ref(),
-            )),
-        ),
+        } => {
+            let message = security::encode_credential(user, *mechanism, credential.as_ref());
+            (RecordType::ScramCredentialSet, to_bytes(&message))
+        }
         Record::AccessBegun => (RecordType::AccessBegun, to_bytes(&messages::Empty {})),
         Record::DirectoriesCordoned { broker, directories } => (
             RecordType::DirectoriesCordoned,

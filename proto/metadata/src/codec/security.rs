@@ -23,10 +23,10 @@ pub(super) fn encode_acl(acl: &Acl) -> messages::Acl {
 
 pub(super) fn decode_acl(fields: FieldReader, it: messages::Acl) -> Result<Acl, DecodeError> {
     let number = |field, number: u32| i8::try_from(number).map_err(|_| fields.invalid(field));
-    let resource_type = ResourceType::numbered(number("resource_type", it.resource_type)?);
-    let pattern_type = PatternType::numbered(number("pattern_type", it.pattern_type)?);
-    let operation = Operation::numbered(number("operation", it.operation)?);
-    let permission = Permission::numbered(number("permission", it.permission)?);
+    let resource_type = ResourceType::from_number(number("resource_type", it.resource_type)?);
+    let pattern_type = PatternType::from_number(number("pattern_type", it.pattern_type)?);
+    let operation = Operation::from_number(number("operation", it.operation)?);
+    let permission = Permission::from_number(number("permission", it.permission)?);
     Ok(Acl {
         resource_type: resource_type.ok_or(fields.invalid("resource_type"))?,
         pattern_type: pattern_type.ok_or(fields.invalid("pattern_type"))?,

@@ -56,14 +56,14 @@ impl AclFilter {
             }
         }
         Some(AclFilter {
-            resource_type: parse_field(resource_type, ResourceType::numbered)?,
+            resource_type: parse_field(resource_type, ResourceType::from_number)?,
             pattern: match pattern_type {
                 ANY => PatternFilter::Any,
                 MATCH => PatternFilter::Match,
-                number => PatternFilter::Only(PatternType::numbered(number)?),
+                number => PatternFilter::Only(PatternType::from_number(number)?),
             },
-            operation: parse_field(operation, Operation::numbered)?,
-            permission: parse_field(permission, Permission::numbered)?,
+            operation: parse_field(operation, Operation::from_number)?,
+            permission: parse_field(permission, Permission::from_number)?,
             ..AclFilter::default()
         })
     }

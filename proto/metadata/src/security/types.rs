@@ -1,7 +1,7 @@
 //! Kafka's words around rules, with their numbers on the wire. Numbers that stand for "any" and "unknown" are no words: a filter
 //! has `None` for the first, and nothing has the second.
 
-macro_rules! words {
+macro_rules! wire_enum {
     ($(#[$doc:meta])* $name:ident { $($(#[$word_doc:meta])* $word:ident = $number:literal $text:literal,)+ }) => {
         $(#[$doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -21,7 +21,7 @@ macro_rules! words {
 
             /// The word of a number, if there is one.
             #[must_use]
-            pub fn numbered(number: i8) -> Option<Self> {
+            pub fn from_number(number: i8) -> Option<Self> {
                 Self::ALL.iter().copied().find(|word| word.number() == number)
             }
 
@@ -42,7 +42,7 @@ macro_rules! words {
     };
 }
 
-words! {
+wire_enum! {
     /// What a rule can be about.
     ResourceType {
         /// A topic.
@@ -60,7 +60,7 @@ words! {
     }
 }
 
-words! {
+wire_enum! {
     /// How a rule names resources.
     PatternType {
         /// One by its whole name, or all by `*`.
@@ -70,7 +70,7 @@ words! {
     }
 }
 
-words! {
+wire_enum! {
     /// What somebody may do.
     Operation {
         /// Everything.
@@ -104,7 +104,7 @@ words! {
     }
 }
 
-words! {
+wire_enum! {
     /// Whether a rule allows or forbids.
     Permission {
         /// It forbids, and wins.

@@ -116,7 +116,7 @@ fn every_message_of_a_schema_is_read_and_written_back_to_the_same_bytes() {
     );
 }
 
-macro_rules! known_to_both {
+macro_rules! shared_apis {
     ($($name:ident $request:ident $response:ident,)*) => {
         /// The messages that the other implementation has too.
         fn compare_all(apis: &[Api], compared: &mut ComparisonCounts) {
@@ -144,7 +144,7 @@ fn another_implementation_reads_and_writes_the_same_bytes() {
     );
 }
 
-known_to_both! {
+shared_apis! {
     Produce ProduceRequest ProduceResponse,
     Fetch FetchRequest FetchResponse,
     ListOffsets ListOffsetsRequest ListOffsetsResponse,

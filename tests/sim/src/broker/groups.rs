@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use broker_core::coordinator::{self, CoordinatorType};
 use broker_core::group::{
-    self, CommittedOffset, Generation, GroupId, OffsetCommit, OffsetFetch, OffsetFetchTopic, Refusal, Request,
+    CommittedOffset, Generation, GroupId, OffsetCommit, OffsetFetch, OffsetFetchTopic, Refusal, Request,
 };
 use ids::PartitionId;
 use metadata::image::Image;
@@ -63,13 +63,10 @@ fn to_shard_request(
         partition,
     };
     match group_request {
-        GroupRequest::Join(join) => (
-            Request::Join(group::JoinGroup {
-                member_id_suffix: unique,
-                ..*join
-            }),
-            ReplyAudit::Skip,
-        ),
+        GroupRequest::Join(mut join) => {
+            join.member_id_suffix = unique;
+            (Request::Join(*join), ReplyAudit::Skip)
+        }
         GroupRequest::Member(request) => (request, ReplyAudit::Skip),
         GroupRequest::Commit {
             member,
@@ -88,9 +85,7 @@ fn to_shard_request(
                 })
             };
             let committed: Vec<CommittedOffset> = offsets.iter().filter_map(known).collect();
-            let is_known =
-                |(partition, ..): &(PartitionId, i64, String)| image.partition(*partition).is_some();
-            let audit = offsets.iter().filter(|offset| is_known(offset));
+            let audit = offsets.iter().filter(|(id, ..)| image.partition(*id).is_some());
             let audit = audit.map(|(partition, _, commit)| (key(*partition), commit.clone()));
             let audit = ReplyAudit::Commit(audit.collect());
             let commit = OffsetCommit {

@@ -366,10 +366,8 @@ impl Broker {
             now: Self::wall(at),
             origin: AppendOrigin::Client,
         };
-        let appended = match local
-            .log
-            .append_as_leader(guard.map(TxnAppend::Records), &batch, append)
-        {
+        let transaction = guard.map(TxnAppend::Records);
+        let appended = match local.log.append_as_leader(transaction, &batch, append) {
             Ok(appended) => appended,
             Err(AppendError::Rejected(AppendRefusal::OutOfOrderSequence { .. })) => {
                 out.push(Output::Mark(Mark::SequenceRefused));

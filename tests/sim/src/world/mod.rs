@@ -293,6 +293,10 @@ impl World {
             self.queue
                 .schedule(Duration::from_secs(1), WorldEvent::Tick(address));
         }
+        self.schedule_plan();
+    }
+
+    fn schedule_plan(&mut self) {
         self.queue.schedule(Duration::ZERO, WorldEvent::QuorumRound);
         for topic in 0..setup::topics(&self.plan).len() {
             self.queue

@@ -81,9 +81,7 @@ pub fn many_ids_expire_together(ids: usize) -> Result<String> {
 
 /// BC-110: while the coordinator is dead or loading, old clients hear only what they know to be retriable.
 pub fn old_clients_get_known_errors() -> Result<String> {
-    let builder = brokers(2).set("transaction.state.log.replication.factor", 1);
-    let builder = builder.set("offsets.topic.replication.factor", 1);
-    let mut cluster = builder.set("offsets.topic.num.partitions", 4).start()?;
+    let mut cluster = two_brokers_without_replication()?;
     let bootstrap = cluster.bootstrap();
     create_partition_per_broker(&cluster, TOPIC)?;
     let (victim, _) = coordinator(&bootstrap, "any")?;
@@ -97,10 +95,8 @@ pub fn old_clients_get_known_errors() -> Result<String> {
     open.add_offsets(&group)?;
 
     cluster.kill(victim)?;
-    let (mut other, identity) = (
-        Connection::open(&cluster.address(survivor)?)?,
-        open.identity.clone(),
-    );
+    let mut other = Connection::open(&cluster.address(survivor)?)?;
+    let identity = open.identity.clone();
     let no_replicas = [ErrorCode::NOT_ENOUGH_REPLICAS];
     let no_coordinator = [
         ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
@@ -120,6 +116,8 @@ pub fn old_clients_get_known_errors() -> Result<String> {
 
     cluster.start(victim)?;
     let back = cluster.address(victim)?;
+    let at_back = || Connection::open(&back);
+    let end_again = || Ok(at_back()?.end_txn(1, &done.identity, TxnResult::Commit)?.0);
     std::thread::scope(|scope| {
         let at_other = || Connection::open(&cluster.address(survivor)?);
         let threads = [
@@ -136,13 +134,7 @@ pub fn old_clients_get_known_errors() -> Result<String> {
                     Connection::open(&back)?.add_partition(&identity, partition)
                 })
             }),
-            scope.spawn(|| {
-                retry_until_success("EndTxn v1 again", &retriable, || {
-                    Ok(Connection::open(&back)?
-                        .end_txn(1, &done.identity, TxnResult::Commit)?
-                        .0)
-                })
-            }),
+            scope.spawn(|| retry_until_success("EndTxn v1 again", &retriable, end_again)),
         ];
         threads
             .into_iter()
@@ -154,10 +146,14 @@ pub fn old_clients_get_known_errors() -> Result<String> {
         stable_offset(&bootstrap, &group, partition)? == 7,
         "the offset is lost"
     );
-    Ok(format!(
-        "{}, {}, {}; then all go on",
-        codes[0], codes[1], codes[2]
-    ))
+    let [produced, committed, added] = codes;
+    Ok(format!("{produced}, {committed}, {added}; then all go on"))
+}
+
+fn two_brokers_without_replication() -> Result<crate::cluster::Cluster> {
+    let builder = brokers(2).set("transaction.state.log.replication.factor", 1);
+    let builder = builder.set("offsets.topic.replication.factor", 1);
+    builder.set("offsets.topic.num.partitions", 4).start()
 }
 
 fn group_at(bootstrap: &str, id: NodeId) -> Result<String> {

@@ -73,15 +73,7 @@ pub async fn run(
         .flatten();
     let keys = pairs.map(|(key, _)| key).chain(&change.delete);
     with_suggestion(rejected, target, keys)?;
-    let mut provided = [change.set.clone(), change.append.clone()].concat();
-    // What is taken out of a list is not asked for.
-    provided.extend(
-        change
-            .subtract
-            .iter()
-            .map(|(key, _)| (key.clone(), String::new())),
-    );
-    let warnings = warnings::collect(&mut client, target, &provided).await;
+    let warnings = warnings::collect(&mut client, target, &provided_values(change)).await;
     for warning in &warnings {
         eprint(&warning.to_string());
     }
@@ -111,6 +103,19 @@ pub async fn run(
         }
     }
     Ok(())
+}
+
+/// The keys and values that the change sets.
+fn provided_values(change: &ConfigChangeArgs) -> Vec<(String, String)> {
+    let mut provided = [change.set.clone(), change.append.clone()].concat();
+    // What is taken out of a list is not asked for.
+    provided.extend(
+        change
+            .subtract
+            .iter()
+            .map(|(key, _)| (key.clone(), String::new())),
+    );
+    provided
 }
 
 fn alterable_configs(change: &ConfigChangeArgs) -> Vec<AlterableConfig> {

@@ -74,89 +74,38 @@ fn what_nobody_can_dial_is_never_told() {
 
 #[test]
 fn broken_listeners_are_refused_by_their_key() {
+    use ConfigErrorKind::{Conflict, OutOfRange, WrongType};
     let cases = [
-        ("listeners", "127.0.0.1:9092", ConfigErrorKind::WrongType),
-        ("listeners", "PLAINTEXT://127.0.0.1", ConfigErrorKind::WrongType),
-        (
-            "listeners",
-            "PLAINTEXT://127.0.0.1:99999",
-            ConfigErrorKind::WrongType,
-        ),
-        ("listeners", "PLAINTEXT://::1:9092", ConfigErrorKind::WrongType),
-        ("listeners", "://x:9092", ConfigErrorKind::WrongType),
-        (
-            "listeners",
-            "PLAINTEXT://:9092,PLAINTEXT://:9093",
-            ConfigErrorKind::Conflict,
-        ),
-        (
-            "listeners",
-            "PLAINTEXT://:9092,plaintext://:9093",
-            ConfigErrorKind::Conflict,
-        ),
-        (
-            "listeners",
-            "OTHER://:9093,PLAINTEXT://:9092",
-            ConfigErrorKind::Conflict,
-        ),
+        ("listeners", "127.0.0.1:9092", WrongType),
+        ("listeners", "PLAINTEXT://127.0.0.1", WrongType),
+        ("listeners", "PLAINTEXT://127.0.0.1:99999", WrongType),
+        ("listeners", "PLAINTEXT://::1:9092", WrongType),
+        ("listeners", "://x:9092", WrongType),
+        ("listeners", "PLAINTEXT://:9092,PLAINTEXT://:9093", Conflict),
+        ("listeners", "PLAINTEXT://:9092,plaintext://:9093", Conflict),
+        ("listeners", "OTHER://:9093,PLAINTEXT://:9092", Conflict),
         (
             "listener.security.protocol.map",
             "PLAINTEXT:PLAINTEXT,X:TLS",
-            ConfigErrorKind::OutOfRange,
+            OutOfRange,
         ),
-        (
-            "advertised.listeners",
-            "PLAINTEXT://a:1,OTHER://b:2",
-            ConfigErrorKind::Conflict,
-        ),
-        ("inter.broker.listener.name", "OTHER", ConfigErrorKind::Conflict),
-        (
-            "controller.listener.names",
-            "PLAINTEXT",
-            ConfigErrorKind::Conflict,
-        ),
-        (
-            "controller.quorum.voters",
-            "127.0.0.1:19091",
-            ConfigErrorKind::WrongType,
-        ),
-        (
-            "controller.quorum.voters",
-            "1@127.0.0.1",
-            ConfigErrorKind::WrongType,
-        ),
-        (
-            "controller.quorum.voters",
-            "1@127.0.0.1:0",
-            ConfigErrorKind::WrongType,
-        ),
-        (
-            "controller.quorum.voters",
-            "-1@127.0.0.1:5",
-            ConfigErrorKind::WrongType,
-        ),
-        (
-            "controller.quorum.voters",
-            "1@0.0.0.0:5",
-            ConfigErrorKind::Conflict,
-        ),
-        (
-            "controller.quorum.voters",
-            "1@a:5,1@b:5",
-            ConfigErrorKind::Conflict,
-        ),
-        (
-            "controller.quorum.voters",
-            "1@a:5,2@a:5",
-            ConfigErrorKind::Conflict,
-        ),
-        ("controller.quorum.voters", "7@a:5", ConfigErrorKind::Conflict),
-        ("cluster.id", "a b", ConfigErrorKind::OutOfRange),
-        ("broker.heartbeat.interval.ms", "9000", ConfigErrorKind::Conflict),
-        ("replica.fetch.wait.max.ms", "0", ConfigErrorKind::OutOfRange),
-        ("replica.socket.timeout.ms", "400", ConfigErrorKind::Conflict),
-        ("default.replication.factor", "0", ConfigErrorKind::OutOfRange),
-        ("default.replication.factor", "40000", ConfigErrorKind::OutOfRange),
+        ("advertised.listeners", "PLAINTEXT://a:1,OTHER://b:2", Conflict),
+        ("inter.broker.listener.name", "OTHER", Conflict),
+        ("controller.listener.names", "PLAINTEXT", Conflict),
+        ("controller.quorum.voters", "127.0.0.1:19091", WrongType),
+        ("controller.quorum.voters", "1@127.0.0.1", WrongType),
+        ("controller.quorum.voters", "1@127.0.0.1:0", WrongType),
+        ("controller.quorum.voters", "-1@127.0.0.1:5", WrongType),
+        ("controller.quorum.voters", "1@0.0.0.0:5", Conflict),
+        ("controller.quorum.voters", "1@a:5,1@b:5", Conflict),
+        ("controller.quorum.voters", "1@a:5,2@a:5", Conflict),
+        ("controller.quorum.voters", "7@a:5", Conflict),
+        ("cluster.id", "a b", OutOfRange),
+        ("broker.heartbeat.interval.ms", "9000", Conflict),
+        ("replica.fetch.wait.max.ms", "0", OutOfRange),
+        ("replica.socket.timeout.ms", "400", Conflict),
+        ("default.replication.factor", "0", OutOfRange),
+        ("default.replication.factor", "40000", OutOfRange),
     ];
     for (key, value, problem) in cases {
         assert_eq!(
