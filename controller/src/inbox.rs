@@ -53,12 +53,7 @@ pub enum DriverInput {
         reply_tx: oneshot::Sender<CommandResult>,
     },
     /// A session stream ended.
-    StreamClosed {
-        /// Which.
-        stream: StreamId,
-        /// How.
-        end: StreamEnd,
-    },
+    StreamClosed { stream: StreamId, end: StreamEnd },
 }
 
 /// Hands things to the driver.

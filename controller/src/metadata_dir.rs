@@ -34,7 +34,6 @@ pub enum MetadataDirError {
     Io {
         /// The directory.
         dir: PathBuf,
-        /// How.
         fault: io::Error,
     },
 }

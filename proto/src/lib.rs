@@ -7,7 +7,7 @@
 pub mod convert;
 
 /// Generated from `proto/*.proto`, whose comments are the documentation, by the test `generated`.
-#[allow(missing_docs, clippy::all, reason = "generated code")]
+#[allow(clippy::all, reason = "generated code")]
 #[rustfmt::skip]
 pub mod v1;
 

@@ -189,7 +189,6 @@ impl Drop for Broker {
 
 /// A broker that has ended.
 pub struct ExitedBroker {
-    /// How.
     pub status: ExitStatus,
     broker: Broker,
 }

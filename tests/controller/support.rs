@@ -1,5 +1,4 @@
 //! Controllers as processes, and a client for each of their services.
-#![allow(missing_docs, reason = "only the tests beside it read it")]
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};

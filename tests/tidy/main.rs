@@ -9,6 +9,7 @@ mod imports;
 mod lengths;
 mod links;
 mod modules;
+mod names;
 mod purity;
 mod rules;
 mod source;
@@ -291,23 +292,58 @@ fn a_sleeping_or_ignored_test_is_caught() {
 
 #[test]
 fn names_say_what_things_are() {
-    assert_no_violations(words::vague_names(&Tree::load_workspace()));
+    assert_no_violations(names::vague_names(&Tree::load_workspace()));
 }
 
 #[test]
 fn an_empty_name_is_caught() {
-    for planted in [
-        "fn handle_fetch() {}",
-        "fn maybe_expand() {}",
-        "struct ReplicaManager;",
-        "mod utils;",
-    ] {
+    for planted in ["struct ReplicaUtil;", "mod utils;"] {
         let tree = Tree::from_file("broker/src/a.rs", &format!("//! x\n{planted}\n"));
-        assert_eq!(words::vague_names(&tree).len(), 1, "{planted}");
+        assert_eq!(names::vague_names(&tree).len(), 1, "{planted}");
     }
     assert_eq!(
-        words::vague_names(&Tree::from_file("broker/src/utils.rs", "//! x\n")).len(),
+        names::vague_names(&Tree::from_file("broker/src/utils.rs", "//! x\n")).len(),
         1
+    );
+}
+
+#[test]
+fn no_retired_name_is_used() {
+    assert_no_violations(names::retired_names(&Tree::load_workspace()));
+}
+
+#[test]
+fn a_retired_name_is_caught_and_the_names_of_kafka_are_not() {
+    let count = |path, code: &str| {
+        let tree = Tree::from_file(path, &format!("//! x\n{code}\n"));
+        names::retired_names(&tree).len() + names::vague_names(&tree).len()
+    };
+    assert_eq!(count("broker/src/desk.rs", ""), 1);
+    assert_eq!(count("broker/src/room/mod.rs", ""), 1);
+    assert_eq!(count("broker/src/a.rs", "pub enum Standing {}"), 1);
+    assert_eq!(
+        count(
+            "broker/src/a.rs",
+            "struct ReplicaManager; fn handle_fetch() {} fn maybe_shrink_isr() {}"
+        ),
+        0
+    );
+}
+
+#[test]
+fn public_types_and_functions_have_doc_comments() {
+    assert_no_violations(names::undocumented_items(&Tree::load_workspace()));
+}
+
+#[test]
+fn a_missing_doc_comment_is_caught_but_fields_need_none() {
+    let count = |code: &str| {
+        names::undocumented_items(&Tree::from_file("broker/src/a.rs", &format!("//! x\n\n{code}\n"))).len()
+    };
+    assert_eq!(count("#[derive(Debug)]\npub struct A;\npub async fn f() {}"), 2);
+    assert_eq!(
+        count("/// A.\n#[derive(Debug)]\npub struct A {\n    pub b: u8,\n}"),
+        0
     );
 }
 

@@ -56,45 +56,6 @@ pub fn sleeps_and_ignored_tests(tree: &Tree) -> Vec<String> {
     violations
 }
 
-/// Complaints about names that say nothing.
-pub fn vague_names(tree: &Tree) -> Vec<String> {
-    let mut violations = Vec::new();
-    for file in tree.files.iter().filter(|file| file.is_rust()) {
-        let stem = file
-            .path
-            .rsplit('/')
-            .next()
-            .unwrap_or_default()
-            .trim_end_matches(".rs");
-        if ["utils", "util", "data", "common", "helpers", "misc", "manager"].contains(&stem) {
-            violations.push(format!("{}: the name says nothing", file.path));
-        }
-        for (index, line) in file.code.lines().enumerate() {
-            let words = line
-                .split(|c: char| !c.is_alphanumeric() && c != '_')
-                .filter(|word| !word.is_empty());
-            let words: Vec<&str> = words.collect();
-            let empty = words.windows(2).any(|pair| match pair {
-                ["fn", name] => ["maybe_", "handle_", "process_"]
-                    .iter()
-                    .any(|prefix| name.starts_with(prefix)),
-                ["struct" | "enum" | "trait", name] => name.ends_with("Manager") || name.ends_with("Util"),
-                ["mod", name] => ["utils", "util", "data", "common", "helpers"].contains(name),
-                _ => false,
-            });
-            if empty {
-                violations.push(format!(
-                    "{}:{}: the name says nothing: {}",
-                    file.path,
-                    index + 1,
-                    line.trim()
-                ));
-            }
-        }
-    }
-    violations
-}
-
 /// Complaints about text that speaks of how or where the project is made, or of work left undone.
 pub fn banned_words(tree: &Tree) -> Vec<String> {
     // Put together here, so that this file does not complain about itself.

@@ -12,7 +12,6 @@ const MAX_LISTED: usize = 3;
 /// The replicas of a broker that are counted on, and are not in sync.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OutOfSyncReplicas {
-    /// How many.
     pub count: usize,
     /// So many of them have no leader to catch up with. They count: another broker may hold their last copy.
     leaderless: usize,

@@ -158,7 +158,6 @@ pub enum CleaningError {
 pub struct RecordError {
     /// Place of the record within its batch, from 0.
     pub batch_index: i32,
-    /// Why.
     pub reason: InvalidRecord,
 }
 

@@ -15,7 +15,6 @@ const NAME_CHARS_MAX: usize = 64;
 pub struct AuthFailure {
     /// What he is told, if anything.
     pub response: Option<Response>,
-    /// Why.
     pub reason: AuthFailureReason,
 }
 

@@ -16,9 +16,7 @@ use crate::quotas::QuotaMeter;
 
 /// What a request at work reports.
 pub struct StepReport {
-    /// Which.
     pub id: RequestId,
-    /// What.
     pub step: HandlerStep,
     /// When its handler first had to wait for something, or ended.
     pub first_yield: Moment,

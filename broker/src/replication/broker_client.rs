@@ -36,7 +36,6 @@ const SASL_AUTHENTICATE_VERSION: ApiVersion = ApiVersion(2);
 /// Where a broker is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerAddress {
-    /// Which.
     pub broker: BrokerId,
     /// A name or an address.
     pub host: String,

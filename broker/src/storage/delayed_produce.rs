@@ -31,14 +31,12 @@ pub enum AppendState {
     },
     /// The replica does not take batches.
     Rejected {
-        /// Why.
         refusal: ProduceRefusal,
         /// First readable offset, where there is a log.
         log_start: Option<Offset>,
     },
     /// The batch was refused, or the disk failed.
     Failed {
-        /// Why.
         error: AppendError,
         /// First readable offset.
         log_start: Offset,

@@ -48,7 +48,6 @@ pub enum Event {
     FollowerFetched {
         /// Which partition.
         partition: PartitionId,
-        /// Who.
         follower: BrokerId,
         /// What its fetch said.
         fetch: FollowerFetch,

@@ -73,7 +73,6 @@ pub enum Refusal {
     InvalidRegistration {
         /// The id.
         broker: BrokerId,
-        /// Why not.
         reason: String,
     },
     /// A finalised feature that the broker cannot run with (R1.1).
@@ -93,7 +92,6 @@ pub enum Refusal {
     /// The broker is not registered under this epoch (R1.21).
     #[error("broker {broker} is {}, not under epoch {given}", held_epoch(*.held))]
     StaleBrokerEpoch {
-        /// Whose.
         broker: BrokerId,
         /// The registered epoch, if any.
         held: Option<BrokerEpoch>,
@@ -132,7 +130,6 @@ pub enum Refusal {
     InvalidTopicName {
         /// As given.
         name: String,
-        /// Why not.
         reason: String,
     },
     /// R2.3.
@@ -171,7 +168,6 @@ pub enum Refusal {
         "partition {partition} is at leader epoch {leader_epoch} and partition epoch {epoch} here, behind the request"
     )]
     StaleControllerView {
-        /// Which.
         partition: PartitionId,
         /// Held.
         leader_epoch: LeaderEpoch,
@@ -181,7 +177,6 @@ pub enum Refusal {
     /// R3.51.
     #[error("partition {partition} is at leader epoch {held}, past {given}")]
     FencedLeaderEpoch {
-        /// Which.
         partition: PartitionId,
         /// Held.
         held: LeaderEpoch,
@@ -191,7 +186,6 @@ pub enum Refusal {
     /// R3.51.
     #[error("partition {partition} is at partition epoch {held}, past {given}")]
     StalePartitionEpoch {
-        /// Which.
         partition: PartitionId,
         /// Held.
         held: PartitionEpoch,
@@ -205,7 +199,6 @@ pub enum Refusal {
         partition: PartitionId,
         /// The first member that cannot.
         broker: BrokerId,
-        /// Why not.
         reason: String,
     },
     /// The change was made, and the sender leads no more (R3.54).

@@ -68,7 +68,6 @@ impl QuorumStatus {
 /// A member of the quorum as the status shows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberStatus {
-    /// Which.
     pub id: ControllerId,
     /// Whether it has a vote, or is still learning.
     pub is_voter: bool,

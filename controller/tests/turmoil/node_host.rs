@@ -48,7 +48,6 @@ pub enum NodeCommand {
 /// Which controllers there are.
 #[derive(Clone, Copy, Debug)]
 pub struct Topology {
-    /// How many.
     pub controllers: usize,
     /// The first so many found the cluster. Where that is not all, everybody has bootstrap servers, and the last one does not
     /// join by itself.

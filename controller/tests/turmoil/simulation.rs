@@ -23,7 +23,6 @@ const LOG_CHECK_INTERVAL_STEPS: u64 = 200;
 /// What came of a seed.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// Which.
     pub seed: u64,
     /// One number for the whole history.
     pub digest: u32,

@@ -14,7 +14,6 @@ pub enum ClientError {
     /// A broker refuses the login.
     #[error("{address} does not let this command in: {reason}")]
     AuthFailed {
-        /// Which one.
         address: Address,
         /// Why, with the next step.
         reason: String,
@@ -24,7 +23,6 @@ pub enum ClientError {
     NoResponse {
         /// Who was asked.
         address: Address,
-        /// What.
         api: ApiKey,
         /// What happened.
         reason: String,
@@ -37,7 +35,6 @@ pub enum ClientError {
     UnsupportedApi {
         /// Who was asked.
         address: Address,
-        /// What.
         api: ApiKey,
     },
 }

@@ -22,7 +22,6 @@ pub enum Record {
     BrokerRegistrationChanged(BrokerRegistrationChanged),
     /// A registration was removed by an operator (R1.40).
     BrokerUnregistered {
-        /// Whose.
         broker: BrokerId,
         /// The incarnation that was removed.
         epoch: BrokerEpoch,
@@ -35,10 +34,7 @@ pub enum Record {
         name: String,
     },
     /// A topic was deleted with its partitions and configs (R2.43).
-    TopicDeleted {
-        /// Which.
-        topic: TopicId,
-    },
+    TopicDeleted { topic: TopicId },
     /// A partition was created.
     PartitionCreated(PartitionCreated),
     /// A partition changed; adds one to its partition epoch (R3.1).
@@ -61,7 +57,6 @@ pub enum Record {
     },
     /// A block of producer ids was given away; ids below `next` are never given again (R4.70).
     ProducerIdsAllocated {
-        /// To whom.
         broker: BrokerId,
         /// To which incarnation.
         broker_epoch: BrokerEpoch,
@@ -88,7 +83,6 @@ pub enum Record {
     },
     /// What a user logs in with was set or removed (R4.40).
     ScramCredentialSet {
-        /// Whose.
         user: String,
         /// By which mechanism.
         mechanism: ScramMechanism,
@@ -99,7 +93,6 @@ pub enum Record {
     AccessBegun,
     /// These log directories of a broker, and no others, get no new replicas (R3.83). It outlasts a restart.
     DirectoriesCordoned {
-        /// Whose.
         broker: BrokerId,
         /// Sorted.
         directories: Vec<DirectoryId>,
@@ -171,7 +164,6 @@ pub struct LevelRange {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "RegisterBrokerRecord")]
 pub struct BrokerRegistered {
-    /// Whose.
     pub broker: BrokerId,
     /// Of this incarnation; kept when the same incarnation registers again (R1.5).
     pub epoch: BrokerEpoch,
@@ -197,7 +189,6 @@ pub struct BrokerRegistered {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "BrokerRegistrationChangeRecord")]
 pub struct BrokerRegistrationChanged {
-    /// Whose.
     pub broker: BrokerId,
     /// Must be the current one, else the log is damaged (R5.70).
     pub epoch: BrokerEpoch,
@@ -213,7 +204,6 @@ pub struct BrokerRegistrationChanged {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "PartitionRecord")]
 pub struct PartitionCreated {
-    /// Which.
     pub partition: PartitionId,
     /// Its whole state. A partition that was just created has both epochs at 0 and nothing eligible (R2.5).
     pub state: Partition,
@@ -223,7 +213,6 @@ pub struct PartitionCreated {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "PartitionChangeRecord")]
 pub struct PartitionChanged {
-    /// Which.
     pub partition: PartitionId,
     /// The in-sync replicas; may become empty only while eligible leader replicas are kept (R3.17).
     pub isr: Option<Vec<BrokerId>>,

@@ -7,7 +7,6 @@ use ids::{BrokerEpoch, BrokerId};
 /// What a witness says of a broker that has answered it before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WitnessReport {
-    /// Of which.
     pub broker: BrokerId,
     /// Of which incarnation.
     pub epoch: BrokerEpoch,

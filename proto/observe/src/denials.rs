@@ -26,7 +26,6 @@ pub struct DenialLog {
 /// One denial, in Kafka's words.
 #[derive(Clone, Copy, Debug)]
 pub struct Denial<'a> {
-    /// To whom.
     pub principal: &'a str,
     /// Where he is.
     pub from: IpAddr,
@@ -34,7 +33,6 @@ pub struct Denial<'a> {
     pub operation: &'static str,
     /// To what kind of resource.
     pub resource_type: &'static str,
-    /// To which.
     pub name: &'a str,
 }
 

@@ -125,7 +125,6 @@ pub enum StreamMessage {
 pub struct ClientRequest {
     /// Its correlation id.
     pub correlation_id: u64,
-    /// What.
     pub body: RequestBody,
 }
 
@@ -134,7 +133,6 @@ pub struct ClientRequest {
 pub enum RequestBody {
     /// Append one batch, acks=all.
     Produce {
-        /// Where.
         partition: PartitionId,
         /// One batch.
         batch: Bytes,
@@ -143,7 +141,6 @@ pub enum RequestBody {
     },
     /// Read as a consumer.
     Fetch {
-        /// Where.
         partition: PartitionId,
         /// From.
         offset: Offset,
@@ -201,7 +198,6 @@ pub enum GroupRequest {
     Member(Request),
     /// To remember offsets.
     Commit {
-        /// Who.
         member: MemberId,
         /// In which generation.
         generation: i32,
@@ -283,11 +279,9 @@ pub enum NodeRequest {
     Command(Box<Command>),
     /// A follower fetches.
     Fetch {
-        /// Who.
         follower: BrokerId,
         /// Which incarnation.
         epoch: Option<BrokerEpoch>,
-        /// What.
         fetches: Vec<(PartitionId, PartitionFetch)>,
     },
     /// A follower wants to know where the leader's log ends.

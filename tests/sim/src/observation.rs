@@ -78,7 +78,6 @@ pub struct OffsetKey {
 /// Names a transaction; later ones of a client have higher numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TransactionName {
-    /// Whose.
     pub client: u32,
     /// Its how many-th.
     pub number: u32,
@@ -131,7 +130,6 @@ pub enum Observation {
     UncleanElection(UncleanElection),
     /// What the logs held that it chose among.
     ElectionCandidates {
-        /// Of which.
         partition: PartitionId,
         /// Who was elected.
         leader: BrokerId,
@@ -140,14 +138,12 @@ pub enum Observation {
     },
     /// A controller's committed image moved.
     Committed {
-        /// Whose.
         controller: ControllerId,
         /// The image.
         image: Arc<Image>,
     },
     /// A controller became active.
     Activated {
-        /// Which.
         controller: ControllerId,
         /// In which term.
         term: Term,
@@ -156,7 +152,6 @@ pub enum Observation {
     },
     /// A controller said yes.
     Granted {
-        /// Which.
         controller: ControllerId,
         /// To what.
         grant: Grant,
@@ -205,7 +200,6 @@ pub enum Observation {
     Appended {
         /// Which process.
         by: Incarnation,
-        /// Where.
         partition: PartitionId,
         /// Under which epoch.
         epoch: LeaderEpoch,
@@ -253,29 +247,19 @@ pub enum Observation {
         batches: Vec<KeyedBatch>,
     },
     /// A disk damaged a record.
-    BitRot {
-        /// Whose.
-        broker: BrokerId,
-    },
+    BitRot { broker: BrokerId },
     /// A broker got an empty disk.
-    DiskReplaced {
-        /// Which.
-        broker: BrokerId,
-    },
+    DiskReplaced { broker: BrokerId },
     /// A batch whose checksum does not fit lies below a replica's watermark, or in what a coordinator read.
     CorruptBatch {
         /// Which process.
         by: Incarnation,
         /// Which partition.
         partition: PartitionId,
-        /// Where.
         at: Offset,
     },
     /// A disk did not do what it was asked, for another reason than want of room.
-    DiskFailed {
-        /// Whose.
-        broker: BrokerId,
-    },
+    DiskFailed { broker: BrokerId },
     /// A broker uses a log directory no more.
     LogDirOffline {
         /// Which process.
@@ -289,7 +273,6 @@ pub enum Observation {
         by: Incarnation,
         /// Which partition.
         partition: PartitionId,
-        /// Where.
         at: Offset,
     },
     /// A producer was told that a sequence is out of order.
@@ -312,7 +295,6 @@ pub enum Observation {
     },
     /// An acknowledged batch.
     Acknowledged {
-        /// Where.
         partition: PartitionId,
         /// Under which epoch.
         epoch: LeaderEpoch,
@@ -354,16 +336,13 @@ pub enum Observation {
     },
     /// A producer has all of a transaction acknowledged, and is about to commit it.
     CommitRequested {
-        /// Which.
         name: TransactionName,
         /// What it wrote.
         parts: Vec<TransactionPart>,
     },
     /// A producer was told that its transaction has ended as it asked.
     TransactionEnded {
-        /// Which.
         name: TransactionName,
-        /// How.
         decision: TxnResult,
     },
     /// A reader of what is committed got a record.
@@ -423,12 +402,7 @@ pub enum Observation {
         epoch_start: Offset,
     },
     /// Something that a process calls for help about.
-    Alarm {
-        /// Who.
-        by: String,
-        /// What.
-        message: String,
-    },
+    Alarm { by: String, message: String },
     /// Everything has healed and had its time.
     Converged {
         /// The brokers that run and are unfenced.

@@ -33,13 +33,10 @@ pub enum StreamEvent {
 /// Something to be delivered at a moment of the world.
 #[derive(Debug)]
 pub struct Delivery {
-    /// When.
     pub at: Duration,
     /// On which stream.
     pub key: StreamKey,
-    /// To whom.
     pub to: Address,
-    /// What.
     pub event: StreamEvent,
 }
 

@@ -7,7 +7,6 @@ use super::bytes::{Reader, Writer};
 
 /// Error codes that tests look for, as Kafka numbers them.
 pub mod code {
-    #![allow(missing_docs, reason = "the names are Kafka's own")]
     pub const NONE: i16 = 0;
     pub const OFFSET_OUT_OF_RANGE: i16 = 1;
     pub const CORRUPT_MESSAGE: i16 = 2;

@@ -27,7 +27,6 @@ pub enum SessionRefusal {
     /// It is at another request (71).
     #[error("fetch session {session:?} is at epoch {expected:?}, not {given:?}")]
     InvalidEpoch {
-        /// Which.
         session: SessionId,
         /// Expected.
         expected: SessionEpoch,
@@ -37,7 +36,6 @@ pub enum SessionRefusal {
     /// It names topics the other way (106).
     #[error("fetch session {session:?} names topics {expected:?}")]
     TopicIdError {
-        /// Which.
         session: SessionId,
         /// As it began.
         expected: TopicNaming,

@@ -62,12 +62,7 @@ pub enum Effect {
         transactional: Option<TxnWrite>,
     },
     /// Answer.
-    Reply {
-        /// Whom.
-        to: ReplyId,
-        /// What.
-        reply: Reply,
-    },
+    Reply { to: ReplyId, reply: Reply },
     /// Tell the operator.
     Expired(ExpiredOffsets),
 }
@@ -75,7 +70,6 @@ pub enum Effect {
 /// What of a group has had its time, and is being written away.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpiredOffsets {
-    /// Whose.
     pub group: GroupId,
     /// How many offsets.
     pub offsets: usize,

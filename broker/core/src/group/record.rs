@@ -10,14 +10,12 @@ use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
 pub enum Record {
     /// A group with its members.
     Group {
-        /// Which one.
         group: GroupId,
         /// What it is.
         value: Option<GroupValue>,
     },
     /// A committed offset.
     Offset {
-        /// Whose.
         group: GroupId,
         /// Of which topic.
         topic: TopicName,

@@ -54,7 +54,6 @@ pub struct JoinedMember {
 /// Not a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinGroupError {
-    /// Why.
     pub reason: Refusal,
     /// The id that the answer carries.
     pub member: MemberId,

@@ -95,7 +95,6 @@ pub struct JoinGroup {
 pub struct SyncGroup {
     /// Which group.
     pub group: GroupId,
-    /// Who.
     pub member: MemberId,
     /// Its own name, if it is static.
     pub instance: Option<InstanceId>,
@@ -114,7 +113,6 @@ pub struct SyncGroup {
 pub struct GroupHeartbeat {
     /// Which group.
     pub group: GroupId,
-    /// Who.
     pub member: MemberId,
     /// Its own name, if it is static.
     pub instance: Option<InstanceId>,
@@ -153,7 +151,6 @@ pub struct OffsetCommit {
 /// The transaction of a TxnOffsetCommit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TxnCommit {
-    /// Whose.
     pub producer: ProducerIdAndEpoch,
     /// None where nobody verifies (T-20).
     pub guard: Option<VerificationToken>,

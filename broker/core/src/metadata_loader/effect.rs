@@ -22,10 +22,7 @@ pub enum Effect {
         last_term: Term,
     },
     /// Drop this stream.
-    Close {
-        /// Which.
-        stream: StreamId,
-    },
+    Close { stream: StreamId },
     /// The cluster's id is known now; the first word of the first stream.
     ClusterIdLearned(String),
     /// Act on a newer image.

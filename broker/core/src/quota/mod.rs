@@ -19,7 +19,6 @@ const MILLIONTHS: u128 = 1_000_000;
 /// The time that a quota looks at: `quota.window.num` times `quota.window.size.seconds`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QuotaWindows {
-    /// How many.
     pub count: u32,
     /// How long each is.
     pub size: Duration,

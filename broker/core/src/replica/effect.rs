@@ -46,7 +46,6 @@ pub enum Effect {
     },
     /// A wait of an acks=all produce is over.
     Completed {
-        /// Which.
         waiter: WaiterId,
         /// How it ended.
         outcome: WaitOutcome,

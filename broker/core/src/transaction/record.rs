@@ -12,7 +12,6 @@ pub const NEVER_TIMES_OUT: i32 = i32::MAX;
 /// One record of a partition of `__transaction_state`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// Whose.
     pub id: TransactionalId,
     /// All that is known of it; `None` is a tombstone.
     pub value: Option<TransactionMetadata>,

@@ -62,9 +62,7 @@ pub enum TxnTimeout {
 /// AddPartitionsToTxn and AddOffsetsToTxn.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddPartitions {
-    /// Who.
     pub producer: ProducerIdAndEpoch,
-    /// Which.
     pub partitions: Vec<TopicPartition>,
     /// Whether they are added.
     pub mode: AddMode,
@@ -82,9 +80,7 @@ pub enum AddMode {
 /// EndTxn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndTxn {
-    /// Who.
     pub producer: ProducerIdAndEpoch,
-    /// How.
     pub txn_result: TxnResult,
     /// What its request stands for.
     pub version: TransactionVersion,
@@ -109,7 +105,6 @@ pub enum TxnResponse {
 /// A transactional id in a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionListing {
-    /// Which.
     pub id: TransactionalId,
     /// Its producer.
     pub producer_id: ProducerId,
@@ -172,12 +167,7 @@ pub enum Effect {
         records: Vec<Record>,
     },
     /// Answer.
-    Reply {
-        /// Whom.
-        to: ReplyId,
-        /// What.
-        reply: Reply,
-    },
+    Reply { to: ReplyId, reply: Reply },
     /// Write markers, and say of each partition once what became of it.
     WriteMarkers(MarkerRequest),
     /// Tell the operator.
@@ -187,18 +177,14 @@ pub enum Effect {
 /// Markers that are to be written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MarkerRequest {
-    /// Whose.
     pub id: TransactionalId,
-    /// What.
     pub marker: TxnMarker,
-    /// Where.
     pub partitions: Vec<TopicPartition>,
 }
 
 /// What became of markers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MarkerResult {
-    /// Whose.
     pub id: TransactionalId,
     /// It is committed there; or the partition is no more, or has seen a later epoch of the producer (T-29).
     pub done: Vec<TopicPartition>,

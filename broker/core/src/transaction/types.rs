@@ -96,7 +96,6 @@ impl TransactionVersion {
 pub struct TxnMarker {
     /// Whose, with the epoch that it has afterwards.
     pub producer: ProducerIdAndEpoch,
-    /// How.
     pub txn_result: TxnResult,
     /// The leadership under which its coordinator serves.
     pub coordinator_epoch: LeaderEpoch,

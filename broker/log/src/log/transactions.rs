@@ -12,7 +12,6 @@ use ids::{LeaderEpoch, Offset, ProducerId};
 /// A producer as a log remembers it (D-3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ActiveProducer {
-    /// Who.
     pub id: ProducerId,
     /// Its newest epoch.
     pub epoch: ProducerEpoch,

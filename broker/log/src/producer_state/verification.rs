@@ -28,7 +28,6 @@ pub enum EpochPolicy {
 /// A producer that is about to write in a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TxnProducer {
-    /// Who.
     pub producer: ProducerId,
     /// In which epoch.
     pub epoch: ProducerEpoch,

@@ -10,7 +10,6 @@ use super::directory::DirIndex;
 /// What is written down regularly about one log.
 #[derive(Clone, Debug)]
 pub struct CheckpointOffsets {
-    /// Whose.
     pub partition: TopicPartition,
     /// In which directory.
     pub dir: DirIndex,

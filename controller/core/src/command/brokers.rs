@@ -33,7 +33,6 @@ pub struct RegisterBroker {
 /// A broker's life sign.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Heartbeat {
-    /// Whose.
     pub broker: BrokerId,
     /// Of which incarnation.
     pub epoch: BrokerEpoch,
@@ -70,7 +69,6 @@ pub struct HeartbeatReply {
 /// In which of its log directories replicas of a broker lie.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AssignDirectories {
-    /// Whose.
     pub broker: BrokerId,
     /// Of which incarnation.
     pub epoch: BrokerEpoch,

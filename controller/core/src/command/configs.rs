@@ -16,7 +16,6 @@ pub struct AlterConfigs {
 pub struct ConfigAlteration {
     /// Whose configuration.
     pub resource: ConfigResource,
-    /// How.
     pub change: ConfigChange,
 }
 

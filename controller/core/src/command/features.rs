@@ -16,7 +16,6 @@ pub struct UpdateFeatures {
 /// The wish for one feature.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeatureUpdate {
-    /// Which.
     pub name: String,
     /// 0 is off.
     pub level: i16,

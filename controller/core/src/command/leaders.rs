@@ -99,7 +99,6 @@ pub struct ElectionOutcome {
 /// What is known of the logs of a partition at an unclean election.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UncleanElection {
-    /// Which.
     pub id: PartitionId,
     /// Its name.
     pub name: PartitionName,
@@ -112,7 +111,6 @@ pub struct UncleanElection {
 /// One replica at an unclean election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Candidate {
-    /// Where.
     pub broker: BrokerId,
     /// Its broker is active, and its directory works.
     pub can_lead: bool,

@@ -41,28 +41,24 @@ pub enum Command {
     Heartbeat(Heartbeat),
     /// Fence a broker that was silent for a session timeout (R1.30).
     SessionExpired {
-        /// Which.
         broker: BrokerId,
         /// Its incarnation when it was last heard.
         epoch: BrokerEpoch,
     },
     /// Fence a broker whose session stream broke and did not come back in time.
     StreamBroken {
-        /// Which.
         broker: BrokerId,
         /// Its incarnation when it was last heard.
         epoch: BrokerEpoch,
     },
     /// Fence a broker that other brokers miss as well.
     WitnessedFailure {
-        /// Which.
         broker: BrokerId,
         /// Its incarnation when it was last heard.
         epoch: BrokerEpoch,
     },
     /// Fence a broker that took leave without being let go.
     SessionClosed {
-        /// Which.
         broker: BrokerId,
         /// Its incarnation when it took leave.
         epoch: BrokerEpoch,
@@ -75,7 +71,6 @@ pub enum Command {
     AlterPartition(AlterPartition),
     /// Give a block of producer ids away (R4.70).
     AllocateProducerIds {
-        /// To whom.
         broker: BrokerId,
         /// To which incarnation.
         epoch: BrokerEpoch,
@@ -130,7 +125,6 @@ pub enum Reply {
     ProducerIds {
         /// The first.
         first: ProducerId,
-        /// How many.
         count: i32,
     },
     /// One result per topic name, in the order in which names first came up.

@@ -24,7 +24,6 @@ pub struct RawAcl {
     pub principal: String,
     /// From where.
     pub host: String,
-    /// What.
     pub operation: i8,
     /// Whether he may.
     pub permission: i8,
@@ -78,7 +77,6 @@ pub enum QuotaOp {
 pub struct QuotaOutcome {
     /// Whose; a kind that was given twice has its last name.
     pub entity: RawQuotaEntity,
-    /// Why not.
     pub refusal: Option<Refusal>,
 }
 
@@ -95,7 +93,6 @@ pub struct AlterUserScramCredentials {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "UserScramCredentialUpsertion")]
 pub struct ScramUpsertion {
-    /// Whose.
     pub user: String,
     /// Kafka's number.
     pub mechanism: i8,
@@ -106,8 +103,6 @@ pub struct ScramUpsertion {
 /// What became of the credentials of one user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScramOutcome {
-    /// Whose.
     pub user: String,
-    /// Why not.
     pub refusal: Option<Refusal>,
 }

@@ -90,7 +90,6 @@ pub struct DeleteTopicResult {
     pub name: Option<String>,
     /// Its id, if it was given or found.
     pub topic: Option<TopicId>,
-    /// Why not.
     pub refusal: Option<Refusal>,
 }
 
@@ -125,6 +124,5 @@ pub struct NewPartitions {
 pub struct CreatePartitionsOutcome {
     /// The name, as given.
     pub name: String,
-    /// Why not.
     pub refusal: Option<Refusal>,
 }

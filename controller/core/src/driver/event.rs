@@ -86,12 +86,7 @@ pub enum Event {
         command: Box<Command>,
     },
     /// A broker's session stream ended.
-    StreamClosed {
-        /// Which.
-        stream: StreamId,
-        /// How.
-        end: StreamEnd,
-    },
+    StreamClosed { stream: StreamId, end: StreamEnd },
     /// Time passed. Due every [`TICK_INTERVAL_MS`] after everything else that was waiting.
     Tick,
 }
@@ -123,9 +118,7 @@ pub enum Effect {
     },
     /// Answer a command.
     Reply {
-        /// Which.
         id: CommandId,
-        /// How.
         result: Result<Reply, Refusal>,
         /// An image whose `next_offset` is at least this shows the result.
         visible_at: MetadataOffset,
@@ -190,9 +183,7 @@ pub enum Quarantine {
     /// The bytes are damaged, or of a newer release.
     #[error("the batch at position {position:?} cannot be read: {error}")]
     Decode {
-        /// Where.
         position: LogPosition,
-        /// Why.
         error: DecodeError,
     },
 }

@@ -62,7 +62,6 @@ impl FenceCause {
 /// A broker that must be fenced.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpiredSession {
-    /// Which.
     pub broker: BrokerId,
     /// Its incarnation.
     pub epoch: BrokerEpoch,

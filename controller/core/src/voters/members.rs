@@ -53,7 +53,6 @@ pub enum DesiredRole {
 /// A controller of this cluster, or of none yet, that has just answered.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProbedController {
-    /// Where.
     pub address: String,
     /// On which disk.
     pub directory: String,

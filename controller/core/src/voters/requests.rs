@@ -19,7 +19,6 @@ pub enum VoterChange {
 /// What an operator asks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoterRequest {
-    /// What.
     pub change: VoterChange,
     /// Of whom.
     pub controller: ControllerId,

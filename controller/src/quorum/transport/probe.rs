@@ -29,9 +29,7 @@ const ATTEMPTS: usize = 3;
 /// A controller that has answered.
 #[derive(Clone, Debug)]
 pub struct ProbeResult {
-    /// Where.
     pub address: String,
-    /// What.
     pub reply: v1::ProbeReply,
 }
 

@@ -19,7 +19,6 @@ pub struct OriginView {
     pub client_id: Option<String>,
     /// Where that came from.
     pub host: Option<String>,
-    /// Why.
     pub reason: Option<String>,
 }
 

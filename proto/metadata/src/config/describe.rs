@@ -123,7 +123,6 @@ pub struct Synonym {
     pub name: String,
     /// What was said; absent for secrets.
     pub value: Option<String>,
-    /// Where.
     pub source: ConfigSource,
 }
 

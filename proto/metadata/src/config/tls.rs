@@ -48,7 +48,6 @@ pub enum StoreType {
 pub enum Store {
     /// In a file: `ssl.keystore.location`, `ssl.truststore.location`.
     File {
-        /// Which.
         path: PathBuf,
         /// How it is written.
         store_type: StoreType,

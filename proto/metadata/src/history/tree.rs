@@ -17,7 +17,6 @@ use ids::{BrokerId, PartitionId};
 /// A value that came, went or became another one. Of a secret both may read the same.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// Where.
     pub path: Path,
     /// What it was.
     pub before: Option<String>,

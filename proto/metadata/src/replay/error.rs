@@ -24,7 +24,6 @@ pub enum ReplayErrorKind {
     /// Names another incarnation than the registered one (R5.70).
     #[error("broker {broker} is registered with epoch {current}, not {given}")]
     BrokerEpochMismatch {
-        /// Whose.
         broker: BrokerId,
         /// Registered.
         current: BrokerEpoch,
@@ -34,7 +33,6 @@ pub enum ReplayErrorKind {
     /// A new incarnation must have a higher epoch, and none above its own offset (R1.4).
     #[error("broker {broker} cannot go from epoch {current:?} to {given}")]
     BrokerEpochOutOfOrder {
-        /// Whose.
         broker: BrokerId,
         /// Registered, if any.
         current: Option<BrokerEpoch>,
@@ -70,7 +68,6 @@ pub enum ReplayErrorKind {
     /// The partition would break a law of partitions.
     #[error("partition {partition}: {invariant}")]
     InvalidPartition {
-        /// Which.
         partition: PartitionId,
         /// The law that it would break.
         invariant: &'static str,

@@ -22,7 +22,6 @@ pub struct Acl {
     pub principal: String,
     /// From where: `*`, an address, or a range of addresses such as `10.0.0.0/8`.
     pub host: String,
-    /// What.
     pub operation: Operation,
     /// Whether he may.
     pub permission: Permission,

@@ -17,7 +17,6 @@ pub struct AclFilter {
     pub principal: Option<String>,
     /// From where; only the same text.
     pub host: Option<String>,
-    /// What.
     pub operation: Option<Operation>,
     /// Whether he may.
     pub permission: Option<Permission>,

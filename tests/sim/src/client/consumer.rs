@@ -20,11 +20,9 @@ const BODY_BYTES_MAX: usize = 1 << 20;
 /// A record that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumedRecord {
-    /// Where.
     pub partition: PartitionId,
     /// At which offset.
     pub offset: i64,
-    /// What.
     pub payload: Vec<u8>,
 }
 

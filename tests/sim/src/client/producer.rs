@@ -40,7 +40,6 @@ pub struct SentRecord {
     pub generation: u32,
     /// Where to.
     pub partition: PartitionId,
-    /// What.
     pub payload: Vec<u8>,
     /// In which batch.
     pub batch: u64,

@@ -187,9 +187,7 @@ impl FaultKind {
 /// A fault that comes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// What.
     pub kind: FaultKind,
-    /// When.
     pub at: Duration,
     /// For how long.
     pub duration: Duration,

@@ -93,11 +93,9 @@ struct NodeSlot<P> {
 /// What is wrong with a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// When.
     pub at: Duration,
     /// What was broken.
     pub property: String,
-    /// How.
     pub details: String,
 }
 

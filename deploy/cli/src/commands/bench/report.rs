@@ -24,7 +24,6 @@ pub enum Better {
 pub struct Measurement {
     /// What it is, with its unit.
     pub name: &'static str,
-    /// How much.
     pub value: f64,
     /// Which way it is good.
     pub better: Better,

@@ -12,7 +12,6 @@ const NODES_MAX: u32 = 1_000;
 /// A node and how it is dialled.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeSpec {
-    /// Which.
     pub subject: Subject,
     /// Its names and addresses; never empty.
     pub sans: Vec<SubjectAltName>,

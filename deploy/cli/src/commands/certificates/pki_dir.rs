@@ -35,7 +35,6 @@ const NEXT_CA_FILE: &str = "next.pem";
 /// A node or a client with its certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IssuedCertificate {
-    /// Whose.
     pub subject: Subject,
     /// What it says.
     pub certificate: CertificateInfo,

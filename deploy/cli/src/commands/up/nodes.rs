@@ -27,7 +27,6 @@ const TAIL_LINES: usize = 12;
 /// A node that ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeExit {
-    /// Which.
     pub name: String,
     /// With which exit code, or by which signal.
     pub status: String,

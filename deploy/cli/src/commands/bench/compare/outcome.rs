@@ -14,7 +14,6 @@ use crate::terminal::table::{pluralize, table};
 /// One start of a cluster.
 #[derive(Debug, Clone)]
 pub struct StartupSample {
-    /// Whose.
     pub system: System,
     /// Of which cluster.
     pub setup: ClusterSetup,

@@ -74,7 +74,6 @@ pub struct Report {
     #[serde(flatten)]
     pub setting: DrillParams,
     pub passed: bool,
-    /// Why not.
     pub failures: Vec<String>,
     pub goal_met: Option<bool>,
     pub records: RecordAudit,
