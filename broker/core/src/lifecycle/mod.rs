@@ -8,6 +8,7 @@
 //! controller comes and goes beneath; losing it changes nothing but where the next question is asked.
 
 mod clean_shutdown;
+mod controlled_shutdown;
 mod controller_probe;
 mod effect;
 mod event;
@@ -36,14 +37,6 @@ const CATCH_UP_INTERVAL: Duration = Duration::from_millis(10);
 const FIRST_SHUTDOWN_RETRY: Duration = Duration::from_millis(50);
 /// The longest such pause (R1.27).
 const SHUTDOWN_RETRY_MAX: Duration = Duration::from_secs(2);
-/// A controlled shutdown takes no longer than this (R1.27).
-const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
-/// Controllers that are there may be silent no longer than this: another one leads by then, if it can, and whoever stops a
-/// container kills it after ten seconds.
-const SHUTDOWN_RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
-/// Requests to stop that come so soon after the first are the same one: a launcher that is killed makes the kernel send it
-/// once for each of its threads.
-const SHUTDOWN_SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 /// An id that is still held is asked for again so soon: a broken stream of the old process frees it (R1.9).
 const DUPLICATE_REGISTRATION_BACKOFF: Duration = Duration::from_millis(500);
 
@@ -374,40 +367,6 @@ impl BrokerLifecycle {
         self.extend_response_deadline(next_request_at);
         self.session.schedule_request(next_request_at);
         effects
-    }
-
-    /// The active controller is there, and is asked again at `again_at`: only from then on can it be silent.
-    fn extend_response_deadline(&mut self, next_request_at: Moment) {
-        if let BrokerState::ShuttingDown {
-            response_deadline, ..
-        } = &mut self.phase
-        {
-            *response_deadline =
-                next_request_at.after(self.config.session_timeout.min(SHUTDOWN_RESPONSE_TIMEOUT));
-        }
-    }
-
-    fn on_shutdown_requested(&mut self, now: Moment) -> Vec<Effect> {
-        match self.phase {
-            BrokerState::Unfencing(epoch) | BrokerState::Running(epoch, _) => {
-                let deadline = now.after(CONTROLLED_SHUTDOWN_TIMEOUT);
-                self.phase = BrokerState::ShuttingDown {
-                    epoch,
-                    deadline,
-                    response_deadline: now.after(self.config.session_timeout.min(SHUTDOWN_RESPONSE_TIMEOUT)),
-                    debounce_until: now.after(SHUTDOWN_SIGNAL_DEBOUNCE),
-                    retries: 0,
-                };
-                self.session.schedule_immediately(now);
-                Vec::new()
-            }
-            BrokerState::ShuttingDown { debounce_until, .. } if now < debounce_until => Vec::new(),
-            BrokerState::ShuttingDown { .. } => self.stop(StopCause::AskedAgain),
-            BrokerState::Stopped => Vec::new(),
-            BrokerState::Registering { .. } | BrokerState::CatchingUp(_) | BrokerState::Recovering(_) => {
-                self.stop(StopCause::NothingToHandOver)
-            }
-        }
     }
 
     fn check_deadlines(&mut self, now: Moment) -> Vec<Effect> {

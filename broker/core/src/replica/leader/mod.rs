@@ -3,6 +3,8 @@
 //! 1. the watermark never passes the log end of anyone who is, or may already be, in sync (F-34);
 //! 2. the watermark never moves while the in-sync set is below its minimum (F-35).
 
+mod high_watermark;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,11 +16,8 @@ use super::effect::Effect;
 use super::isr::{AlterPartitionResult, Isr, IsrMember, IsrProposal, IsrRefusal, LeaderAndIsr};
 use super::progress::{FollowerFetch, FollowerProgress, FollowerRefusal};
 use crate::mutants::{self, Mutant};
-use crate::offsets::{HighWatermark, LogEnd, LogOffsets};
+use crate::offsets::{LogEnd, LogOffsets};
 use crate::produce::{Acks, ProduceRefusal, WaitOutcome, WaiterId, Waiters};
-
-/// A follower that is not in sync, and no longer catches up, is waited for so long: it may not be able to write.
-const ISR_EXPAND_LAG_MAX: Duration = Duration::from_secs(1);
 
 /// The state of a leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -338,64 +337,6 @@ impl LeaderState {
         }
         let proposed_isr = self.isr.shrink(leaving);
         vec![self.propose_isr(&proposed_isr)]
-    }
-
-    /// Moves the watermark up as far as both laws allow, and releases those who waited for it.
-    fn advance_high_watermark(&mut self, now: Moment) -> Vec<Effect> {
-        let ignores_min = mutants::is_selected(Mutant::WatermarkIgnoresMinIsr);
-        if self.is_under_min_isr() && !ignores_min {
-            return Vec::new();
-        }
-        let Some(candidate) = self.high_watermark_candidate(now) else {
-            return Vec::new();
-        };
-        if candidate <= self.log.high_watermark.0 {
-            return Vec::new();
-        }
-        assert!(
-            ignores_min || !self.is_under_min_isr(),
-            "no watermark moves below min.insync.replicas"
-        );
-        assert!(
-            candidate <= self.log.end.0,
-            "only what is written can be committed"
-        );
-        assert!(
-            self.is_replicated_to_isr(candidate),
-            "no watermark passes an in-sync replica"
-        );
-        self.log.high_watermark = HighWatermark(candidate);
-        let outcome = self.replicated_outcome();
-        let released = self.waiters.release(candidate).into_iter();
-        std::iter::once(Effect::HighWatermarkMoved {
-            to: self.log.high_watermark,
-        })
-        .chain(released.map(|waiter| Effect::Completed { waiter, outcome }))
-        .collect()
-    }
-
-    /// The least log end among the leader, everyone who is or may already be in sync, and whoever is about to join:
-    /// caught up and eligible (F-34). Nothing while one of the first two is unknown.
-    fn high_watermark_candidate(&self, now: Moment) -> Option<Offset> {
-        let mut min = self.log.end;
-        let lag_max = self.lag_max.min(ISR_EXPAND_LAG_MAX);
-        for (broker, progress) in &self.followers {
-            let counts = self.isr.maximal_contains(*broker)
-                || progress.is_caught_up(self.log.end, lag_max, now)
-                    && self.is_isr_eligible(*broker, progress);
-            if counts {
-                min = min.min(progress.log_end?);
-            }
-        }
-        Some(min.0)
-    }
-
-    /// Whether everyone who is, or may already be, in sync holds everything before `offset`.
-    fn is_replicated_to_isr(&self, offset: Offset) -> bool {
-        self.isr
-            .maximal()
-            .filter_map(|member| self.followers.get(&member))
-            .all(|progress| progress.log_end.is_some_and(|end| offset <= end.0))
     }
 
     fn is_under_min_isr(&self) -> bool {

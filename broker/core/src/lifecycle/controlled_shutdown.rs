@@ -1,0 +1,53 @@
+//! Starts a controlled shutdown, in which the controller moves leadership away before the broker exits, and sets its timeouts.
+
+use std::time::Duration;
+
+use ids::Moment;
+
+use super::effect::{Effect, StopCause};
+use super::{BrokerLifecycle, BrokerState};
+
+/// A controlled shutdown takes no longer than this (R1.27).
+const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
+/// Controllers that are there may be silent no longer than this: another one leads by then, if it can, and whoever stops a
+/// container kills it after ten seconds.
+const SHUTDOWN_RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
+/// Requests to stop that come so soon after the first are the same one: a launcher that is killed makes the kernel send it
+/// once for each of its threads.
+const SHUTDOWN_SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
+
+impl BrokerLifecycle {
+    pub(super) fn on_shutdown_requested(&mut self, now: Moment) -> Vec<Effect> {
+        match self.phase {
+            BrokerState::Unfencing(epoch) | BrokerState::Running(epoch, _) => {
+                let deadline = now.after(CONTROLLED_SHUTDOWN_TIMEOUT);
+                self.phase = BrokerState::ShuttingDown {
+                    epoch,
+                    deadline,
+                    response_deadline: now.after(self.config.session_timeout.min(SHUTDOWN_RESPONSE_TIMEOUT)),
+                    debounce_until: now.after(SHUTDOWN_SIGNAL_DEBOUNCE),
+                    retries: 0,
+                };
+                self.session.schedule_immediately(now);
+                Vec::new()
+            }
+            BrokerState::ShuttingDown { debounce_until, .. } if now < debounce_until => Vec::new(),
+            BrokerState::ShuttingDown { .. } => self.stop(StopCause::AskedAgain),
+            BrokerState::Stopped => Vec::new(),
+            BrokerState::Registering { .. } | BrokerState::CatchingUp(_) | BrokerState::Recovering(_) => {
+                self.stop(StopCause::NothingToHandOver)
+            }
+        }
+    }
+
+    /// The active controller is there, and is asked again at `again_at`: only from then on can it be silent.
+    pub(super) fn extend_response_deadline(&mut self, next_request_at: Moment) {
+        if let BrokerState::ShuttingDown {
+            response_deadline, ..
+        } = &mut self.phase
+        {
+            *response_deadline =
+                next_request_at.after(self.config.session_timeout.min(SHUTDOWN_RESPONSE_TIMEOUT));
+        }
+    }
+}

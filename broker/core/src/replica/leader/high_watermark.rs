@@ -1,0 +1,73 @@
+//! Advances the high watermark of a leader, and completes the produce requests that wait for it (F-34, F-35).
+
+use std::time::Duration;
+
+use ids::{Moment, Offset};
+
+use super::LeaderState;
+use crate::mutants::{self, Mutant};
+use crate::offsets::HighWatermark;
+use crate::replica::effect::Effect;
+
+/// A follower that is not in sync, and no longer catches up, is waited for so long: it may not be able to write.
+const ISR_EXPAND_LAG_MAX: Duration = Duration::from_secs(1);
+
+impl LeaderState {
+    /// Moves the watermark up as far as both laws allow, and releases those who waited for it.
+    pub(super) fn advance_high_watermark(&mut self, now: Moment) -> Vec<Effect> {
+        let ignores_min = mutants::is_selected(Mutant::WatermarkIgnoresMinIsr);
+        if self.is_under_min_isr() && !ignores_min {
+            return Vec::new();
+        }
+        let Some(candidate) = self.high_watermark_candidate(now) else {
+            return Vec::new();
+        };
+        if candidate <= self.log.high_watermark.0 {
+            return Vec::new();
+        }
+        assert!(
+            ignores_min || !self.is_under_min_isr(),
+            "no watermark moves below min.insync.replicas"
+        );
+        assert!(
+            candidate <= self.log.end.0,
+            "only what is written can be committed"
+        );
+        assert!(
+            self.is_replicated_to_isr(candidate),
+            "no watermark passes an in-sync replica"
+        );
+        self.log.high_watermark = HighWatermark(candidate);
+        let outcome = self.replicated_outcome();
+        let released = self.waiters.release(candidate).into_iter();
+        std::iter::once(Effect::HighWatermarkMoved {
+            to: self.log.high_watermark,
+        })
+        .chain(released.map(|waiter| Effect::Completed { waiter, outcome }))
+        .collect()
+    }
+
+    /// The least log end among the leader, everyone who is or may already be in sync, and whoever is about to join:
+    /// caught up and eligible (F-34). Nothing while one of the first two is unknown.
+    fn high_watermark_candidate(&self, now: Moment) -> Option<Offset> {
+        let mut min = self.log.end;
+        let lag_max = self.lag_max.min(ISR_EXPAND_LAG_MAX);
+        for (broker, progress) in &self.followers {
+            let counts = self.isr.maximal_contains(*broker)
+                || progress.is_caught_up(self.log.end, lag_max, now)
+                    && self.is_isr_eligible(*broker, progress);
+            if counts {
+                min = min.min(progress.log_end?);
+            }
+        }
+        Some(min.0)
+    }
+
+    /// Whether everyone who is, or may already be, in sync holds everything before `offset`.
+    fn is_replicated_to_isr(&self, offset: Offset) -> bool {
+        self.isr
+            .maximal()
+            .filter_map(|member| self.followers.get(&member))
+            .all(|progress| progress.log_end.is_some_and(|end| offset <= end.0))
+    }
+}
