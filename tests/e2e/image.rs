@@ -50,6 +50,18 @@ fn a_program_runs_with_nothing_but_what_the_image_holds() {
             blob(dir, &manifest["layers"][0])
         ),
     );
+    let doc =
+        |name: &str| std::fs::read_to_string(folder.join("files/usr/share/doc/millrace").join(name)).unwrap();
+    assert!(doc("LICENSE").contains("Apache License"));
+    let notices = doc("THIRD-PARTY-NOTICES");
+    for expected in [
+        "======== tokio ",
+        "======== imbl ",
+        "Mozilla Public License",
+        "Meta Platforms",
+    ] {
+        assert!(notices.contains(expected), "the notices lack {expected}");
+    }
     let as_root = if rustix::process::geteuid().is_root() {
         ""
     } else {
