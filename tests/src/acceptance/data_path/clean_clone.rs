@@ -143,6 +143,14 @@ fn check_install(clone: &Path) -> Result<String> {
     install.args(["install", "--quiet", "--locked", "--root", ".", "--git"]);
     let address = format!("file://{}", clone.display());
     ensure!(install.arg(address).status()?.success(), "cargo install failed");
+    let programs = std::fs::read_dir(elsewhere.path().join("bin"))?;
+    let size_bytes = programs
+        .map(|entry| Ok(entry?.metadata()?.len()))
+        .sum::<Result<u64>>()?;
+    ensure!(
+        size_bytes <= PROGRAMS_MAX,
+        "the installed programs take {size_bytes} bytes"
+    );
     smoke_test("bin/millrace", elsewhere.path())
 }
 
