@@ -51,7 +51,7 @@ fn a_program_runs_with_nothing_but_what_the_image_holds() {
         ),
     );
     let doc =
-        |name: &str| std::fs::read_to_string(folder.join("files/usr/share/doc/millrace").join(name)).unwrap();
+        |name: &str| std::fs::read_to_string(dir.join("files/usr/share/doc/millrace").join(name)).unwrap();
     assert!(doc("LICENSE").contains("Apache License"));
     let notices = doc("THIRD-PARTY-NOTICES");
     for expected in [
