@@ -84,10 +84,14 @@ fn a_silence_is_told_after_a_second_then_often_and_taken_back_at_once() {
     fixture.failing.insert(2, FailureKind::Unresponsive);
     assert_eq!(
         fixture.run_until(1400),
-        ["2 Silence 1000", "2 Silence 1100", "2 Silence 1200"]
+        [
+            "2 Unresponsive 1000",
+            "2 Unresponsive 1100",
+            "2 Unresponsive 1200"
+        ]
     );
     fixture.failing.clear();
-    assert_eq!(fixture.run_until(5000), ["2 Silence 1300", ""]);
+    assert_eq!(fixture.run_until(5000), ["2 Unresponsive 1300", ""]);
 }
 
 #[test]
@@ -116,5 +120,5 @@ fn who_stood_still_himself_holds_it_against_nobody() {
     fixture.run_until(200);
     fixture.now = at(30_000);
     assert!(fixture.run_until(30_400).is_empty());
-    assert_eq!(fixture.run_until(30_800), ["2 Silence 1050"]);
+    assert_eq!(fixture.run_until(30_800), ["2 Unresponsive 1050"]);
 }
