@@ -388,3 +388,21 @@ fn no_disk_is_wiped_while_another_broker_has_one_of_two_disk_faults_left() {
     };
     assert_passes(15_805_180, &limits);
 }
+
+/// A broker without a log directory joined the ISR of a new partition, and became its only member before it exited.
+#[test]
+fn a_topic_created_while_a_broker_has_no_log_directory_gets_a_leader() {
+    let limits = Constraints {
+        faults: Some(vec![1, 6, 7, 9]),
+        safety_max: Some(Duration::from_millis(7_731)),
+        without: vec![
+            Extension::Directories,
+            Extension::StopAll,
+            Extension::Reassign,
+            Extension::Upgrades,
+            Extension::Unclean,
+        ],
+        ..Constraints::default()
+    };
+    assert_passes(15_801_207, &limits);
+}

@@ -77,8 +77,12 @@ pub(crate) fn invalid_replicas_reason(
     replicas.is_empty().then(|| "it has no replica".to_owned())
 }
 
+/// A broker whose log directories have all failed is unfenced until it exits, but it cannot store a new replica.
 fn is_active(image: &Image, id: BrokerId) -> bool {
-    image.brokers.get(&id).is_some_and(|broker| broker.is_active())
+    image
+        .brokers
+        .get(&id)
+        .is_some_and(|broker| broker.is_active() && !broker.directories.is_empty())
 }
 
 /// R2.5, R3.80.
