@@ -41,7 +41,7 @@ pub fn call<T>(task: &'static str, body: impl FnOnce() -> T) -> T {
 fn abort_process(task: &str) -> ! {
     error!(
         what = task,
-        "an essential part of this broker is broken; the process ends"
+        "a critical task panicked; aborting the broker process"
     );
     observe::stderr().drain();
     std::process::abort()

@@ -195,7 +195,7 @@ fn code_for_records(records: Vec<RecordError>) -> ProduceError {
         ErrorCode::INVALID_RECORD
     };
     let message = Some(format!(
-        "the batch is refused because of {} of its records",
+        "the batch was rejected: {} of its records failed validation",
         records.len()
     ));
     ProduceError {

@@ -46,7 +46,7 @@ pub fn parse(level: &str) -> Option<LevelFilter> {
 /// # Errors
 /// When this process cannot change its level.
 pub fn set(level: LevelFilter) -> Result<(), String> {
-    let reload = RELOAD.get().ok_or("this process cannot change its level")?;
+    let reload = RELOAD.get().ok_or("this process cannot change its log level")?;
     reload
         .reload(Targets::new().with_default(level))
         .map_err(|error| error.to_string())

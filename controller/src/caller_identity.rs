@@ -53,8 +53,8 @@ impl CallerIdentity {
         }
         let (claimed, certified) = (role_name(role), role_name(*named_role));
         Err(format!(
-            "it says that it is {claimed} {id}, and its certificate, {principal}, is that of {certified} {named}: each node needs a \
-             certificate of its own (ssl.keystore.location)"
+            "the caller claims to be {claimed} {id}, but its certificate ({principal}) is that of \
+             {certified} {named}; each node needs its own certificate (ssl.keystore.location)"
         ))
     }
 }

@@ -59,9 +59,9 @@ pub async fn monitor(disk: Arc<dyn Disk>, dir: PathBuf, sender: watch::Sender<Di
         sender.send_if_modified(|current| {
             let changed = *current != now;
             if changed && now == DiskSpace::Enough {
-                tracing::info!(free_bytes, "the disk of the metadata log has room again");
+                tracing::info!(free_bytes, "the metadata log disk has enough free space again");
             } else if changed {
-                tracing::warn!(free_bytes, ?now, "the disk of the metadata log is almost full");
+                tracing::warn!(free_bytes, ?now, "the metadata log disk is almost full");
             }
             *current = now;
             changed
@@ -73,7 +73,7 @@ fn check(disk: &Arc<dyn Disk>, dir: &Path) -> io::Result<(u64, DiskSpace)> {
     let free_bytes = disk.free_bytes(dir)?;
     let reserve = DiskReserve::new(disk.clone(), dir);
     if let Err(fault) = reserve.allocate(free_bytes) {
-        tracing::debug!(%fault, "no reserve for the metadata log");
+        tracing::debug!(%fault, "cannot allocate the disk reserve for the metadata log");
     }
     Ok((
         free_bytes,

@@ -240,7 +240,7 @@ impl DriverTask {
         if self.leader_term.is_some() && self.leader_term != leader_term {
             self.leader_term = None;
             self.last_acknowledged = None;
-            tracing::info!("lead lost");
+            tracing::info!("lost quorum leadership");
             self.step(Event::LeadershipLost).await;
         }
         let Some(term) = leader_term else {
@@ -248,7 +248,7 @@ impl DriverTask {
         };
         if self.leader_term.is_none() {
             self.leader_term = Some(term);
-            tracing::info!(%term, "lead won");
+            tracing::info!(%term, "elected quorum leader");
             let log_end = LogPosition(status.log_end);
             self.step(Event::BecameLeader { term, log_end }).await;
         }
@@ -298,7 +298,7 @@ impl DriverTask {
                 self.active.send_replace(Some(term));
             }
             Effect::Deactivated { term } => {
-                tracing::info!(%term, "not active any more");
+                tracing::info!(%term, "no longer the active controller");
                 self.active.send_replace(None);
             }
             Effect::BrokerFenced(expired) => {
@@ -308,7 +308,7 @@ impl DriverTask {
                     expired.cause,
                     expired.evidence(),
                 );
-                tracing::info!(broker = %expired.broker, epoch = %expired.epoch, silent_ms, ?cause, evidence, "broker given up");
+                tracing::info!(broker = %expired.broker, epoch = %expired.epoch, silent_ms, ?cause, evidence, "broker given up: the controller fenced it");
             }
             Effect::UncleanElectionCommitted(election) => {
                 self.metrics
@@ -319,7 +319,11 @@ impl DriverTask {
             }
             Effect::DecisionFailed { command, message } => {
                 self.metrics.errors.inc();
-                tracing::error!(?command, message, "a decision failed, its command was refused");
+                tracing::error!(
+                    ?command,
+                    message,
+                    "internal error while deciding a command; the command was rejected"
+                );
             }
             Effect::Quarantined(quarantine) => self.enter_quarantine(&describe(&quarantine)),
         }
@@ -338,7 +342,7 @@ impl DriverTask {
                     None
                 }
                 Err(refused) => {
-                    tracing::debug!(%term, %base_offset, %refused, "proposal refused");
+                    tracing::debug!(%term, %base_offset, %refused, "proposal rejected");
                     Some((term, base_offset))
                 }
             }
@@ -391,7 +395,7 @@ impl DriverTask {
         self.metrics.errors.inc();
         tracing::error!(
             why = reason,
-            "the metadata log cannot be replayed further, only reads are served"
+            "cannot replay the metadata log any further; this controller now serves only reads"
         );
         *self.quarantine.lock() = Some(reason.to_owned());
     }

@@ -38,8 +38,9 @@ impl fmt::Display for DuplicateController {
         } = self;
         write!(
             f,
-            "node.id={id}: another process is controller {id} at {address}, the address in controller.quorum.voters, \
-             with directory {directory}; a second one must not run. Give this one its own node.id, or stop the other"
+            "node.id={id}: another process is running as controller {id} at {address} (its address in \
+             controller.quorum.voters) with directory {directory}. Give this controller a different \
+             node.id, or stop the other process"
         )
     }
 }

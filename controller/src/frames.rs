@@ -93,7 +93,9 @@ impl FrameReader {
         };
         match reader.read_exact(magic.len())? == magic {
             true => Ok(reader),
-            false => Err(corrupt_data("a file of another kind, or of a newer release")),
+            false => Err(corrupt_data(
+                "unknown file format; a newer release may have written the file",
+            )),
         }
     }
 
@@ -102,12 +104,12 @@ impl FrameReader {
         let mut header = self.read_exact(HEADER_BYTES)?;
         let (length, checksum) = (header.get_u32() as usize, header.get_u32());
         if FRAME_BYTES_MAX < length {
-            return Err(corrupt_data("a record is larger than any record"));
+            return Err(corrupt_data("a record exceeds the maximum record size"));
         }
         let bytes = self.read_exact(length)?;
         match crc32c::crc32c(&bytes) == checksum {
             true => Ok(bytes),
-            false => Err(corrupt_data("a record does not fit its checksum")),
+            false => Err(corrupt_data("record checksum mismatch")),
         }
     }
 
@@ -127,7 +129,7 @@ impl FrameReader {
             let left = usize::try_from(self.end - self.offset).unwrap_or(usize::MAX);
             let more = (count - buffered).max(CHUNK_BYTES).min(left);
             if buffered + more < count {
-                return Err(corrupt_data("a file that is cut short"));
+                return Err(corrupt_data("the file is truncated"));
             }
             self.buffer.resize(buffered + more, 0);
             self.file

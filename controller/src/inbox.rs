@@ -127,8 +127,8 @@ impl CommandQueue {
             return PendingResult(PendingState::Rejected(Refusal::NotActive));
         }
         if self.space() != DiskSpace::Enough && grows_metadata(&command) {
-            let reason = "the disk of the metadata log is almost full, so no topic and no partition is added: delete topics \
-                       or make room on the controllers' disks";
+            let reason = "cannot create topics or partitions because the metadata log disk is almost full; delete \
+             topics or free disk space on the controllers";
             return PendingResult(PendingState::Rejected(Refusal::Unavailable(reason.into())));
         }
         let (reply_tx, receiver) = oneshot::channel();

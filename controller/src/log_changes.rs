@@ -23,7 +23,7 @@ pub fn log_delta(before: &Image, delta: &Delta) {
                     tracing::info!(%broker, %epoch, "{change}");
                 }
                 if !previous.in_controlled_shutdown && after.in_controlled_shutdown {
-                    tracing::info!(%broker, %epoch, "broker shutting down in order");
+                    tracing::info!(%broker, %epoch, "broker entered controlled shutdown");
                 }
             }
             (None, Some(_)) => {}

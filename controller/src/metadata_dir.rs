@@ -100,7 +100,7 @@ impl MetadataDir {
             .exists(&path.join(META_PROPERTIES))
             .map_err(failed)?
         {
-            false => Some("it is gone"),
+            false => Some("the file is missing"),
             true => {
                 directory.read(cluster_id)?;
                 let has_id = directory.properties.directory_id.is_some();

@@ -73,10 +73,11 @@ impl fmt::Display for StartError {
             Self::Security(reason) => f.write_str(reason),
             Self::InsecureListener(listener) => write!(
                 f,
-                "listeners={listener}: other machines can reach it, and it speaks plain text: whoever connects could change the \
-                 cluster. Protect it with TLS: listener.security.protocol.map=…:SSL, ssl.keystore.location, \
-                 ssl.truststore.location and super.users (`millrace certificates` makes the files). Where the network \
-                 itself lets only nodes in, as a service mesh does, set controller.listener.trusted.network=true"
+                "listeners={listener}: this plaintext listener is reachable from other machines, so \
+                 anyone who connects could change the cluster. Enable TLS with \
+                 listener.security.protocol.map=…:SSL, ssl.keystore.location, ssl.truststore.location \
+                 and super.users (`millrace certificates` creates the files). If the network admits only \
+                 cluster nodes, as a service mesh does, set controller.listener.trusted.network=true"
             ),
             Self::Listen(listener, fault) => {
                 write!(f, "listeners={listener}: {}", host::describe_bind_error(fault))
@@ -175,7 +176,8 @@ impl ControllerServer {
             DirectoryContents::Corrupt(reason) => {
                 tracing::warn!(
                     why = reason,
-                    "the metadata log is damaged: it is set aside once the other controllers lead"
+                    "the metadata log is damaged; it will be moved to a backup directory once the other \
+                     controllers have a leader"
                 );
                 watch.health.awaiting_recovery(&reason);
                 // Whoever asks here meanwhile is refused at once.
@@ -239,7 +241,7 @@ impl ControllerServer {
         self.stopping.send_replace(true);
         let drain = futures::future::join_all(self.servers);
         if tokio::time::timeout(DRAIN_TIMEOUT, drain).await.is_err() {
-            tracing::debug!("calls were cut off");
+            tracing::debug!("in-flight calls were aborted at shutdown");
         }
         self.tasks.iter().for_each(JoinHandle::abort);
         self.quorum.stop().await;
@@ -382,7 +384,7 @@ impl Components<'_> {
         let (exit_tx, ended) = mpsc::unbounded_channel();
         tasks.extend(self.spawn_duplicate_id_check(&exit_tx));
         tasks.push(spawn_critical(
-            "the driver's task",
+            "the driver task",
             exit_tx.clone(),
             self.run_driver(outputs, committed, inputs),
         ));
@@ -436,7 +438,7 @@ impl Components<'_> {
             (self.quorum.clone(), self.quorum.clone(), self.quorum.clone());
         let bootstrap = tokio::spawn(async move {
             if let Err(fault) = bootstrapper.bootstrap().await {
-                tracing::error!(%fault, "the cluster cannot be founded");
+                tracing::error!(%fault, "cannot bootstrap the cluster");
             }
         });
         vec![
@@ -478,7 +480,9 @@ async fn resign_while_disk_full(quorum: Arc<RaftNode>, mut space: watch::Receive
         .is_ok()
     {
         if !quorum.transfer_leadership(LEADERSHIP_TRANSFER_TIMEOUT).await {
-            tracing::warn!("nobody took the lead over in time");
+            tracing::warn!(
+                "cannot transfer leadership away from the full disk: no other controller took over in time"
+            );
         }
         tokio::time::sleep(DISK_FULL_BACKOFF).await;
     }
@@ -494,7 +498,7 @@ fn spawn_critical(
     impl Drop for ExitGuard {
         fn drop(&mut self) {
             // Nobody listens any more when the node stops in order.
-            let _ = self.1.send(format!("{} ended", self.0));
+            let _ = self.1.send(format!("{} exited", self.0));
         }
     }
     tokio::spawn(async move {

@@ -60,7 +60,7 @@ impl PublishedMetadata {
     pub fn push(&self, batch: &MetadataBatch, bytes: Bytes, image: Arc<Image>) {
         assert!(
             batch.end_offset() == image.next_offset,
-            "an applied batch ends where its image stands"
+            "an applied batch must end at the next offset of its image"
         );
         {
             let mut feed = self.feed.lock();

@@ -19,12 +19,10 @@ pub fn run(config: NodeConfig) -> ExitReason {
     if let Some(name) = &host::env_var("MILLRACE_MUTANT")
         && !crate::mutants::select(name)
     {
-        return ExitReason::StartupFailed(vec![format!(
-            "MILLRACE_MUTANT={name}: there is none of that name"
-        )]);
+        return ExitReason::StartupFailed(vec![format!("MILLRACE_MUTANT={name}: unknown mutant")]);
     }
     if let Err(error) = host::raise_fd_limit() {
-        tracing::warn!(%error, "the limit of open files stays as low as it is");
+        tracing::warn!(%error, "cannot raise the open file limit");
     }
     for warning in config.warnings() {
         tracing::warn!("{warning}");
@@ -35,7 +33,7 @@ pub fn run(config: NodeConfig) -> ExitReason {
         .build();
     match runtime {
         Ok(runtime) => runtime.block_on(run_until_stopped(&settings, Arc::new(config))),
-        Err(fault) => ExitReason::Failed(format!("no runtime: {fault}")),
+        Err(fault) => ExitReason::Failed(format!("cannot start the async runtime: {fault}")),
     }
 }
 
@@ -49,7 +47,7 @@ async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig
     };
     let mut signals = match Signals::install() {
         Ok(signals) => signals,
-        Err(error) => return ExitReason::Failed(format!("no signals: {error}")),
+        Err(error) => return ExitReason::Failed(format!("cannot install signal handlers: {error}")),
     };
     let started = tokio::select! {
         started = ControllerServer::start(settings, config, platform) => started,
@@ -64,7 +62,7 @@ async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig
     tracing::info!(id = %settings.node_id, addresses = ?node.addresses(), start_ms, "ready");
     tokio::select! {
         reason = node.wait_for_failure() => {
-            tracing::error!(why = reason, "cannot go on");
+            tracing::error!(why = reason, "fatal error; the controller is exiting");
             return ExitReason::Failed(reason);
         }
         () = signals.wait_for_stop() => {}

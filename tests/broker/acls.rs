@@ -444,7 +444,7 @@ fn what_is_denied_is_told_once_and_counted_each_time() {
     let (_, output_text) = broker.wait_for_exit();
     let is_visible: Vec<&str> = output_text
         .lines()
-        .filter(|line| line.contains("not allowed"))
+        .filter(|line| line.contains("authorization denied"))
         .collect();
     // Of the topic, and of the cluster, whose operations were asked for.
     assert_eq!(is_visible.len(), 3, "{output_text}");

@@ -85,7 +85,7 @@ impl Broker {
         };
         let metrics_line = seen
             .iter()
-            .find(|line| line.contains("metrics and probes are served"));
+            .find(|line| line.contains("serving metrics and health probes"));
         let (ports, metrics) = (ports_in(&ready), metrics_line.map(|line| ports_in(line)[0]));
         // The rest of what it says is read, or the pipe would fill up.
         let rest = std::thread::spawn(move || lines.map_while(Result::ok).collect());

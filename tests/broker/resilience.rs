@@ -99,10 +99,7 @@ fn signals_that_people_send_out_of_habit_end_no_broker_and_a_closed_terminal_end
     let (status, output_text) = broker.wait_for_exit();
     assert_eq!(status.code(), Some(0), "{output_text}");
     assert!(output_text.contains("cause=Released"), "{output_text}");
-    assert!(
-        output_text.contains("nothing is done on this signal"),
-        "{output_text}"
-    );
+    assert!(output_text.contains("ignoring this signal"), "{output_text}");
 }
 
 /// Whoever begins one with `nohup` means it to outlive the terminal.

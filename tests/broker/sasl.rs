@@ -181,7 +181,7 @@ fn the_operator_hears_of_a_refused_token_also_from_clients_that_do_not_heed_it()
     broker.send_sigterm();
     let (_, output_text) = broker.wait_for_exit();
     assert!(
-        output_text.contains("the keys for tokens") && output_text.contains("(OAUTHBEARER)"),
+        output_text.contains("the JWKS") && output_text.contains("(OAUTHBEARER)"),
         "{output_text}"
     );
 }

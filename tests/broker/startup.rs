@@ -92,7 +92,7 @@ fn a_directory_of_another_node_is_left_as_it_is() {
 
     assert_eq!(code, Some(2));
     assert!(
-        stderr_text.contains("belongs to node 7, this is node 1"),
+        stderr_text.contains("belongs to node 7, but this is node 1"),
         "{stderr_text}"
     );
     let names: Vec<_> = std::fs::read_dir(home.path())
@@ -129,7 +129,7 @@ fn a_broker_that_reaches_no_controller_says_whom_it_tries_and_why_that_fails() {
         let log_text = BufReader::new(process.stderr.take().unwrap()).lines();
         let stderr_text = log_text
             .map_while(Result::ok)
-            .find(|line| line.contains("no controller answers"));
+            .find(|line| line.contains("cannot reach a controller"));
 
         process.kill().unwrap();
         process.wait().unwrap();
@@ -260,7 +260,7 @@ fn a_broker_whose_only_log_directory_fails_says_so_and_ends() {
         .filter(|line| line.contains("every log directory is offline"));
     assert_eq!(stderr_text.count(), 1, "{log_text}");
     assert!(
-        log_text.contains("see to the disks of log.dirs, then start this broker again"),
+        log_text.contains("repair the disks in log.dirs, then restart this broker"),
         "{log_text}"
     );
     assert!(errors.len() <= 4, "{log_text}");

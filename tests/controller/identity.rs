@@ -113,7 +113,7 @@ async fn a_broker_that_followed_another_history_is_refused_with_the_next_step() 
         };
         assert_eq!(refusal.kind(), v1::RefusalKind::Unavailable);
         assert!(
-            refusal.message.contains("remove the file metadata.lineage"),
+            refusal.message.contains("delete the file metadata.lineage"),
             "{refusal:?}"
         );
     }

@@ -51,7 +51,7 @@ async fn one_controller_is_active_and_all_are_ready_while_there_is_a_quorum() {
     let reason = eventually("it is not ready", async || http_get(port, "/readyz", 503).await).await;
     assert!(
         reason.contains("no leader is known")
-            || reason.contains("nothing was committed")
+            || reason.contains("nothing has been committed")
             || reason.contains("not caught up"),
         "{reason}"
     );

@@ -181,14 +181,15 @@ async fn nodes_form_a_cluster(sasl_setup: &SaslSetup) {
 
     let outsider = rejection_reason(&mut controllers, sasl_setup.caller(&dir, "shop", "three")).await;
     assert!(
-        outsider.contains("User:shop is no node of this cluster"),
+        outsider.contains("User:shop is not authorized as a node of this cluster"),
         "{outsider}"
     );
     let wrong = rejection_reason(&mut controllers, sasl_setup.caller(&dir, "broker", "hunter2")).await;
     assert!(wrong.contains("Authentication failed"), "{wrong}");
     eventually("the controller tells of both", async || {
         let log = log(&controllers, "0.log");
-        let is_logged = log.contains("User:shop is no node") && log.contains("the login of broker failed");
+        let is_logged = log.contains("User:shop is not authorized as a node")
+            && log.contains("authentication of user broker failed");
         is_logged.then_some(())
     })
     .await;
@@ -218,8 +219,8 @@ async fn controllers_with_two_passwords_say_so_at_both_ends() {
     eventually("each says so", async || {
         let is_reported = |name| {
             let log = log(&controllers, name);
-            log.contains("another controller does not let this one in")
-                && log.contains("the login of controller failed")
+            log.contains("authentication or authorization with another controller failed")
+                && log.contains("authentication of user controller failed")
         };
         (is_reported("0.log") && is_reported("2.log")).then_some(())
     })

@@ -41,7 +41,9 @@ fn a_listener_in_plain_text_that_others_can_reach_is_refused_with_what_to_do() {
         let output_text = startup_failure(controllers.command(0).args(["--set", &listener]));
 
         assert!(
-            output_text.starts_with(&format!("{listener}: other machines can reach it")),
+            output_text.starts_with(&format!(
+                "{listener}: this plaintext listener is reachable from other machines"
+            )),
             "{output_text}"
         );
         for key in [
@@ -74,7 +76,7 @@ fn a_login_alone_does_not_open_a_listener_to_others() {
             .args(set.iter().flat_map(|pair| ["--set", pair])),
     );
     assert!(
-        output_text.contains("other machines can reach it"),
+        output_text.contains("is reachable from other machines"),
         "{output_text}"
     );
     assert!(!output_text.contains("geheim"), "{output_text}");
@@ -142,7 +144,7 @@ async fn a_second_process_with_the_id_of_one_that_runs_is_refused() {
     ]));
 
     assert!(
-        output_text.starts_with("node.id=101: another process is controller 101 at "),
+        output_text.starts_with("node.id=101: another process is running as controller 101 at "),
         "{output_text}"
     );
     assert_eq!(output_text.lines().count(), 1, "{output_text}");
@@ -177,7 +179,7 @@ async fn a_second_process_that_was_there_first_ends_when_the_other_comes() {
     let output_text = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(1), "{output_text}");
     assert!(
-        output_text.contains("another process is controller 101"),
+        output_text.contains("another process is running as controller 101"),
         "{output_text}"
     );
 }
@@ -235,7 +237,7 @@ async fn a_floor_that_is_gone_is_damage() {
     let output_text = startup_failure(&mut controllers.command(0));
 
     assert!(
-        output_text.contains("the metadata log is damaged: its floor file is gone"),
+        output_text.contains("the metadata log is damaged: its floor file is missing"),
         "{output_text}"
     );
 }

@@ -105,9 +105,9 @@ fn brokers_that_may_not_replicate_say_what_is_missing() {
     cluster.start_all().unwrap();
 
     let output = |id: &NodeId, what: &str| cluster.log(*id).unwrap().contains(what);
-    let missing = "brokers come to each other as User:ANONYMOUS, which is not in super.users";
+    let missing = "brokers connect to each other as User:ANONYMOUS, which is not in super.users";
     assert!(brokers.iter().all(|id| output(id, missing)));
-    let rejected = "the leader does not take this broker for one";
+    let rejected = "the leader does not authorize this broker to replicate";
     wait::until_equal("the follower tells why it stays behind", TIMEOUT, true, || {
         Ok(brokers.iter().any(|id| output(id, rejected)))
     })

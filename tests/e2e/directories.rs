@@ -240,7 +240,7 @@ fn a_log_that_was_moved_to_another_directory_is_served_and_told() {
     let log = cluster.log(broker(1)).unwrap();
     let output: Vec<&str> = log
         .lines()
-        .filter(|line| line.contains("lies in another directory"))
+        .filter(|line| line.contains("is not in its assigned log directory"))
         .collect();
     assert_eq!(output.len(), 1, "{output:?}");
     assert!(

@@ -159,12 +159,12 @@ fn a_quorum_that_lost_two_disks_of_three_goes_on_with_the_third_when_it_is_told_
     let (bootstrap, lost) = (cluster.bootstrap(), [controller(1), controller(3)]);
     queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
     clients::kcat_produce(&bootstrap, "orders", "none", b"one\n").unwrap();
-    wait_until_rejected(&cluster, "a majority still has its data");
+    wait_until_rejected(&cluster, "a majority of the voters still has its data");
     wait_until_caught_up(&cluster, 2);
 
     cluster.kill_all(&lost).unwrap();
     for id in lost {
-        wait_until_rejected(&cluster, &format!("controller {id} does not answer"));
+        wait_until_rejected(&cluster, &format!("controller {id} does not respond"));
         cluster.wipe(id).unwrap();
         cluster.start(id).unwrap();
     }
@@ -205,7 +205,7 @@ fn a_broker_that_has_seen_more_than_the_survivor_is_not_ready_until_it_gives_tha
 
     wait::until("it says what to do", TIMEOUT, || {
         let output = http_probe::get(&cluster.metrics_address(broker(1))?, "/readyz")?.body;
-        ensure!(output.contains("remove the file metadata.lineage"), "{output}");
+        ensure!(output.contains("delete the file metadata.lineage"), "{output}");
         Ok(())
     })
     .unwrap();

@@ -45,7 +45,10 @@ fn a_shutdown_waits_for_no_periodic_heartbeat() {
         assert!(!partition.isr.contains(&1), "{partition:?}");
     }
     let log = cluster.log(broker(1)).unwrap();
-    assert!(log.contains("waiting to be let go"), "{log}");
+    assert!(
+        log.contains("waiting for the controller to approve the controlled shutdown"),
+        "{log}"
+    );
     assert!(log.contains("closing the logs"), "{log}");
 }
 

@@ -179,5 +179,5 @@ fn a_torn_tail_goes_and_comes_back_where_others_have_it() {
         assert_eq!(end_of("whole"), 12, "{what}");
     }
     let log = cluster.log(broker(3)).unwrap();
-    assert!(log.contains("a damaged tail was cut off"), "{log}");
+    assert!(log.contains("truncated a corrupt log tail"), "{log}");
 }

@@ -43,7 +43,10 @@ impl LogOffsets {
     /// the start has moved since) is brought back into it.
     #[must_use]
     pub fn recovered(start: LogStart, end: LogEnd, checkpointed: HighWatermark) -> Self {
-        assert!(start.0 <= end.0, "a log never ends before it starts");
+        assert!(
+            start.0 <= end.0,
+            "the log end offset is never below the log start offset"
+        );
         Self {
             start,
             end,

@@ -59,7 +59,7 @@ impl fmt::Display for OutOfSyncReplicas {
             0 => Ok(()),
             count => write!(
                 f,
-                "; {count} without a leader: `millrace status` names the next step"
+                "; {count} without a leader: run `millrace status` for the next step"
             ),
         }
     }

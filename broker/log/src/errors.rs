@@ -19,7 +19,7 @@ pub enum LogFault {
         path: PathBuf,
     },
     /// The machine ran out of something else: descriptors, memory. Nothing is broken, and the next attempt may succeed.
-    #[error("{operation} {}: {source}", path.display())]
+    #[error("cannot {operation} {}: {source}", path.display())]
     Exhausted {
         /// What was tried.
         operation: &'static str,
@@ -29,7 +29,7 @@ pub enum LogFault {
         source: io::Error,
     },
     /// Any other error of the disk.
-    #[error("{operation} {}: {source}", path.display())]
+    #[error("cannot {operation} {}: {source}", path.display())]
     Io {
         /// What was tried, such as `append to`.
         operation: &'static str,
@@ -39,7 +39,7 @@ pub enum LogFault {
         source: io::Error,
     },
     /// Bytes on the disk are not what was written there.
-    #[error("{} is damaged at {position}: {reason}", path.display())]
+    #[error("{} is damaged at byte {position}: {reason}", path.display())]
     Corrupt {
         /// The file.
         path: PathBuf,
@@ -88,7 +88,7 @@ impl LogFault {
         LogFault::Exhausted {
             operation: "sync",
             path: dir.to_owned(),
-            source: io::Error::other("an earlier sync failed, and what is on the disk is unknown"),
+            source: io::Error::other("an earlier sync failed, so the data on disk is in an unknown state"),
         }
     }
 
@@ -124,10 +124,10 @@ impl LogFault {
 #[derive(Debug, thiserror::Error)]
 pub enum CleaningError {
     /// Its log, or whoever cleans, does not want it any more.
-    #[error("it was called off")]
+    #[error("compaction was cancelled")]
     Cancelled,
     /// It would have taken the last room of the disk.
-    #[error("the disk has no room for a cleaned segment beside the old one")]
+    #[error("not enough disk space for a cleaned segment next to the old one")]
     DiskFull,
     /// A compressed record would take more memory than a cleaning has.
     #[error(
@@ -143,7 +143,7 @@ pub enum CleaningError {
         limit_bytes: u64,
     },
     /// A client gave one offset to more records than a cleaning has room for.
-    #[error("more keys at offset {at} than log.cleaner.dedupe.buffer.size has room for")]
+    #[error("offset {at} has more keys than fit in log.cleaner.dedupe.buffer.size")]
     TooManyKeys {
         /// That offset.
         at: Offset,
@@ -165,10 +165,10 @@ pub struct RecordError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidRecord {
     /// A compacted topic needs keys.
-    #[error("a record without a key in a compacted topic")]
+    #[error("a compacted topic does not accept a record without a key")]
     MissingKey,
     /// Too far from the broker's clock.
-    #[error("timestamp {actual} is not within {oldest} to {newest}")]
+    #[error("timestamp {actual} is outside the allowed range {oldest} to {newest}")]
     TimestampOutOfRange {
         /// The record's time.
         actual: i64,
@@ -178,7 +178,7 @@ pub enum InvalidRecord {
         newest: i64,
     },
     /// A client claims that the broker set the time.
-    #[error("a timestamp type that only brokers may set")]
+    #[error("only the broker may set the timestamp type LogAppendTime")]
     InvalidTimestampType,
 }
 
@@ -193,25 +193,25 @@ impl InvalidRecord {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AppendRefusal {
     /// The payload holds no whole batch.
-    #[error("no whole batch")]
+    #[error("the request contains no complete record batch")]
     NoBatch,
     /// The payload holds more than one whole batch.
-    #[error("more than one batch for a partition")]
+    #[error("the request contains more than one record batch for a partition")]
     MultipleBatches,
     /// A batch of a format before version 2.
-    #[error("batch of magic {magic}")]
+    #[error("record batch format (magic) {magic} is not supported")]
     UnsupportedMagic {
         /// 0 or 1.
         magic: i8,
     },
     /// The client set a base offset.
-    #[error("base offset {actual} instead of 0")]
+    #[error("the batch has base offset {actual}, but it must be 0")]
     BaseOffsetNotZero {
         /// What it set.
         actual: i64,
     },
     /// Larger than `max.message.bytes`.
-    #[error("batch of {size_bytes} bytes where {limit_bytes} are allowed")]
+    #[error("the batch has {size_bytes} bytes, but max.message.bytes is {limit_bytes}")]
     BatchTooLarge {
         /// As received.
         size_bytes: u64,
@@ -231,16 +231,16 @@ pub enum AppendRefusal {
         reason: &'static str,
     },
     /// Only brokers write control batches.
-    #[error("control batch from a client")]
+    #[error("clients may not write control batches")]
     ControlBatch,
     /// A producer id without a sequence.
-    #[error("producer id {producer} without a sequence")]
+    #[error("the batch has producer ID {producer} but no sequence number")]
     MissingSequence {
         /// The id.
         producer: ProducerId,
     },
     /// zstd from a client too old to read it back.
-    #[error("zstd needs a newer produce version")]
+    #[error("zstd compression requires a newer Produce request version")]
     ZstdUnsupported,
     /// Codec number 5 to 7.
     #[error("unknown compression codec {id}")]
@@ -261,7 +261,7 @@ pub enum AppendRefusal {
         records: Vec<RecordError>,
     },
     /// Larger than a segment may be.
-    #[error("{size_bytes} bytes do not fit into a segment of {limit_bytes}")]
+    #[error("the batch has {size_bytes} bytes, but segment.bytes is {limit_bytes}")]
     RecordListTooLarge {
         /// Size as it would be stored.
         size_bytes: u64,
@@ -269,7 +269,7 @@ pub enum AppendRefusal {
         limit_bytes: u64,
     },
     /// A newer incarnation of the producer has written (T-3).
-    #[error("epoch {actual} of producer {producer} while {current} is known")]
+    #[error("epoch {actual} of producer {producer} is stale; the current epoch is {current}")]
     StaleProducerEpoch {
         /// The id.
         producer: ProducerId,
@@ -279,7 +279,7 @@ pub enum AppendRefusal {
         actual: ProducerEpoch,
     },
     /// A gap or a step back in a producer's sequence (T-4).
-    #[error("sequence {actual} of producer {producer} after {current:?}")]
+    #[error("sequence number {actual} of producer {producer} is out of order; the last one was {current:?}")]
     OutOfOrderSequence {
         /// The id.
         producer: ProducerId,
@@ -289,22 +289,22 @@ pub enum AppendRefusal {
         actual: i32,
     },
     /// A batch outside a transaction while the producer has one open here (T-7).
-    #[error("producer {producer} has a transaction open")]
+    #[error("producer {producer} cannot write outside a transaction while it has one open")]
     TransactionOpen {
         /// The id.
         producer: ProducerId,
     },
     /// A marker has come since the coordinator was asked: the records would begin a transaction that nobody ends (T-20).
-    #[error("the transaction of producer {producer} is over")]
+    #[error("the transaction of producer {producer} has already ended")]
     TransactionEnded {
         /// The id.
         producer: ProducerId,
     },
     /// The coordinator was asked under another leadership, which cannot tell what markers came since.
-    #[error("verified under another leader epoch")]
+    #[error("the transaction was verified in another leader epoch")]
     StaleGuard,
     /// A newer coordinator has written a marker for this producer (T-27).
-    #[error("coordinator epoch {actual} while {current} is known")]
+    #[error("coordinator epoch {actual} is stale; the current epoch is {current}")]
     StaleCoordinatorEpoch {
         /// The newest known.
         current: CoordinatorEpoch,
@@ -312,7 +312,7 @@ pub enum AppendRefusal {
         actual: CoordinatorEpoch,
     },
     /// A fetched batch does not continue this log.
-    #[error("batch at {actual} where the log ends at {log_end}")]
+    #[error("the batch starts at offset {actual}, but the log end offset is {log_end}")]
     NotAtLogEnd {
         /// Where this log ends.
         log_end: Offset,
@@ -336,7 +336,7 @@ pub enum AppendError {
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The offset is not in the log (L-44).
-    #[error("offset {requested} is not within {log_start} to {log_end}")]
+    #[error("offset {requested} is outside the log's range {log_start} to {log_end}")]
     OffsetOutOfRange {
         /// What was asked for.
         requested: Offset,

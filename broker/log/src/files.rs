@@ -93,7 +93,7 @@ impl LazyFile {
 
     /// Another file is about to get its name: who has it open goes on, nobody opens it any more.
     pub(crate) fn retire(&self) {
-        let mut open = self.open.lock().expect("nobody panics while opening a file");
+        let mut open = self.open.lock().expect("no thread panics while it opens a file");
         *open = None;
         self.is_retired.store(true, Ordering::Relaxed);
     }
@@ -119,7 +119,7 @@ impl LazyFile {
 
     /// A handle that is not kept here, unless there is one: for whoever goes through all files of a log.
     pub(crate) fn get_uncached(&self) -> Result<Arc<dyn File>, LogFault> {
-        let open = self.open.lock().expect("nobody panics while opening a file");
+        let open = self.open.lock().expect("no thread panics while it opens a file");
         open.clone().map_or_else(|| self.open_file(OpenMode::Read), Ok)
     }
 
@@ -133,7 +133,7 @@ impl LazyFile {
     }
 
     fn get_with(&self, mode: OpenMode) -> Result<Arc<dyn File>, LogFault> {
-        let mut open = self.open.lock().expect("nobody panics while opening a file");
+        let mut open = self.open.lock().expect("no thread panics while it opens a file");
         if let Some(file) = &*open {
             return Ok(file.clone());
         }
@@ -151,13 +151,13 @@ impl LazyFile {
     pub(crate) fn is_open(&self) -> bool {
         self.open
             .lock()
-            .expect("nobody panics while opening a file")
+            .expect("no thread panics while it opens a file")
             .is_some()
     }
 
     /// Closes the handle as soon as nobody else uses it.
     pub(crate) fn release(&self) {
-        *self.open.lock().expect("nobody panics while opening a file") = None;
+        *self.open.lock().expect("no thread panics while it opens a file") = None;
     }
 
     /// Removes the file, if it is there.

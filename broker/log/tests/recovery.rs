@@ -164,7 +164,7 @@ fn what_an_earlier_leader_wrote_behind_a_later_one_ends_the_log() {
     assert_eq!(log.log_end(), Offset(9));
     assert_eq!(
         report.truncated_tail.unwrap().reason,
-        "a batch of leader epoch 3 behind one of 4"
+        "a batch of leader epoch 3 follows a batch of leader epoch 4"
     );
 }
 

@@ -20,7 +20,7 @@ pub enum RecordDecodeError {
     #[error(transparent)]
     Malformed(#[from] wire::DecodeError),
     /// They name a state that there is not.
-    #[error("no transaction has state {0}")]
+    #[error("unknown transaction state {0}")]
     UnknownState(i8),
 }
 

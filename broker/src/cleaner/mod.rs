@@ -65,7 +65,7 @@ pub async fn run(node: Arc<Node>, lanes: Vec<LaneHandle>) {
             }) {
                 Ok(()) => started += 1,
                 Err(error) => {
-                    error!(%error, started, "the system gives no more threads to the log cleaner");
+                    error!(%error, started, "cannot start another log cleaner thread");
                     break;
                 }
             }
@@ -77,7 +77,7 @@ pub async fn run(node: Arc<Node>, lanes: Vec<LaneHandle>) {
             }
             settings = effective_settings(&node, &node.published.load().image);
         }
-        info!(?settings, "the log cleaner has other settings");
+        info!(?settings, "log cleaner settings changed");
         cleaner.0.throttler.configure(settings);
     }
 }

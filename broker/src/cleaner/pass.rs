@@ -63,7 +63,7 @@ pub(super) fn clean(
         if PROGRESS_LOG_INTERVAL <= now.since(last_logged) {
             last_logged = now;
             info!(partition = %handle.name, moved_bytes, dirty_bytes = due.cleanable.dirty_bytes,
-                clean_bytes = due.cleanable.clean_bytes, "a log is being cleaned");
+                clean_bytes = due.cleanable.clean_bytes, "log cleaning in progress");
         }
         throttler(size_bytes, &cancel_token)
     });
@@ -81,7 +81,7 @@ pub(super) fn clean(
             CleaningOutcome::Cleaned
         }
         Err(stop) if cancel_token.is_cancelled() || matches!(stop, CleaningError::Cancelled) => {
-            info!(partition = %handle.name, "the cleaning of a log is called off");
+            info!(partition = %handle.name, "log cleaning cancelled");
             CleaningOutcome::Skipped
         }
         Err(stop) => CleaningOutcome::Failed(stop),

@@ -110,7 +110,7 @@ impl CleanerQueue {
             CleaningOutcome::Cleaned => {
                 self.failed.remove(&handle.id);
                 if node.uncleanable.lock().remove(&handle.id).is_some() {
-                    info!(partition = %handle.name, "the log is not uncleanable any more");
+                    info!(partition = %handle.name, "the log is no longer uncleanable");
                 }
             }
             CleaningOutcome::Failed(stop) => {
@@ -136,7 +136,7 @@ impl CleanerQueue {
             && !matches!(fault, LogFault::Corrupt { .. })
         {
             node.dirs
-                .report_fault(handle.dir(), "a log cannot be cleaned", &handle.name, fault);
+                .report_fault(handle.dir(), "cannot clean a log", &handle.name, fault);
         }
         let delay = self
             .failed
@@ -159,7 +159,8 @@ impl CleanerQueue {
         let reason = Arc::clone(&uncleanable.reason);
         let before = node.uncleanable.lock().insert(handle.id, uncleanable);
         if before.is_none_or(|before| before.reason != reason) {
-            error!(partition = %handle.name, why = %reason, "a log is uncleanable: it is served, and grows until that is mended");
+            error!(partition = %handle.name, why = %reason, "a log is uncleanable: it is still served, but is not compacted and keeps growing until the \
+             cause is fixed");
         }
     }
 }
@@ -167,17 +168,18 @@ impl CleanerQueue {
 fn remediation_hint(stop: &CleaningError) -> &'static str {
     match stop {
         CleaningError::DiskFull | CleaningError::Fault(LogFault::DiskFull { .. }) => {
-            "make room on that disk, up to segment.bytes"
+            "free up space on that disk; the cleaner needs up to segment.bytes"
         }
         CleaningError::RecordTooLarge { .. } | CleaningError::TooManyKeys { .. } => {
             "raise log.cleaner.dedupe.buffer.size"
         }
         CleaningError::Fault(LogFault::Corrupt { .. }) => {
-            "where another replica is in sync, stop this broker, move the partition's directory away and start it again"
+            "if another replica is in the ISR, stop this broker, move the partition's directory away \
+             and restart the broker"
         }
-        CleaningError::Fault(LogFault::Io { .. }) => "see to the disk, then restart this broker",
+        CleaningError::Fault(LogFault::Io { .. }) => "repair the disk, then restart this broker",
         CleaningError::Fault(LogFault::Exhausted { .. }) | CleaningError::Cancelled => {
-            "it is tried again by itself"
+            "the cleaner retries automatically"
         }
     }
 }

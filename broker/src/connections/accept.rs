@@ -104,7 +104,7 @@ impl ListenerContext {
     /// Closes a connection of an address that has made too many, and not at once: whoever tries again as soon as he can would
     /// do so even more often.
     fn throttle_connection(&self, stream: TcpStream, host: IpAddr, wait: Duration) {
-        let reason = "its address makes more connections than its connection_creation_rate allows";
+        let reason = "the client's IP address exceeded its connection_creation_rate quota";
         let (client_listener, ctx) = (&self.listener, self.clone());
         client_listener.record_rejection(host, "rate", &reason);
         let Ok(permit) = Arc::clone(&client_listener.throttled_permits).try_acquire_owned() else {
@@ -142,14 +142,14 @@ impl ListenerContext {
         tokio::spawn(async move {
             match connection::serve(transport, node, client, stopping).await {
                 Ok(CloseReason::UnexpectedTls) => client_listener.record_unexpected_tls(host),
-                Ok(ended) => debug!(%host, ?ended, "connection ended"),
-                Err(error) => debug!(%host, %error, "connection broke"),
+                Ok(ended) => debug!(%host, ?ended, "connection closed"),
+                Err(error) => debug!(%host, %error, "connection failed"),
             }
             drop(admitted);
         });
     }
 
     fn log_limit_reached(&self, host: IpAddr) {
-        debug!(%host, listener = %self.listener.name, "too many connections; one is closed at once");
+        debug!(%host, listener = %self.listener.name, "connection limit reached; closing the new connection");
     }
 }

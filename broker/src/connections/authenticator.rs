@@ -162,7 +162,8 @@ impl SaslAuthenticator {
         let (reason, detail) = match detail {
             AuthFailureReason::Disconnected => return,
             AuthFailureReason::UnexpectedTls => {
-                let detail = "it speaks TLS, and this listener does not; its security.protocol should be SASL_PLAINTEXT";
+                let detail = "the client uses TLS, but this listener does not; its security.protocol should be \
+                 SASL_PLAINTEXT";
                 ("tls", detail)
             }
             AuthFailureReason::Rejected(reason, detail) => {

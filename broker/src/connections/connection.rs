@@ -260,7 +260,7 @@ impl Connection {
                 self.parse(frame)
             }
             Err(error) => {
-                debug!(%error, host = %self.client.host, "no frame has this length");
+                debug!(%error, host = %self.client.host, "invalid request length; closing the connection");
                 self.peer_closed = true;
                 None
             }
@@ -298,7 +298,7 @@ impl Connection {
         match RequestHeader::decode(&mut reader) {
             Ok(header) => Some((header, reader)),
             Err(error) => {
-                debug!(%error, host = %self.client.host, "no request has this header");
+                debug!(%error, host = %self.client.host, "invalid request header; closing the connection");
                 None
             }
         }
@@ -346,7 +346,7 @@ impl Connection {
                             .responses
                             .iter()
                             .position(|(response_id, _)| *response_id == id);
-                        let index = index.expect("an answer is sent once, after its request ended");
+                        let index = index.expect("a response is sent once, after its request has completed");
                         self.send_queue.push(self.responses.swap_remove(index));
                     }
                     Effect::Close => return Ok(ConnectionState::Closed),
@@ -374,7 +374,7 @@ impl Connection {
             }
             SessionDecision::Reauthenticate => {
                 let request = self.queued.pop_front().and_then(|next| next.request);
-                let request = request.expect("it is a handshake");
+                let request = request.expect("the queued request is a SaslHandshake");
                 let mut peer = UnauthenticatedPeer {
                     socket: &mut self.socket,
                     frame_reader: &mut self.frame_reader,
@@ -453,7 +453,10 @@ impl Connection {
 
     /// Hands a request to its handler. Returns how far it came at once.
     fn start(&mut self, id: RequestId) -> Option<Event> {
-        let queued = self.queued.pop_front().expect("only what arrived is started");
+        let queued = self
+            .queued
+            .pop_front()
+            .expect("a request is queued before it starts");
         assert!(queued.id == id, "requests start in the order of arrival");
         let Some((header, body)) = queued.request else {
             return Some(Event::Completed(id, RequestOutcome::Close));

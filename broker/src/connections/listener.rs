@@ -113,7 +113,7 @@ impl ClientListener {
                 frame_reader: Some(authenticated.frame_reader),
             }),
             Err(error) => {
-                debug!(%host, %error, "a login broke");
+                debug!(%host, %error, "connection failed during SASL authentication");
                 None
             }
         }
@@ -141,7 +141,8 @@ impl ClientListener {
                     "SSL"
                 };
                 let reason = format!(
-                    "it speaks plain text, and this listener TLS; its security.protocol should be {protocol}"
+                    "the client uses plaintext, but this listener uses TLS; its security.protocol \
+                     should be {protocol}"
                 );
                 self.record_rejection(host, "plain_text", &reason);
                 if let Ok(_permit) = self.plaintext_permits.try_acquire() {
@@ -165,7 +166,8 @@ impl ClientListener {
 
     /// Somebody spoke TLS, and this listener does not.
     pub fn record_unexpected_tls(&self, host: IpAddr) {
-        let reason = "it speaks TLS, and this listener plain text; its security.protocol should be PLAINTEXT";
+        let reason = "the client uses TLS, but this listener uses plaintext; its security.protocol should be \
+         PLAINTEXT";
         self.record_rejection(host, "tls", &reason);
     }
 

@@ -27,7 +27,7 @@ pub async fn reject_plaintext(stream: TcpStream) {
     let mut socket = Socket::Plain(stream);
     let result = tokio::time::timeout(REPLY_TIMEOUT, respond_until_closed(&mut socket)).await;
     if let Ok(Err(error)) = result {
-        debug!(%error, "it is no client that could be told");
+        debug!(%error, "cannot send an error response to a plaintext client on a TLS listener");
     }
 }
 

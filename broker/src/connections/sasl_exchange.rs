@@ -132,7 +132,7 @@ impl<'a> SaslExchange<'a> {
                 // Whoever is in may send long requests, but no long tokens.
                 Ok(Some(frame)) if (self.server.settings().receive_bytes_max as usize) < frame.len() => {
                     return Ok(Err(not_authenticated(format!(
-                        "it sends a token of {} bytes",
+                        "the client sent a SASL token of {} bytes, which exceeds the limit",
                         frame.len()
                     ))));
                 }
@@ -141,7 +141,11 @@ impl<'a> SaslExchange<'a> {
                 Err(_) if peer.frame_reader.begins_with_tls() => {
                     return Ok(Err(AuthFailureReason::UnexpectedTls));
                 }
-                Err(error) => return Ok(Err(not_authenticated(format!("it sends {error}")))),
+                Err(error) => {
+                    return Ok(Err(not_authenticated(format!(
+                        "the client sent an invalid frame: {error}"
+                    ))));
+                }
             }
             if peer.frame_reader.fill(peer.socket).await? == ReadOutcome::Eof {
                 return Ok(Err(AuthFailureReason::Disconnected));
@@ -161,21 +165,24 @@ impl<'a> SaslExchange<'a> {
         }
         match RequestHeader::decode(&mut body) {
             Ok(header) => self.parse_request(header, body),
-            Err(_) => Err(not_authenticated("it sends what is no request".to_owned())),
+            Err(_) => Err(not_authenticated(
+                "the client sent data that is not a Kafka request".to_owned(),
+            )),
         }
     }
 
     fn parse_request(&self, header: RequestHeader, mut body: Reader) -> Result<SaslFrame, AuthFailureReason> {
         let version = header.api_version;
         let is_supported = header.api_key.versions().contains(&version);
-        let malformed = |_| not_authenticated(format!("its {} cannot be read", header.api_key));
+        let malformed =
+            |_| not_authenticated(format!("the client sent a malformed {} request", header.api_key));
         let body_copy = body.clone();
         let (kind, payload) = match header.api_key {
             // Versions that are not served have an answer too.
             ApiKey::ApiVersions => (FrameKind::ApiVersions, FramePayload::Other),
             ApiKey::SaslHandshake | ApiKey::SaslAuthenticate if !is_supported => {
                 return Err(not_authenticated(format!(
-                    "it asks for version {version} of {}",
+                    "the client requested unsupported version {version} of {}",
                     header.api_key
                 )));
             }
@@ -235,7 +242,7 @@ impl<'a> SaslExchange<'a> {
             (SaslAction::UnsupportedMechanism, Some(header), FramePayload::Mechanism(requested)) => {
                 let enabled = self.enabled_mechanisms().join(", ");
                 let reason = format!(
-                    "it wants to log in by {}, and sasl.enabled.mechanisms has {enabled}",
+                    "the client requested SASL mechanism {}, but sasl.enabled.mechanisms has {enabled}",
                     truncate_name(&requested)
                 );
                 let response = self.handshake_response(&header, ErrorCode::UNSUPPORTED_SASL_MECHANISM);
@@ -245,12 +252,15 @@ impl<'a> SaslExchange<'a> {
                 self.evaluate_token(peer, header.as_ref(), &token)
             }
             (SaslAction::MechanismMismatch { previous: before }, header, _) => {
-                let reason = format!("whoever is in by {} logs in again by it", before.name());
+                let reason = format!(
+                    "re-authentication must use the original SASL mechanism {}",
+                    before.name()
+                );
                 Err(authentication_failed(header.as_ref(), reason.clone(), reason))
             }
             (SaslAction::IllegalState, Some(header), _) => {
                 let reason = format!(
-                    "it sends {} before it has logged in; its security.protocol should be {}",
+                    "the client sent {} before it authenticated; its security.protocol should be {}",
                     header.api_key,
                     security_protocol(peer.socket)
                 );
@@ -258,7 +268,7 @@ impl<'a> SaslExchange<'a> {
                 Err(AuthFailure::rejected(response, "no_login", reason))
             }
             _ => Err(AuthFailure::without_response(not_authenticated(
-                "it asks twice what is served".to_owned(),
+                "the client sent ApiVersions twice before it authenticated".to_owned(),
             ))),
         }
     }
@@ -303,7 +313,7 @@ impl<'a> SaslExchange<'a> {
         token: &[u8],
     ) -> Result<(Response, Option<ClientSession>), AuthFailure> {
         let exchange = self.exchange.as_mut();
-        let exchange = exchange.expect("a token is judged by the mechanism that was welcomed");
+        let exchange = exchange.expect("the handshake selects a mechanism before a token is evaluated");
         let (mechanism, clock) = (exchange.mechanism(), &unauthenticated.node.clock);
         match exchange.evaluate_response(token, clock.wall()) {
             sasl::SaslStep::Challenge(challenge) => {
@@ -361,7 +371,10 @@ impl<'a> SaslExchange<'a> {
         match &self.previous {
             Some((_, peer)) if peer.principal != *principal => {
                 let before = &peer.principal;
-                let message = format!("a connection of {before} cannot become one of {principal}");
+                let message = format!(
+                    "re-authentication cannot change the connection's principal from {before} to \
+                 {principal}"
+                );
                 Err(authentication_failed(header, message.clone(), message))
             }
             _ => Ok(()),

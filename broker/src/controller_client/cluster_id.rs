@@ -19,7 +19,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Asks until a controller knows its cluster.
 pub async fn fetch_cluster_id(controllers: &Arc<ControllerClient>, clock: &dyn Clock) -> String {
-    info!("waiting for a controller to tell which cluster this is");
+    info!("waiting for a controller to report the cluster ID");
     loop {
         let address = controllers.any();
         let reason = match query_controller(controllers, &address).await {
@@ -29,7 +29,7 @@ pub async fn fetch_cluster_id(controllers: &Arc<ControllerClient>, clock: &dyn C
             }
             Err(reason) => reason,
         };
-        debug!(%address, why = %reason, "no answer");
+        debug!(%address, why = %reason, "cannot get the cluster ID from a controller");
         let now = clock.now();
         controllers.record_unreachable(&address, &reason, now);
         tokio::time::sleep(RETRY_BACKOFF).await;
@@ -42,8 +42,8 @@ async fn query_controller(controllers: &ControllerClient, address: &str) -> Resu
     let mut client = MetadataClient::new(channel);
     match tokio::time::timeout(STATUS_TIMEOUT, client.status(StatusRequest {})).await {
         Ok(Ok(status)) if !status.get_ref().cluster_id.is_empty() => Ok(status.into_inner().cluster_id),
-        Ok(Ok(_)) => Err("it does not know its cluster yet".to_owned()),
+        Ok(Ok(_)) => Err("the controller does not know its cluster ID yet".to_owned()),
         Ok(Err(status)) => Err(super::describe_status(&status)),
-        Err(_) => Err(format!("silent for {} s", STATUS_TIMEOUT.as_secs())),
+        Err(_) => Err(format!("no response within {} s", STATUS_TIMEOUT.as_secs())),
     }
 }

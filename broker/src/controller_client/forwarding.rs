@@ -37,7 +37,7 @@ const UNAVAILABLE_RETRIES_MAX: usize = 30;
 
 /// No controller answered in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no active controller answered in time")]
+#[error("timed out waiting for the active controller")]
 pub struct ControllerTimeout;
 
 /// Why a command has no reply.
@@ -47,7 +47,9 @@ pub enum ForwardError {
     #[error(transparent)]
     TimedOut(#[from] ControllerTimeout),
     /// No controller takes in so much at once; it was sent to none.
-    #[error("{given} bytes for the controller, which takes at most {MESSAGE_BYTES_MAX} in one request")]
+    #[error(
+        "the request has {given} bytes, but the controller accepts at most {MESSAGE_BYTES_MAX} in one request"
+    )]
     TooLarge {
         /// Its size, in bytes.
         given: usize,
@@ -144,14 +146,14 @@ async fn send_with_retries<C: ControllerRequest>(controllers: &ControllerClient,
         match attempt(controllers, &address, command.clone()).await {
             Ok(reply) => match C::refusal(&reply) {
                 Some(refusal) if is_retriable(refusal, unavailable) => {
-                    debug!(%address, why = %refusal.message, "a controller does not decide now");
+                    debug!(%address, why = %refusal.message, "the controller cannot process the request now; retrying");
                     unavailable += usize::from(refusal.kind() == RefusalKind::Unavailable);
                     controllers.forget_active(&address, refusal.active.as_ref());
                 }
                 _ => return reply,
             },
             Err(status) => {
-                debug!(%address, %status, "a controller did not answer");
+                debug!(%address, %status, "request to a controller failed; retrying");
                 controllers.forget_active(&address, None);
             }
         }
@@ -170,7 +172,7 @@ async fn attempt<C: ControllerRequest>(
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
     tokio::time::timeout(ATTEMPT_TIMEOUT, command.send(client))
         .await
-        .map_err(|_| Status::deadline_exceeded("no answer"))?
+        .map_err(|_| Status::deadline_exceeded("the controller did not respond in time"))?
         .map(Response::into_inner)
 }
 

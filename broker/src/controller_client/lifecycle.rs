@@ -173,7 +173,8 @@ impl LifecycleManager {
                 .all(|need| need.is_met(&image));
         if is_ineffective && before.features != image.features {
             warn!(
-                "cordoned.log.dirs keeps no replica away until the levels are finalised: `millrace features upgrade`"
+                "cordoned.log.dirs has no effect until the feature levels are finalized; run `millrace \
+                 features upgrade`"
             );
         }
         peer_leaving.or(
@@ -190,7 +191,10 @@ impl LifecycleManager {
             Effect::Register => self.send(Says::Register(self.build_registration())).await,
             Effect::Heartbeat(heartbeat) if heartbeat.desired_state == DesiredState::ShutDown => {
                 let led = self.node.partitions.leader_count();
-                info!(led, "waiting to be let go");
+                info!(
+                    led,
+                    "waiting for the controller to approve the controlled shutdown"
+                );
                 self.send(Says::Heartbeat(self.build_heartbeat(&heartbeat))).await;
             }
             Effect::Heartbeat(heartbeat) => {
@@ -207,7 +211,8 @@ impl LifecycleManager {
             Effect::Orphaned => {
                 if !std::mem::replace(&mut self.is_orphaned, true) {
                     warn!(
-                        "this broker's registration is gone; stop it if it was drained, else restart it to register again"
+                        "this broker is no longer registered; stop it if it was drained, otherwise \
+                         restart it to register again"
                     );
                 }
             }
@@ -264,7 +269,7 @@ impl LifecycleManager {
         let reader = tokio::spawn(async move {
             let address = node.controllers.session_address(prefer);
             if let Err(status) = run_stream(&node, &address, number, message, &sender).await {
-                debug!(%address, %status, "session ended");
+                debug!(%address, %status, "controller session ended");
                 node.controllers
                     .record_unreachable(&address, &super::describe_status(&status), node.now());
             }
@@ -400,7 +405,7 @@ fn convert_refusal(node: &Node, address: &str, refusal: &v1::Refusal) -> Lifecyc
     match refusal.kind() {
         RefusalKind::NotActive => {
             node.controllers.forget_active(address, refusal.active.as_ref());
-            let reason = "it is not the active controller";
+            let reason = "not the active controller";
             node.controllers.record_unreachable(address, reason, node.now());
             LifecycleRefusal::NotActive {
                 active: refusal.active.as_ref().map(|active| ControllerId(active.id)),
@@ -410,7 +415,7 @@ fn convert_refusal(node: &Node, address: &str, refusal: &v1::Refusal) -> Lifecyc
             LifecycleRefusal::StaleBrokerEpoch
         }
         RefusalKind::DuplicateBrokerRegistration => {
-            warn!(why = %refusal.message, "another process holds this broker's id");
+            warn!(why = %refusal.message, "another process is registered with this broker's ID");
             LifecycleRefusal::DuplicateRegistration
         }
         RefusalKind::Unavailable => {
@@ -422,7 +427,7 @@ fn convert_refusal(node: &Node, address: &str, refusal: &v1::Refusal) -> Lifecyc
         | RefusalKind::InvalidRegistration
         | RefusalKind::UnsupportedVersion => LifecycleRefusal::Fatal(refusal.message.clone()),
         _ => {
-            warn!(kind = ?refusal.kind(), why = %refusal.message, "the controller refuses");
+            warn!(kind = ?refusal.kind(), why = %refusal.message, "the controller rejected this broker's registration or heartbeat");
             LifecycleRefusal::Unexpected
         }
     }

@@ -126,7 +126,7 @@ impl LineageFile {
         for dir in &self.dirs {
             // A directory that failed, or has no room, lacks it; another may have it.
             if let Err(fault) = replace_file(self.disk.as_ref(), &dir.join(FILE), text.as_bytes()) {
-                debug!(dir = %dir.display(), %fault, "what was followed is not noted here");
+                debug!(dir = %dir.display(), %fault, "cannot write metadata.lineage in this log directory");
             }
         }
         self.state.lock().written = followed;

@@ -59,7 +59,7 @@ impl MetadataStream {
         session: UnboundedSender<LifecycleInput>,
     ) -> MetadataStream {
         let (sender, incoming) = unbounded_channel();
-        let lane_count = NonZeroUsize::new(lanes.len()).expect("there is a lane at least");
+        let lane_count = NonZeroUsize::new(lanes.len()).expect("there is at least one lane");
         MetadataStream {
             node,
             loader,
@@ -89,7 +89,8 @@ impl MetadataStream {
                 incoming = self.incoming.recv() => match incoming {
                     Some(Incoming::Core(event)) => event,
                     Some(Incoming::Undecodable(reason)) => {
-                        error!(why = %reason, "committed metadata cannot be read; this release is older than the cluster's");
+                        error!(why = %reason, "cannot decode committed metadata; this broker's release is older than the \
+                         cluster's");
                         self.node.stop.request(StopReason::Metadata(reason.to_string()));
                         return;
                     }
@@ -108,7 +109,7 @@ impl MetadataStream {
                 last_term,
             } => self.open(stream, next_offset, last_term),
             Effect::Close { .. } => self.close(),
-            Effect::ClusterIdLearned(cluster_id) => info!(%cluster_id, "cluster known"),
+            Effect::ClusterIdLearned(cluster_id) => info!(%cluster_id, "learned the cluster ID"),
             Effect::Publish { before, after } => self.publish(&before, &after),
             // Whoever listens lives as long as the node.
             Effect::Applied(offset) => {
@@ -123,11 +124,12 @@ impl MetadataStream {
                 error!(
                     next_offset = held.next_offset.0,
                     term = held.last_term.0,
-                    "the metadata held here was never committed by these controllers; theirs is taken over"
+                    "this broker's metadata was never committed by these controllers; replacing it with \
+                     the controllers' metadata"
                 );
             }
             Effect::Stop(fault) => {
-                error!(%fault, "the metadata cannot be followed");
+                error!(%fault, "cannot load the cluster metadata");
                 self.node.stop.request(StopReason::Metadata(fault.to_string()));
                 return Err(fault);
             }

@@ -166,15 +166,16 @@ impl ControllerClient {
             .record_failure(address, reason.to_owned(), now);
         if let Some(UnreachableReport { tried, duration }) = report {
             warn!(%tried, lasts_s = duration.as_secs(),
-                "no controller answers; it is tried on. Look whether the controllers run, whether a majority of them reach each \
-                 other, and whether controller.quorum.voters or controller.quorum.bootstrap.servers names them");
+                "cannot reach a controller; still retrying. Check that the controllers are running, \
+                 that a majority of them can reach each other, and that controller.quorum.voters or \
+                 controller.quorum.bootstrap.servers lists them");
         }
     }
 
     /// One answers.
     pub fn record_reachable(&self) {
         if self.unreachable.lock().reset() {
-            info!("a controller answers");
+            info!("a controller is reachable again");
         }
     }
 

@@ -35,7 +35,7 @@ async fn find_active(controllers: &ControllerClient) -> StatusReply {
             Ok(reply) if reply.active => return reply,
             Ok(reply) => controllers.forget_active(&address, reply.leader.as_ref()),
             Err(status) => {
-                debug!(%address, %status, "a controller did not answer");
+                debug!(%address, %status, "status request to a controller failed; retrying");
                 controllers.forget_active(&address, None);
             }
         }
@@ -48,6 +48,6 @@ async fn attempt(controllers: &ControllerClient, address: &str) -> Result<Status
     let mut client = MetadataClient::new(channel);
     tokio::time::timeout(ATTEMPT_TIMEOUT, client.status(StatusRequest {}))
         .await
-        .map_err(|_| tonic::Status::deadline_exceeded("no answer"))?
+        .map_err(|_| tonic::Status::deadline_exceeded("the controller did not respond in time"))?
         .map(tonic::Response::into_inner)
 }

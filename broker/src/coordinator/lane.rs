@@ -120,7 +120,7 @@ impl Lane {
         let late_ms = u64::try_from(late.as_millis()).unwrap_or(u64::MAX);
         warn!(
             late_ms,
-            "the group coordinator stood still; sessions are prolonged"
+            "the group coordinator was paused; extending member sessions by the length of the pause"
         );
         self.runtimes
             .values_mut()

@@ -107,7 +107,10 @@ impl CoordinatorRuntime {
                     group_deleted: with_group,
                 }) => {
                     self.metrics.offset_expirations.inc_by(offsets as u64);
-                    info!(group = group.as_str(), offsets, with_group, "offsets expire");
+                    info!(
+                        group = group.as_str(),
+                        offsets, with_group, "committed offsets expired and were deleted"
+                    );
                 }
                 Effect::Notice(notice) => self.record_notice(notice),
             }
@@ -124,7 +127,7 @@ impl CoordinatorRuntime {
                 warn!(
                     transactional_id = id.as_str(),
                     timeout_ms,
-                    "a transaction is aborted: it was open for longer than its transaction.timeout.ms"
+                    "aborting a transaction that was open for longer than its transaction.timeout.ms"
                 );
             }
             TxnNotice::Stuck(id, partitions) => {
@@ -135,11 +138,12 @@ impl CoordinatorRuntime {
                     transactional_id = id.as_str(),
                     partitions = partitions.len(),
                     first,
-                    "a transaction is decided, and its markers cannot be written yet: that takes a leader with \
-                     min.insync.replicas in sync. `millrace status` says what is missing"
+                    "cannot write the markers of a committed or aborted transaction yet: each partition \
+                     needs a leader and min.insync.replicas in the ISR. Run `millrace status` to see \
+                     what is missing"
                 );
             }
-            TxnNotice::Expired(ids) => info!(partition = %self.handle.name, ids, "transactional ids expire"),
+            TxnNotice::Expired(ids) => info!(partition = %self.handle.name, ids, "transactional IDs expired"),
         }
     }
 
@@ -148,7 +152,7 @@ impl CoordinatorRuntime {
         let mut batches = BatchAccumulator::new(codec, wall_ms);
         for (write, entry) in self.pending_writes.drain(..) {
             if let Err(error) = batches.push(write, &entry) {
-                warn!(partition = %self.handle.name, %error, "a coordinator's record cannot be written");
+                warn!(partition = %self.handle.name, %error, "cannot encode a coordinator record");
                 self.coordinator.report(CoordinatorReport::Written(
                     vec![write],
                     WriteOutcome::Failed(WriteError::Invalid),

@@ -100,7 +100,7 @@ impl RawRequest {
         let request = match R::decode(ctx.version, &mut body) {
             Ok(request) => request,
             Err(error) => {
-                debug!(%error, host = %ctx.client_host, "a request cannot be read");
+                debug!(%error, host = %ctx.client_host, "cannot decode a request; closing the connection");
                 return HandlerState::Completed(HandlerResult::Close);
             }
         };
@@ -137,7 +137,7 @@ fn panic_response<R: ErrorResponse>(
     header: &RequestHeader,
     mut body: Reader,
 ) -> HandlerResult {
-    error!(api = %header.api_key, version = %header.api_version, "a handler panicked; its request is refused");
+    error!(api = %header.api_key, version = %header.api_version, "a request handler panicked; failing its request");
     let rejected = R::decode(ctx.version, &mut body)
         .ok()
         .and_then(|request| request.error_response(ctx, errors::HANDLER_PANICKED));

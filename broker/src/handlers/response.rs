@@ -81,7 +81,7 @@ pub fn respond<M: Message>(header: &RequestHeader, version: ApiVersion, response
     match frame::response(header.api_key, version, header.correlation_id, response) {
         Ok(encoded) => HandlerResult::Send(Response::new(encoded)),
         Err(error) => {
-            error!(api = %header.api_key, %version, %error, "a response cannot be written");
+            error!(api = %header.api_key, %version, %error, "cannot encode a response; closing the connection");
             HandlerResult::Close
         }
     }

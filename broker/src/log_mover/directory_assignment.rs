@@ -40,7 +40,7 @@ pub async fn run(node: Arc<Node>) {
                 node.wait_until_visible(reply.visible_at, TIMEOUT_MS).await
             }
             response => {
-                debug!(answer = ?response, "the controller is told again where logs lie");
+                debug!(answer = ?response, "cannot report log directory assignments to the controller; retrying");
                 tokio::time::sleep(RETRY_BACKOFF).await;
             }
         }

@@ -37,7 +37,7 @@ pub fn start_move(node: &Node, handle: &PartitionHandle, to: DirIndex) -> Result
         node.moves.set(handle.id, None);
     } else if node.moves.destination(handle.id) != Some(to) {
         let copy = node.dirs.create_future_log(&handle.name, to)?;
-        info!(partition = %handle.name, copy = %copy.path.display(), "a log is to be moved to another directory");
+        info!(partition = %handle.name, copy = %copy.path.display(), "starting to move a log to another log directory");
         let progress = CopyProgress::default();
         node.moves.set(
             handle.id,
@@ -131,7 +131,7 @@ fn process_pending(
     }
     for (dir, path) in abandoned {
         if let Err(fault) = node.dirs.remove(dir, &path) {
-            warn!(%fault, "the copy of a log that is not moved any more stays behind");
+            warn!(%fault, "cannot remove the copy left by a cancelled log move");
         }
     }
 }
@@ -139,7 +139,7 @@ fn process_pending(
 fn start_move_or_report(node: &Node, handle: &PartitionHandle, to: DirIndex) {
     if let Err(fault) = start_move(node, handle, to) {
         node.dirs
-            .report_fault(to, "a log cannot be moved", &handle.name, &fault);
+            .report_fault(to, "cannot move a log", &handle.name, &fault);
     }
 }
 
@@ -163,7 +163,7 @@ async fn run_move(
         if PROGRESS_LOG_INTERVAL <= node.clock.now().since(last_logged) {
             last_logged = node.clock.now();
             info!(partition = %handle.name, copied_bytes = log_move.progress.size_bytes, of = handle.log.size_bytes(),
-                "a log is being moved");
+                "log move in progress");
         }
         if !log_move.progress.has_caught_up || !is_still_requested(node, handle, &log_move) {
             continue;
@@ -244,7 +244,8 @@ fn abort_move(node: &Node, handle: &Arc<PartitionHandle>, log_move: &LogMove, fa
             handle.dir()
         };
         node.dirs
-            .report_fault(dir, "a log cannot be moved", &handle.name, fault);
+            .report_fault(dir, "cannot move a log", &handle.name, fault);
     }
-    error!(partition = %handle.name, why = %fault, "a log stays in its directory; ask for the move again when that is mended");
+    error!(partition = %handle.name, why = %fault, "log move failed and the log stays in its current directory; fix the cause, then request the move \
+     again");
 }

@@ -33,22 +33,22 @@ impl AuthenticationMetrics {
         };
         AuthenticationMetrics {
             authentication: AuthCounters {
-                successful: counter("successful_authentication", "Clients that logged in."),
-                failed: counter("failed_authentication", "Clients that did not succeed in it."),
+                successful: counter("successful_authentication", "Successful SASL authentications."),
+                failed: counter("failed_authentication", "Failed SASL authentications."),
             },
             reauthentication: AuthCounters {
                 successful: counter(
                     "successful_reauthentication",
-                    "Clients that logged in again on an open connection.",
+                    "Successful SASL re-authentications on open connections.",
                 ),
                 failed: counter(
                     "failed_reauthentication",
-                    "Clients that did not succeed in it, and lost their connection.",
+                    "Failed SASL re-authentications. Each one closes the connection.",
                 ),
             },
             expired: counter(
                 "expired_connections_killed",
-                "Connections closed because a request came after the end of their login.",
+                "Connections closed because a request arrived after the SASL session had expired.",
             ),
         }
     }

@@ -44,13 +44,10 @@ impl CleanerMetrics {
                 "kafka_utils_throttler_cleaner_io_total",
                 "Bytes that the log cleaner read and wrote.",
             ),
-            cleanings: metrics.counter(
-                "millrace_log_cleanings_total",
-                "Cleanings of logs that came to their end.",
-            ),
+            cleanings: metrics.counter("millrace_log_cleanings_total", "Completed log compaction passes."),
             removed: metrics.counter(
                 "millrace_log_cleaned_bytes_total",
-                "Bytes by which they made logs smaller.",
+                "Bytes removed from logs by compaction.",
             ),
             clock: Arc::clone(clock),
             last,
@@ -78,37 +75,38 @@ impl LastRun {
         let rows = [
             (
                 "manager_time_since_last_run_ms",
-                "How long ago the cleaner last looked for logs to clean.",
+                "Milliseconds since the log cleaner last checked for logs to compact.",
                 now.since(self.scanned_at).as_millis() as f64,
             ),
             (
                 "manager_max_dirty_percent",
-                "How much of the dirtiest log was dirty then.",
+                "Highest percentage of uncompacted bytes in any log at the log cleaner's last check.",
                 f64::from(self.dirtiest_ppm / 10_000),
             ),
             (
                 "_max_compaction_delay_secs",
-                "By how much a record was over max.compaction.lag.ms then.",
+                "Longest time, in seconds, by which a record exceeded max.compaction.lag.ms at the log \
+                 cleaner's last check.",
                 (self.overdue_ms / 1_000) as f64,
             ),
             (
                 "_max_clean_time_secs",
-                "How long the last cleaning took.",
+                "Duration of the last compaction pass, in seconds.",
                 self.elapsed.as_secs_f64(),
             ),
             (
                 "_max_buffer_utilization_percent",
-                "How much of its share of log.cleaner.dedupe.buffer.size it took.",
+                "Percentage of its share of log.cleaner.dedupe.buffer.size that the last compaction pass used.",
                 self.cleaned.utilization_percent.into(),
             ),
             (
                 "_cleaner_recopy_percent",
-                "How much of what it went through it wrote again.",
+                "Percentage of its input bytes that the last compaction pass rewrote.",
                 (self.cleaned.written_bytes * 100 / self.cleaned.before_bytes.max(1)) as f64,
             ),
             (
                 "_deadthreadcount",
-                "Always 0: a broker whose cleaner breaks ends.",
+                "Always 0: the broker exits if a log cleaner thread dies.",
                 0.0,
             ),
         ];

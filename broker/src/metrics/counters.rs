@@ -85,16 +85,19 @@ impl BrokerMetrics {
             lanes: BusyTime::default(),
             traffic: BrokerTopicStats::new(&metrics),
             isr: IsrMetrics {
-                shrinks: replica_counter("isrshrinks", "In-sync sets of led partitions that shrank."),
-                expands: replica_counter("isrexpands", "In-sync sets of led partitions that grew."),
+                shrinks: replica_counter("isrshrinks", "ISR shrinks on partitions that this broker leads."),
+                expands: replica_counter(
+                    "isrexpands",
+                    "ISR expansions on partitions that this broker leads.",
+                ),
                 failed: replica_counter(
                     "failedisrupdates",
-                    "Proposals of another in-sync set that the controller refused.",
+                    "ISR changes proposed by this broker that the controller rejected.",
                 ),
             },
             syncs: metrics.histogram(
                 "kafka_log_logflushstats_logflushrateandtimems",
-                "How long it takes to make a log durable, in milliseconds.",
+                "Time to fsync a log, in milliseconds.",
             ),
             connections: metrics.counter(
                 "kafka_server_socket_server_metrics_connection_creation_total",
@@ -102,11 +105,11 @@ impl BrokerMetrics {
             ),
             fenced: metrics.counter(
                 "millrace_broker_fenced_total",
-                "Times at which the controller fenced this broker while it served.",
+                "Number of times the controller fenced this broker while it was serving.",
             ),
             committed_truncated: metrics.counter(
                 "millrace_broker_committed_records_cut_total",
-                "Committed records that replicas here cut off, because an unclean election had given them up.",
+                "Committed records that replicas on this broker truncated after an unclean leader election.",
             ),
             offset_expirations: metrics.counter(
                 "kafka_server_group_coordinator_metrics_offset_expiration_count_total",

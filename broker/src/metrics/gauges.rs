@@ -61,41 +61,46 @@ impl ReplicaCounts {
 
     fn collect(&self, collected: &mut Collected) {
         let rows = [
-            ("partitioncount", "Partitions with a replica here.", self.total),
+            (
+                "partitioncount",
+                "Partitions with a replica on this broker.",
+                self.total,
+            ),
             ("leadercount", "Partitions that this broker leads.", self.leaders),
             (
                 "underreplicatedpartitions",
-                "Led partitions with fewer in-sync replicas than replicas.",
+                "Partitions led by this broker that have fewer in-sync replicas than replicas.",
                 self.under_replicated,
             ),
             (
                 "underminisrpartitioncount",
-                "Led partitions with fewer in-sync replicas than min.insync.replicas.",
+                "Partitions led by this broker that have fewer in-sync replicas than min.insync.replicas.",
                 self.under_min_isr,
             ),
             (
                 "atminisrpartitioncount",
-                "Led partitions with exactly min.insync.replicas in sync.",
+                "Partitions led by this broker that have exactly min.insync.replicas in-sync replicas.",
                 self.at_min_isr,
             ),
             (
                 "offlinereplicacount",
-                "Replicas here whose log cannot be used.",
+                "Replicas on this broker whose log is offline.",
                 self.offline,
             ),
             (
                 "reassigningpartitions",
-                "Led partitions whose replicas are being moved.",
+                "Partitions led by this broker that are being reassigned.",
                 self.reassigning,
             ),
             (
                 "produceridcount",
-                "Producers that the replicas here remember.",
+                "Producer IDs tracked by the replicas on this broker.",
                 self.producers,
             ),
             (
                 "partitionswithlatetransactionscount",
-                "Led partitions with a transaction that is open five minutes longer than transaction.max.timeout.ms.",
+                "Partitions led by this broker with a transaction that has been open for five minutes \
+                 longer than transaction.max.timeout.ms.",
                 self.late_transactions,
             ),
         ];
@@ -104,7 +109,7 @@ impl ReplicaCounts {
         }
         collected.gauge_with_labels(
             "kafka_server_replicafetchermanager_maxlag",
-            "Committed records of a leader that the follower here that lacks most still lacks.",
+            "Largest lag of any follower on this broker, in committed records that it has not replicated yet.",
             &[("clientId", "Replica")],
             self.lag_max as f64,
         );
@@ -142,12 +147,12 @@ fn register_idle_gauges(metrics: &Metrics, node: &Arc<Node>) {
         let now = clock.now();
         collected.gauge(
             "kafka_network_socketserver_networkprocessoravgidle_percent",
-            "The share of their time, 0 to 1, that the threads that serve connections have nothing to do.",
+            "Fraction of time, from 0 to 1, that the network threads are idle.",
             network.sample(now, busy_time(&runtime)),
         );
         collected.gauge(
             "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",
-            "The share of their time, 0 to 1, that the threads that own the logs have nothing to do.",
+            "Fraction of time, from 0 to 1, that the storage threads (lanes) are idle.",
             handlers.sample(now, counters.lanes.snapshot()),
         );
     });
@@ -173,13 +178,13 @@ fn collect(node: &Node, collected: &mut Collected) {
     collect_log_dirs(node, collected);
     collected.gauge(
         "kafka_log_logmanager_remaininglogstorecover",
-        "Logs that were not closed in order and are not recovered yet.",
+        "Logs that still need recovery after an unclean shutdown.",
         node.dirs.recovery().remaining() as f64,
     );
     let (sessions, partitions) = node.fetch_sessions.size();
     collected.gauge(
         "kafka_server_fetchsessioncache_numincrementalfetchsessions",
-        "Fetch sessions that are kept.",
+        "Fetch sessions in the cache.",
         sessions as f64,
     );
     collected.gauge(
@@ -189,13 +194,13 @@ fn collect(node: &Node, collected: &mut Collected) {
     );
     collected.gauge(
         "kafka_server_socket_server_metrics_connection_count",
-        "Connections that are open.",
+        "Open connections.",
         node.connections.count() as f64,
     );
     for (quota, count) in node.quotas.throttled_counts() {
         collected.gauge_with_labels(
             "millrace_throttled_clients",
-            "Users and client ids that took more than their quota gives and are to wait just now.",
+            "Users and client IDs that are currently throttled for exceeding a quota.",
             &[("quota", quota.name())],
             count as f64,
         );
@@ -203,7 +208,7 @@ fn collect(node: &Node, collected: &mut Collected) {
     let image = node.published.load();
     collected.gauge(
         LAST_APPLIED,
-        "The last metadata offset that answers are made from.",
+        "Offset of the last metadata record that this broker has applied.",
         (image.image.next_offset.0 - 1) as f64,
     );
 }
@@ -212,12 +217,12 @@ fn collect(node: &Node, collected: &mut Collected) {
 fn collect_log_dirs(node: &Node, collected: &mut Collected) {
     collected.gauge(
         "kafka_log_logmanager_offlinelogdirectorycount",
-        "Log directories that do not work any more.",
+        "Log directories that are offline.",
         node.dirs.offline_dirs().len() as f64,
     );
     collected.gauge(
         "kafka_log_logmanager_cordonedlogdirectorycount",
-        "Log directories that get no new replicas.",
+        "Cordoned log directories, which receive no new replicas.",
         node.cordoned_dirs(&node.published.load().image).len() as f64,
     );
     let uncleanable = node.uncleanable.lock().clone();
@@ -228,29 +233,29 @@ fn collect_log_dirs(node: &Node, collected: &mut Collected) {
         };
         gauge(
             "kafka_log_logmanager_logdirectoryoffline",
-            "1 where the directory does not work any more.",
+            "1 if the log directory is offline.",
             f64::from(u8::from(status.space.is_none())),
         );
         let in_dir = || uncleanable.values().filter(|log| log.dir == dir);
         gauge(
             "kafka_log_logcleanermanager_uncleanable_partitions_count",
-            "Logs in the directory whose last cleaning failed.",
+            "Logs in the log directory whose last compaction pass failed.",
             in_dir().count() as f64,
         );
         gauge(
             "kafka_log_logcleanermanager_uncleanable_bytes",
-            "What waits to be cleaned in them.",
+            "Uncompacted bytes in the uncleanable logs of the log directory.",
             in_dir().map(|log| log.dirty_bytes).sum::<u64>() as f64,
         );
         let Some(space) = status.space else { continue };
         gauge(
             "millrace_log_directory_usable_bytes",
-            "What may still be written to the disk of the directory.",
+            "Free bytes on the disk of the log directory.",
             space.free_bytes as f64,
         );
         gauge(
             "millrace_log_directory_total_bytes",
-            "The size of the disk of the directory.",
+            "Total bytes of the disk of the log directory.",
             space.total_bytes as f64,
         );
     }

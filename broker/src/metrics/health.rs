@@ -50,14 +50,16 @@ impl HealthStatus {
 
     fn not_serving_reason(&self) -> Option<&'static str> {
         match self {
-            HealthStatus::Opening => Some("starting: the log directories are being opened"),
-            HealthStatus::Registering => Some("starting: no controller has taken the registration yet"),
-            HealthStatus::Recovering => Some("starting: the metadata is read and the logs are opened"),
+            HealthStatus::Opening => Some("starting: opening the log directories"),
+            HealthStatus::Registering => {
+                Some("starting: waiting for a controller to accept the registration")
+            }
+            HealthStatus::Recovering => Some("starting: loading the metadata and opening the logs"),
             HealthStatus::Unfencing => Some("starting: the controller has not unfenced this broker yet"),
             HealthStatus::Serving => None,
             HealthStatus::Fenced => Some("fenced by the controller"),
-            HealthStatus::ShuttingDown => Some("stopping: leaderships are handed over"),
-            HealthStatus::Closing => Some("stopping: the logs are being closed"),
+            HealthStatus::ShuttingDown => Some("stopping: transferring partition leadership"),
+            HealthStatus::Closing => Some("stopping: closing the logs"),
         }
     }
 }
@@ -152,27 +154,27 @@ impl Health {
     fn not_serving_reason(&self, now: Moment) -> Option<String> {
         let inner = self.inner.lock();
         if let Some(cause) = &inner.metadata_refusal {
-            return Some(format!("the controllers refuse the metadata: {cause}"));
+            return Some(format!(
+                "the controllers rejected this broker's metadata request: {cause}"
+            ));
         }
         if let (HealthStatus::Recovering, Some(recovery)) = (&inner.state, &inner.recovery)
             && 0 < recovery.remaining()
         {
             let (left, of) = (recovery.remaining(), recovery.total());
-            return Some(format!(
-                "starting: logs are being recovered, {left} of {of} are left"
-            ));
+            return Some(format!("starting: recovering logs, {left} of {of} remaining"));
         }
         if let Some(reason) = inner.state.not_serving_reason() {
             return Some(reason.to_owned());
         }
         if !inner.is_listening {
-            return Some("starting: the listeners are being opened".to_owned());
+            return Some("starting: opening the listeners".to_owned());
         }
         let (at, timeout) = inner.last_response?;
         let silent = now.since(at);
         (timeout < silent).then(|| {
             let silent_s = silent.as_secs();
-            format!("no controller has answered for {silent_s} s, so this broker is probably fenced")
+            format!("no controller has responded for {silent_s} s, so this broker is probably fenced")
         })
     }
 }
@@ -206,12 +208,14 @@ fn register_state_gauges(metrics: &Metrics, health: Arc<Health>) {
         let number = health.inner.lock().state.kafka_code();
         collected.gauge(
             "kafka_server_kafkaserver_brokerstate",
-            "1 starting, 2 recovering, 3 running, 6 handing leaderships over, 7 closing its logs.",
+            "Broker state: 1 starting, 2 recovering, 3 running, 6 transferring leadership before \
+             shutdown, 7 closing its logs.",
             f64::from(number),
         );
         collected.gauge(
             "millrace_replicas_out_of_sync",
-            "Replicas here that are counted on and are not in the ISR. The broker is not ready while there are any.",
+            "Replicas on this broker that should be in the ISR but are not. The broker is not ready \
+             while this is above 0.",
             health.out_of_sync().map_or(0, |found| found.count) as f64,
         );
     });

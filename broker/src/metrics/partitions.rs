@@ -16,28 +16,32 @@ const LABELED_PARTITIONS_MAX: usize = 200;
 const SERIES: [(&str, &str); 7] = [
     (
         "kafka_cluster_partition_underminisr",
-        "1 at the leader of a partition with fewer in sync than min.insync.replicas.",
+        "1 on the leader if the partition has fewer in-sync replicas than min.insync.replicas.",
     ),
     (
         "kafka_cluster_partition_underreplicated",
-        "1 at the leader of a partition with fewer in sync than it has replicas.",
+        "1 on the leader if the partition has fewer in-sync replicas than replicas.",
     ),
-    ("kafka_log_log_size", "Bytes of the segments of a replica."),
+    (
+        "kafka_log_log_size",
+        "Total size of a replica's log segments, in bytes.",
+    ),
     (
         "kafka_cluster_partition_atminisr",
-        "1 at the leader of a partition with exactly min.insync.replicas in sync.",
+        "1 on the leader if the partition has exactly min.insync.replicas in-sync replicas.",
     ),
     (
         "kafka_cluster_partition_replicascount",
-        "Replicas of a partition, at its leader.",
+        "Number of replicas of the partition, reported by its leader.",
     ),
     (
         "kafka_cluster_partition_insyncreplicascount",
-        "In-sync replicas of a partition, at its leader.",
+        "Number of in-sync replicas of the partition, reported by its leader.",
     ),
     (
         "kafka_cluster_partition_laststableoffsetlag",
-        "Offsets that readers of committed records wait for behind an open transaction, at the leader.",
+        "High watermark minus last stable offset, reported by the leader: the offsets that an open \
+         transaction hides from read_committed consumers.",
     ),
 ];
 

@@ -76,7 +76,8 @@ pub(super) struct ProduceStageMetrics {
 
 impl ProduceStageMetrics {
     pub(super) fn new(metrics: &Metrics) -> ProduceStageMetrics {
-        let help = "Where the time to an acknowledgement went, in milliseconds.";
+        let help =
+            "Time that Produce requests spent in each stage before the acknowledgement, in milliseconds.";
         let times = metrics.histogram_vec("millrace_produce_stage_ms", help, "stage");
         let clock = ProduceStageMetrics {
             histograms: STAGES.map(|stage| times.with_label(stage)),
@@ -84,7 +85,8 @@ impl ProduceStageMetrics {
         };
         let slow = Arc::clone(&clock.slow);
         metrics.register_collector(move |collected| {
-            let help = "Acknowledgements that took longer than over_ms, by the stage that took longest.";
+            let help =
+                "Produce acknowledgements that took longer than over_ms, by the stage that took longest.";
             for (stage, counters) in STAGES.into_iter().zip(&*slow) {
                 for (ms, count) in SLOW_MS.into_iter().zip(counters) {
                     let labels = [("stage", stage), ("over_ms", &ms.to_string())];

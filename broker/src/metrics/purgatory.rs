@@ -31,14 +31,14 @@ impl PurgatoryMetrics {
         let delayed = |operation: &str| {
             metrics.gauge_with_label(
                 "kafka_server_delayedoperationpurgatory_purgatorysize",
-                "Requests that wait for other brokers, or for more data.",
+                "Requests that are waiting for other brokers or for more data.",
                 ("delayedOperation", operation),
             )
         };
         PurgatoryMetrics {
             queued: metrics.gauge(
                 "kafka_network_requestchannel_requestqueuesize",
-                "Requests that were read and wait for earlier ones of their connection.",
+                "Requests that were read and are queued behind earlier requests on the same connection.",
             ),
             fetches: delayed("Fetch"),
             produces: delayed("Produce"),

@@ -167,21 +167,30 @@ impl RequestMetrics {
         metrics.register_collector(move |collected| collect_errors(&counted, collected));
         RequestMetrics {
             families: HistogramFamilies {
-                total: times("totaltimems", "From the whole request to the sent answer"),
+                total: times(
+                    "totaltimems",
+                    "Time from receiving the complete request to sending the response",
+                ),
                 queue: times(
                     "requestqueuetimems",
-                    "Until earlier requests of the connection let it start",
+                    "Time that a request waits behind earlier requests on its connection",
                 ),
-                local: times("localtimems", "What this broker does at once"),
-                remote: times("remotetimems", "Waiting for other brokers, or for more data"),
+                local: times(
+                    "localtimems",
+                    "Time that this broker spends processing a request locally",
+                ),
+                remote: times(
+                    "remotetimems",
+                    "Time that a request waits for other brokers or for more data",
+                ),
                 response_queue: times(
                     "responsequeuetimems",
-                    "Until earlier answers of the connection were sent",
+                    "Time that a response waits behind earlier responses on its connection",
                 ),
-                send: times("responsesendtimems", "Sending the answer"),
+                send: times("responsesendtimems", "Time to send the response"),
                 throttle: times(
                     "throttletimems",
-                    "For how long clients over a quota were told to wait; others are not counted",
+                    "Throttle time returned to clients that exceeded a quota (throttled requests only)",
                 ),
             },
             produce_stages: ProduceStageMetrics::new(metrics),
@@ -263,7 +272,7 @@ impl RequestMetrics {
 }
 
 fn api_index(api: ApiKey) -> usize {
-    usize::try_from(api.code()).expect("keys are not negative")
+    usize::try_from(api.code()).expect("API keys are not negative")
 }
 
 /// Where a code stands among all codes, which are in order.
@@ -281,7 +290,7 @@ fn collect_errors(totals: &[OnceLock<ErrorTotals>], collected: &mut Collected) {
             let (count, name) = (total.load(Ordering::Relaxed), code.name().unwrap_or_default());
             if 0 < count {
                 let labels = [("request", api.name()), ("error", name)];
-                collected.counter_with_labels(ERRORS, "Error codes in answers.", &labels, count);
+                collected.counter_with_labels(ERRORS, "Error codes in responses.", &labels, count);
             }
         }
     }
@@ -294,7 +303,7 @@ fn collect(counters: &[[AtomicU64; VERSIONS]], collected: &mut Collected) {
             let count = count.load(Ordering::Relaxed);
             if 0 < count {
                 let labels = [("request", api.name()), ("version", &version.to_string())];
-                collected.counter_with_labels(REQUESTS, "Requests answered.", &labels, count);
+                collected.counter_with_labels(REQUESTS, "Requests completed.", &labels, count);
             }
         }
     }

@@ -256,21 +256,18 @@ fn a_broker_is_ready_while_it_is_unfenced_and_listens() {
     let starting = |reason: &str| Err(format!("starting: {reason}"));
     assert_eq!(
         watch.ready().map_err(|NotReady(reason)| reason),
-        starting("the log directories are being opened")
+        starting("opening the log directories")
     );
     assert_eq!(
         ready(&watch, &BrokerState::CatchingUp(epoch)),
-        starting("the metadata is read and the logs are opened")
+        starting("loading the metadata and opening the logs")
     );
     assert_eq!(
         ready(&watch, &BrokerState::Unfencing(epoch)),
         starting("the controller has not unfenced this broker yet")
     );
     let unfenced = BrokerState::Running(epoch, Fencing::Unfenced);
-    assert_eq!(
-        ready(&watch, &unfenced),
-        starting("the listeners are being opened")
-    );
+    assert_eq!(ready(&watch, &unfenced), starting("opening the listeners"));
     watch.health.set_listening();
     assert_eq!(ready(&watch, &unfenced), Ok(()));
     assert_eq!(
@@ -282,10 +279,7 @@ fn a_broker_is_ready_while_it_is_unfenced_and_listens() {
         Some(3.0)
     );
     watch.health.set_state(HealthStatus::Closing);
-    assert_eq!(
-        watch.ready(),
-        Err(NotReady("stopping: the logs are being closed".into()))
-    );
+    assert_eq!(watch.ready(), Err(NotReady("stopping: closing the logs".into())));
     assert_eq!(
         value(&watch.metrics, "kafka_server_kafkaserver_brokerstate"),
         Some(7.0)
@@ -306,6 +300,6 @@ fn a_broker_that_no_controller_answers_is_not_ready_any_more() {
     clock.advance(Duration::from_secs(2));
     assert_eq!(
         ready(&watch, &unfenced),
-        Err("no controller has answered for 11 s, so this broker is probably fenced".into())
+        Err("no controller has responded for 11 s, so this broker is probably fenced".into())
     );
 }

@@ -17,22 +17,25 @@ const LABELED_TOPICS_MAX: usize = 100;
 
 /// The names and what they say, in the order of [`TrafficCounter`].
 const COUNTERS: [(&str, &str); COUNTER_COUNT] = [
-    ("messagesin", "Records appended for producers."),
-    ("bytesin", "Bytes appended for producers."),
-    ("bytesout", "Bytes given to consumers."),
+    ("messagesin", "Records appended from producers."),
+    ("bytesin", "Bytes appended from producers."),
+    ("bytesout", "Bytes sent to consumers."),
     (
         "totalproducerequests",
-        "Batches that producers sent, one for each partition of a request.",
+        "Batches received from producers, one for each partition of a request.",
     ),
-    ("totalfetchrequests", "Partitions that fetches asked for."),
+    ("totalfetchrequests", "Partitions requested by fetches."),
     (
         "failedproducerequests",
-        "Batches that a log refused or could not take.",
+        "Produced batches that a log rejected or failed to append.",
     ),
-    ("failedfetchrequests", "Partitions that could not be read."),
-    ("bytesrejected", "Bytes of batches that were too large."),
-    ("replicationbytesin", "Bytes appended that came from leaders."),
-    ("replicationbytesout", "Bytes given to followers."),
+    ("failedfetchrequests", "Partition reads that failed."),
+    (
+        "bytesrejected",
+        "Bytes of batches that were rejected as too large.",
+    ),
+    ("replicationbytesin", "Bytes replicated from leaders."),
+    ("replicationbytesout", "Bytes sent to followers."),
 ];
 const COUNTER_COUNT: usize = 10;
 /// Kafka shows replication in all only.

@@ -23,15 +23,16 @@ impl TransactionMetrics {
             ),
             aborted: metrics.counter(
                 "millrace_transactions_aborted_total",
-                "Transactions that it decided to abort.",
+                "Transactions that this coordinator decided to abort.",
             ),
             timed_out: metrics.counter(
                 "millrace_transactions_timed_out_total",
-                "Transactions that it found open for longer than their timeout.",
+                "Transactions that this coordinator found open for longer than their timeout.",
             ),
             verification_failures: metrics.counter(
                 "kafka_server_addpartitionstotxnmanager_verificationfailurerate_total",
-                "First batches of a transaction that were refused because its coordinator did not vouch for the partition.",
+                "First batches of a transaction that were rejected because the transaction coordinator \
+                 did not verify the partition.",
             ),
         }
     }

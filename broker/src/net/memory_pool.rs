@@ -94,11 +94,8 @@ impl MemoryPool {
             None => memory.map(|memory| memory / POOL_DIVISOR),
         };
         match bytes {
-            Some(bytes) => info!(
-                bytes,
-                "requests of all clients may hold this much memory together"
-            ),
-            None => info!("requests of clients may hold any amount of memory"),
+            Some(bytes) => info!(bytes, "total memory for client requests is limited"),
+            None => info!("total memory for client requests is unlimited"),
         }
         let to_usize = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
         let all = bytes.map_or(usize::MAX, to_usize).min(Semaphore::MAX_PERMITS);
@@ -231,7 +228,7 @@ impl SubPool {
         let size = self.clamp_size(size);
         let guard = WaiterGuard::new(&self.waiters);
         let permit = self.free.acquire_many(size).await;
-        permit.expect("nobody closes it").forget();
+        permit.expect("the semaphore is never closed").forget();
         drop(guard);
         Reservation {
             size: size as usize,

@@ -274,7 +274,7 @@ impl FrameReader {
             }
             if !progress.meets_min_rate() && reservation.has_waiters() {
                 pool.record_stall();
-                let reason = "others wait for the room of a request that does not come";
+                let reason = "the client sends its request too slowly while other requests wait for memory";
                 return Err(io::Error::new(io::ErrorKind::TimedOut, reason));
             }
             self.progress = None;

@@ -18,10 +18,10 @@ pub fn verify_broker(node_security: &NodeSecurity, peer: &Peer, broker: BrokerId
         None => Ok(()),
         Some((Role::Broker, NodeId(id))) if id == broker.0 => Ok(()),
         Some((Role::Broker, id)) => Err(format!(
-            "the certificate of {principal} is that of broker {id}, not of {broker}"
+            "the certificate of {principal} belongs to broker {id}, not to broker {broker}"
         )),
         Some((Role::Controller, id)) => Err(format!(
-            "the certificate of {principal} is that of controller {id}"
+            "the certificate of {principal} belongs to controller {id}, not to a broker"
         )),
     }
 }

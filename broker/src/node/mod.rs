@@ -291,7 +291,10 @@ impl Node {
         let mut visible = self.applied_offset.subscribe();
         let shown = visible.wait_for(|offset| visible_at <= offset.0);
         if tokio::time::timeout(millis(timeout_ms), shown).await.is_err() {
-            debug!(visible_at, "answering before the result is visible here");
+            debug!(
+                visible_at,
+                "timed out waiting for this broker's metadata to show the change; responding anyway"
+            );
         }
     }
 
@@ -337,12 +340,13 @@ impl Node {
             };
             match (self.dirs.rename_as_stray(&partition), stray) {
                 (Ok(()), StrayReason::UnknownPartition) => {
-                    warn!(%partition, "the cluster has no such partition; its log is set aside as a stray")
+                    warn!(%partition, "the cluster has no such partition; its log was renamed and kept as a stray log")
                 }
                 (Ok(()), StrayReason::NotAssigned) => {
-                    warn!(%partition, "the cluster gives this log to others; it is set aside as a stray")
+                    warn!(%partition, "the partition is not assigned to this broker; its log was renamed and kept as a \
+                     stray log")
                 }
-                (Err(fault), _) => error!(%partition, %fault, "a stray log cannot be set aside"),
+                (Err(fault), _) => error!(%partition, %fault, "cannot rename a stray log"),
             }
         }
     }

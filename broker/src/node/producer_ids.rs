@@ -89,12 +89,12 @@ impl ProducerIdPool {
                     now,
                 ),
                 Some(refusal) => {
-                    warn!(why = %refusal.message, "no block of producer ids");
+                    warn!(why = %refusal.message, "cannot allocate a block of producer IDs");
                     self.ids.lock().on_request_failed(now);
                 }
             },
             Err(error) => {
-                warn!(%error, "no block of producer ids");
+                warn!(%error, "cannot allocate a block of producer IDs");
                 self.ids.lock().on_request_failed(now);
             }
         }

@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StopReason {
     /// The committed metadata cannot be followed.
-    #[error("the metadata cannot be followed: {0}")]
+    #[error("cannot load the cluster metadata: {0}")]
     Metadata(String),
 }
 

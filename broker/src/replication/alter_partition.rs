@@ -70,12 +70,12 @@ async fn send(node: &Arc<Node>, proposals: &[IsrProposal]) -> Option<PartitionRe
     let reply = match forwarding::forward(&node.controllers, command, REQUEST_TIMEOUT).await {
         Ok(reply) => reply,
         Err(error) => {
-            debug!(%error, "in-sync sets are proposed again");
+            debug!(%error, "AlterPartition request failed; retrying the ISR changes");
             return None;
         }
     };
     if let Some(refusal) = &reply.refusal {
-        warn!(kind = ?refusal.kind(), why = %refusal.message, "proposals for in-sync sets are refused as a whole");
+        warn!(kind = ?refusal.kind(), why = %refusal.message, "the controller rejected the whole AlterPartition request");
         return None;
     }
     Some(reply.partitions.into_iter().filter_map(parse_result).collect())
@@ -134,7 +134,7 @@ fn to_isr_refusal(refusal: &v1::Refusal) -> IsrRefusal {
 
 fn notify_partition(node: &Node, proposal: &IsrProposal, outcome: Result<LeaderAndIsr, IsrRefusal>) {
     if let Err(refusal) = &outcome {
-        debug!(partition = %proposal.partition, ?refusal, "a proposal for an in-sync set is refused");
+        debug!(partition = %proposal.partition, ?refusal, "the controller rejected an ISR change");
     }
     if let Some(handle) = node.partitions.get(proposal.partition) {
         let response = AlterPartitionResult {

@@ -118,7 +118,8 @@ impl BrokerClient {
         if offered.error_code.is_error() {
             let (broker, offered) = (self.address.broker, offered.mechanisms.join(", "));
             return Err(denied(format!(
-                "sasl.mechanism.inter.broker.protocol={}: broker {broker} has {offered} in sasl.enabled.mechanisms",
+                "sasl.mechanism.inter.broker.protocol={}: broker {broker} has only {offered} in \
+                 sasl.enabled.mechanisms",
                 request.mechanism
             )));
         }
@@ -130,7 +131,7 @@ impl BrokerClient {
             let response = self.exchange(SASL_AUTHENTICATE_VERSION, &message).await?;
             if response.error_code.is_error() {
                 let reason = response.error_message.unwrap_or_default();
-                return Err(denied(format!("the login is refused: {reason}")));
+                return Err(denied(format!("SASL authentication failed: {reason}")));
             }
             match exchange
                 .evaluate_challenge(&response.auth_bytes)
@@ -178,7 +179,9 @@ impl BrokerClient {
             if let Some(frame) = self.frame_reader.take_frame().map_err(invalid)? {
                 let (result, response) = frame::parse_response::<R>(version, frame).map_err(invalid)?;
                 if result != correlation {
-                    return Err(invalid("an answer to another request"));
+                    return Err(invalid(
+                        "the correlation ID of the response does not match the request",
+                    ));
                 }
                 return Ok(response);
             }

@@ -232,7 +232,7 @@ impl FetcherTask {
         match result {
             Ok((response, client)) if response.error_code != ErrorCode::CLUSTER_AUTHORIZATION_FAILED => {
                 if self.last_failure.take().is_some() {
-                    info!(leader = %self.id, "the leader can be reached again");
+                    info!(leader = %self.id, "the leader is reachable again");
                 }
                 self.clients.push(client);
                 self.process_response(request, response);
@@ -260,15 +260,15 @@ impl FetcherTask {
         match result {
             Ok(()) => warn!(
                 leader = %self.id,
-                "the leader does not take this broker for one, and nothing is replicated from it; add the principal \
-                 of this broker to its super.users"
+                "the leader does not authorize this broker to replicate, so replication from it is \
+                 stalled; add this broker's principal to super.users on the leader"
             ),
             Err(error) if kind == ConnectFailure::AuthenticationFailed => {
                 let reason = tls::describe_error(&error);
-                warn!(leader = %self.id, why = reason, "this broker and the leader do not let each other in, and nothing is replicated from it");
+                warn!(leader = %self.id, why = reason, "authentication or authorization with the leader failed; replication from it is stalled");
             }
             Err(error) => {
-                info!(leader = %self.id, error = tls::describe_error(&error), "the leader cannot be reached");
+                info!(leader = %self.id, error = tls::describe_error(&error), "cannot reach the leader");
             }
         }
     }
@@ -299,7 +299,7 @@ impl FetcherTask {
         let mut responses = BTreeMap::new();
         self.records.clear();
         if response.error_code.is_error() {
-            debug!(leader = %self.id, error = %response.error_code, "the leader refuses a fetch");
+            debug!(leader = %self.id, error = %response.error_code, "the leader rejected a fetch");
             self.fetcher.unreachable(request, self.node.now());
             return;
         }

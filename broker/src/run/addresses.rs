@@ -70,8 +70,8 @@ pub fn local_hostname(settings: &BrokerSettings) -> impl Future<Output = Option<
         let name = rustix::system::uname().nodename().to_string_lossy().into_owned();
         warn!(
             %name,
-            "the system does not say in time how others look this machine up, and they are told its short name; set \
-             advertised.listeners"
+            "timed out resolving this machine's canonical hostname, so the broker advertises the short \
+             hostname; set advertised.listeners"
         );
         Some(name)
     }

@@ -76,7 +76,7 @@ async fn write_checkpoint(
     match tokio::task::spawn_blocking(move || write(&dirs)).await {
         // A fault is told where it comes up.
         Ok(_) => {}
-        Err(error) => error!(what = operation, %error, "a checkpoint was not written"),
+        Err(error) => error!(what = operation, %error, "cannot write a checkpoint"),
     }
 }
 
@@ -147,7 +147,7 @@ fn remove(dirs: &LogDirs, deletion: PendingDeletion) -> Option<PendingDeletion> 
             Ok(()) => {}
             // For want of a descriptor, most likely.
             Err(fault) if fault.is_retriable() => return Some(deletion),
-            Err(fault) => warn!(%fault, "files of a deleted log stay behind"),
+            Err(fault) => warn!(%fault, "cannot remove the files of a deleted log"),
         },
         PendingDeletion::Files(paths) => {
             for path in paths {
@@ -155,7 +155,7 @@ fn remove(dirs: &LogDirs, deletion: PendingDeletion) -> Option<PendingDeletion> 
                     // Its partition was deleted meanwhile.
                     Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
                     Err(error) => {
-                        warn!(%error, path = %path.display(), "a file of a deleted segment stays behind")
+                        warn!(%error, path = %path.display(), "cannot remove a file of a deleted segment")
                     }
                     Ok(()) => {}
                 }

@@ -12,18 +12,17 @@ pub fn exit_reason(cause: &StopCause) -> ExitReason {
         | StopCause::NoControllerAnswers
         | StopCause::AskedAgain
         | StopCause::Orphaned => ExitReason::Stopped,
-        StopCause::RegistrationTimedOut => {
-            ExitReason::Failed("no controller took this broker's registration in time".into())
-        }
-        StopCause::RegistrationRefused(reason) => {
-            ExitReason::StartupFailed(vec![format!("the registration is refused: {reason}")])
-        }
+        StopCause::RegistrationTimedOut => ExitReason::Failed(
+            "timed out waiting for a controller to accept this broker's registration".into(),
+        ),
+        StopCause::RegistrationRefused(reason) => ExitReason::StartupFailed(vec![format!(
+            "the controller rejected this broker's registration: {reason}"
+        )]),
         StopCause::DirectoryFailureNotReported(directory) => ExitReason::Failed(format!(
-            "the failure of log directory {directory} could not be reported"
+            "cannot report the failure of log directory {directory} to the controller"
         )),
         StopCause::EveryDirectoryFailed => ExitReason::Failed(
-            "every log directory is offline; see to the disks of log.dirs, then start this broker again"
-                .into(),
+            "every log directory is offline; repair the disks in log.dirs, then restart this broker".into(),
         ),
     }
 }

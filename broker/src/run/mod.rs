@@ -40,7 +40,7 @@ pub fn run(config: NodeConfig) -> ExitReason {
         Err(errors) => return ExitReason::StartupFailed(errors.iter().map(ToString::to_string).collect()),
     };
     if let Err(error) = host::raise_fd_limit() {
-        warn!(%error, "the limit of open files stays as low as it is");
+        warn!(%error, "cannot raise the open file limit");
     }
     for warning in config.warnings() {
         warn!("{warning}");
@@ -50,7 +50,7 @@ pub fn run(config: NodeConfig) -> ExitReason {
         let known = ReplicaSelector::RACK_AWARE;
         warn!(
             class,
-            known, "replica.selector.class is not known here: consumers read at leaders"
+            known, "unknown replica.selector.class; consumers fetch from leaders only"
         );
     }
     if let Err(reason) = select_mutant() {
@@ -76,7 +76,7 @@ pub fn run(config: NodeConfig) -> ExitReason {
             runtime.shutdown_background();
             exit_reason
         }
-        Err(error) => ExitReason::Failed(format!("no threads: {error}")),
+        Err(error) => ExitReason::Failed(format!("cannot start threads: {error}")),
     }
 }
 
@@ -85,7 +85,7 @@ fn select_mutant() -> Result<(), String> {
     let Some(name) = &host::env_var("MILLRACE_MUTANT") else {
         return Ok(());
     };
-    warn!(%name, "a rule is broken on purpose");
+    warn!(%name, "running with a mutant: a bug is enabled on purpose for testing");
     select(name)
 }
 
@@ -100,7 +100,7 @@ fn select(name: &str) -> Result<(), String> {
     known
         .contains(&true)
         .then_some(())
-        .ok_or_else(|| format!("MILLRACE_MUTANT={name}: there is none of that name"))
+        .ok_or_else(|| format!("MILLRACE_MUTANT={name}: unknown mutant"))
 }
 
 #[cfg(not(feature = "mutants"))]
@@ -116,7 +116,7 @@ async fn run_broker(
 ) -> ExitReason {
     let mut signals = match Signals::install() {
         Ok(signals) => signals,
-        Err(error) => return ExitReason::Failed(format!("no signals: {error}")),
+        Err(error) => return ExitReason::Failed(format!("cannot install signal handlers: {error}")),
     };
     let (clock, entropy): (Arc<dyn Clock>, Arc<dyn Entropy>) =
         (Arc::new(OsClock::new()), Arc::new(OsEntropy));
@@ -150,7 +150,7 @@ async fn run_broker(
     let endpoints = advertised_endpoints(&settings, &bound, hostname.await.as_deref());
     let coordinators = match Coordinators::start(&config, &monitor.metrics) {
         Ok(coordinators) => coordinators,
-        Err(error) => return ExitReason::Failed(format!("no threads: {error}")),
+        Err(error) => return ExitReason::Failed(format!("cannot start threads: {error}")),
     };
     let node = Node::new(NodeParts {
         coordinators,
@@ -192,7 +192,7 @@ fn start_node(node: Arc<Node>, security: Security) -> Result<RunningBroker, Exit
     let authenticators =
         authenticators.map_err(|error| ExitReason::StartupFailed(vec![error.to_string()]))?;
     let running = RunningBroker::start(node, security, authenticators);
-    running.map_err(|error| ExitReason::Failed(format!("no threads: {error}")))
+    running.map_err(|error| ExitReason::Failed(format!("cannot start threads: {error}")))
 }
 
 /// Early: a probe must not take a broker that opens its logs for a dead one.
@@ -202,7 +202,7 @@ fn serve_metrics(endpoint: Option<observe::MetricsEndpoint>, monitor: &Arc<Broke
             .metrics
             .metrics
             .register_readiness(Arc::downgrade(monitor));
-        info!(address = ?endpoint.addresses(), "metrics and probes are served");
+        info!(address = ?endpoint.addresses(), "serving metrics and health probes");
         let watched: Arc<dyn HealthSource> = Arc::clone(monitor) as Arc<dyn HealthSource>;
         tokio::spawn(endpoint.serve(watched));
     }

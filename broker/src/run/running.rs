@@ -77,11 +77,11 @@ impl RunningBroker {
         let housekeeping = start::housekeeping(&node, &lanes, removals);
         start::log_dir_watcher(&node, &lanes, &lifecycle_tx);
         critical_task::spawn(
-            "in-sync proposals",
+            "ISR proposals",
             replication::alter_partition::run(Arc::clone(&node), submitted),
         );
         critical_task::spawn(
-            "leadership of coordinators",
+            "coordinator leadership",
             coordinator::metadata_listener::run(Arc::clone(&node)),
         );
         critical_task::spawn(
@@ -113,7 +113,7 @@ impl RunningBroker {
                     if let Some(bound) = bound.take()
                         && let Err(error) = self.serve(bound).await
                     {
-                        error!(%error, "a listener cannot listen");
+                        error!(%error, "cannot start a listener");
                         return ExitReason::StartupFailed(vec![format!("listeners: {error}")]);
                     }
                 }
@@ -127,8 +127,8 @@ impl RunningBroker {
                 }
                 () = signals.wait_for_stop() => {
                     match self.shutdown_requested_at {
-                        None => info!("asked to stop"),
-                        Some(_) => info!("asked to stop again"),
+                        None => info!("shutdown requested"),
+                        Some(_) => info!("shutdown requested again"),
                     }
                     self.shutdown_requested_at.get_or_insert_with(|| self.node.clock.now());
                     // The session lives as long as this. It decides what the second time means.
@@ -198,7 +198,7 @@ impl RunningBroker {
             let remaining = self.node.connections.count();
             info!(
                 connections = remaining,
-                "closing with requests that are not answered yet"
+                "shutting down with requests still in flight"
             );
         }
         info!(partitions = self.node.partitions.len(), "closing the logs");
@@ -234,8 +234,8 @@ impl RunningBroker {
         });
         match written.await {
             Ok(Ok(())) => {}
-            Ok(Err(fault)) => error!(%fault, "the shutdown is not clean"),
-            Err(error) => error!(%error, "the shutdown is not clean"),
+            Ok(Err(fault)) => error!(%fault, "cannot record a clean shutdown"),
+            Err(error) => error!(%error, "cannot record a clean shutdown"),
         }
         // From when it was asked to, for that is what whoever asked waited.
         let now = self.node.clock.now();
@@ -250,15 +250,17 @@ impl RunningBroker {
     /// The stop is as clean as any other (R1.16), but what this broker leads may have no leader for a while.
     fn warn_if_not_approved(&self, cause: &StopCause) {
         let reason = match cause {
-            StopCause::ShutdownTimedOut => "the controller did not let it go in time",
-            StopCause::NoControllerAnswers => "no controller answers",
-            StopCause::AskedAgain => "it was asked to stop again",
+            StopCause::ShutdownTimedOut => "the controller did not approve the shutdown in time",
+            StopCause::NoControllerAnswers => "no controller is reachable",
+            StopCause::AskedAgain => "shutdown was requested a second time",
             _ => return,
         };
         let led = self.node.partitions.leader_count();
         warn!(
             why = reason,
-            led, "stopping without being let go; what this broker leads moves when a controller takes note"
+            led,
+            "stopping without being let go: no controller approved the shutdown, so this broker's \
+             partitions get new leaders only when a controller notices that it is gone"
         );
     }
 

@@ -29,9 +29,10 @@ pub fn warn_if_brokers_anonymous(settings: &BrokerSettings) {
     if !is_authenticated && settings.authorizer.as_ref().is_some_and(denies_anonymous) {
         warn!(
             listener = settings.inter_broker_listener,
-            "brokers come to each other as {anonymous}, which is not in super.users: nothing is replicated unless a rule allows \
-             {anonymous} CLUSTER_ACTION on the cluster. Have brokers show certificates or log in \
-             (listener.security.protocol.map), or add {anonymous} to super.users where nobody else can connect"
+            "brokers connect to each other as {anonymous}, which is not in super.users: replication \
+             fails unless an ACL allows {anonymous} CLUSTER_ACTION on the cluster. Make brokers \
+             authenticate with certificates or SASL (listener.security.protocol.map), or add {anonymous} \
+             to super.users if only trusted hosts can connect"
         );
     }
 }

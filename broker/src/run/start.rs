@@ -55,7 +55,7 @@ pub fn lanes(
     pending_deletions: UnboundedSender<(Duration, PendingDeletion)>,
 ) -> std::io::Result<Vec<LaneHandle>> {
     if let Err(fault) = node.dirs.finish_deletions() {
-        warn!(%fault, "what an earlier process was deleting stays behind");
+        warn!(%fault, "cannot finish deleting the logs that the previous run left behind");
     }
     let shared = Arc::new(LaneContext {
         broker_id: node.id,
@@ -104,7 +104,7 @@ pub fn metadata_loader(
     incarnation: IncarnationId,
     lifecycle_tx: &UnboundedSender<LifecycleInput>,
 ) {
-    let count = NonZeroUsize::new(lanes.len()).expect("there is a lane at least");
+    let count = NonZeroUsize::new(lanes.len()).expect("there is at least one lane");
     let idle = node.config.millis("metadata.max.idle.interval.ms");
     // Without no-ops there is no telling a quiet controller from a dead one; the stream's own keep-alive must do.
     let idle = if idle.is_zero() {
@@ -189,7 +189,8 @@ pub fn log_dir_watcher(
             known = failed.len();
             if known == dirs.count() {
                 error!(
-                    "every log directory is offline, and the broker stops: see to the disks of log.dirs, then start it again"
+                    "every log directory is offline, so the broker is shutting down; repair the disks \
+                     in log.dirs, then restart it"
                 );
                 let _ = lifecycle_tx.send(LifecycleInput::AllDirectoriesFailed);
             }

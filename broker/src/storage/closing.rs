@@ -26,7 +26,7 @@ pub fn close_all(local: Vec<LocalPartition>, shared: &LaneContext) -> Vec<Checkp
             return offsets;
         }
         offsets.extend(close(chunk, shared));
-        info!(left = remaining.len(), of = count, "logs are being closed");
+        info!(left = remaining.len(), of = count, "closing logs");
     }
 }
 

@@ -49,7 +49,7 @@ impl RecoveryProgress {
             .compare_exchange(0, now.0, Ordering::Relaxed, Ordering::Relaxed);
         if unset.is_ok() {
             self.logged_ms.store(now.0, Ordering::Relaxed);
-            info!(logs = self.total, "recovering logs that were not closed in order");
+            info!(logs = self.total, "recovering logs after an unclean shutdown");
         }
     }
 

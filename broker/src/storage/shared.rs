@@ -120,7 +120,9 @@ impl LaneContext {
         )
         .integer();
         let expiration = expiration.and_then(|millis| u64::try_from(millis).ok());
-        let expiration = Duration::from_millis(expiration.expect("the tables keep it positive"));
+        let expiration = Duration::from_millis(
+            expiration.expect("config validation keeps producer.id.expiration.ms positive"),
+        );
         settings::log_config(&self.topic_settings(image, partition), expiration)
     }
 }

@@ -89,7 +89,7 @@ fn to_marker_result(
                 transactional_id = id.as_str(),
                 topic = partition.0.as_str(),
                 partition = partition.1,
-                "a marker is not needed: the partition knows a later transaction of the producer"
+                "skipping a transaction marker: the partition already has a later transaction from this producer"
             );
             true
         }

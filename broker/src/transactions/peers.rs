@@ -148,7 +148,7 @@ async fn drain_queue<Q: PeerRequest>(
                 responses
             }
             Err(error) => {
-                debug!(broker = %address.broker, api = %Q::API, %error, "no answer from another broker");
+                debug!(broker = %address.broker, api = %Q::API, %error, "request to another broker failed");
                 vec![Err(PeerError::Unreachable); requests.len()]
             }
         };
@@ -204,7 +204,7 @@ async fn connect<Q: PeerRequest>(
         .await?;
     // A broker that cannot serve just now names nothing but ApiVersions.
     if api_versions.api_keys.len() <= 1 {
-        return Err(io::Error::other("it does not serve"));
+        return Err(io::Error::other("the broker is not serving requests"));
     }
     let range = api_versions
         .api_keys

@@ -48,10 +48,10 @@ impl std::fmt::Display for PartitionName {
 pub enum Refusal {
     /// This controller is not the active one, or stopped being so before the result was certain: ask again, there
     /// or elsewhere. What was asked may still have happened.
-    #[error("this controller is not the active one")]
+    #[error("this controller is not the active controller")]
     NotActive,
     /// R1.1.
-    #[error("this is cluster {held}, not {given}")]
+    #[error("cluster ID mismatch: this is cluster {held}, not {given}")]
     InconsistentClusterId {
         /// Ours.
         held: String,
@@ -77,7 +77,9 @@ pub enum Refusal {
     },
     /// A finalised feature that the broker cannot run with (R1.1).
     #[error(
-        "broker {broker} cannot register: {feature} is finalised at {level} and it runs {offered}; start it with the release that the others run, or lower the level first: `millrace explain feature {feature}`"
+        "broker {broker} cannot register: {feature} is finalised at {level}, but the broker supports \
+         {offered}; start it with the same release as the other nodes, or lower the level first (see \
+         `millrace explain feature {feature}`)"
     )]
     UnsupportedVersion {
         /// The id.
@@ -90,7 +92,7 @@ pub enum Refusal {
         offered: String,
     },
     /// The broker is not registered under this epoch (R1.21).
-    #[error("broker {broker} is {}, not under epoch {given}", held_epoch(*.held))]
+    #[error("stale broker epoch {given}: broker {broker} is {}", held_epoch(*.held))]
     StaleBrokerEpoch {
         broker: BrokerId,
         /// The registered epoch, if any.
@@ -102,38 +104,38 @@ pub enum Refusal {
     #[error("broker {0} is not registered")]
     BrokerNotRegistered(BrokerId),
     /// R0.4.
-    #[error("the timeout of {timeout_ms} ms was over before the request was looked at")]
+    #[error("the request timeout of {timeout_ms} ms expired before the request was processed")]
     TimedOut {
         /// As given.
         timeout_ms: i32,
     },
     /// No topic of this name.
-    #[error("there is no topic {name:?}")]
+    #[error("topic {name:?} does not exist")]
     UnknownTopic {
         /// As given.
         name: String,
     },
     /// No topic of this id.
-    #[error("there is no topic with id {0}")]
+    #[error("no topic has ID {0}")]
     UnknownTopicId(TopicId),
     /// No such partition.
-    #[error("there is no partition {0}")]
+    #[error("partition {0} does not exist")]
     UnknownPartition(PartitionName),
     /// R2.3.
-    #[error("topic {name} exists")]
+    #[error("topic {name} already exists")]
     TopicExists {
         /// Its name.
         name: String,
     },
     /// R2.3.
-    #[error("{name:?} cannot name a topic: {reason}")]
+    #[error("invalid topic name {name:?}: {reason}")]
     InvalidTopicName {
         /// As given.
         name: String,
         reason: String,
     },
     /// R2.3.
-    #[error("{given} as the number of partitions: {reason}")]
+    #[error("invalid partition count {given}: {reason}")]
     InvalidPartitions {
         /// As given.
         given: i32,
@@ -141,7 +143,7 @@ pub enum Refusal {
         reason: String,
     },
     /// R2.21.
-    #[error("replication factor {given}: {reason}")]
+    #[error("invalid replication factor {given}: {reason}")]
     InvalidReplicationFactor {
         /// As given, or the default.
         given: i32,
@@ -165,7 +167,8 @@ pub enum Refusal {
     TopicDeletionDisabled,
     /// The caller knows a later state than this controller, which is therefore not the right one to ask (R3.51).
     #[error(
-        "partition {partition} is at leader epoch {leader_epoch} and partition epoch {epoch} here, behind the request"
+        "this controller's metadata is older than the request: it has partition {partition} at leader \
+         epoch {leader_epoch} and partition epoch {epoch}"
     )]
     StaleControllerView {
         partition: PartitionId,
@@ -175,7 +178,7 @@ pub enum Refusal {
         epoch: PartitionEpoch,
     },
     /// R3.51.
-    #[error("partition {partition} is at leader epoch {held}, past {given}")]
+    #[error("stale leader epoch {given}: partition {partition} is at leader epoch {held}")]
     FencedLeaderEpoch {
         partition: PartitionId,
         /// Held.
@@ -184,7 +187,7 @@ pub enum Refusal {
         given: LeaderEpoch,
     },
     /// R3.51.
-    #[error("partition {partition} is at partition epoch {held}, past {given}")]
+    #[error("stale partition epoch {given}: partition {partition} is at partition epoch {held}")]
     StalePartitionEpoch {
         partition: PartitionId,
         /// Held.
@@ -193,7 +196,7 @@ pub enum Refusal {
         given: PartitionEpoch,
     },
     /// R3.51.
-    #[error("broker {broker} cannot be in sync for {partition}: {reason}")]
+    #[error("broker {broker} cannot be in the ISR of {partition}: {reason}")]
     IneligibleReplica {
         /// Which partition.
         partition: PartitionId,
@@ -202,7 +205,7 @@ pub enum Refusal {
         reason: String,
     },
     /// The change was made, and the sender leads no more (R3.54).
-    #[error("broker {leader} leads {partition} now")]
+    #[error("broker {leader} is now the leader of {partition}")]
     NewLeaderElected {
         /// Which partition.
         partition: PartitionId,
@@ -210,25 +213,25 @@ pub enum Refusal {
         leader: BrokerId,
     },
     /// R4.70.
-    #[error("no producer ids are left")]
+    #[error("all producer IDs have been allocated")]
     ProducerIdsExhausted,
     /// R3.70.
-    #[error("the preferred leader cannot lead: {0}")]
+    #[error("the preferred leader is not available: {0}")]
     PreferredLeaderNotAvailable(String),
     /// R3.70.
-    #[error("no replica can lead: {0}")]
+    #[error("no replica can become leader: {0}")]
     EligibleLeadersNotAvailable(String),
     /// R3.70.
-    #[error("{0} has the leader it should have")]
+    #[error("{0} does not need a leader election")]
     ElectionNotNeeded(PartitionName),
     /// R4.80.
     #[error("{0}")]
     InvalidUpdateVersion(String),
     /// Whoever asks may not do this to the cluster.
-    #[error("not allowed: {0} on the cluster")]
+    #[error("not authorized: {0} on the cluster")]
     ClusterAuthorizationFailed(Operation),
     /// Whoever asks may not do this to the topic.
-    #[error("not allowed: {operation} on topic {name:?}")]
+    #[error("not authorized: {operation} on topic {name:?}")]
     TopicAuthorizationFailed {
         /// What he wanted.
         operation: Operation,
@@ -236,7 +239,7 @@ pub enum Refusal {
         name: String,
     },
     /// Whoever asks may not do this to the group.
-    #[error("not allowed: {operation} on group {name:?}")]
+    #[error("not authorized: {operation} on group {name:?}")]
     GroupAuthorizationFailed {
         /// What he wanted.
         operation: Operation,
@@ -245,7 +248,8 @@ pub enum Refusal {
     },
     /// A feature is finalised at a level at which not every node knows this.
     #[error(
-        "{} need {} at {}, and the cluster runs at {}; `millrace features upgrade --what-if` shows what finalising does",
+        "{} need {} at {}, but the cluster is at {}; run `millrace features upgrade --what-if` to \
+         preview the upgrade",
         .need.description, .need.feature, format_level(.need.feature, .need.level), format_level(.need.feature, *.level)
     )]
     LevelTooLow {
@@ -255,10 +259,10 @@ pub enum Refusal {
         level: i16,
     },
     /// No authorizer is configured (R4.50).
-    #[error("no authorizer is configured: authorizer.class.name")]
+    #[error("no authorizer is configured; set authorizer.class.name")]
     SecurityDisabled,
     /// He has changed more than his quota allows; in so many milliseconds he may go on (R2.50).
-    #[error("the quota of partitions that are created and deleted is used up for {throttle_ms} ms")]
+    #[error("the quota for creating and deleting partitions is exceeded; retry in {throttle_ms} ms")]
     ThrottlingQuotaExceeded {
         /// Until then.
         throttle_ms: i32,
@@ -279,7 +283,7 @@ pub enum Refusal {
     #[error("{0} is not being reassigned")]
     NoReassignmentInProgress(PartitionName),
     /// R5.12.
-    #[error("controller {0} has a vote already")]
+    #[error("controller {0} is already a voter")]
     DuplicateVoter(ControllerId),
     /// R5.13.
     #[error("{0}")]
@@ -289,8 +293,8 @@ pub enum Refusal {
     VotersNotYet(String),
     /// R5.12.
     #[error(
-        "the voters are those of controller.quorum.voters, and no controller {0} has called; start it with \
-         controller.quorum.bootstrap.servers"
+        "the voters are set by controller.quorum.voters, and controller {0} has not contacted the \
+         quorum; start it with controller.quorum.bootstrap.servers"
     )]
     StaticVoters(ControllerId),
     /// R1.42.
@@ -300,13 +304,13 @@ pub enum Refusal {
     #[error("{0}")]
     Unavailable(String),
     /// The decision failed: a defect of ours. Nothing was changed (R0.7).
-    #[error("the decision failed: {0}")]
+    #[error("internal controller error: {0}")]
     DecisionFailed(String),
 }
 
 fn held_epoch(current: Option<BrokerEpoch>) -> String {
     match current {
-        Some(epoch) => format!("registered under epoch {epoch}"),
+        Some(epoch) => format!("registered with epoch {epoch}"),
         None => "not registered".to_owned(),
     }
 }

@@ -15,7 +15,8 @@ impl SeededRng {
     pub fn from_seed(seed: u128) -> Self {
         let bytes = seed.to_le_bytes();
         let (low, high) = bytes.split_at(8);
-        let half = |bytes: &[u8]| u64::from_le_bytes(bytes.try_into().expect("half of sixteen bytes"));
+        let half =
+            |bytes: &[u8]| u64::from_le_bytes(bytes.try_into().expect("each half of the seed is 8 bytes"));
         Self {
             low: half(low),
             high: half(high),
@@ -36,10 +37,10 @@ impl SeededRng {
 
     /// A number below `end`, which is not zero.
     pub fn below(&mut self, end: usize) -> usize {
-        assert!(end > 0, "there is a number below the end");
-        let end = u128::try_from(end).expect("a usize fits");
+        assert!(end > 0, "the upper bound must be positive");
+        let end = u128::try_from(end).expect("usize fits in u128");
         let scaled = (u128::from(self.next_u64()) * end) >> 64;
-        usize::try_from(scaled).expect("it is below a usize")
+        usize::try_from(scaled).expect("the result is below a usize bound")
     }
 
     /// Puts the items into another order, each order as likely as any.

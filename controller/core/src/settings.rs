@@ -68,6 +68,7 @@ impl Settings {
     /// The `min.insync.replicas` of its file, which eligible leader replicas begin with (R3.37).
     pub(crate) fn min_isr(&self) -> u32 {
         let minimum = self.node.integer(metadata::feature::MIN_ISR_CONFIG);
-        u32::try_from(minimum).expect("the catalogue keeps it positive and small")
+        u32::try_from(minimum)
+            .expect("the config catalogue limits min.insync.replicas to a small positive number")
     }
 }

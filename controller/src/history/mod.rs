@@ -53,7 +53,7 @@ impl History {
         let spawned = std::thread::Builder::new().name("history".to_owned()).spawn(run);
         History(
             spawned
-                .inspect_err(|fault| tracing::warn!(%fault, "no history of the metadata is kept"))
+                .inspect_err(|fault| tracing::warn!(%fault, "cannot start the history writer; metadata history is not recorded"))
                 .ok()
                 .map(|_| jobs),
         )

@@ -123,7 +123,7 @@ impl HistoryWriter {
         if let Err(fault) = &done {
             self.open = None;
             if self.retry_at_ms.is_none() && !is_off {
-                tracing::warn!(%fault, dir = %self.dir.display(), "no history of the metadata is kept until that is over");
+                tracing::warn!(%fault, dir = %self.dir.display(), "cannot write the metadata history; it is not recorded until the error clears");
             }
         }
         self.retry_at_ms = done.err().map(|_| now_ms + RETRY_BACKOFF_MS);

@@ -82,39 +82,41 @@ impl ControllerMetrics {
         Arc::new(ControllerMetrics {
             new_active_controllers: of_controller(
                 "newactivecontrollerscount",
-                "Controllers that became active.",
+                "Number of active controller changes seen by this controller.",
             ),
             unclean_elections: of(
                 "controllerstats",
                 "uncleanleaderelections_total",
-                "Elections of leaders that were not in sync.",
+                "Unclean leader elections, in which the new leader was in neither the ISR nor the ELR.",
             ),
             unclean_records_lost: metrics.counter(
                 "millrace_controller_unclean_records_given_up_total",
-                "Committed records that unclean elections are known to have given up; there may be more.",
+                "Committed records known to be lost in unclean leader elections. The actual loss may be higher.",
             ),
             elr_elections: of(
                 "controllerstats",
                 "electionfromeligibleleaderreplicas_total",
-                "Elections of replicas that were not in sync, yet known to hold all committed records.",
+                "Leaders elected from the eligible leader replicas (ELR), which are outside the ISR but \
+                 have all committed records.",
             ),
-            commands: of_controller("eventqueueoperationsstartedcount", "Commands begun."),
+            commands: of_controller("eventqueueoperationsstartedcount", "Commands that the controller has started to process."),
             errors: of_controller(
                 "metadataerrorcount",
-                "Decisions that failed, and records that cannot be replayed.",
+                "Commands that failed with an internal error, and metadata records that cannot be replayed.",
             ),
             timed_out_brokers: of_controller(
                 "timedoutbrokerheartbeatcount",
-                "Brokers given up because they were silent, their stream broke, or they left without being let go.",
+                "Brokers fenced because they were unresponsive, their session stream broke, or they \
+                 exited without an approved shutdown.",
             ),
             by_evidence: FenceCause::ALL.map(|cause| fenced_counter(&metrics, cause)),
             queue_time: times(
                 "eventqueuetimems",
-                "How long commands wait for the driver, in milliseconds.",
+                "Time that a command waits in the controller's event queue, in milliseconds.",
             ),
             processing_time: times(
                 "eventqueueprocessingtimems",
-                "How long the driver takes for one event, in milliseconds.",
+                "Time that the controller takes to process one event, in milliseconds.",
             ),
             appended: WindowedStats::default(),
             fetched: WindowedStats::default(),
@@ -160,7 +162,8 @@ impl ControllerMetrics {
 }
 
 fn fenced_counter(metrics: &Metrics, cause: FenceCause) -> Counter {
-    let help = "Brokers that this controller fenced without being asked, by evidence.";
+    let help =
+        "Brokers that this controller fenced without a request from the broker, by evidence of the failure.";
     metrics.counter_with_label(
         "millrace_controller_brokers_given_up_total",
         help,

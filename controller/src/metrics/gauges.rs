@@ -68,7 +68,7 @@ fn collect_cluster(image: &Image, collected: &mut Collected) {
         ),
         (
             "controlledshutdownbrokercount",
-            "Brokers that hand their leaderships over.",
+            "Brokers in controlled shutdown.",
             brokers(|broker| broker.in_controlled_shutdown && !broker.fenced),
         ),
         ("globaltopiccount", "Topics.", image.topics.len()),
@@ -80,7 +80,7 @@ fn collect_cluster(image: &Image, collected: &mut Collected) {
         ),
         (
             "preferredreplicaimbalancecount",
-            "Partitions that another replica than the first one leads.",
+            "Partitions whose leader is not the preferred replica.",
             partitions.imbalanced,
         ),
     ];
@@ -99,7 +99,7 @@ fn collect_cluster(image: &Image, collected: &mut Collected) {
         };
         collected.gauge_with_labels(
             "kafka_controller_kafkacontroller_brokerregistrationstate",
-            "10 fenced, 20 handing its leaderships over, 30 active.",
+            "Registration state of the broker: 10 fenced, 20 in controlled shutdown, 30 active.",
             &[("broker", &id.to_string())],
             f64::from(number),
         );
@@ -117,12 +117,12 @@ fn collect_controller(
     let rows = [
         (
             "activecontrollercount",
-            "1 where this controller is the active one.",
+            "1 if this controller is the active controller, otherwise 0.",
             f64::from(u8::from(is_active)),
         ),
         (
             "lastappliedrecordoffset",
-            "The last metadata offset that is applied here.",
+            "The last metadata offset that this controller has applied.",
             (image.next_offset.0 - 1) as f64,
         ),
         (
@@ -132,13 +132,14 @@ fn collect_controller(
         ),
         (
             "lastappliedrecordlagms",
-            "How long ago something was applied here, in milliseconds.",
+            "Time since this controller last applied a metadata log entry, in milliseconds.",
             since_applied.as_secs_f64() * 1_000.0,
         ),
     ];
     collected.gauge(
         "millrace_controller_metadata_disk_state",
-        "0 room on the disk of the metadata log, 1 almost full: no topic is added, 2 full: another should lead.",
+        "Free space on the metadata log disk: 0 enough, 1 almost full (no topics can be created), 2 \
+         full (another controller should lead).",
         match context.inbox.space() {
             DiskSpace::Enough => 0.0,
             DiskSpace::Scarce => 1.0,

@@ -63,8 +63,8 @@ impl ControllerHealth {
             return Some(match self.awaiting_recovery.get() {
                 None => "starting: the metadata log is being opened".into(),
                 Some(reason) => format!(
-                    "the metadata log is damaged ({reason}): waiting for the other controllers to lead without this one, to \
-                     learn everything from them"
+                    "the metadata log is damaged ({reason}): waiting for the other controllers to elect \
+                     a leader, then this controller copies the metadata from them"
                 ),
             });
         };
@@ -78,7 +78,7 @@ impl ControllerHealth {
         }
         if status.leader_term().is_some() && context.inbox.active().is_none() {
             return Some(format!(
-                "leader of term {term}, and not active: no majority has answered lately"
+                "leader of term {term}, but not active: no recent response from a majority of the voters"
             ));
         }
         let not_ready = context.quorum.not_ready_reason();
@@ -91,13 +91,16 @@ impl ControllerHealth {
                     .get(&me)
                     .is_none_or(|member| member.is_or_will_be_voter())
                 {
-                    true => "learner: it has no vote yet".into(),
-                    false => format!("observer: it has no vote; `millrace controller add {me}` gives it one"),
+                    true => "learner: this controller is not a voter yet".into(),
+                    false => format!(
+                        "observer: this controller is not a voter; run `millrace controller add {me}` to \
+                     make it one"
+                    ),
                 },
             );
         }
         if let Some(disk_problem) = describe_disk_space(context.inbox.space()) {
-            return Some(format!("{role}: the disk of the metadata log is {disk_problem}"));
+            return Some(format!("{role}: the metadata log disk is {disk_problem}"));
         }
         let since_applied = self.clock.now().since(self.metrics.applied_at());
         if self
@@ -105,11 +108,11 @@ impl ControllerHealth {
             .is_some_and(|idle| (idle * MISSED_WRITES_MAX).max(STALL_THRESHOLD_MIN) < since_applied)
         {
             return Some(format!(
-                "{role}: nothing was committed for {} ms",
+                "{role}: nothing has been committed for {} ms",
                 since_applied.as_millis()
             ));
         }
-        not_ready.map(|_| format!("{role}: it has not caught up with a leader"))
+        not_ready.map(|_| format!("{role}: this controller has not caught up with a leader"))
     }
 }
 
@@ -117,9 +120,9 @@ impl ControllerHealth {
 fn describe_disk_space(space: DiskSpace) -> Option<&'static str> {
     match space {
         DiskSpace::Enough => None,
-        DiskSpace::Scarce => Some("almost full: no topic and no partition is added"),
+        DiskSpace::Scarce => Some("almost full: topics and partitions cannot be created"),
         DiskSpace::Exhausted => {
-            Some("full: no topic and no partition is added, and another controller should lead")
+            Some("full: topics and partitions cannot be created, and another controller should lead")
         }
     }
 }

@@ -49,44 +49,56 @@ pub fn collect(
         |name: &str, help: &str, value: f64| collected.gauge(&format!("{PREFIX}_{name}"), help, value);
     gauge(
         "current_leader",
-        "The controller that leads the quorum; -1 where none is known.",
+        "ID of the quorum leader, or -1 if unknown.",
         id(status.leader.map(|(leader, _)| leader)),
     );
     gauge(
         "current_vote",
-        "For whom it voted; -1 for nobody.",
+        "ID of the controller that this controller voted for, or -1 if it has not voted.",
         id(quorum.voted_for()),
     );
-    gauge("current_epoch", "The newest term.", status.term.0 as f64);
-    gauge("log_end_offset", "Where the log ends here.", log_end.0 as f64);
+    gauge("current_epoch", "The current Raft term.", status.term.0 as f64);
+    gauge(
+        "log_end_offset",
+        "End offset of this controller's metadata log.",
+        log_end.0 as f64,
+    );
     gauge(
         "high_watermark",
-        "Where what is committed ends.",
+        "End offset of the committed metadata.",
         image.next_offset.0 as f64,
     );
-    gauge("number_of_voters", "Controllers with a vote.", voters as f64);
+    gauge(
+        "number_of_voters",
+        "Number of voters in the quorum.",
+        voters as f64,
+    );
     gauge(
         "append_records_rate",
-        "Records a second that it committed as the leader.",
+        "Records per second that this controller committed as leader.",
         metrics.appended.summary(now).per_second,
     );
     gauge(
         "fetch_records_rate",
-        "Records a second that it took from a leader.",
+        "Records per second that this controller replicated from the leader.",
         metrics.fetched.summary(now).per_second,
     );
     gauge(
         "commit_latency_avg",
-        "Milliseconds from a proposal to its commit.",
+        "Average time from a proposal to its commit, in milliseconds.",
         commits.mean,
     );
-    gauge("commit_latency_max", "The longest such time.", commits.max);
+    gauge(
+        "commit_latency_max",
+        "Maximum time from a proposal to its commit, in milliseconds.",
+        commits.max,
+    );
     collect_state(status.role, collected);
     collect_traffic(quorum, collected);
 }
 
 fn collect_state(role: RaftRole, collected: &mut Collected) {
-    let help = "1 at the role of this controller in the quorum.";
+    let help = "1 for the label that matches this controller's current role in the quorum.";
     let kafka_state = match role {
         RaftRole::Learner => "observer",
         other => other.as_str(),
@@ -123,10 +135,10 @@ fn collect_traffic(quorum: &RaftNode, collected: &mut Collected) {
             "Bytes in requests to other controllers.",
             outgoing,
         ),
-        ("response", "Answers of other controllers.", responses),
+        ("response", "Responses from other controllers.", responses),
         (
             "incoming_byte",
-            "Bytes in answers of other controllers.",
+            "Bytes in responses from other controllers.",
             incoming,
         ),
     ] {

@@ -138,17 +138,14 @@ async fn a_controller_whose_disk_has_no_room_is_not_ready_and_says_so() {
     let watch = ControllerHealth::new(metrics.clone(), Arc::new(SimClock::new(WallMs(1_000))), None);
     watch.set_running(&context);
     let state = || value(&metrics, "millrace_controller_metadata_disk_state");
-    let refused = |reason: &str| {
-        Err(NotReady(format!(
-            "leader: the disk of the metadata log is {reason}"
-        )))
-    };
+    let refused = |reason: &str| Err(NotReady(format!("leader: the metadata log disk is {reason}")));
 
     assert_eq!((watch.ready(), state()), (Ok(()), Some(0.0)));
     room.send_replace(DiskSpace::Scarce);
-    let scarce = refused("almost full: no topic and no partition is added");
+    let scarce = refused("almost full: topics and partitions cannot be created");
     assert_eq!((watch.ready(), state()), (scarce, Some(1.0)));
     room.send_replace(DiskSpace::Exhausted);
-    let exhausted = refused("full: no topic and no partition is added, and another controller should lead");
+    let exhausted =
+        refused("full: topics and partitions cannot be created, and another controller should lead");
     assert_eq!((watch.ready(), state()), (exhausted, Some(2.0)));
 }

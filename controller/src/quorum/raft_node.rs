@@ -53,7 +53,7 @@ pub type ProposalFuture = Box<dyn Future<Output = Result<(), ProposalRejected>> 
 
 /// A proposal never came into the log, and never will.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not proposed: {0:?}")]
+#[error("proposal rejected: {0:?}")]
 pub struct ProposalRejected(ForwardReason);
 
 /// One member of the controller quorum.
@@ -180,7 +180,7 @@ impl RaftNode {
                 return fatal.to_string();
             }
             if metrics.changed().await.is_err() {
-                return "the consensus core has ended".into();
+                return "the Raft core has stopped".into();
             }
         }
     }
@@ -202,7 +202,7 @@ impl RaftNode {
         })
         .await;
         if let Ok(Some(controller)) = transferred {
-            tracing::info!(controller, "lead handed over");
+            tracing::info!(controller, "transferred quorum leadership");
         }
         transferred.is_ok()
     }
@@ -240,7 +240,7 @@ impl RaftNode {
         self.store.begin_shutdown();
         *self.is_running.write().await = false;
         if let Err(error) = self.raft.shutdown().await {
-            tracing::warn!(%error, "the consensus core did not end in order");
+            tracing::warn!(%error, "the Raft core did not shut down cleanly");
         }
     }
 

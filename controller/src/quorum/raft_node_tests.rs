@@ -444,7 +444,10 @@ async fn a_disk_that_was_put_back_to_an_older_state_is_found_out() {
     let reason = tokio::time::timeout(TEST_TIMEOUT, ended)
         .await
         .expect("it does not go on");
-    assert!(reason.contains("it was put back to an older state"), "{reason}");
+    assert!(
+        reason.contains("the directory was restored from an older copy"),
+        "{reason}"
+    );
 }
 
 /// Its log is that of another directory, or of a leader that went before it had everything.

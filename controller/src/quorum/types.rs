@@ -149,7 +149,7 @@ pub fn decode_entry(bytes: &Bytes) -> io::Result<Entry> {
         BLANK => EntryPayload::Blank,
         NORMAL => EntryPayload::Normal(Proposal(bytes.slice(at.at..))),
         MEMBERSHIP => EntryPayload::Membership(at.membership()?),
-        other => return Err(corrupt_data(&format!("an entry of unknown kind {other}"))),
+        other => return Err(corrupt_data(&format!("unknown log entry type {other}"))),
     };
     Ok(Entry::new(log_id, payload))
 }
@@ -220,7 +220,7 @@ impl Cursor<'_> {
             .at
             .checked_add(count)
             .filter(|end| *end <= self.bytes.len())
-            .ok_or_else(|| corrupt_data("an entry that is cut short"))?;
+            .ok_or_else(|| corrupt_data("a log entry is truncated"))?;
         let taken = &self.bytes[self.at..end];
         self.at = end;
         Ok(taken)
@@ -245,7 +245,7 @@ impl Cursor<'_> {
     fn text(&mut self) -> io::Result<String> {
         let length = usize::try_from(self.u32()?).map_err(io::Error::other)?;
         let taken = self.take(length)?.to_vec();
-        String::from_utf8(taken).map_err(|_| corrupt_data("a text that is not UTF-8"))
+        String::from_utf8(taken).map_err(|_| corrupt_data("a string is not valid UTF-8"))
     }
 
     fn membership(&mut self) -> io::Result<Membership<u64, Peer>> {

@@ -95,7 +95,9 @@ impl Handshaker {
         match self.authenticator.authenticate(stream, address).await {
             // The server lives until this node stops.
             Ok(connection) => drop(self.accepted.send(Ok(connection)).await),
-            Err(NodeAuthError::Disconnected) => tracing::debug!(%address, "a caller said nothing"),
+            Err(NodeAuthError::Disconnected) => {
+                tracing::debug!(%address, "a caller disconnected before sending anything")
+            }
             Err(reason) => self
                 .rejected_connections
                 .record(&self.name, address.ip(), reason.kind(), &reason),

@@ -29,7 +29,7 @@ pub struct AdminService(pub Arc<ServiceContext>);
 
 /// What the core says to a command that is not this one's: a defect of ours.
 pub(super) fn unexpected_reply(reply: &Reply) -> Refusal {
-    Refusal::DecisionFailed(format!("a reply that does not belong to its command: {reply:?}"))
+    Refusal::DecisionFailed(format!("the reply does not match its command: {reply:?}"))
 }
 
 /// An answer, and for so long the client is to ask nothing more.

@@ -29,7 +29,7 @@ pub fn topic_ref(message: v1::TopicRef) -> Result<TopicRef, MalformedField> {
     match message.topic {
         Some(v1::topic_ref::Topic::Name(name)) => Ok(TopicRef::Name(name)),
         Some(v1::topic_ref::Topic::Id(id)) => Ok(TopicRef::Id(TopicId(convert::parse_id("id", &id)?))),
-        None => Err(MalformedField::new("topic", "neither name nor id")),
+        None => Err(MalformedField::new("topic", "neither a name nor an ID is set")),
     }
 }
 
@@ -84,7 +84,7 @@ pub fn config_alteration(message: v1::ConfigAlteration) -> Result<ConfigAlterati
             let value = |entry: v1::ConfigEntry| {
                 let value = entry
                     .value
-                    .ok_or_else(|| MalformedField::new("value", format!("{:?} has none", entry.key)))?;
+                    .ok_or_else(|| MalformedField::new("value", format!("{:?} has no value", entry.key)))?;
                 Ok((entry.key, value))
             };
             ConfigChange::Replace(pairs.entries.into_iter().map(value).collect::<Result<_, _>>()?)
@@ -93,7 +93,7 @@ pub fn config_alteration(message: v1::ConfigAlteration) -> Result<ConfigAlterati
             let operations = adjust.operations.into_iter().map(config_operation);
             ConfigChange::Incremental(operations.collect::<Result<_, _>>()?)
         }
-        None => return Err(MalformedField::new("wish", "there is none")),
+        None => return Err(MalformedField::new("wish", "the field is missing")),
     };
     Ok(ConfigAlteration {
         resource: ConfigResource::try_from(resource)?,
@@ -111,7 +111,7 @@ fn config_operation(message: v1::ConfigOperation) -> Result<(String, ConfigOpera
         None => {
             return Err(MalformedField::new(
                 "operation",
-                format!("{:?} has none", message.key),
+                format!("{:?} has no operation", message.key),
             ));
         }
     };

@@ -160,7 +160,10 @@ impl MetadataStream {
     async fn run(self, request: v1::FollowRequest) {
         let cluster_id = self.context.quorum.peers().wait_for_cluster_id().await;
         if !request.cluster_id.is_empty() && request.cluster_id != cluster_id {
-            let reason = format!("this is cluster {cluster_id}, not {}", request.cluster_id);
+            let reason = format!(
+                "cluster ID mismatch: this is cluster {cluster_id}, not {}",
+                request.cluster_id
+            );
             // Gone or told: both end here.
             let _ = self.events.send(Err(Status::failed_precondition(reason))).await;
             return;
@@ -213,7 +216,7 @@ impl MetadataStream {
                 }
                 FeedItem::Snapshot(image) => self.send_snapshot(&image).await?,
                 FeedItem::Resubscribe => {
-                    let reason = Status::aborted("the lineage differs: follow again");
+                    let reason = Status::aborted("the metadata lineage differs; subscribe again");
                     return self.events.send(Err(reason)).await.map_err(|_| Disconnected);
                 }
                 FeedItem::Nothing => tokio::select! {

@@ -18,10 +18,11 @@ pub async fn check_lineage(context: &ServiceContext, broker: i32, followed: &v1:
     }
     let reason = find_divergence(context, followed).await?;
     let reason = format!(
-        "the logs of broker {broker} belong to another cluster under the same id: {reason}. That is so when controllers lost their \
-         disks, or were put back to an older state. No log was touched. Give the controllers their old data back. If it is \
-         lost for good, stop the brokers, remove the file metadata.lineage from their log directories and start them: logs of \
-         topics that are not known here are then set aside, and kept"
+        "the logs of broker {broker} belong to another cluster with the same ID: {reason}. This happens \
+         when the controllers lost their disks or were restored from an older copy. No log was changed. \
+         Restore the controllers' original data. If it is permanently lost, stop the brokers, delete the \
+         file metadata.lineage from their log directories and restart them: the logs of topics that this \
+         cluster does not know are then renamed and kept"
     );
     if context
         .diverged_brokers
@@ -41,9 +42,10 @@ async fn find_divergence(context: &ServiceContext, followed: &v1::Followed) -> O
         && *theirs != founding_id
     {
         return Some(format!(
-            "they go back to founding {}, and this cluster was founded anew as {founding_id}",
+            "the broker's cluster founding ID is {}, but this cluster was bootstrapped again with \
+             founding ID {founding_id}",
             if theirs.is_empty() {
-                "by an earlier release"
+                "not set (bootstrapped by an earlier release)"
             } else {
                 theirs
             }
@@ -65,7 +67,7 @@ async fn find_divergence(context: &ServiceContext, followed: &v1::Followed) -> O
     if end < followed.end {
         let theirs = followed.end;
         return Some(format!(
-            "they followed its metadata up to {theirs}, and here it ends at {end}"
+            "the broker has seen metadata offset {theirs}, but the controllers have only {end}"
         ));
     }
     let position = SnapshotHeader {
@@ -79,7 +81,7 @@ async fn find_divergence(context: &ServiceContext, followed: &v1::Followed) -> O
             last_term,
         } = position;
         format!(
-            "what they followed up to {} in term {} was never decided here",
+            "the metadata that the broker has seen up to offset {} in term {} was never committed in this cluster",
             next_offset.0, last_term.0
         )
     })

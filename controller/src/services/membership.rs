@@ -69,7 +69,7 @@ impl AdminService {
         if !request.validate_only && done != Err(Refusal::NotActive) {
             let refused = done.as_ref().err().map(ToString::to_string);
             tracing::info!(change = ?voter_request.change, controller = request.controller, by = request.principal, refused,
-                "a change of the voters was asked for");
+                "voter change requested");
         }
         v1::ChangeVoterReply {
             refusal: done.err().map(|refusal| self.0.encode_refusal(&refusal)),

@@ -146,7 +146,7 @@ impl SessionStream {
                 self.record_observer(&message);
                 (message.broker, heartbeat(message))
             }
-            SessionMessage::Goodbye(_) => unreachable!("a farewell ends the stream before this"),
+            SessionMessage::Goodbye(_) => unreachable!("a goodbye closes the stream before this point"),
         };
         let command = match command {
             Ok(command) => command,
@@ -169,7 +169,7 @@ impl SessionStream {
                     should_shut_down: status.should_shut_down,
                 }),
                 Ok(other) => Says::Refused(context.encode_refusal(&Refusal::DecisionFailed(format!(
-                    "a reply that does not belong to a session: {other:?}"
+                    "unexpected reply to a session request: {other:?}"
                 )))),
                 Err(refusal) => Says::Refused(context.encode_refusal(&refusal)),
             }

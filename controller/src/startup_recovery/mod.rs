@@ -45,14 +45,15 @@ impl fmt::Display for RecoveryError {
         match self {
             Self::Corrupt(reason) => write!(
                 f,
-                "is damaged: {reason}; no other controllers lead a live quorum, so it is not set aside by itself. Nothing \
-                 was changed. Start the other controllers first; if they are lost for good, move this directory away by \
-                 hand and accept what it no longer holds"
+                "is damaged: {reason}; it was not replaced automatically, because the other controllers \
+                 have no quorum with a leader. Nothing was changed. Start the other controllers first; \
+                 if they are permanently lost, move this directory away manually and accept the loss of \
+                 metadata"
             ),
             Self::MissingClusterId(reason) => write!(
                 f,
-                "is whole, but meta.properties does not say to which cluster it belongs: {reason}. Set cluster.id to what \
-                 the meta.properties of the brokers say, and start again"
+                "is intact, but its cluster ID is unknown: {reason}. Set cluster.id to the value in the \
+                 brokers' meta.properties, and restart the controller"
             ),
             Self::Store(reason) => reason.fmt(f),
         }
@@ -125,7 +126,7 @@ impl<'a> StartupRecovery<'a> {
         let has_log = has_floor || self.disk.exists(&self.directory.path().join(LOG_DIR))?;
         let missing_id = self.directory.missing_id_reason().filter(|_| has_log);
         let missing_id =
-            missing_id.map(|reason| format!("meta.properties does not say whose it is: {reason}"));
+            missing_id.map(|reason| format!("meta.properties does not identify this directory: {reason}"));
         let has_cluster = self.directory.cluster_id().is_some();
         match missing_id.clone() {
             // Its own log may name the directory of an only controller.
@@ -134,7 +135,7 @@ impl<'a> StartupRecovery<'a> {
             }
             None if has_cluster && !has_floor && self.directory.missing_id_reason().is_none() => {
                 return Ok(DirectoryContents::Corrupt(
-                    "its floor file is gone or empty".into(),
+                    "its floor file is missing or empty".into(),
                 ));
             }
             _ => {}
@@ -145,7 +146,7 @@ impl<'a> StartupRecovery<'a> {
             Err(reason) => return Err(reason.into()),
         };
         if !has_cluster && !storage.is_uninitialized() {
-            let reason = missing_id.unwrap_or_else(|| "meta.properties names no cluster".into());
+            let reason = missing_id.unwrap_or_else(|| "meta.properties has no cluster.id".into());
             if !self.quorum_config.is_standalone() {
                 return Ok(DirectoryContents::Corrupt(reason));
             }
@@ -169,7 +170,7 @@ impl<'a> StartupRecovery<'a> {
         let named = named.and_then(|named| named.parse().ok()).map(DirectoryId);
         match named {
             Some(id) if self.quorum_config.is_standalone() && id != self.directory.id() => {
-                tracing::warn!(directory = %id, "meta.properties had lost the id that the metadata log names");
+                tracing::warn!(directory = %id, "meta.properties had lost its directory ID; restoring the ID from the metadata log");
                 self.directory.restore_id(id)
             }
             _ => Ok(()),
@@ -213,7 +214,7 @@ impl<'a> StartupRecovery<'a> {
         }
         disk.sync_dir(&backup_dir)?;
         disk.sync_dir(&dir)?;
-        tracing::warn!(kept_as = %backup_dir.display(), "the damaged metadata log was set aside");
+        tracing::warn!(kept_as = %backup_dir.display(), "moved the damaged metadata log to a backup directory");
         Ok(RaftStorage::open(&self.disk, &self.layout)?)
     }
 

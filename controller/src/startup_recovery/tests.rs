@@ -160,7 +160,7 @@ async fn an_only_controller_takes_its_log_up_again_when_it_is_told_the_cluster()
     let mut settings = settings(dir, &[]);
     for _ in 0..2 {
         let refused = recovery(&settings).inspect().await.err().unwrap().to_string();
-        assert!(refused.contains("Set cluster.id to what"), "{refused}");
+        assert!(refused.contains("Set cluster.id to the value"), "{refused}");
     }
     settings.cluster_id = Some("AAAAAAAAAAAAAAAAAAAAAw".into());
     let mut opening = recovery(&settings);

@@ -111,7 +111,7 @@ fn run_in_subprocess(seed: u64, fault_duration: Duration, trace: bool) -> String
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args([
         "--exact",
-        "seeds_keep_every_law",
+        "seeds_keep_every_invariant",
         "--nocapture",
         "--test-threads=1",
     ]);

@@ -28,7 +28,7 @@ impl FromStr for Address {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let bad = || format!("{text:?} is not HOST:PORT, with a port from 1 to 65535");
+        let bad = || format!("invalid address {text:?}: expected HOST:PORT, with a port from 1 to 65535");
         // As it stands in advertised.listeners, in controller.quorum.voters, or in a browser.
         let text = text.split_once("://").map_or(text, |(_, address)| address).trim();
         let voter = text.split_once('@').filter(|(id, _)| id.parse::<i32>().is_ok());

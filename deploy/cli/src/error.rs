@@ -9,17 +9,17 @@ use crate::address::Address;
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     /// No broker could be reached; each with its reason.
-    #[error("no broker answers: {}", .0.join("; "))]
+    #[error("no broker responds: {}", .0.join("; "))]
     Unreachable(Vec<String>),
     /// A broker refuses the login.
-    #[error("{address} does not let this command in: {reason}")]
+    #[error("authentication with {address} failed: {reason}")]
     AuthFailed {
         address: Address,
         /// Why, with the next step.
         reason: String,
     },
     /// The connection broke or stayed silent.
-    #[error("{address} did not answer {api}: {reason}{}{}", write_hint(*.api), wait_hint(*.api))]
+    #[error("{address} did not respond to {api}: {reason}{}{}", write_hint(*.api), wait_hint(*.api))]
     NoResponse {
         /// Who was asked.
         address: Address,
@@ -28,10 +28,10 @@ pub enum ClientError {
         reason: String,
     },
     /// The protocol has no room for it, as for a name that is too long.
-    #[error("this cannot be sent: {0}")]
+    #[error("cannot encode the request: {0}")]
     Encode(String),
     /// The broker has no version of this API that we speak.
-    #[error("{address} does not serve {api} in a version that this command speaks")]
+    #[error("{address} does not support any version of {api} that this command can use")]
     UnsupportedApi {
         /// Who was asked.
         address: Address,
@@ -40,8 +40,7 @@ pub enum ClientError {
 }
 
 /// What must be said of a change that got no answer in time.
-pub const MAY_STILL_APPLY: &str =
-    "; the change may be made all the same, also later: look before you repeat it";
+pub const MAY_STILL_APPLY: &str = "; the change may still be applied, even later, so check before you retry";
 
 const fn write_hint(api: ApiKey) -> &'static str {
     match api {
@@ -76,12 +75,13 @@ pub const fn wait_hint(api: ApiKey) -> &'static str {
         | ApiKey::CreateAcls
         | ApiKey::DeleteAcls
         | ApiKey::InitProducerId => {
-            "; the controllers have to do with it: `millrace status` shows whether one leads"
+            "; this request needs an active controller: run `millrace status` to check that there is one"
         }
-        ApiKey::JoinGroup => "; a group waits until those who were in it have joined again, at most a minute",
-        ApiKey::SyncGroup => "; the group waits for the member that shares the partitions out",
+        ApiKey::JoinGroup => "; a group waits up to a minute for its previous members to rejoin",
+        ApiKey::SyncGroup => "; the group is waiting for its leader to assign the partitions",
         ApiKey::Produce => {
-            "; all in-sync replicas must have the records: `millrace status` shows who is missing"
+            "; all in-sync replicas must acknowledge the records: run `millrace status` to see which \
+             brokers are down"
         }
         _ => "",
     }
@@ -104,7 +104,7 @@ pub enum CliError {
     Negative,
     /// Whoever read the answer has gone away. Exit code 141, as a shell gives it for other commands that end so: 128 and
     /// the number of SIGPIPE. Nothing is said about it.
-    #[error("nobody reads the answer")]
+    #[error("standard output was closed")]
     StdoutClosed,
 }
 

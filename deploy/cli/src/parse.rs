@@ -59,9 +59,11 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
             Ok(Duration::try_from_secs_f64(count * factor).map_or(FOREVER, |span| span.min(FOREVER)))
         }
         _ if text.trim() == "-1" => Ok(FOREVER),
-        _ => {
-            Err("seconds such as 30 or 0.5, or with a unit: 500ms, 2m, 12h, 7d; -1 is without end".to_owned())
-        }
+        _ => Err(
+            "expected seconds (such as 30 or 0.5), a number with a unit (500ms, 2m, 12h, 7d), or -1 for \
+             no limit"
+                .to_owned(),
+        ),
     }
 }
 
@@ -73,9 +75,9 @@ pub fn parse_validity(text: &str) -> Result<Duration, String> {
     let (count, unit) = split_unit(text);
     let unit = unit.filter(|unit| Duration::from_secs(1) <= *unit);
     let period = unit.and_then(|unit| unit.checked_mul(count.parse().ok()?));
-    period
-        .filter(|period| *period <= FOREVER)
-        .ok_or_else(|| format!("{text:?} is no time such as 365d, 12h, 10m or 45s, up to 100 years"))
+    period.filter(|period| *period <= FOREVER).ok_or_else(|| {
+        format!("invalid duration {text:?}; expected a value such as 365d, 12h, 10m or 45s, up to 100 years")
+    })
 }
 
 /// Milliseconds since 1970 of a date, or a date and a time: in UTC unless a zone is given, as with Kafka's tools.
@@ -93,7 +95,7 @@ pub fn parse_timestamp(text: &str) -> Result<i64, String> {
         .map(|at| at.and_utc().timestamp_millis())
         .filter(|millis| 0 <= *millis);
     millis.ok_or_else(|| {
-        "a time since 1970 such as 2026-03-01, 2026-03-01T14:30 (UTC) or 2026-03-01T14:30:00+01:00".to_owned()
+        "expected a time in 1970 or later, such as 2026-03-01, 2026-03-01T14:30 (UTC) or 2026-03-01T14:30:00+01:00".to_owned()
     })
 }
 

@@ -27,7 +27,7 @@ pub fn run(cli: &Cli) -> ExitCode {
             runtime.shutdown_timeout(std::time::Duration::from_secs(1));
             result
         }
-        Err(error) => Err(CliError::io("no threads to run on", &error)),
+        Err(error) => Err(CliError::io("cannot start the async runtime", &error)),
     };
     let code = match result {
         Ok(()) => ExitCode::SUCCESS,

@@ -209,7 +209,7 @@ fn no_key_is_overwritten_unless_that_is_asked_for() {
         "create",
         &args,
         1,
-        "broker-1 has a certificate for broker-1.example,10.0.0.5; --replace makes",
+        "broker-1 already has a certificate for broker-1.example,10.0.0.5; use --replace to create",
     );
     let before = pki.text("broker-1/keystore.pem");
     pki.run_ok("create", &["broker-1=other.example", "--replace"]);
@@ -224,16 +224,16 @@ fn no_key_is_overwritten_unless_that_is_asked_for() {
 fn what_is_not_understood_makes_nothing() {
     let pki = PkiDir::new();
     for (args, expected) in [
-        (&["broker-1"][..], "names and addresses must follow"),
+        (&["broker-1"][..], "host names or addresses must follow"),
         (&["broker-1=a", "broker-1=b"], "a pattern in quotes"),
         (&["--client", "broker-1"], "broker-1 is a node"),
-        (&["broker-1=a", "--valid", "1y"], "is no time such as 365d"),
+        (&["broker-1=a", "--valid", "1y"], "expected a value such as 365d"),
         (&[], "NODE=NAME"),
     ] {
         pki.assert_fails("create", args, 2, expected);
     }
     for command in ["list", "renew", "exchange"] {
-        pki.assert_fails(command, &[], 2, "`millrace certificates create` begins");
+        pki.assert_fails(command, &[], 2, "create one with `millrace certificates create`");
     }
 }
 
@@ -256,7 +256,7 @@ fn what_ends_first_stands_first_and_a_check_fails_when_that_is_soon() {
         "list",
         &["--check"],
         1,
-        "ends soon: guest; `millrace certificates renew",
+        "certificates expire soon: guest; run `millrace certificates renew",
     );
 }
 
@@ -302,7 +302,7 @@ fn an_exchanged_authority_interrupts_nobody() {
             .arg(subject.join("keystore.pem"));
         openssl.output().unwrap().status.success()
     };
-    pki.assert_fails("exchange", &["use-new"], 1, "begin with trust-both");
+    pki.assert_fails("exchange", &["use-new"], 1, "run the trust-both step first");
     for step in ["trust-both", "use-new", "forget-old"] {
         for name in ["truststore.pem", "keystore.pem"] {
             fs::copy(now.join(name), former.join(name)).unwrap();
@@ -315,7 +315,7 @@ fn an_exchanged_authority_interrupts_nobody() {
         assert_eq!(pki.run_ok("exchange", &[step])["next"], done["next"]);
         assert_eq!(before, pki.snapshot(), "{step}, done again, changed something");
         if step == "trust-both" {
-            pki.assert_fails("exchange", &["forget-old"], 1, "use-new comes first");
+            pki.assert_fails("exchange", &["forget-old"], 1, "run the use-new step first");
         }
     }
     assert!(!pki.file("authority/next.pem").exists());
@@ -333,7 +333,7 @@ fn a_step_that_was_interrupted_goes_on_where_it_stopped() {
     fs::write(pki.file("broker-1/keystore.pem"), old).unwrap();
     fs::remove_file(pki.file("controller-101/tls.properties")).unwrap();
 
-    pki.assert_fails("exchange", &["forget-old"], 1, "use-new comes first");
+    pki.assert_fails("exchange", &["forget-old"], 1, "run the use-new step first");
     let done = pki.run_ok("exchange", &["use-new"]);
 
     assert_eq!(done["made"].as_array().unwrap().len(), 1);
@@ -370,6 +370,6 @@ fn a_broken_file_is_named() {
         "renew",
         &["--all"],
         1,
-        "orders/keystore.pem: there is no certificate in it; put a copy back",
+        "orders/keystore.pem: no certificate found; restore the file from a backup",
     );
 }

@@ -281,7 +281,7 @@ async fn a_node_that_cannot_start_is_shown_with_its_last_words_and_ends_the_star
     let fixture = Fixture::new();
     let (code, lines) = fixture.up(&["--set", "broker.rack=broken"]).wait_for_exit().await;
     assert_eq!(code, Some(1), "{lines:#?}");
-    position(&lines, "ended by itself: exit code 1");
+    position(&lines, "exited unexpectedly: exit code 1");
     position(&lines, "  | the disk is on fire");
     position(&lines, "controller-101 stopped");
 }
@@ -297,8 +297,8 @@ async fn a_node_that_is_killed_is_reported_and_the_others_go_on() {
         Signal::KILL,
     );
 
-    let stderr_text = up.stderr_until("the others go on").await;
-    position(&stderr_text, "broker-2 ended by itself: killed by signal 9");
+    let stderr_text = up.stderr_until("the other nodes keep running").await;
+    position(&stderr_text, "broker-2 exited unexpectedly: killed by signal 9");
     position(&stderr_text, "broker-2/server.properties");
     up.terminate();
     let (code, lines) = up.wait_for_exit().await;
@@ -331,7 +331,7 @@ async fn two_cannot_run_in_one_directory() {
     let (code, lines) = fixture.up(&[]).wait_for_exit().await;
 
     assert_eq!(code, Some(2), "{lines:#?}");
-    position(&lines, "another `millrace up` runs there");
+    position(&lines, "another `millrace up` is running in this directory");
     up.terminate();
     assert_eq!(up.wait_for_exit().await.0, Some(0));
 }
@@ -377,7 +377,7 @@ async fn a_wrong_setting_begins_nothing() {
     assert_eq!(code, Some(2), "{lines:#?}");
     position(
         &lines,
-        "num.partitions=0: not allowed; a whole number of 1 or more",
+        "num.partitions=0: not allowed; must be an integer of 1 or more",
     );
     assert!(!fixture.cluster().exists(), "nothing was made");
 }
@@ -397,7 +397,8 @@ async fn no_broker_that_holds_data_is_left_out() {
     assert_eq!(code, Some(2), "{lines:#?}");
     position(
         &lines,
-        "holds data of 3 brokers, and --brokers 2 would leave 3 out; use --brokers 3 or another --dir",
+        "holds data of 3 brokers, and --brokers 2 would leave out these brokers: 3; use --brokers 3 or \
+         another --dir",
     );
 }
 
@@ -433,7 +434,7 @@ async fn without_controllers_brokers_that_wait_for_them_are_stopped_soon() {
         u32::try_from(serving["pids"]["controller-101"].as_u64().unwrap()).unwrap(),
         Signal::KILL,
     );
-    up.stderr_until("the others go on").await;
+    up.stderr_until("the other nodes keep running").await;
 
     up.terminate();
     let (code, lines) = up.wait_for_exit().await;
@@ -441,10 +442,11 @@ async fn without_controllers_brokers_that_wait_for_them_are_stopped_soon() {
     assert_eq!(code, Some(1), "{lines:#?}");
     let output_text = position(
         &lines,
-        "no controller runs: nobody can take over from them; after 5 s they stop without that",
+        "no controller is running, so the brokers cannot transfer leadership; they stop without a \
+         controlled shutdown after 5 s",
     );
     assert!(
-        output_text < position(&lines, "asking again: broker-1, broker-2"),
+        output_text < position(&lines, "sending SIGTERM again to broker-1, broker-2"),
         "{lines:#?}"
     );
     assert!(
@@ -460,10 +462,11 @@ async fn without_controllers_brokers_are_asked_again_and_end_in_order() {
     let mut up = fixture.up(&["--set", "broker.rack=patient"]);
     let serving = up.ready_line().await;
     signal(pid(&serving, "controller-101"), Signal::KILL);
-    up.stderr_until("the others go on").await;
+    up.stderr_until("the other nodes keep running").await;
 
     up.terminate();
-    up.stderr_until("after 5 s they stop without that").await;
+    up.stderr_until("they stop without a controlled shutdown after 5 s")
+        .await;
     // Held up until both took the first signal: a second one would be one with it before.
     let command = up.child.id().unwrap();
     signal(command, Signal::STOP);
@@ -476,7 +479,7 @@ async fn without_controllers_brokers_are_asked_again_and_end_in_order() {
     let (code, lines) = up.wait_for_exit().await;
 
     assert_eq!(code, Some(0), "{lines:#?}");
-    position(&lines, "asking again: broker-1, broker-2");
+    position(&lines, "sending SIGTERM again to broker-1, broker-2");
     position(&lines, "broker-1 stopped (exit code 0)");
     position(&lines, "broker-2 stopped (exit code 0)");
 }
@@ -488,20 +491,28 @@ async fn what_is_begun_again_by_hand_is_stopped_with_the_rest() {
     let mut up = fixture.up(&[]);
     let serving = up.ready_line().await;
     signal(pid(&serving, "broker-2"), Signal::KILL);
-    let stderr_text = up.stderr_until("Ctrl-C here stops it with them: ").await;
-    let mut retried = start_manually(stderr_text.last().unwrap().split("with them: ").nth(1).unwrap()).await;
+    let stderr_text = up.stderr_until("to restart this one, run: ").await;
+    let mut retried = start_manually(
+        stderr_text
+            .last()
+            .unwrap()
+            .split("this one, run: ")
+            .nth(1)
+            .unwrap(),
+    )
+    .await;
 
     up.terminate();
     let (code, lines) = up.wait_for_exit().await;
 
     assert_eq!(code, Some(0), "{lines:#?}");
     let line = format!(
-        "broker-2 was begun by hand (process {}), and is stopped as well",
+        "broker-2 was started manually (process {}) and will be stopped with the cluster",
         retried.id().unwrap()
     );
     assert!(position(&lines, &line) < position(&lines, "stopping brokers: broker-1, broker-2"));
     assert!(
-        position(&lines, "broker-2 stopped (begun by hand)")
+        position(&lines, "broker-2 stopped (started manually)")
             < position(&lines, "stopping controllers: controller-101"),
         "{lines:#?}"
     );
@@ -515,19 +526,27 @@ async fn the_end_of_the_last_node_is_noticed_where_that_was_begun_by_hand() {
     let mut up = fixture.up(&[]);
     let serving = up.ready_line().await;
     signal(pid(&serving, "broker-2"), Signal::KILL);
-    let stderr_text = up.stderr_until("Ctrl-C here stops it with them: ").await;
-    let mut retried = start_manually(stderr_text.last().unwrap().split("with them: ").nth(1).unwrap()).await;
+    let stderr_text = up.stderr_until("to restart this one, run: ").await;
+    let mut retried = start_manually(
+        stderr_text
+            .last()
+            .unwrap()
+            .split("this one, run: ")
+            .nth(1)
+            .unwrap(),
+    )
+    .await;
     for name in ["controller-101", "broker-1"] {
         signal(pid(&serving, name), Signal::KILL);
-        up.stderr_until("the others go on").await;
+        up.stderr_until("the other nodes keep running").await;
     }
 
     signal(retried.id().unwrap(), Signal::TERM);
 
     let (code, lines) = up.wait_for_exit().await;
     assert_eq!(code, Some(1), "{lines:#?}");
-    position(&lines, "broker-2 ended by itself: begun by hand");
-    position(&lines, "no node is left");
+    position(&lines, "broker-2 exited unexpectedly: started manually");
+    position(&lines, "all nodes have exited");
     assert_eq!(retried.wait().await.unwrap().code(), Some(0));
 }
 
@@ -603,15 +622,15 @@ async fn brokers_that_wait_for_too_few_controllers_are_stopped_soon() {
     for name in ["controller-101", "controller-103"] {
         let pid = serving["pids"][name].as_u64().unwrap();
         signal(u32::try_from(pid).unwrap(), Signal::KILL);
-        up.stderr_until("the others go on").await;
+        up.stderr_until("the other nodes keep running").await;
     }
 
     up.terminate();
     let (code, lines) = up.wait_for_exit().await;
 
     assert_eq!(code, Some(1), "{lines:#?}");
-    let reason =
-        "only 1 of 3 controllers runs: nobody can take over from them; after 5 s they stop without that";
+    let reason = "only 1 of 3 controllers is running, so the brokers cannot transfer leadership; they stop \
+         without a controlled shutdown after 5 s";
     let output_text = position(&lines, reason);
     assert!(
         output_text < position(&lines, "killing broker-1, broker-2"),
@@ -640,7 +659,7 @@ async fn a_process_that_only_names_a_node_is_let_alone() {
     let mut output_text = BufReader::new(other.stderr.take().unwrap()).lines();
     assert_eq!(output_text.next_line().await.unwrap().as_deref(), Some("ready"));
     signal(pid(&serving, "broker-2"), Signal::KILL);
-    up.stderr_until("the others go on").await;
+    up.stderr_until("the other nodes keep running").await;
     up.terminate();
     let (code, lines) = up.wait_for_exit().await;
     assert_eq!(code, Some(0), "{lines:#?}");

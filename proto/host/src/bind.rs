@@ -6,8 +6,10 @@ use std::io::{Error, ErrorKind};
 pub fn describe_bind_error(error: &Error) -> String {
     let hint = match error.kind() {
         ErrorKind::AddrInUse => "; another process listens there: stop it, or configure another port",
-        ErrorKind::AddrNotAvailable => "; this machine has no such address: configure one that it has",
-        ErrorKind::PermissionDenied => "; ports below 1024 need a privilege: configure another port",
+        ErrorKind::AddrNotAvailable => {
+            "; this machine has no such address: configure one of its own addresses"
+        }
+        ErrorKind::PermissionDenied => "; ports below 1024 require privileges: configure another port",
         _ => "",
     };
     format!("cannot be bound; {error}{hint}")

@@ -186,7 +186,7 @@ pub trait Disk: Debug + Send + Sync + 'static {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
                 format!(
-                    "{} has {len} bytes, at most {max_bytes} were expected",
+                    "{} has {len} bytes, which exceeds the limit of {max_bytes}",
                     path.display()
                 ),
             ));

@@ -12,7 +12,7 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 /// `InvalidData` for UTF-32.
 pub fn detect_encoding(prefix: &[u8]) -> io::Result<Option<(&'static Encoding, usize)>> {
     if prefix.starts_with(b"\xff\xfe\0\0") || prefix.starts_with(b"\0\0\xfe\xff") {
-        return Err(encoding_error("it is saved as UTF-32"));
+        return Err(encoding_error("the file is encoded as UTF-32"));
     }
     // Without a mark UTF-16 shows by the zero beside each Latin letter.
     let is_letter = |unit: u16| matches!(unit, 9 | 10 | 13 | 0x20..=0x7e | 0xa0..=0xff);
@@ -33,7 +33,7 @@ pub fn decode_text(bytes: &[u8]) -> io::Result<String> {
     let text: String = match detect_encoding(bytes)? {
         Some((encoding, bom_len)) if encoding != UTF_8 => encoding
             .decode_without_bom_handling_and_without_replacement(&bytes[bom_len..])
-            .ok_or_else(|| encoding_error("it begins as UTF-16 and does not go on so"))?
+            .ok_or_else(|| encoding_error("the file starts as UTF-16 but contains invalid UTF-16"))?
             .into(),
         // Line by line: a file may be put together of several, or have been through several editors.
         _ => bytes
@@ -43,7 +43,7 @@ pub fn decode_text(bytes: &[u8]) -> io::Result<String> {
     };
     match text.contains('\0') {
         true => Err(encoding_error(
-            "it has zero bytes: it is no text, or is UTF-16 in parts or without a byte order mark",
+            "the file contains NUL bytes: it is binary, partly UTF-16, or UTF-16 without a byte order mark",
         )),
         false => Ok(text),
     }
@@ -77,7 +77,7 @@ mod tests {
             (&b"\xff\xfe\0\0a\0\0\0"[..], "UTF-32"),
             (b"\xff\xfea\0b", "UTF-16"),
             // What `>>` of PowerShell makes of a file.
-            (b"node.id=1\na\0=\0b\0", "UTF-16 in parts"),
+            (b"node.id=1\na\0=\0b\0", "partly UTF-16"),
         ] {
             assert!(
                 decode_text(bytes).unwrap_err().to_string().contains(name),

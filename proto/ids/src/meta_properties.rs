@@ -39,27 +39,28 @@ impl MetaProperties {
         use MetaPropertiesError::{Damaged, Foreign};
         // A power loss or a bad sector leaves zeros.
         if text.contains(|letter: char| letter.is_control() && !letter.is_whitespace()) {
-            return Err(Damaged("it has bytes that no text has".to_owned()));
+            return Err(Damaged("the file contains control characters".to_owned()));
         }
-        let pairs =
-            parse_properties(text).map_err(|error| Damaged(format!("line {}: no property", error.line)))?;
+        let pairs = parse_properties(text)
+            .map_err(|error| Damaged(format!("line {}: not a valid property", error.line)))?;
         let value = |key: &str| {
             // As in Java, the last line with a key wins.
             let found = pairs.iter().rfind(|(name, _)| name == key);
             found.map(|(_, value)| value.trim().to_owned())
         };
         let non_empty = |key: &str| value(key).filter(|value| !value.is_empty());
-        let required = |key: &str| non_empty(key).ok_or_else(|| Damaged(format!("it has no {key}")));
+        let required = |key: &str| non_empty(key).ok_or_else(|| Damaged(format!("{key} is missing")));
         let version = required("version")?;
         match version.parse::<u32>() {
             Ok(1) => {}
-            Ok(0) => return Err(Foreign("version 0 where 1 is known".to_owned())),
+            Ok(0) => return Err(Foreign("unsupported version 0, expected version 1".to_owned())),
             Ok(_) => {
                 return Err(Foreign(format!(
-                    "version {version} where 1 is known: a newer release wrote it, start that one"
+                    "unsupported version {version}, expected version 1: a newer release wrote this \
+                     file; start that release instead"
                 )));
             }
-            Err(_) => return Err(Damaged(format!("version {version} where 1 is known"))),
+            Err(_) => return Err(Damaged(format!("invalid version {version}, expected version 1"))),
         }
         let node_id = required("node.id")?;
         let directory_id = value("directory.id").map(|id| {
@@ -119,8 +120,8 @@ mod tests {
                 "version=1\ncluster.id=x\nnode.id=2\ndirectory.id=\n",
                 "directory.id=: ",
             ),
-            ("version=1\n", "it has no node.id"),
-            ("version=0\n", "version 0 where 1 is known"),
+            ("version=1\n", "node.id is missing"),
+            ("version=0\n", "unsupported version 0, expected version 1"),
         ] {
             let error = MetaProperties::parse(text).unwrap_err().to_string();
             assert!(error.starts_with(expected), "{error}");

@@ -7,7 +7,7 @@ use std::fmt;
 
 /// What is wrong where there is a [`PropertiesError`].
 pub const BAD_UNICODE_ESCAPE: &str =
-    "\\u needs four hexadecimal digits; a backslash, as in a path, is written twice";
+    "\\u must be followed by four hexadecimal digits; write a literal backslash, as in a path, twice";
 
 /// A `\u` that is not followed by four hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

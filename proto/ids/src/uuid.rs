@@ -13,7 +13,7 @@ pub struct Uuid(pub u128);
 
 /// The text is not 22 characters of base64url.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not an id: 22 characters of A-Z a-z 0-9 - _ are expected")]
+#[error("invalid ID: expected 22 characters from A-Z a-z 0-9 - _")]
 pub struct ParseUuidError;
 
 /// The length of the text form.

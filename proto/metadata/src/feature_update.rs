@@ -39,18 +39,18 @@ pub fn blockers(image: &Image, controllers: &ControllerFeatures, name: &str, lev
         let listed = ranges.iter().find(|(listed, _)| listed == name);
         let range = listed.map_or(LevelRange { min: 0, max: 0 }, |(_, range)| *range);
         let supported = match listed {
-            None => format!("does not know {name}"),
+            None => format!("does not support {name}"),
             Some(_) => format!(
-                "runs {name} {} to {}",
+                "supports {name} {} to {}",
                 format_level(name, range.min),
                 format_level(name, range.max)
             ),
         };
-        (!range.contains(level)).then(|| format!("{supported}: start it with a newer release"))
+        (!range.contains(level)).then(|| format!("{supported}: restart it with a newer release"))
     };
     let brokers = image.brokers.iter().filter_map(|(id, broker)| {
         let if_gone = match broker.fenced {
-            true => format!(", or if it is gone for good, `millrace broker drain {id}`"),
+            true => format!(", or if it is permanently lost, run `millrace broker drain {id}`"),
             false => String::new(),
         };
         let reason = unsupported_reason(&broker.features)? + &if_gone;
@@ -65,7 +65,7 @@ pub fn blockers(image: &Image, controllers: &ControllerFeatures, name: &str, lev
                 return None;
             }
             None => format!(
-                "does not answer, so its release is not known: start it, or `millrace controller remove {id}`"
+                "does not respond, so its release is unknown: start it, or run `millrace controller remove {id}`"
             ),
         };
         Some((format!("controller {id}"), reason))

@@ -35,14 +35,9 @@ impl UpgradePreview {
         let upgraded = with_level(image, feature, to);
         let lost = downgrade_losses(&upgraded, feature, from).into_iter();
         let mut downgrade_blockers: Vec<String> =
-            lost.map(|loss| format!("the metadata holds {loss}")).collect();
+            lost.map(|loss| format!("the metadata contains {loss}")).collect();
         if feature == METADATA_VERSION {
-            let changed = |level| {
-                format!(
-                    "the format of metadata changes with {}",
-                    format_level(feature, level)
-                )
-            };
+            let changed = |level| format!("the metadata format changes at {}", format_level(feature, level));
             downgrade_blockers.extend(format_changes(from, to).map(changed));
         }
         let downgraded = with_level(&upgraded, feature, from);
@@ -77,6 +72,6 @@ fn with_level(image: &Image, feature: &str, level: i16) -> Image {
     let records = feature_update_records(image, feature, level, 1);
     after
         .replay_all(&records)
-        .expect("a level that this release runs replays");
+        .expect("a level that this release supports can be replayed");
     after
 }

@@ -300,11 +300,11 @@ fn check_invariants(image: &Image) {
         for (position, (index, partition)) in (0..).zip(&topic.partitions) {
             assert_eq!(index.0, position, "partitions are dense");
             let overlap = partition.isr.iter().any(|id| partition.elr.contains(id));
-            assert!(!overlap, "nobody is in sync and merely eligible");
+            assert!(!overlap, "the ISR and the ELR do not overlap");
             let leads = partition
                 .leader
                 .is_none_or(|leader| partition.isr.contains(&leader));
-            assert!(leads, "the leader is in sync");
+            assert!(leads, "the leader is in the ISR");
             let at = PartitionId {
                 topic: *id,
                 index: *index,

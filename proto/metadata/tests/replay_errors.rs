@@ -175,21 +175,21 @@ fn a_partition_that_breaks_a_law_is_refused() {
             leader: to(2),
             ..of()
         }),
-        "the leader is in sync"
+        "the leader is in the ISR"
     );
     assert_eq!(
         invariant(PartitionChanged {
             isr: ids(&[1, 2]),
             ..of()
         }),
-        "no replica is in sync and merely eligible"
+        "the ISR and the ELR do not overlap"
     );
     assert_eq!(
         invariant(PartitionChanged {
             isr: ids(&[1, 3]),
             ..of()
         }),
-        "in-sync replicas are replicas"
+        "every ISR member is a replica"
     );
     assert_eq!(
         invariant(PartitionChanged {

@@ -55,15 +55,19 @@ pub fn endpoint(address: &str, timeouts: ChannelTimeouts) -> Endpoint {
 }
 
 async fn connect(address: &str, security: Option<&NodeSecurity>, timeouts: Duration) -> io::Result<Stream> {
-    let invalid_address =
-        || io::Error::new(io::ErrorKind::InvalidInput, format!("{address} is no host:port"));
+    let invalid_address = || {
+        io::Error::new(
+            io::ErrorKind::InvalidInput,
+            format!("invalid address {address}: expected host:port"),
+        )
+    };
     let (host, port) = split_host_port(address).ok_or_else(invalid_address)?;
     let stream = dial(host, port, timeouts).await?;
     let Some(security) = security else {
         return Ok(Stream::Plain(stream));
     };
     let authenticated = tokio::time::timeout(timeouts, security.handshake(stream, host)).await;
-    let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "it did not let this end in in time");
+    let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "the TLS or SASL handshake timed out");
     let describe = |error: io::Error| io::Error::new(error.kind(), tls::describe_error(&error));
     authenticated.map_err(timed_out)?.map_err(describe)
 }

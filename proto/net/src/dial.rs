@@ -38,7 +38,7 @@ async fn dial_any(addresses: Vec<SocketAddr>, time_limit: Duration) -> io::Resul
         if let Some(address) = remaining.next() {
             attempts.push(async move {
                 let connected = timeout(time_limit, TcpStream::connect(address)).await;
-                connected.map_err(|_| timed_out("no answer in time"))?
+                connected.map_err(|_| timed_out("connection timed out"))?
             });
         }
         let finished = match remaining.len() {
@@ -57,7 +57,8 @@ async fn dial_any(addresses: Vec<SocketAddr>, time_limit: Duration) -> io::Resul
                 first_error.get_or_insert(error);
             }
             None => {
-                let no_address = || io::Error::new(io::ErrorKind::NotFound, "the name has no address");
+                let no_address =
+                    || io::Error::new(io::ErrorKind::NotFound, "the host name resolves to no address");
                 return Err(first_error.unwrap_or_else(no_address));
             }
         }

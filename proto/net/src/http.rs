@@ -49,7 +49,7 @@ pub async fn send_request(
         let response = sender.send_request(request.map(Full::new)).await;
         let (head, body) = response.map_err(|error| describe_error(&error))?.into_parts();
         let body = Limited::new(body, max_bytes).collect().await;
-        let body = body.map_err(|error| format!("the answer does not come whole: {error}"))?;
+        let body = body.map_err(|error| format!("cannot read the complete response: {error}"))?;
         Ok(Response::from_parts(head, body.to_bytes()))
     };
     with_timeout(timeout, request_future).await?
@@ -89,7 +89,7 @@ pub fn block_on<T: Send>(request: impl Future<Output = Result<T, String>> + Send
 }
 
 pub(crate) async fn with_timeout<T>(timeout: Duration, future: impl Future<Output = T>) -> Result<T, String> {
-    let timed_out = |_| format!("nothing came within {} s", timeout.as_secs_f32());
+    let timed_out = |_| format!("timed out after {} s", timeout.as_secs_f32());
     tokio::time::timeout(timeout, future).await.map_err(timed_out)
 }
 

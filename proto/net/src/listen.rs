@@ -63,7 +63,7 @@ fn try_bind_all(addresses: &[SocketAddr]) -> io::Result<BoundSockets> {
         sockets: Vec::new(),
         addresses: Vec::new(),
     };
-    let mut last_error = io::Error::new(io::ErrorKind::NotFound, "the host has no address");
+    let mut last_error = io::Error::new(io::ErrorKind::NotFound, "the host name resolves to no address");
     for address in addresses {
         let mut address = *address;
         if let Some(first) = found.addresses.first().filter(|_| address.port() == 0) {

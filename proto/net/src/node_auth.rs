@@ -56,12 +56,14 @@ impl NodeAuthError {
 impl fmt::Display for NodeAuthError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            NodeAuthError::Disconnected => f.write_str("it said nothing"),
+            NodeAuthError::Disconnected => f.write_str("the peer sent no data"),
             NodeAuthError::UnexpectedPlaintext => f.write_str(
-                "it speaks plain text, and this listener TLS; set listener.security.protocol.map and ssl.* there as here",
+                "the peer uses plaintext, but this listener uses TLS; set \
+                 listener.security.protocol.map and ssl.* on the peer to match this node",
             ),
             NodeAuthError::UnexpectedTls => f.write_str(
-                "it speaks TLS, and this listener plain text; set listener.security.protocol.map to the same at both ends",
+                "the peer uses TLS, but this listener uses plaintext; set the same \
+                 listener.security.protocol.map on both nodes",
             ),
             NodeAuthError::UnknownNode(reason) => f.write_str(reason),
             NodeAuthError::Sasl(reason) => reason.fmt(f),

@@ -99,7 +99,7 @@ impl NodeSecurity {
         match is_node {
             true => Ok(()),
             false => Err(format!(
-                "{principal} is no node of this cluster; if it is one, add it to super.users"
+                "{principal} is not authorized as a node of this cluster; if it is a node, add it to super.users"
             )),
         }
     }

@@ -43,10 +43,10 @@ async fn fetch_file(path: &str) -> FetchResult {
     let path = path.strip_prefix("//localhost").unwrap_or(path);
     let path = path.strip_prefix("//").unwrap_or(path);
     if !path.starts_with('/') {
-        return Err("a file is named as file:///path".to_owned());
+        return Err("a file URL must have the form file:///path".to_owned());
     }
     let path = percent_decode_str(path).decode_utf8();
-    let path = PathBuf::from(&*path.map_err(|_| "the name of the file is no UTF-8")?);
+    let path = PathBuf::from(&*path.map_err(|_| "the file name is not valid UTF-8")?);
     let read = spawn_blocking(move || host::read_with_stamp(&path, MAX_BODY_BYTES as u64)).await;
     let read = read.map_err(io::Error::from).flatten();
     read.and_then(|(body, _)| host::decode_text(&body))
@@ -58,15 +58,15 @@ async fn fetch_http(target: &FetchTarget, timeout: Duration) -> FetchResult {
     let url: Uri = target
         .url
         .parse()
-        .map_err(|error| format!("it is no address: {error}"))?;
+        .map_err(|error| format!("invalid URL: {error}"))?;
     let is_secure = match url.scheme_str() {
         Some("https") => true,
         Some("http") => false,
-        _ => return Err("only file:, http: and https: are fetched".to_owned()),
+        _ => return Err("only file:, http: and https: URLs are supported".to_owned()),
     };
-    let authority = url.authority().ok_or("it has no host")?;
+    let authority = url.authority().ok_or("the URL has no host")?;
     if authority.as_str().contains('@') {
-        return Err("names and passwords in an address are not taken".to_owned());
+        return Err("a user name or password in the URL is not supported".to_owned());
     }
     let port = authority.port_u16().unwrap_or(if is_secure { 443 } else { 80 });
     // An IPv6 address stands in brackets there.
@@ -80,7 +80,7 @@ async fn fetch_http(target: &FetchTarget, timeout: Duration) -> FetchResult {
 }
 
 async fn load_tls(settings: Option<TlsSettings>) -> Result<Arc<Tls>, String> {
-    let settings = settings.ok_or("nothing says whose certificate it must have")?;
+    let settings = settings.ok_or("no TLS settings are configured for this https: URL")?;
     // Files are read.
     let loaded = spawn_blocking(move || Tls::open(&settings)).await;
     let loaded = loaded.map_err(|error| error.to_string())?;
@@ -115,7 +115,7 @@ fn response_body(response: Response<Bytes>) -> FetchResult {
         let location = String::from_utf8_lossy(location.unwrap_or(b"another address"));
         let location = location.escape_debug();
         return Err(format!(
-            "it has moved to {location:.MAX_ERROR_CHARS$}; give that address instead"
+            "the server redirects to {location:.MAX_ERROR_CHARS$}; configure that URL instead"
         ));
     }
     let body = response.into_body();
@@ -124,7 +124,10 @@ fn response_body(response: Response<Bytes>) -> FetchResult {
         false => {
             let reason = String::from_utf8_lossy(&body);
             let reason: String = reason.chars().take(MAX_ERROR_CHARS).collect();
-            Err(format!("it answers {status} {}", reason.trim().escape_debug()))
+            Err(format!(
+                "the server responded with {status} {}",
+                reason.trim().escape_debug()
+            ))
         }
     }
 }
@@ -202,16 +205,19 @@ mod tests {
         for (response, reason) in [
             (
                 b"HTTP/1.1 302 Found\r\nlocation: http://other/keys\r\ncontent-length: 0\r\n\r\n".as_slice(),
-                "it has moved to http://other/keys; give that address instead",
+                "the server redirects to http://other/keys; configure that URL instead",
             ),
             (
                 b"HTTP/1.1 401 Unauthorized\r\ncontent-length: 26\r\n\r\n{\"error\":\"invalid_client\"}",
-                "it answers 401 Unauthorized {\\\"error\\\":\\\"invalid_client\\\"}",
+                "the server responded with 401 Unauthorized {\\\"error\\\":\\\"invalid_client\\\"}",
             ),
-            (&endless, "the answer does not come whole: length limit exceeded"),
+            (
+                &endless,
+                "cannot read the complete response: length limit exceeded",
+            ),
             (
                 b"HTTP/1.1 200 OK\r\ncontent-length: 5\r\n\r\n{}",
-                "the answer does not come whole",
+                "cannot read the complete response",
             ),
             (b"SSH-2.0-OpenSSH\r\n", "invalid HTTP"),
             (b"", "connection closed"),
@@ -227,21 +233,24 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/", listener.local_addr().unwrap());
         let error = fetch(target(&url), Duration::from_millis(50)).await.unwrap_err();
-        assert_eq!(error, "nothing came within 0.05 s");
+        assert_eq!(error, "timed out after 0.05 s");
     }
 
     #[tokio::test]
     async fn addresses_that_cannot_be_meant_are_refused() {
         for (url, reason) in [
-            ("ftp://host/keys", "only file:, http: and https: are fetched"),
-            ("/keys", "only file:, http: and https: are fetched"),
-            ("http://", "it is no address"),
+            (
+                "ftp://host/keys",
+                "only file:, http: and https: URLs are supported",
+            ),
+            ("/keys", "only file:, http: and https: URLs are supported"),
+            ("http://", "invalid URL"),
             (
                 "http://me:secret@127.0.0.1:1/",
-                "names and passwords in an address are not taken",
+                "a user name or password in the URL is not supported",
             ),
-            ("file:keys", "a file is named as file:///path"),
-            ("file://other/keys", "a file is named as file:///path"),
+            ("file:keys", "a file URL must have the form file:///path"),
+            ("file://other/keys", "a file URL must have the form file:///path"),
             ("file:///no/such/file", "No such file"),
         ] {
             let error = fetch(target(url), FETCH_TIMEOUT).await.unwrap_err();

@@ -81,8 +81,8 @@ impl PendingHandshakes {
         tokio::select! {
             biased;
             handshake = handshake => Ok(handshake),
-            _ = evicted => timed_out("too many connect and do not say who they are"),
-            () = tokio::time::sleep(HANDSHAKE_TIMEOUT) => timed_out("it did not say in time who it is"),
+            _ = evicted => timed_out("too many connections are waiting to complete a handshake"),
+            () = tokio::time::sleep(HANDSHAKE_TIMEOUT) => timed_out("the peer did not complete the handshake in time"),
         }
     }
 

@@ -33,7 +33,7 @@ pub async fn resolve(host: &str, port: u16, timeout: Duration) -> io::Result<Vec
     let mut results = start_lookup((host.to_owned(), port), |name| {
         Ok(name.to_socket_addrs()?.collect())
     })?;
-    let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "the name is not resolved in time");
+    let timed_out = |_| io::Error::new(io::ErrorKind::TimedOut, "host name resolution timed out");
     let first = async {
         loop {
             match results.recv().await {

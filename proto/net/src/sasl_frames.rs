@@ -56,11 +56,12 @@ impl fmt::Display for SaslAuthError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             SaslAuthError::NotAttempted => f.write_str(
-                "it does not log in, and this listener speaks SASL; set listener.security.protocol.map and sasl.* there as here",
+                "the peer did not authenticate, but this listener requires SASL; set \
+                 listener.security.protocol.map and sasl.* on the peer to match this node",
             ),
-            SaslAuthError::UnsupportedMechanism(reason) | SaslAuthError::Rejected(reason) | SaslAuthError::UnknownNode(reason) => {
-                f.write_str(reason)
-            }
+            SaslAuthError::UnsupportedMechanism(reason)
+            | SaslAuthError::Rejected(reason)
+            | SaslAuthError::UnknownNode(reason) => f.write_str(reason),
             SaslAuthError::Io(error) => error.fmt(f),
         }
     }
@@ -105,19 +106,19 @@ pub async fn authenticate_client(
                 // Only now is it known that he is who he should be.
                 return match exchange.evaluate_challenge(last).map_err(denied)? {
                     None => Ok(()),
-                    Some(_) => Err(denied("the other end ended the login too early")),
+                    Some(_) => Err(denied("the peer ended the SASL exchange too early")),
                 };
             }
             Some((&STATUS_FAILED, reason)) => {
                 let reason = String::from_utf8_lossy(reason);
                 return Err(denied(format!(
-                    "the other end refuses the login: {}",
+                    "the peer rejected SASL authentication: {}",
                     reason.escape_debug()
                 )));
             }
-            _ => return Err(denied("the other end answers a login in a way that is not known")),
+            _ => return Err(denied("the peer sent an unknown SASL response")),
         };
-        token = next.ok_or_else(|| denied("the other end does not end the login"))?;
+        token = next.ok_or_else(|| denied("the peer did not end the SASL exchange when expected"))?;
     }
 }
 
@@ -125,7 +126,8 @@ pub async fn authenticate_client(
 fn map_read_error(error: io::Error) -> io::Error {
     match error.kind() == io::ErrorKind::UnexpectedEof || oversized_length(&error).is_some() {
         true => denied(
-            "the other end does not answer a login; does its listener speak SASL (listener.security.protocol.map)?",
+            "the peer did not respond to SASL authentication; check that its listener uses SASL \
+             (listener.security.protocol.map)",
         ),
         false => error,
     }
@@ -175,14 +177,17 @@ fn unsupported_mechanism_message(name: &str, server: &SaslServer) -> String {
     let enabled = server.settings().mechanisms.iter().map(|item| item.name());
     let enabled = enabled.collect::<Vec<_>>().join(", ");
     let name = name.escape_debug();
-    format!("{name} is not among the mechanisms of this listener, {enabled} (sasl.enabled.mechanisms)")
+    format!(
+        "SASL mechanism {name} is not enabled on this listener, which accepts {enabled} \
+     (sasl.enabled.mechanisms)"
+    )
 }
 
 fn failure_log_message(refusal: &Refusal) -> String {
     let reason = &refusal.reason;
     match &refusal.user {
-        Some(user) => format!("the login of {} failed: {reason}", user.escape_debug()),
-        None => format!("the login failed: {reason}"),
+        Some(user) => format!("authentication of user {} failed: {reason}", user.escape_debug()),
+        None => format!("authentication failed: {reason}"),
     }
 }
 
@@ -240,7 +245,7 @@ async fn write_response(
 
 fn encode_frame(payload: &[u8]) -> Vec<u8> {
     let length =
-        u32::try_from(payload.len()).expect("a token is no longer than what came in, or what a file holds");
+        u32::try_from(payload.len()).expect("a token is bounded by the size of a received message or a file");
     [&length.to_be_bytes()[..], payload].concat()
 }
 
@@ -263,11 +268,7 @@ struct FrameTooLong(u32);
 
 impl fmt::Display for FrameTooLong {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "a message of a login would have {} bytes, which is too much",
-            self.0
-        )
+        write!(f, "a SASL message of {} bytes exceeds the size limit", self.0)
     }
 }
 

@@ -130,9 +130,12 @@ async fn a_wrong_password_is_told_at_both_ends() {
         let rejection = admitted.unwrap_err();
         assert_eq!(rejection.kind(), "login");
         let (message, received) = (rejection.to_string(), authenticated.unwrap_err().to_string());
-        assert!(message.starts_with("the login of node failed: "), "{message}");
         assert!(
-            received.starts_with("the other end refuses the login: Authentication failed"),
+            message.starts_with("authentication of user node failed: "),
+            "{message}"
+        );
+        assert!(
+            received.starts_with("the peer rejected SASL authentication: Authentication failed"),
             "{received}"
         );
         assert!(!format!("{message}{received}").contains("hunter2"));
@@ -146,7 +149,8 @@ async fn a_user_of_clients_is_no_node() {
     assert_eq!(rejection.kind(), "no_node");
     for message in [rejection.to_string(), authenticated.unwrap_err().to_string()] {
         assert!(
-            message.contains("User:shop is no node of this cluster") && message.contains("super.users"),
+            message.contains("User:shop is not authorized as a node of this cluster")
+                && message.contains("super.users"),
             "{message}"
         );
     }
@@ -178,7 +182,7 @@ async fn who_does_not_log_in_and_who_need_not_are_told_so() {
     };
     let (admitted, _) = run_handshake(authenticator(), speaking).await;
     let message = admitted.unwrap_err().to_string();
-    assert!(message.contains("it does not log in"), "{message}");
+    assert!(message.contains("the peer did not authenticate"), "{message}");
 
     // What a server of gRPC begins with, and then it leaves.
     let node = caller("node", "secret", SaslMechanism::Plain);
@@ -192,7 +196,10 @@ async fn who_does_not_log_in_and_who_need_not_are_told_so() {
     };
     let (authenticated, _stream) = tokio::join!(node.handshake(stream, "127.0.0.1"), answering);
     let received = authenticated.unwrap_err().to_string();
-    assert!(received.contains("does its listener speak SASL"), "{received}");
+    assert!(
+        received.contains("check that its listener uses SASL"),
+        "{received}"
+    );
 }
 
 proptest! {

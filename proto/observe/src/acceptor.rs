@@ -48,7 +48,7 @@ impl Acceptor {
                 }
                 Err(error) => {
                     if self.should_warn() {
-                        warn!(%error, listener = %self.name, "cannot accept connections for now; it is tried on");
+                        warn!(%error, listener = %self.name, "cannot accept connections; retrying");
                     }
                     tokio::time::sleep(ACCEPT_BACKOFF).await;
                 }
@@ -61,9 +61,10 @@ impl Acceptor {
         if self.should_warn() {
             warn!(
                 listener = %self.name,
-                "clients hold as many connections as the limit of open files allows; others are closed until some leave. The \
-                 rest of the limit is kept for files and for the cluster itself. Raise it (LimitNOFILE= of systemd, ulimit -Hn), \
-                 or look for a client that opens connections and never closes them"
+                "client connections have reached the limit of open files; new ones are closed until \
+                 some disconnect. The remaining file descriptors are reserved for files and cluster \
+                 traffic. Raise the limit (LimitNOFILE= in systemd, ulimit -Hn), or look for a client \
+                 that leaks connections"
             );
         }
     }

@@ -29,7 +29,7 @@ fn collect(configs: &[Arc<Tls>], collected: &mut Collected) {
         if registered.insert((certificate.key.clone(), certificate.subject.clone())) {
             collected.gauge_with_labels(
                 "millrace_certificate_expiry_timestamp_seconds",
-                "When a certificate in use ends, in seconds since 1970.",
+                "Expiry time of a certificate in use, in seconds since 1970.",
                 &[("key", &certificate.key), ("subject", &certificate.subject)],
                 certificate.not_after as f64 / 1_000.0,
             );
@@ -38,7 +38,7 @@ fn collect(configs: &[Arc<Tls>], collected: &mut Collected) {
     let rejected = configs.iter().filter(|tls| tls.reload_error().is_some()).count();
     collected.gauge(
         "millrace_certificate_replacement_refused",
-        "Protections whose replaced key or certificates are not taken: those before are still in use.",
+        "TLS configurations whose replaced key or certificates were rejected; the previous ones are still in use.",
         rejected as f64,
     );
 }

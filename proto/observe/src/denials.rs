@@ -94,9 +94,12 @@ impl DenialLog {
         match action {
             LogAction::Single(times) => {
                 let name = truncate_name(name);
-                warn!(principal, %from, operation, resource_type, name, times, "not allowed");
+                warn!(principal, %from, operation, resource_type, name, times, "authorization denied");
             }
-            LogAction::Overflow(times) => warn!(times, "not allowed: more than can be told one by one"),
+            LogAction::Overflow(times) => warn!(
+                times,
+                "authorization denied: too many distinct denials to log individually"
+            ),
             LogAction::Skip => {}
         }
     }
@@ -134,7 +137,7 @@ impl DenialState {
         for ((operation, resource_type), count) in &self.counts {
             collected.counter_with_labels(
                 "millrace_requests_denied_total",
-                "What clients asked for and may not do, by operation and type of resource.",
+                "Requests denied by the authorizer, by operation and resource type.",
                 &[("operation", operation), ("resource_type", resource_type)],
                 *count,
             );

@@ -88,7 +88,7 @@ impl MetricsEndpoint {
         let listener = match self.0.listen() {
             Ok(listener) => listener,
             Err(error) => {
-                warn!(%error, "the endpoint for metrics cannot be served");
+                warn!(%error, "cannot serve the metrics endpoint");
                 return;
             }
         };
@@ -128,7 +128,7 @@ async fn serve_connection(stream: TcpStream, context: HandlerContext) {
         .serve_connection(TokioIo::new(stream), service)
         .await;
     if let Err(error) = served {
-        debug!(%error, "a connection for metrics broke");
+        debug!(%error, "a connection to the metrics endpoint failed");
     }
 }
 
@@ -137,7 +137,10 @@ async fn handle_request(
     request: Request<Incoming>,
 ) -> Result<Response<Full<Bytes>>, Infallible> {
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
-        let mut response = text_response(StatusCode::METHOD_NOT_ALLOWED, "only GET is answered\n".into());
+        let mut response = text_response(
+            StatusCode::METHOD_NOT_ALLOWED,
+            "only GET and HEAD are supported\n".into(),
+        );
         let allowed = hyper::header::HeaderValue::from_static("GET, HEAD");
         response.headers_mut().insert(ALLOW, allowed);
         return Ok(response);
@@ -152,7 +155,7 @@ async fn handle_request(
         },
         _ => text_response(
             StatusCode::NOT_FOUND,
-            "/metrics, /livez, /servingz and /readyz are answered\n".into(),
+            "not found; the available paths are /metrics, /livez, /servingz and /readyz\n".into(),
         ),
     })
 }

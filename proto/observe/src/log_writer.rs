@@ -226,7 +226,8 @@ fn lost_lines_message(lines: u64) -> String {
     let _ = SystemTime.format_time(&mut Writer::new(&mut message));
     message
         + &format!(
-            "  WARN {lines} earlier lines of this log are lost: they could not be written, or nobody read them\n"
+            "  WARN {lines} earlier lines of this log were lost: they could not be written, or the \
+             reader did not read them\n"
         )
 }
 

@@ -5,7 +5,7 @@ use tracing_subscriber::filter::Targets;
 /// The levels of `RUST_LOG`, such as `debug` or `info,broker=debug`; `default` where it is not set, empty or no such list.
 pub fn log_filter(default: &str) -> Targets {
     let configured = std::env::var("RUST_LOG").unwrap_or_default();
-    let default = || parse_filter(default).expect("the levels of this program are right");
+    let default = || parse_filter(default).expect("the default log filter is valid");
     parse_filter(&configured).unwrap_or_else(default)
 }
 

@@ -110,20 +110,20 @@ impl Metrics {
     pub fn register_readiness(&self, health: Weak<impl HealthSource>) {
         self.register_collector(move |collected| {
             let is_ready = health.upgrade().is_some_and(|health| health.ready().is_ok());
-            let help = "1 while the node is ready; /readyz says why it is not.";
+            let help = "1 while the node is ready, else 0; /readyz gives the reason.";
             collected.gauge("millrace_ready", help, f64::from(u8::from(is_ready)));
         });
     }
 
     fn registered<C: Collector + Clone + 'static>(&self, metric: prometheus::Result<C>) -> C {
-        let metric = metric.expect("the name is a good one");
+        let metric = metric.expect("the metric name is valid");
         self.register(metric.clone());
         metric
     }
 
     fn register(&self, collector: impl Collector + 'static) {
         let registered = self.registry.register(Box::new(collector));
-        registered.expect("every name is taken once");
+        registered.expect("each metric name is registered once");
     }
 
     /// Everything in Prometheus' text form, version 0.0.4.
@@ -140,7 +140,7 @@ impl Metrics {
         for (name, alias) in &*self.aliases.lock() {
             if let Some(mut family) = families.iter().find(|family| family.name() == name).cloned() {
                 family.set_name(alias.clone());
-                family.set_help(format!("The same as {name}."));
+                family.set_help(format!("Alias of {name}."));
                 families.push(family);
             }
         }
@@ -158,13 +158,17 @@ fn collect_process_metrics(collected: &mut Collected) {
     let rows = [
         (
             "process_resident_memory_bytes",
-            "Memory in RAM.",
+            "Resident memory, in bytes.",
             usage.resident_bytes as f64,
         ),
-        ("process_open_fds", "Open descriptors.", usage.open_files as f64),
+        (
+            "process_open_fds",
+            "Open file descriptors.",
+            usage.open_files as f64,
+        ),
         (
             "process_max_fds",
-            "Descriptors that may be open.",
+            "Limit on open file descriptors.",
             usage.max_open_files as f64,
         ),
         ("process_threads", "Threads.", usage.threads as f64),
@@ -174,7 +178,7 @@ fn collect_process_metrics(collected: &mut Collected) {
     }
     collected.seconds_total(
         "process_cpu_seconds_total",
-        "Processor time of all threads.",
+        "CPU time of all threads, in seconds.",
         usage.cpu.as_secs_f64(),
     );
     let Some((read, written)) = usage.disk_bytes else {

@@ -59,7 +59,7 @@ impl RejectedConnections {
         let mut state = self.state.lock();
         state.count(listener, reason);
         if let Some(times) = state.record(listener, from, &why, now) {
-            warn!(listener, %from, why, times, "a connection was refused");
+            warn!(listener, %from, why, times, "connection rejected");
         }
     }
 }
@@ -79,7 +79,7 @@ impl RejectionState {
         for ((listener, reason), count) in &self.counts {
             collected.counter_with_labels(
                 "millrace_connections_refused_total",
-                "Connections refused before a word of them was taken, by reason.",
+                "Connections rejected before any request was processed, by listener and reason.",
                 &[("listener", listener), ("reason", reason)],
                 *count,
             );

@@ -51,8 +51,8 @@ impl Signals {
             listen(ignored, move || {
                 info!(
                     signal = ignored.as_raw(),
-                    "nothing is done on this signal. SIGTERM stops in order; logs go to standard error, and whoever writes \
-                     them to a file may take a new one at any time"
+                    "ignoring this signal. Use SIGTERM for a graceful shutdown. Logs go to standard \
+                     error, so log rotation needs no signal"
                 );
             })?;
         }

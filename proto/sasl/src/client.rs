@@ -87,7 +87,10 @@ impl SaslClient {
                 Ok((ClientExchange(ExchangeState::TokenSent), first))
             }
             _ => {
-                let reason = format!("{} does not take what there is to log in with", self.mechanism());
+                let reason = format!(
+                    "the configured credentials cannot be used with SASL mechanism {}",
+                    self.mechanism()
+                );
                 Err(SaslError(reason))
             }
         }
@@ -130,7 +133,9 @@ impl ClientExchange {
                 self.0 = ExchangeState::Rejected(reason);
                 Ok(Some(oauthbearer::ERROR_ACK.to_vec()))
             }
-            ExchangeState::Rejected(reason) => Err(SaslError(format!("the token is refused: {reason}"))),
+            ExchangeState::Rejected(reason) => {
+                Err(SaslError(format!("the server rejected the token: {reason}")))
+            }
         }
     }
 }

@@ -71,7 +71,7 @@ impl CredentialStore {
         let (settings, refresher) = self
             .oauth
             .as_ref()
-            .ok_or_else(|| TokenError::new("no tokens are taken"))?;
+            .ok_or_else(|| TokenError::new("OAUTHBEARER is not enabled"))?;
         let keys = refresher.keys().map_err(TokenError::new)?;
         let result = jwt::validate(token, &keys, settings, now);
         if result.as_ref().is_err_and(|error| error.unknown_key) {

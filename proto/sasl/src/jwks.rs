@@ -32,12 +32,13 @@ impl Jwks {
     /// # Errors
     /// When it is none, or has no key that can check a signature.
     pub(crate) fn parse(json: &[u8]) -> Result<Jwks, String> {
-        let set: Value = serde_json::from_slice(json).map_err(|error| format!("no JSON came: {error}"))?;
+        let set: Value =
+            serde_json::from_slice(json).map_err(|error| format!("the JWKS is not valid JSON: {error}"))?;
         let listed = set.get("keys").and_then(Value::as_array);
-        let listed = listed.ok_or("what came has no list of keys")?;
+        let listed = listed.ok_or("the JWKS has no list of keys")?;
         let keys: Vec<VerificationKey> = listed.iter().filter_map(parse_key).collect();
         match keys.is_empty() {
-            true => Err("none of the keys that came can check a signature".to_owned()),
+            true => Err("the JWKS has no key that can verify a signature".to_owned()),
             false => Ok(Jwks(keys)),
         }
     }

@@ -34,7 +34,7 @@ pub(crate) struct JwksRefresher {
 impl JwksRefresher {
     /// Begins to fetch. Must be called where tokio runs.
     pub(crate) fn new(settings: &JwtSettings, fetch: &FetchFn) -> JwksRefresher {
-        let (sender, state) = watch::channel(Err("the keys have not come yet".to_owned()));
+        let (sender, state) = watch::channel(Err("the JWKS has not been fetched yet".to_owned()));
         let refresh_requested = Arc::new(Notify::new());
         let mut task = JoinSet::new();
         task.spawn(refresh_loop(
@@ -81,7 +81,7 @@ async fn refresh_loop(
         let delay = match fetched.and_then(|json| Jwks::parse(&json)) {
             Ok(keys) => {
                 if is_failing {
-                    info!(url = target.url, "the keys for tokens come again");
+                    info!(url = target.url, "fetching the JWKS succeeded again");
                 }
                 (is_failing, backoff) = (false, first_backoff);
                 let _before = sender.send_replace(Ok(Arc::new(keys)));
@@ -90,13 +90,16 @@ async fn refresh_loop(
             Err(why) => {
                 // Once: it is tried again and again.
                 if !is_failing {
-                    warn!(url = target.url, why, "the keys for tokens cannot be fetched");
+                    warn!(
+                        url = target.url,
+                        why, "cannot fetch the JWKS for token validation"
+                    );
                 }
                 is_failing = true;
                 sender.send_if_modified(|state| {
                     let has_none = state.is_err();
                     if has_none {
-                        *state = Err(format!("the keys for tokens cannot be fetched: {why}"));
+                        *state = Err(format!("cannot fetch the JWKS for token validation: {why}"));
                     }
                     has_none
                 });

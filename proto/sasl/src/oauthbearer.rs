@@ -23,27 +23,29 @@ pub(crate) struct ClientInitialResponse<'a> {
 /// # Errors
 /// What is wrong with it.
 pub(crate) fn parse(message: &[u8]) -> Result<ClientInitialResponse<'_>, &'static str> {
-    let text = std::str::from_utf8(message).map_err(|_| "the message is no UTF-8")?;
+    let text = std::str::from_utf8(message).map_err(|_| "the message is not valid UTF-8")?;
     let (header, pairs) = text
         .split_once(SEPARATOR)
-        .ok_or("the message does not have the parts of OAUTHBEARER")?;
+        .ok_or("the message is not in OAUTHBEARER format")?;
     let authzid = header.strip_prefix("n,").and_then(|rest| rest.strip_suffix(','));
     let authzid = match authzid.ok_or("the message does not begin with n,,")? {
         "" => "",
-        named => named.strip_prefix("a=").ok_or("the message has a bad name")?,
+        named => named
+            .strip_prefix("a=")
+            .ok_or("the message has a malformed authorization ID")?,
     };
     let pairs = pairs
         .strip_suffix("\x01\x01")
-        .ok_or("the message does not end as it should")?;
+        .ok_or("the message does not end with two 0x01 separators")?;
     let mut token = None;
     for pair in pairs.split(SEPARATOR) {
         match pair
             .split_once('=')
-            .ok_or("the message has a part without a value")?
+            .ok_or("the message has a field without a value")?
         {
             ("auth", value) => token = token.or(Some(value)),
             (key, _) if !key.is_empty() && key.bytes().all(|byte| byte.is_ascii_alphabetic()) => {}
-            _ => return Err("the message has an extension with a bad name"),
+            _ => return Err("the message has an extension with an invalid name"),
         }
     }
     let (scheme, token) = token
@@ -54,7 +56,7 @@ pub(crate) fn parse(message: &[u8]) -> Result<ClientInitialResponse<'_>, &'stati
             authzid,
             token: token.trim_start_matches(' '),
         }),
-        false => Err("the message has something else than a bearer's token"),
+        false => Err("the message's authentication scheme is not Bearer"),
     }
 }
 

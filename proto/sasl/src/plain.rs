@@ -16,12 +16,12 @@ pub(crate) struct PlainMessage<'a> {
 /// # Errors
 /// What is wrong with it.
 pub(crate) fn parse(token: &[u8]) -> Result<PlainMessage<'_>, &'static str> {
-    let text = std::str::from_utf8(token).map_err(|_| "the token is no UTF-8")?;
+    let text = std::str::from_utf8(token).map_err(|_| "the PLAIN message is not valid UTF-8")?;
     let mut parts = text.split('\0');
     let (Some(authzid), Some(user), Some(password), None) =
         (parts.next(), parts.next(), parts.next(), parts.next())
     else {
-        return Err("the token does not have three parts");
+        return Err("the PLAIN message does not have three fields");
     };
     if user.is_empty() {
         return Err("no user name was given");

@@ -76,7 +76,7 @@ pub(crate) fn hash(mechanism: ScramMechanism, data: &[u8]) -> Vec<u8> {
 }
 
 pub(crate) fn hmac(mechanism: ScramMechanism, key: &[u8], message: &[u8]) -> Vec<u8> {
-    const ANY: &str = "HMAC takes keys of every length";
+    const ANY: &str = "HMAC accepts keys of any length";
     match mechanism {
         ScramMechanism::Sha256 => {
             let mac = Hmac::<Sha256>::new_from_slice(key).expect(ANY);

@@ -95,7 +95,7 @@ impl ServerExchange {
                 },
                 _,
             ) => self.handle_scram_final(&challenge, user_exists, token),
-            (ExchangeState::Done, _) => Err(self.malformed("the login was over")),
+            (ExchangeState::Done, _) => Err(self.malformed("the SASL exchange has already ended")),
         };
         response.unwrap_or_else(SaslStep::Rejected)
     }
@@ -124,7 +124,7 @@ impl ServerExchange {
         // Said before anything is looked up, so that it tells nothing of the users.
         check_authzid(&first.authzid, &first.user)?;
         if first.is_token_auth {
-            return Err(self.invalid_credentials("delegation tokens are not served", Some(&first.user)));
+            return Err(self.invalid_credentials("delegation tokens are not supported", Some(&first.user)));
         }
         let (credential, user_exists) = self.store.scram(&first.user, mechanism);
         let challenge = ScramServer::new(mechanism, credential, first, &random_string(&OsEntropy));
@@ -198,7 +198,10 @@ fn check_authzid(authzid: &str, user: &str) -> Result<(), Refusal> {
     let is_same_user = authzid.is_empty() || authzid == user;
     is_same_user.then_some(()).ok_or_else(|| Refusal {
         client_message: AUTHZID_MISMATCH.to_owned(),
-        reason: format!("he wants to act as {}", authzid.escape_debug()),
+        reason: format!(
+            "the client requested the authorization ID {}, which is not its user name",
+            authzid.escape_debug()
+        ),
         user: Some(user.to_owned()),
     })
 }
@@ -210,7 +213,7 @@ fn check_token_authzid(authzid: &str, user: &str) -> Result<(), Refusal> {
             "Authentication failed: Client requested an authorization id ({authzid}) that is different from the token's \
              principal name ({user})"
         ),
-        reason: format!("he wants to act as {}", authzid.escape_debug()),
+        reason: format!("the client requested the authorization ID {}, which is not the token's principal", authzid.escape_debug()),
         user: Some(user.to_owned()),
     })
 }

@@ -80,11 +80,14 @@ impl TokenProvider {
                 *cached = self.cache_entry(&token);
                 return Ok(token);
             }
-            Err(why) => format!("{} gives no token: {why}", self.target.url),
+            Err(why) => format!("cannot get a token from {}: {why}", self.target.url),
         };
         match cached.as_ref() {
             Some(cached) if self.clock.wall() < cached.expires_at => {
-                warn!(why, "the token that is about to end is used on");
+                warn!(
+                    why,
+                    "failed to refresh the OAuth token; using the current one until it expires"
+                );
                 Ok(cached.token.clone())
             }
             _ => Err(why),
@@ -96,19 +99,19 @@ impl TokenProvider {
         let token = match &self.target.form {
             None => std::str::from_utf8(&body).ok().map(|text| text.trim().to_owned()),
             Some(_) => {
-                let response: Value =
-                    serde_json::from_slice(&body).map_err(|error| format!("no JSON came: {error}"))?;
+                let response: Value = serde_json::from_slice(&body)
+                    .map_err(|error| format!("the response is not valid JSON: {error}"))?;
                 response
                     .get("access_token")
                     .and_then(Value::as_str)
                     .map(str::to_owned)
             }
         };
-        let token = token.ok_or("what came has no access_token")?;
+        let token = token.ok_or("the response has no access_token")?;
         let is_sendable = !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic());
         is_sendable
             .then(|| Secret::new(token))
-            .ok_or_else(|| "what came is no token".to_owned())
+            .ok_or_else(|| "the token is empty or contains invalid characters".to_owned())
     }
 
     /// A token is kept where it says when it ends. Files are read each time: it costs nothing, and whoever writes them does so when
@@ -193,7 +196,7 @@ mod tests {
         clock.advance(Duration::from_secs(1));
         assert_eq!(
             tokens.token().await,
-            Err("https://issuer/token gives no token: away".to_owned())
+            Err("cannot get a token from https://issuer/token: away".to_owned())
         );
     }
 
@@ -202,8 +205,18 @@ mod tests {
         let clock = Arc::new(SimClock::new(WallMs(START * 1_000)));
         for (content, expected) in [
             (" a.b.c\n", Ok("a.b.c")),
-            ("", Err("file:///token gives no token: what came is no token")),
-            ("a b", Err("file:///token gives no token: what came is no token")),
+            (
+                "",
+                Err(
+                    "cannot get a token from file:///token: the token is empty or contains invalid characters",
+                ),
+            ),
+            (
+                "a b",
+                Err(
+                    "cannot get a token from file:///token: the token is empty or contains invalid characters",
+                ),
+            ),
         ] {
             let fetch: FetchFn = Arc::new(move |target: FetchTarget| {
                 assert!(target.basic_auth.is_none() && target.form.is_none());

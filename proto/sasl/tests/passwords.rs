@@ -184,7 +184,7 @@ fn delegation_tokens_are_refused_with_the_reason() {
         server().start("SCRAM-SHA-256"),
         b"n,,n=id,r=abc,tokenauth=true",
     ));
-    assert_eq!(rejected.reason, "delegation tokens are not served");
+    assert_eq!(rejected.reason, "delegation tokens are not supported");
 }
 
 #[test]
@@ -210,7 +210,7 @@ fn what_is_no_login_is_refused() {
     over.evaluate_response(b"\0alice\0wonder", NOW);
     assert_eq!(
         expect_refusal(over.evaluate_response(b"\0alice\0wonder", NOW)).reason,
-        "the login was over"
+        "the SASL exchange has already ended"
     );
 }
 

@@ -182,38 +182,42 @@ async fn each_claim_counts() {
     assert!(credentials("exp", json!(f64::MAX)).is_ok());
 
     for (name, value, reason) in [
-        ("exp", json!(NOW - 30), "the token has ended 30 seconds ago"),
-        ("exp", Value::Null, "the token does not say when it ends (exp)"),
-        ("exp", json!("soon"), "the token does not say when it ends (exp)"),
-        ("exp", json!(i64::MIN), "the token has ended"),
-        (
-            "iat",
-            Value::Null,
-            "the token does not say when it was made (iat)",
-        ),
-        ("nbf", json!(NOW + 31), "the token is not good yet (nbf)"),
+        ("exp", json!(NOW - 30), "the token expired 30 seconds ago"),
+        ("exp", Value::Null, "the token has no expiry time (exp)"),
+        ("exp", json!("soon"), "the token has no expiry time (exp)"),
+        ("exp", json!(i64::MIN), "the token expired"),
+        ("iat", Value::Null, "the token has no issue time (iat)"),
+        ("nbf", json!(NOW + 31), "the token is not valid yet (nbf)"),
         (
             "iss",
             json!("https://other"),
-            "the token is of https://other, not of https://issuer",
+            "the token's issuer is https://other, expected https://issuer",
         ),
         (
             "aud",
             json!("other"),
-            "the token is for another audience than kafka, streams",
+            "the token's audience matches none of kafka, streams",
         ),
         (
             "aud",
             Value::Null,
-            "the token is for another audience than kafka, streams",
+            "the token's audience matches none of kafka, streams",
         ),
         (
             "scp",
             json!("reader write"),
             "the token does not have the scope read",
         ),
-        ("client", Value::Null, "the token has no text in its claim client"),
-        ("client", json!(""), "the token has no text in its claim client"),
+        (
+            "client",
+            Value::Null,
+            "the token's client claim is missing, empty or not a string",
+        ),
+        (
+            "client",
+            json!(""),
+            "the token's client claim is missing, empty or not a string",
+        ),
     ] {
         let rejected = credentials(name, value.clone()).unwrap_err();
         assert!(rejected.starts_with(reason), "{name} {value}: {rejected}");
@@ -257,18 +261,18 @@ async fn only_signatures_of_the_issuer_count() {
     for (token, reason) in [
         (
             unsigned.as_str(),
-            "the token is no signed JSON by an algorithm that is taken",
+            "the token is not a JWT signed with a supported algorithm",
         ),
-        ("opaque", "the token is no signed JSON"),
-        ("..", "the token is no signed JSON"),
+        ("opaque", "the token is not a JWT"),
+        ("..", "the token is not a JWT"),
         (
             shared.as_str(),
             "the token is signed with a shared secret (HS256)",
         ),
-        (unknown.as_str(), "no key two for EdDSA is known"),
+        (unknown.as_str(), "the JWKS has no key two for EdDSA"),
         (
             Issuer::new().sign(&valid_claims()).as_str(),
-            "the signature of the token is wrong",
+            "the token's signature is invalid",
         ),
     ] {
         let rejected = authenticate(&server, token).unwrap_err();
@@ -303,7 +307,7 @@ async fn the_client_hears_why_before_it_is_refused() {
     let SaslStep::Rejected(refusal) = exchange.evaluate_response(&acknowledged, WallMs(NOW * 1_000)) else {
         panic!("it was taken")
     };
-    assert_eq!(refusal.reason, "the token has ended 60 seconds ago");
+    assert_eq!(refusal.reason, "the token expired 60 seconds ago");
     assert_eq!(refusal.user.as_deref(), Some("orders"));
 }
 
@@ -334,6 +338,6 @@ async fn without_keys_the_operator_is_told_why() {
     let rejected = authenticate(&server, &Issuer::new().sign(&valid_claims())).unwrap_err();
     assert_eq!(
         rejected.reason,
-        "the keys for tokens cannot be fetched: nobody is there"
+        "cannot fetch the JWKS for token validation: nobody is there"
     );
 }

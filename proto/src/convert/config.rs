@@ -32,7 +32,9 @@ impl TryFrom<v1::ConfigResource> for ConfigResource {
             Some(Resource::AllBrokers(true)) => Ok(Self::ClusterDefault),
             Some(Resource::Group(name)) => Ok(Self::Group(name)),
             Some(Resource::ClientMetrics(name)) => Ok(Self::ClientMetrics(name)),
-            Some(Resource::AllBrokers(false)) | None => Err(MalformedField::new("resource", "none is named")),
+            Some(Resource::AllBrokers(false)) | None => {
+                Err(MalformedField::new("resource", "no resource is specified"))
+            }
         }
     }
 }

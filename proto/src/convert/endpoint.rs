@@ -26,7 +26,7 @@ impl TryFrom<v1::BrokerEndpoint> for Endpoint {
 
     fn try_from(message: v1::BrokerEndpoint) -> Result<Self, MalformedField> {
         let port = u16::try_from(message.port)
-            .map_err(|_| MalformedField::new("port", format!("{} is no port", message.port)))?;
+            .map_err(|_| MalformedField::new("port", format!("{} is not a valid port", message.port)))?;
         let security = match message.security {
             0 => SecurityProtocol::Plaintext,
             1 => SecurityProtocol::Ssl,
@@ -35,7 +35,7 @@ impl TryFrom<v1::BrokerEndpoint> for Endpoint {
             other => {
                 return Err(MalformedField::new(
                     "security",
-                    format!("{other} is no security protocol"),
+                    format!("{other} is not a known security protocol"),
                 ));
             }
         };
@@ -55,7 +55,7 @@ impl TryFrom<v1::FeatureRange> for (String, LevelRange) {
     fn try_from(message: v1::FeatureRange) -> Result<Self, MalformedField> {
         let level = |given: i32| {
             i16::try_from(given)
-                .map_err(|_| MalformedField::new("feature", format!("{given} is no feature level")))
+                .map_err(|_| MalformedField::new("feature", format!("{given} is not a valid feature level")))
         };
         let (min, max) = (level(message.min)?, level(message.max)?);
         Ok((message.name, LevelRange { min, max }))

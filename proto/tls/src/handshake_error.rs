@@ -8,7 +8,7 @@ use rustls::{AlertDescription, CertificateError, Error, InvalidMessage, PeerInco
 use crate::error::TlsError;
 use crate::identity::format_time;
 
-const UNKNOWN_CRITICAL_EXTENSION: &str = "has a critical extension that is not understood";
+const UNKNOWN_CRITICAL_EXTENSION: &str = "has an unsupported critical extension";
 
 /// Why a connection was not protected, in words for whoever reads the log.
 pub fn describe_error(error: &io::Error) -> String {
@@ -24,8 +24,8 @@ pub fn describe_error(error: &io::Error) -> String {
     }
     match error.kind() {
         io::ErrorKind::UnexpectedEof => {
-            "the other end closed the connection without a word; it may speak plain text at this port, or refuse this end's \
-             certificate"
+            "the peer closed the connection without a response; it may use plaintext on this port, or \
+             it may have rejected the local certificate"
                 .to_owned()
         }
         _ => error.to_string(),
@@ -37,11 +37,11 @@ fn describe_protocol_error(error: &Error) -> String {
         Error::InvalidCertificate(error) => describe_certificate_error(error),
         Error::AlertReceived(alert) => describe_alert(*alert),
         Error::NoCertificatesPresented => {
-            "the other end showed no certificate, and ssl.client.auth demands one".to_owned()
+            "the peer presented no certificate, but ssl.client.auth requires one".to_owned()
         }
         Error::InvalidMessage(
             InvalidMessage::InvalidContentType | InvalidMessage::UnknownProtocolVersion,
-        ) => "the other end speaks plain text, not TLS; its security.protocol should be SSL".to_owned(),
+        ) => "the peer uses plaintext, not TLS; its security.protocol should be SSL".to_owned(),
         Error::PeerIncompatible(reason) => describe_incompatibility(reason),
         _ => error.to_string(),
     }
@@ -57,7 +57,7 @@ fn describe_certificate_error(error: &CertificateError) -> String {
         }
         CertificateError::NotValidYet => "is not valid yet".to_owned(),
         CertificateError::UnknownIssuer => {
-            "was issued by none of the authorities that are trusted here (ssl.truststore.location)".to_owned()
+            "was not issued by a trusted CA (ssl.truststore.location)".to_owned()
         }
         CertificateError::NotValidForNameContext { expected, presented } => {
             let names: Vec<&str> = presented.iter().map(|name| strip_name_wrapper(name)).collect();
@@ -65,29 +65,26 @@ fn describe_certificate_error(error: &CertificateError) -> String {
                 true => "no host (it has no subjectAltName)".to_owned(),
                 false => names.join(", "),
             };
-            format!(
-                "is for {names}, and not for {}, which was dialled",
-                expected.to_str()
-            )
+            format!("is for {names}, not for the requested host {}", expected.to_str())
         }
         CertificateError::InvalidPurposeContext { required, .. } => {
-            format!("is not for {required} (extendedKeyUsage)")
+            format!("is not valid for {required} (extendedKeyUsage)")
         }
         CertificateError::InvalidPurpose => "is for signing other certificates only (keyUsage)".to_owned(),
-        CertificateError::BadSignature => "has a wrong signature".to_owned(),
+        CertificateError::BadSignature => "has an invalid signature".to_owned(),
         CertificateError::UnsupportedSignatureAlgorithmContext { .. }
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
-            "is signed in a way that is not taken, such as with SHA-1".to_owned()
+            "is signed with an unsupported algorithm, such as SHA-1".to_owned()
         }
-        CertificateError::BadEncoding => "cannot be read".to_owned(),
+        CertificateError::BadEncoding => "cannot be parsed".to_owned(),
         CertificateError::UnhandledCriticalExtension => UNKNOWN_CRITICAL_EXTENSION.to_owned(),
         // The library has no words for this, only a name.
         CertificateError::Other(other) if other.0.to_string() == "UnsupportedCriticalExtension" => {
             UNKNOWN_CRITICAL_EXTENSION.to_owned()
         }
-        other => format!("is refused ({other})"),
+        other => format!("was rejected ({other})"),
     };
-    format!("the certificate of the other end {what}")
+    format!("the peer's certificate {what}")
 }
 
 /// `DnsName("a.example")` as the library shows it, without what is around it.
@@ -99,30 +96,32 @@ fn strip_name_wrapper(name: &str) -> &str {
 fn describe_alert(alert: AlertDescription) -> String {
     let reason = match alert {
         AlertDescription::CertificateRequired | AlertDescription::NoCertificate => {
-            "demands a certificate, and this end showed none (ssl.keystore.location)"
+            "requires a client certificate, but none was presented (ssl.keystore.location)"
         }
-        AlertDescription::UnknownCA => "refused this end's certificate: who issued it is not trusted there",
+        AlertDescription::UnknownCA => "rejected the local certificate: it does not trust the issuing CA",
         AlertDescription::CertificateExpired => {
-            "refused this end's certificate: by the clock there it has expired or is not valid yet"
+            "rejected the local certificate: by the peer's clock, it has expired or is not valid yet"
         }
-        AlertDescription::CertificateRevoked => "refused this end's certificate: it was revoked",
+        AlertDescription::CertificateRevoked => "rejected the local certificate as revoked",
         AlertDescription::BadCertificate
         | AlertDescription::CertificateUnknown
         | AlertDescription::UnsupportedCertificate => {
-            "refused this end's certificate, or demands one; its log says why"
+            "rejected the local certificate, or requires one; see the peer's log for the reason"
         }
         AlertDescription::AccessDenied => {
-            "takes this end for no node of its cluster; if it is one, add it to super.users there"
+            "does not accept this process as a node of its cluster; if it is a node, add its principal \
+             to super.users on the peer"
         }
         AlertDescription::ProtocolVersion => {
-            "speaks none of the versions of TLS that are allowed here (ssl.enabled.protocols)"
+            "supports none of the TLS versions enabled here (ssl.enabled.protocols)"
         }
         AlertDescription::HandshakeFailure | AlertDescription::InsufficientSecurity => {
-            "found nothing that both ends speak (ssl.cipher.suites, ssl.enabled.protocols), or demands a certificate"
+            "found no common cipher suite or TLS version (ssl.cipher.suites, ssl.enabled.protocols), or \
+             requires a client certificate"
         }
-        other => return format!("the other end broke off the handshake ({other:?})"),
+        other => return format!("the peer aborted the TLS handshake ({other:?})"),
     };
-    format!("the other end {reason}")
+    format!("the peer {reason}")
 }
 
 fn describe_incompatibility(reason: &PeerIncompatible) -> String {
@@ -131,16 +130,16 @@ fn describe_incompatibility(reason: &PeerIncompatible) -> String {
         | PeerIncompatible::NoKxGroupsInCommon
         | PeerIncompatible::NoSignatureSchemesInCommon
         | PeerIncompatible::NoCertificateRequestSignatureSchemesInCommon => {
-            "the two ends have no suite in common (ssl.cipher.suites)"
+            "no cipher suite in common with the peer (ssl.cipher.suites)"
         }
         PeerIncompatible::ServerDoesNotSupportTls12Or13
         | PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig
         | PeerIncompatible::SupportedVersionsExtensionRequired
         | PeerIncompatible::Tls12NotOffered
         | PeerIncompatible::Tls12NotOfferedOrEnabled => {
-            "the two ends have no version of TLS in common (ssl.enabled.protocols)"
+            "no TLS version in common with the peer (ssl.enabled.protocols)"
         }
-        other => return format!("the other end speaks TLS in a way that is not served ({other:?})"),
+        other => return format!("the peer uses unsupported TLS parameters ({other:?})"),
     };
     what.to_owned()
 }

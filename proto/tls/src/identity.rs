@@ -28,7 +28,7 @@ impl Identity {
     pub fn from_key(store_key: &StoreConfigKey, key: IdentityKey) -> Result<Identity, TlsError> {
         let der = key.cert.first().map(AsRef::as_ref).unwrap_or_default();
         let parsed = x509_parser::parse_x509_certificate(der);
-        let (_, parsed) = parsed.map_err(|_| store_key.error("the certificate in it cannot be read"))?;
+        let (_, parsed) = parsed.map_err(|_| store_key.error("cannot parse the certificate in the store"))?;
         Ok(Identity {
             subject: subject::to_rfc2253(parsed.subject()),
             alt_names: alternative_names(&parsed).into_iter().collect(),
@@ -49,7 +49,7 @@ impl Identity {
         if now < self.not_before {
             let (subject, not_before) = (&self.subject, format_time(self.not_before));
             let what = format_args!(
-                "the certificate of {subject} is valid only from {not_before}; is the clock right?"
+                "the certificate of {subject} is valid only from {not_before}; check the system clock"
             );
             return Err(store_key.error(what));
         }
@@ -66,7 +66,7 @@ impl Identity {
         let prefix = &settings.prefix;
         if self.subject != before.subject && !settings.allow_dn_changes {
             return Err(store_key.error(format_args!(
-                "the new certificate is that of {}, not of {}; {prefix}ssl.allow.dn.changes=true allows it",
+                "the new certificate's subject is {}, not {}; set {prefix}ssl.allow.dn.changes=true to allow this",
                 self.subject, before.subject,
             )));
         }
@@ -77,7 +77,7 @@ impl Identity {
             .collect();
         if !lost.is_empty() && !settings.allow_san_changes {
             return Err(store_key.error(format_args!(
-                "the new certificate lacks {}; {prefix}ssl.allow.san.changes=true allows it",
+                "the new certificate lacks {}; set {prefix}ssl.allow.san.changes=true to allow this",
                 lost.join(", "),
             )));
         }

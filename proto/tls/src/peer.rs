@@ -36,11 +36,11 @@ impl Peer {
         key: &str,
     ) -> Result<Peer, TlsError> {
         let cert = x509_parser::parse_x509_certificate(certificate);
-        let (_, cert) = cert.map_err(|_| TlsError("the certificate cannot be read".to_owned()))?;
+        let (_, cert) = cert.map_err(|_| TlsError("cannot parse the certificate".to_owned()))?;
         let subject = subject::to_rfc2253(cert.subject());
         let name = rules.map_subject(&subject).ok_or_else(|| {
             let subject = subject.escape_debug();
-            TlsError(format!("{key}: no rule fits the certificate of {subject}"))
+            TlsError(format!("{key}: no rule matches the certificate of {subject}"))
         })?;
         Ok(Peer {
             principal: Principal::user(name),
@@ -54,11 +54,11 @@ fn node_identity(cert: &X509Certificate<'_>) -> Result<Option<(Role, NodeId)>, T
     let invalid = |name: &str| {
         let name = name.escape_debug();
         TlsError(format!(
-            "the certificate names no node by URI:{name}; URI:millrace:broker:1 does"
+            "the certificate has an invalid node name URI:{name}; expected a name such as URI:millrace:broker:1"
         ))
     };
     let names = cert.subject_alternative_name();
-    let names = names.map_err(|_| TlsError("the certificate's subjectAltName cannot be read".to_owned()))?;
+    let names = names.map_err(|_| TlsError("cannot parse the certificate's subjectAltName".to_owned()))?;
     let mut found = None;
     for name in names.iter().flat_map(|names| &names.value.general_names) {
         let GeneralName::URI(name) = name else { continue };

@@ -94,7 +94,7 @@ impl StoreReloader {
             let identity = source.reload(check, &mut errors)?;
             let (subject, until) = (&identity.subject, format_time(identity.not_after));
             events.push(ReloadEvent::Info(format!(
-                "{}: a new certificate is in use, that of {subject}, until {until}",
+                "{}: a new certificate is in use, with subject {subject}, valid until {until}",
                 source.config_key
             )));
             Some(identity)
@@ -103,7 +103,7 @@ impl StoreReloader {
             let trusted = source.reload(|_, _| Ok(()), &mut errors)?;
             let (store_key, count) = (&source.config_key, trusted.len());
             events.push(ReloadEvent::Info(format!(
-                "{store_key}: new authorities are in use, {count} certificates"
+                "{store_key}: new CA certificates are in use, {count} in total"
             )));
             Some(trusted)
         });
@@ -128,7 +128,7 @@ impl StoreReloader {
             Some(known) if known.text == text => {
                 if !known.is_reported {
                     events.push(ReloadEvent::Warning(format!(
-                        "{text}; what was read before stays in use"
+                        "{text}; the previously loaded store stays in use"
                     )));
                     known.is_reported = true;
                 }

@@ -155,7 +155,7 @@ fn read_store(path: &Path, purpose: StorePurpose) -> io::Result<(Vec<u8>, FileSt
         let file = path.join(name);
         let missing = |error| {
             io::Error::other(format!(
-                "a directory must hold tls.key and tls.crt; {name}: {error}"
+                "a key store directory must contain tls.key and tls.crt; {name}: {error}"
             ))
         };
         let (bytes, stamp) = host::read_with_stamp(&file, BYTES_MAX).map_err(missing)?;

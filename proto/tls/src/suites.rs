@@ -23,7 +23,8 @@ pub(crate) fn provider(settings: &TlsSettings) -> Result<CryptoProvider, TlsErro
         let supported = all.iter().filter(|suite| versions.contains(&suite.version()));
         let supported: Vec<String> = supported.map(java_name).collect();
         return Err(TlsError(format!(
-            "{}ssl.cipher.suites={}: none of them is served with these versions of TLS; served are {}",
+            "{}ssl.cipher.suites={}: none of these cipher suites is supported with the enabled TLS \
+             versions; the supported suites are {}",
             settings.prefix,
             settings.cipher_suites.join(",").escape_debug(),
             supported.join(", "),

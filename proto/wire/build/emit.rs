@@ -16,7 +16,7 @@ pub fn messages(apis: &[Api]) -> Result<String, String> {
     for api in apis {
         if api.request.flexible != api.response.flexible || api.request.versions != api.response.versions {
             return Err(format!(
-                "{}: request and response differ in their versions",
+                "{}: the request and the response have different versions",
                 api.name
             ));
         }

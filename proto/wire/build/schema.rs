@@ -107,13 +107,13 @@ pub fn parse_record(text: &str) -> Result<RecordKind, String> {
 
 fn parse_pair(text: &str, what: &str, sides: [&str; 2]) -> Result<(String, i16, [Message; 2]), String> {
     let mut lines = Lines::new(text);
-    let head = lines.take().ok_or("an empty file")?;
+    let head = lines.take().ok_or("the file is empty")?;
     let (name, number) = match head.words.as_slice() {
         [word, name, number] if *word == what => (
             name.to_string(),
             self::number(number).map_err(|e| head.error(&e))?,
         ),
-        _ => return Err(head.error(&format!("the first line is `{what} NAME NUMBER`"))),
+        _ => return Err(head.error(&format!("the first line must be `{what} NAME NUMBER`"))),
     };
     let first = message(&mut lines, sides[0], BTreeMap::new())?;
     let second = message(&mut lines, sides[1], first.structs.clone())?;
@@ -176,7 +176,7 @@ fn message(
     side: &str,
     structs: BTreeMap<String, Vec<Field>>,
 ) -> Result<Message, String> {
-    let head = lines.take().ok_or(format!("no {side}"))?;
+    let head = lines.take().ok_or(format!("the {side} is missing"))?;
     let (range, flexible) = match head.words.as_slice() {
         [word, range] if *word == side => (range, None),
         [word, range, "flexible", first] if *word == side => {
@@ -207,9 +207,7 @@ fn fields(lines: &mut Lines<'_>, depth: usize, message: &mut Message) -> Result<
         if let Item::Struct(name) = &field.item {
             let nested = lines.nested_below(depth);
             if nested == message.structs.contains_key(name) {
-                return Err(line.error(&format!(
-                    "{name} must be defined exactly once, where it is used first"
-                )));
+                return Err(line.error(&format!("{name} must be defined exactly once, at its first use")));
             }
             if nested {
                 // The place is taken before the fields are read, so that definitions stand in reading order.
@@ -221,7 +219,7 @@ fn fields(lines: &mut Lines<'_>, depth: usize, message: &mut Message) -> Result<
         fields.push(field);
     }
     if lines.nested_below(depth) {
-        let line = lines.take().ok_or("no line")?;
+        let line = lines.take().ok_or("expected another line")?;
         return Err(line.error("indented too far"));
     }
     Ok(fields)
@@ -230,7 +228,7 @@ fn fields(lines: &mut Lines<'_>, depth: usize, message: &mut Message) -> Result<
 /// `name type [versions] [tag N] [= default]`
 fn field(words: &[&str], message: Versions) -> Result<Field, String> {
     let [name, kind, rest @ ..] = words else {
-        return Err("a field is `name type [versions] [tag N] [= default]`".into());
+        return Err("expected a field of the form `name type [versions] [tag N] [= default]`".into());
     };
     let (kind, null) = match kind.split_once('?') {
         Some((kind, null)) => (kind, Some(null)),
@@ -250,7 +248,7 @@ fn field(words: &[&str], message: Versions) -> Result<Field, String> {
         default: None,
     };
     if field.item == Item::Bytes && !array && null.is_some() {
-        return Err("no message has nullable bytes yet: teach Reader and Writer first".into());
+        return Err("nullable bytes are not supported yet: add them to Reader and Writer first".into());
     }
     let mut rest = rest;
     if let [range, after @ ..] = rest
@@ -269,7 +267,7 @@ fn field(words: &[&str], message: Versions) -> Result<Field, String> {
     }
     match rest {
         [] => Ok(field),
-        [word, ..] => Err(format!("what is `{word}`?")),
+        [word, ..] => Err(format!("unexpected `{word}`")),
     }
 }
 
@@ -288,7 +286,7 @@ fn item(word: &str) -> Result<Item, String> {
         "bytes" => Item::Bytes,
         "records" => Item::Records,
         name if name.starts_with(|c: char| c.is_ascii_uppercase()) => Item::Struct(name.to_string()),
-        other => return Err(format!("`{other}` is no type")),
+        other => return Err(format!("unknown type `{other}`")),
     })
 }
 
@@ -312,5 +310,5 @@ fn versions(text: &str, message: Versions) -> Result<Versions, String> {
 
 fn number<T: std::str::FromStr>(text: &str) -> Result<T, String> {
     text.parse()
-        .map_err(|_| format!("`{text}` is not a number that fits"))
+        .map_err(|_| format!("`{text}` is not a number in the allowed range"))
 }

@@ -16,10 +16,10 @@ pub const PREFIX: usize = 4;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BadLength {
     /// Below zero.
-    #[error("a frame of {0} bytes")]
+    #[error("negative frame length {0}")]
     Negative(i32),
     /// Above what the receiver accepts.
-    #[error("a frame of {given} bytes, where {max} are allowed")]
+    #[error("a frame of {given} bytes exceeds the limit of {max}")]
     TooLarge {
         /// The length that came.
         given: usize,

@@ -15,7 +15,7 @@ use crate::writer::{EncodeError, Writer};
     unused_variables,
     unused_mut,
     unused_imports,
-    reason = "generated code is uniform; what a record does not need is cheaper to leave than to leave out"
+    reason = "generated code is uniform; unused parts are simpler to keep than to omit"
 )]
 mod kinds {
     mod generated {
@@ -106,7 +106,7 @@ pub fn decode_value<V: RecordPart>(value: Bytes) -> Result<V, DecodeError> {
 pub fn encode_value<V: RecordPart>(value: &V, version: i16) -> Result<Bytes, EncodeError> {
     assert!(
         V::VERSIONS.contains(&version),
-        "a value is written in a version that it has"
+        "the version is one that this value supports"
     );
     encode(version, version, value)
 }

@@ -44,7 +44,7 @@ mod writer;
     clippy::all,
     unused_variables,
     unused_mut,
-    reason = "generated code is uniform; what a message does not need is cheaper to leave than to leave out"
+    reason = "generated code is uniform; unused parts are simpler to keep than to omit"
 )]
 pub mod messages {
     //! The messages, one module per API; generated from `schema/`.

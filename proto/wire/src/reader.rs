@@ -48,10 +48,10 @@ pub enum DecodeReason {
     #[error("null is not allowed")]
     Null,
     /// More than 32,767 bytes.
-    #[error("a string of {0} bytes")]
+    #[error("string of {0} bytes is too long")]
     StringTooLong(usize),
     /// Elements that would take more memory than the frame is granted.
-    #[error("elements of {needed} bytes in memory, where {left} are left")]
+    #[error("array needs {needed} bytes of memory, but only {left} are left in the frame's budget")]
     OverBudget {
         /// What the elements of this array take, in bytes.
         needed: usize,
@@ -59,7 +59,7 @@ pub enum DecodeReason {
         left: usize,
     },
     /// More than 32 bits.
-    #[error("a varint of more than 32 bits")]
+    #[error("varint is wider than 32 bits")]
     VarintTooWide,
     /// A tagged field that is shorter than its announced size.
     #[error("{0} bytes left in a tagged field")]
@@ -68,10 +68,10 @@ pub enum DecodeReason {
     #[error("unknown API key {0}")]
     UnknownApi(i16),
     /// The API has no such version.
-    #[error("{0} has no such version")]
+    #[error("unsupported version of {0}")]
     UnsupportedVersion(ApiKey),
     /// A record of a version that is newer than what is known here.
-    #[error("no such version: {0}")]
+    #[error("unknown version {0}")]
     UnknownVersion(i16),
 }
 

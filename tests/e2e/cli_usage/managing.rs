@@ -33,15 +33,17 @@ fn a_topic_gets_more_partitions_and_never_fewer() {
         "t has 5 partitions instead of 2\n"
     );
     run(&cluster, "topic alter t --partitions 3").expect_exit(1, "INVALID_PARTITIONS");
-    run(&cluster, "topic alter __consumer_offsets --partitions 99").expect_exit(1, "keeps its number");
+    run(&cluster, "topic alter __consumer_offsets --partitions 99")
+        .expect_exit(1, "cannot change the partition count");
     assert_eq!(queries::partitions(&cluster.bootstrap(), "t").unwrap().len(), 5);
 }
 
 #[test]
 fn offsets_are_reset_only_when_that_is_asked_for() {
     let cluster = cluster_with_records(&[10, 20]);
-    run(&cluster, "group reset-offsets g --to-earliest").expect_exit(1, "g has no offsets");
-    run(&cluster, "group reset-offsets g --topic t --shift-by 1").expect_exit(1, "no offset in t-0");
+    run(&cluster, "group reset-offsets g --to-earliest").expect_exit(1, "g has no committed offsets");
+    run(&cluster, "group reset-offsets g --topic t --shift-by 1")
+        .expect_exit(1, "no committed offset in t-0");
     run(&cluster, "group reset-offsets g --topic t:7 --to-latest").expect_exit(1, "no partition 7");
     for (how, after) in [
         ("--topic t --to-latest --execute", [10, 20]),
@@ -86,7 +88,7 @@ fn what_a_group_uses_is_neither_reset_nor_deleted() {
     );
     assert_eq!(
         run(&cluster, "group delete g --if-exists").success(),
-        "there is no g\n"
+        "no such group: g\n"
     );
 }
 
@@ -112,7 +114,7 @@ fn a_check_is_not_content_with_a_controller_that_learns_until_it_is_removed() {
         cluster.pause(third)?;
         // Once it is silent, no vote is on its way.
         wait::until("it is missed", TIMEOUT, || {
-            ensure!(millrace(&bootstrap, "status")?.contains("silent"));
+            ensure!(millrace(&bootstrap, "status")?.contains("unresponsive"));
             Ok(())
         })?;
         ensure!(!status(&cluster)?.learners.is_empty());
@@ -125,7 +127,7 @@ fn a_check_is_not_content_with_a_controller_that_learns_until_it_is_removed() {
         "status --check".to_owned(),
         format!("status --check --controllers {first}"),
     ] {
-        run(&cluster, &line).expect_exit(1, "controller 103: has no vote until it has caught up");
+        run(&cluster, &line).expect_exit(1, "controller 103: is not a voter until it has caught up");
     }
     run(&cluster, "controller remove 103").success();
     wait::until("all is well", TIMEOUT, || millrace(&bootstrap, "status --check")).unwrap();

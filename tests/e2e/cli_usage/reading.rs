@@ -71,7 +71,7 @@ fn a_leader_that_hangs_holds_up_no_other_and_no_timeout() {
     late.finish().success();
     member
         .finish()
-        .expect_exit(1, "no record for 10 s; 21 records read");
+        .expect_exit(1, "no record received for 10 s; 21 records read");
 }
 
 /// `consume | less`: the time in which one answer was printed counted as the silence of the other leader.
@@ -95,7 +95,7 @@ fn a_slow_output_is_not_blamed_on_a_leader() {
     }
     let output = reader.finish().err;
     assert!(
-        !output.contains("is silent") && output.contains("8 records read"),
+        !output.contains("is not responding") && output.contains("8 records read"),
         "{output}"
     );
 }
@@ -115,7 +115,7 @@ fn a_topic_that_is_made_anew_is_read_from_its_beginning() {
     assert!(
         reader
             .finish()
-            .expect_exit(0, "t was deleted and made anew")
+            .expect_exit(0, "t was deleted and recreated")
             .ends_with("29999\nnew\n")
     );
 }
@@ -138,13 +138,13 @@ fn a_damaged_batch_costs_only_what_is_behind_it() {
     let line = "consume t --group g --from-beginning --exit-at-end";
     assert_eq!(
         run(&cluster, line)
-            .expect_exit(1, "t-0 is damaged at offset 10")
+            .expect_exit(1, "t-0 is corrupt at offset 10")
             .lines()
             .count(),
         20
     );
     assert_eq!(
-        run(&cluster, line).expect_exit(1, "t-0 is damaged at offset 10"),
+        run(&cluster, line).expect_exit(1, "t-0 is corrupt at offset 10"),
         ""
     );
     assert_eq!(
@@ -159,7 +159,7 @@ fn an_offset_past_the_end_is_told_and_never_committed() {
     for how in ["--timeout 60", "--exit-at-end", "--group g --timeout 60"] {
         assert_eq!(
             run(&cluster, &format!("consume t --offset 5000 {how}"))
-                .expect_exit(1, "no offset 5000, the end is at 37"),
+                .expect_exit(1, "offset 5000 is out of range (the end offset is 37)"),
             ""
         );
     }
@@ -171,7 +171,7 @@ fn an_offset_past_the_end_is_told_and_never_committed() {
         42
     );
     assert_eq!(
-        run(&cluster, "consume t --offset 35 --exit-at-end").expect_exit(0, "t-1: there is no offset 35"),
+        run(&cluster, "consume t --offset 35 --exit-at-end").expect_exit(0, "t-1: offset 35 is out of range"),
         numbers(35..37)
     );
 }
@@ -193,7 +193,7 @@ fn a_group_whose_place_is_deleted_goes_on_at_the_oldest_record_and_says_so() {
             &format!("consume t {how} --max-messages 40 --timeout 60"),
         );
         assert_eq!(
-            read.expect_exit(0, "t-0: 43 records skipped: offsets 17 to 59 are deleted"),
+            read.expect_exit(0, "t-0: 43 records skipped: offsets 17 to 59 have been deleted"),
             numbers(60..100)
         );
     }

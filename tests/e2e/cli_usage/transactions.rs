@@ -134,7 +134,7 @@ fn consume_prints_what_is_committed_and_ends_behind_a_marker() {
     write(&billing, &[(0, "open")]);
     run_with_input(&cluster, "produce t --partition 0", "plain\n").success();
     assert_eq!(
-        run(&cluster, READ).expect_exit(0, "holds back offset 4"),
+        run(&cluster, READ).expect_exit(0, "blocks reads from offset 4"),
         "kept\n"
     );
     let everything = run(&cluster, &format!("{READ} --isolation read_uncommitted")).success();
@@ -181,7 +181,7 @@ fn an_open_transaction_is_shown_and_aborted_whole_or_not_at_all() {
         &cluster,
         "transaction abort --topic t --partition 0 --start-offset 1 --execute",
     )
-    .expect_exit(1, "would tear");
+    .expect_exit(1, "would break its atomicity");
     assert!(
         run(&cluster, "transaction abort 007")
             .success()
@@ -285,7 +285,7 @@ fn transactions_that_end_while_they_are_looked_at_never_hang() {
         seen
     });
     for seen in seen {
-        assert_eq!(seen.unwrap(), "no such transactions\n");
+        assert_eq!(seen.unwrap(), "no matching transactions\n");
     }
 }
 
@@ -301,9 +301,9 @@ fn a_transaction_whose_coordinator_is_away_does_not_hang() {
     let alive = || queries::brokers(&cluster.address(broker(1))?);
     wait::until_equal("the brokers", TIMEOUT, vec![1], alive).unwrap();
 
-    run(&cluster, "transaction list").expect_exit(1, "nobody leads __transaction_state-0");
+    run(&cluster, "transaction list").expect_exit(1, "no leader for __transaction_state-0");
     let line = "transaction abort --topic t --partition 0 --start-offset 0 --execute";
-    run(&cluster, line).expect_exit(1, "no coordinator answers for __transaction_state-0");
+    run(&cluster, line).expect_exit(1, "no transaction coordinator responds for __transaction_state-0");
 }
 
 /// Its coordinator leaves it out of the list without a word.
@@ -325,7 +325,7 @@ fn a_transaction_that_a_rule_hides_does_not_hang() {
     .unwrap();
 
     let line = "transaction abort --topic t --partition 0 --start-offset 0 --execute";
-    run(&cluster, line).expect_exit(1, "may not describe every transactional id");
+    run(&cluster, line).expect_exit(1, "is not authorized to describe every transactional id");
     run(&cluster, "status --check").success();
 
     run(

@@ -25,7 +25,7 @@ fn only_a_record_that_is_too_large_by_itself_is_refused_with_size_limit_and_key(
     );
     rejected.expect_exit(
         1,
-        "MESSAGE_TOO_LARGE: line 5001 has 2000 bytes, 2070 as it is sent, and max.message.bytes is 1000;",
+        "MESSAGE_TOO_LARGE: line 5001 has 2000 bytes (2070 bytes as a batch), but max.message.bytes is 1000;",
     );
     assert_eq!(
         run(&cluster, "consume t --from-beginning --exit-at-end").success(),

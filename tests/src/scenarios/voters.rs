@@ -228,7 +228,7 @@ pub fn renamed() -> Result<String> {
             .collect::<Result<_>>()?;
         let last = cluster.address(controller(3))?;
         logs.lines()
-            .position(|line| line.contains("entry is updated") && line.contains(&last))
+            .position(|line| line.contains("updated the membership entry") && line.contains(&last))
             .context("not yet")
     })?;
     queries::create_topic(&bootstrap, NewTopic::new("meanwhile", 1, 1))?;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// A size on the wire that must not be negative, and is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a size of {0} bytes")]
+#[error("invalid negative size: {0} bytes")]
 pub struct NegativeSize(pub i32);
 
 /// The sizes of one fetch request.

@@ -16,7 +16,10 @@ pub enum ListOffsetsCaller {
 /// A new leader cannot tell yet: its watermark lies before its leadership, so that a consumer would see the end of the
 /// log go back (L-49).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the watermark {high_watermark} has not reached the start of the leadership, {epoch_start}")]
+#[error(
+    "the high watermark {high_watermark} has not reached the start offset {epoch_start} of the current \
+ leader epoch"
+)]
 pub struct OffsetNotAvailable {
     /// The watermark.
     pub high_watermark: Offset,

@@ -91,7 +91,7 @@ pub struct LeaderHint {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FetchRefusal {
     /// The identity is not that of the topic held here (F-2).
-    #[error("topic {current} is held, {given} was asked for")]
+    #[error("the request has topic ID {given}, but the replica has topic ID {current}")]
     InconsistentTopicId {
         /// Held here.
         current: TopicId,
@@ -102,7 +102,7 @@ pub enum FetchRefusal {
     #[error("the log is offline")]
     LogOffline,
     /// The client's epoch is over (F-3).
-    #[error("leader epoch {given} is over, {} is known", hint.epoch)]
+    #[error("leader epoch {given} is fenced; the current leader epoch is {}", hint.epoch)]
     FencedLeaderEpoch {
         /// As given.
         given: LeaderEpoch,
@@ -110,7 +110,7 @@ pub enum FetchRefusal {
         hint: LeaderHint,
     },
     /// The client knows of a later leadership than this broker does (F-3).
-    #[error("leader epoch {given} is not known yet, {current} is")]
+    #[error("leader epoch {given} is newer than this broker's leader epoch {current}")]
     UnknownLeaderEpoch {
         /// As given.
         given: LeaderEpoch,
@@ -118,13 +118,13 @@ pub enum FetchRefusal {
         current: LeaderEpoch,
     },
     /// This replica may not serve this reader (F-4).
-    #[error("led by {:?} in epoch {}", hint.leader, hint.epoch)]
+    #[error("this broker is not the leader; the leader is {:?} in leader epoch {}", hint.leader, hint.epoch)]
     NotLeader {
         /// Who leads.
         hint: LeaderHint,
     },
     /// The reader holds no replica (F-5). Which error it is told depends on whether it gave an epoch.
-    #[error("broker {reader} holds no replica")]
+    #[error("broker {reader} is not a replica of the partition")]
     NotAReplica {
         /// Who reads.
         reader: BrokerId,
@@ -134,7 +134,7 @@ pub enum FetchRefusal {
         hint: LeaderHint,
     },
     /// A former incarnation reads (F-29).
-    #[error("broker epoch {given} is stale, {current} is registered")]
+    #[error("broker epoch {given} is stale; the registered epoch is {current}")]
     StaleBrokerEpoch {
         /// Registered.
         current: BrokerEpoch,
@@ -144,7 +144,7 @@ pub enum FetchRefusal {
         hint: LeaderHint,
     },
     /// The offset lies outside of the log, or its epoch has no end here (L-44, F-22).
-    #[error("offset {requested} is outside of {}..{end}", start.0)]
+    #[error("offset {requested} is outside the log's range {}..{end}", start.0)]
     OffsetOutOfRange {
         /// Asked for.
         requested: Offset,

@@ -22,10 +22,10 @@ const PARTITIONS_PER_SLOT: usize = 500;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SessionRefusal {
     /// There is no such session, or it gave way just now (70).
-    #[error("there is no fetch session {0:?}")]
+    #[error("fetch session {0:?} was not found")]
     NotFound(SessionId),
     /// It is at another request (71).
-    #[error("fetch session {session:?} is at epoch {expected:?}, not {given:?}")]
+    #[error("fetch session {session:?} expects epoch {expected:?}, but the request has {given:?}")]
     InvalidEpoch {
         session: SessionId,
         /// Expected.
@@ -34,7 +34,7 @@ pub enum SessionRefusal {
         given: SessionEpoch,
     },
     /// It names topics the other way (106).
-    #[error("fetch session {session:?} names topics {expected:?}")]
+    #[error("fetch session {session:?} identifies topics {expected:?}, but the request does not")]
     TopicIdError {
         session: SessionId,
         /// As it began.
@@ -218,10 +218,13 @@ impl FetchSessionCache {
                 used_at: now,
             },
         );
-        assert!(self.entries.len() <= self.slots, "never more sessions than slots");
+        assert!(
+            self.entries.len() <= self.slots,
+            "the cache never has more sessions than slots"
+        );
         assert!(
             self.partition_count() <= self.partitions_max,
-            "never more partitions than there is room for"
+            "the cache never exceeds its partition limit"
         );
         FetchContext::Full {
             session: id,

@@ -259,7 +259,7 @@ impl FetchSession {
             let position = self.push_back(key.clone());
             self.partitions
                 .get_mut(key)
-                .expect("it was there just now")
+                .expect("the partition was found above")
                 .position = position;
         }
         let included = moved || records == RecordsPresent::Yes || hint != ResponseHint::None;

@@ -277,7 +277,7 @@ impl BrokerLifecycle {
         effects.push(Effect::Heartbeat(BrokerHeartbeat {
             epoch: self
                 .epoch()
-                .expect("every phase that sends heartbeats has an epoch"),
+                .expect("every state that sends heartbeats has a broker epoch"),
             applied_end: self.applied,
             desired_state,
             offline_directories: self.offline_directories.clone(),

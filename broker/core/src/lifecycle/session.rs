@@ -153,7 +153,10 @@ impl ControllerSession {
     }
 
     pub fn on_request_sent(&mut self, now: Moment, offline: usize) {
-        assert!(self.stream == StreamState::Idle, "one question at a time");
+        assert!(
+            self.stream == StreamState::Idle,
+            "only one request is in flight at a time"
+        );
         self.stream = StreamState::AwaitingResponse { at: now, offline };
         self.urgent = false;
     }

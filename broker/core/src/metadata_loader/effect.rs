@@ -51,7 +51,7 @@ pub enum Effect {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LoaderFault {
     /// A controller of another cluster answered.
-    #[error("cluster {given} answered, this broker belongs to {expected}")]
+    #[error("the controller belongs to cluster {given}, but this broker belongs to cluster {expected}")]
     ClusterIdMismatch {
         /// Ours.
         expected: String,

@@ -202,10 +202,10 @@ impl Pipeline {
                 }
             }
             Event::Completed(id, outcome) => {
-                let pending = self.find(id).expect("only a request that was started can end");
+                let pending = self.find(id).expect("only a started request can complete");
                 assert!(
                     matches!(pending.stage, RequestStage::Started | RequestStage::Appended),
-                    "a request ends once, and after it was started"
+                    "a request completes once, after it was started"
                 );
                 pending.stage = RequestStage::Completed(outcome);
             }
@@ -213,10 +213,10 @@ impl Pipeline {
                 let first = self
                     .pending
                     .pop_front()
-                    .expect("only what is pending can be sent");
+                    .expect("only a pending request has a response to send");
                 assert!(
                     first.id == id && first.stage == RequestStage::Sending,
-                    "answers leave in request order"
+                    "responses are sent in request order"
                 );
             }
         }
@@ -243,7 +243,7 @@ impl Pipeline {
             let id = self.pending[first].id;
             match outcome {
                 RequestOutcome::Respond => {
-                    assert!(self.last_sent < Some(id), "answers leave in request order");
+                    assert!(self.last_sent < Some(id), "responses are sent in request order");
                     self.last_sent = Some(id);
                     self.pending[first].stage = RequestStage::Sending;
                     effects.push(Effect::Send(id));

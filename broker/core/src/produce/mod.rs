@@ -23,7 +23,7 @@ pub enum Acks {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProduceRefusal {
     /// Another broker leads, or nobody.
-    #[error("led by {leader:?} in epoch {epoch}")]
+    #[error("this broker is not the leader; the leader is {leader:?} in leader epoch {epoch}")]
     NotLeader {
         /// Who does, as far as is known here.
         leader: Option<BrokerId>,
@@ -34,7 +34,7 @@ pub enum ProduceRefusal {
     #[error("the log is offline")]
     LogOffline,
     /// acks=all cannot be kept.
-    #[error("{isr} in-sync replicas, {required} required")]
+    #[error("the ISR has {isr} replicas, but min.insync.replicas requires {required}")]
     NotEnoughReplicas {
         /// In sync now.
         isr: usize,
@@ -81,7 +81,7 @@ impl Waiters {
     /// Waits until the watermark reaches `required`, the offset after the last one produced.
     pub fn add(&mut self, waiter: WaiterId, required: Offset) {
         let before = self.offsets.insert(waiter, required);
-        assert!(before.is_none(), "a waiter waits once");
+        assert!(before.is_none(), "a waiter is added only once");
         self.by_offset.insert((required, waiter));
     }
 
@@ -205,7 +205,7 @@ impl PendingProduce {
     pub fn into_outcomes(self) -> BTreeMap<PartitionId, WaitOutcome> {
         assert!(
             self.waiting.is_empty(),
-            "a request is answered for all of its partitions at once"
+            "a produce request completes for all its partitions at once"
         );
         self.outcomes
     }

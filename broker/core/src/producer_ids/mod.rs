@@ -22,7 +22,7 @@ pub struct ProducerIdsBlock {
 
 /// No id is at hand, the next block is on its way: the client shall ask again (COORDINATOR_LOAD_IN_PROGRESS).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no producer id is at hand yet")]
+#[error("no producer ID is available yet")]
 pub struct NoProducerIdAvailable;
 
 /// What must be done.

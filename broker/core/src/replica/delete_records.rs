@@ -14,7 +14,7 @@ use crate::produce::{WaitOutcome, WaiterId};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DeleteRecordsRefusal {
     /// Another broker leads, or nobody.
-    #[error("led by {leader:?} in epoch {epoch}")]
+    #[error("this broker is not the leader; the leader is {leader:?} in leader epoch {epoch}")]
     NotLeader {
         /// Who does, as far as is known here.
         leader: Option<BrokerId>,
@@ -25,7 +25,7 @@ pub enum DeleteRecordsRefusal {
     #[error("the log is offline")]
     LogOffline,
     /// Only what is committed may be deleted.
-    #[error("offset {given} is not between 0 and the watermark {high_watermark}")]
+    #[error("offset {given} is not between 0 and the high watermark {high_watermark}")]
     OutOfRange {
         /// As given.
         given: i64,
@@ -106,7 +106,10 @@ impl LeaderState {
     }
 
     fn await_low_watermark(&mut self, waiter: WaiterId, start: LogStart) -> Vec<Effect> {
-        assert!(start <= self.log.start, "the leader itself comes first");
+        assert!(
+            start <= self.log.start,
+            "the leader moves its own log start offset first"
+        );
         self.delete_records_waiters.add(waiter, start.0);
         self.complete_delete_records()
     }

@@ -143,10 +143,10 @@ impl Isr {
 
     /// Proposes that `joining` become members; returns the set to propose.
     pub(super) fn expand(&mut self, joining: Vec<BrokerId>) -> Vec<BrokerId> {
-        assert!(self.is_committed(), "one change of an in-sync set at a time");
+        assert!(self.is_committed(), "only one ISR change is pending at a time");
         assert!(
             joining.iter().all(|broker| !self.confirmed.contains(broker)),
-            "only who is outside can join"
+            "only replicas outside the ISR can join it"
         );
         let proposed_isr = self.confirmed.iter().chain(&joining).copied().collect();
         self.pending = PendingIsrChange::Expanding(joining, ChangeStatus::InFlight);
@@ -155,7 +155,7 @@ impl Isr {
 
     /// Proposes that `leaving` be dropped; returns the set to propose.
     pub(super) fn shrink(&mut self, leaving: Vec<BrokerId>) -> Vec<BrokerId> {
-        assert!(self.is_committed(), "one change of an in-sync set at a time");
+        assert!(self.is_committed(), "only one ISR change is pending at a time");
         let proposed_isr = self
             .confirmed
             .iter()

@@ -49,7 +49,7 @@ pub enum Role {
 
 /// What a fetcher decided under one leadership must not be carried out under another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not following under leader epoch {given}; {current} is known")]
+#[error("this broker is not a follower in leader epoch {given}; the current leader epoch is {current}")]
 pub struct NotFollower {
     /// Under which it was decided.
     pub given: LeaderEpoch,
@@ -171,7 +171,7 @@ impl Replica {
     pub fn apply_assignment(&mut self, new: ReplicaAssignment, at: Moment) -> Vec<Effect> {
         assert!(
             new.partition == self.partition,
-            "an assignment is for its own partition"
+            "the assignment belongs to this partition"
         );
         match &mut self.role {
             Role::Offline(current) => {
@@ -249,7 +249,7 @@ impl Replica {
         let Role::Follower(follower_state) = &mut self.role else {
             assert!(
                 !matches!(self.role, Role::Leader(_)),
-                "a leader never wipes its log"
+                "a leader never fully truncates its log"
             );
             return;
         };
@@ -270,7 +270,7 @@ impl Replica {
         };
         assert!(
             start.0 <= log.high_watermark.0,
-            "only what is committed may be dropped"
+            "the log start offset never exceeds the high watermark"
         );
         log.start = log.start.max(start);
         match &mut self.role {

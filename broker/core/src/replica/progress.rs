@@ -50,10 +50,10 @@ pub struct FollowerFetch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FollowerRefusal {
     /// This broker does not lead.
-    #[error("not the leader")]
+    #[error("this broker is not the leader")]
     NotLeader,
     /// The fetch was read under another leadership than this.
-    #[error("read under leader epoch {given}, {current} has begun")]
+    #[error("the fetch was read in leader epoch {given}, but the current leader epoch is {current}")]
     LeaderEpochMismatch {
         /// Held.
         current: LeaderEpoch,
@@ -61,10 +61,10 @@ pub enum FollowerRefusal {
         given: LeaderEpoch,
     },
     /// The broker that fetches holds no replica.
-    #[error("broker {0} holds no replica")]
+    #[error("broker {0} is not a replica of the partition")]
     NotAReplica(BrokerId),
     /// A former incarnation fetches.
-    #[error("broker epoch {given} is stale, {current} is registered")]
+    #[error("broker epoch {given} is stale; the registered epoch is {current}")]
     StaleBrokerEpoch {
         /// Registered.
         current: BrokerEpoch,

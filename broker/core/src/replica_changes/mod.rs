@@ -189,8 +189,8 @@ pub fn stray_reason(image: &Image, topic: &str, index: PartitionIndex, me: Broke
 #[must_use]
 pub fn lane_for(partition: PartitionId, lanes: NonZeroUsize) -> usize {
     let folded = partition.topic.0.0 ^ (partition.topic.0.0 >> 64);
-    let low = u64::try_from(folded & u128::from(u64::MAX)).expect("64 bits fit");
+    let low = u64::try_from(folded & u128::from(u64::MAX)).expect("the value is masked to 64 bits");
     let index = u64::try_from(partition.index.0).expect("partition indexes are never negative");
-    let lanes = u64::try_from(lanes.get()).expect("a count of lanes fits");
-    usize::try_from(low.wrapping_add(index) % lanes).expect("it is below a usize")
+    let lanes = u64::try_from(lanes.get()).expect("the lane count fits in a u64");
+    usize::try_from(low.wrapping_add(index) % lanes).expect("the remainder is below the lane count")
 }

@@ -116,21 +116,21 @@ pub enum WriteOutcome {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum WriteError {
     /// Too few replicas are there.
-    #[error("it cannot be written now")]
+    #[error("not enough in-sync replicas to write the record")]
     NotEnoughReplicas,
     /// Another broker leads.
-    #[error("another broker leads")]
+    #[error("this broker is not the leader")]
     NotLeader,
     /// The log takes nothing like it.
-    #[error("it cannot be written")]
+    #[error("the log rejected the record as invalid")]
     Invalid,
     /// The log knows a newer epoch of its producer (T-23, T-27).
     #[error("the producer is fenced")]
     ProducerFenced,
     /// The log knows a newer coordinator of its producer (T-27).
-    #[error("the transaction's coordinator is fenced")]
+    #[error("the transaction coordinator is fenced")]
     CoordinatorFenced,
     /// Its transaction has ended meanwhile (T-20).
-    #[error("the transaction is over")]
+    #[error("the transaction has already ended")]
     InvalidTxnState,
 }

@@ -118,25 +118,25 @@ pub struct TransactionListing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// Not above 0, or above `transaction.max.timeout.ms` (T-13).
-    #[error("the timeout is outside of its limits")]
+    #[error("the transaction timeout is not between 1 and transaction.max.timeout.ms")]
     InvalidTimeout,
     /// The transactional id is not known, or has another producer id (T-18).
-    #[error("not the producer id of this transactional id")]
+    #[error("the producer ID is not assigned to this transactional ID")]
     InvalidProducerIdMapping,
     /// It has another epoch (T-15, T-18).
     #[error("the producer is fenced")]
     ProducerFenced,
     /// Something else is not finished yet: ask again.
-    #[error("the transaction before is not finished")]
+    #[error("the previous transaction has not completed yet")]
     ConcurrentTransactions,
     /// There is nothing to end, or it has ended otherwise (T-24).
-    #[error("the transaction is in another state")]
+    #[error("the request is not valid in the current state of the transaction")]
     InvalidState,
     /// Nothing is known that could be described (D-4).
-    #[error("no such transactional id")]
+    #[error("the transactional ID does not exist")]
     NotFound,
     /// The controller has not given more yet (T-12).
-    #[error("no producer id is at hand")]
+    #[error("no producer ID is available yet")]
     NoProducerId,
     /// What follows from it was not written (T-33).
     #[error(transparent)]

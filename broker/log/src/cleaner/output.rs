@@ -24,7 +24,7 @@ const MAX_OUTPUT_SEGMENTS: u32 = 16;
 
 /// Segments that are whole and durable, and those that they are to replace. Give it to [`crate::Log::replace_segments`].
 #[derive(Debug)]
-#[must_use = "nothing is cleaned until the log has it"]
+#[must_use = "the cleaned segments take effect only in Log::replace_segments"]
 pub struct SegmentReplacement {
     pub(crate) old: Vec<SourceSegment>,
     /// As they will be called, with their files open.
@@ -97,7 +97,7 @@ impl SegmentWriter {
 
     /// The one that is being written.
     pub(super) fn segment(&self) -> &Segment {
-        self.new.last().expect("it is begun with one")
+        self.new.last().expect("the writer starts with a segment")
     }
 
     fn start_segment(&mut self, plan: &CleaningPlan, base: Offset) -> Result<(), LogFault> {
@@ -123,7 +123,7 @@ impl SegmentWriter {
             self.is_changed = true;
             self.start_segment(plan, Offset(header.base_offset))?;
         }
-        let segment = self.new.last().expect("it is begun with one");
+        let segment = self.new.last().expect("the writer starts with a segment");
         let interval = plan.config.index_interval_bytes;
         segment.index_batch(header, segment.size(), &mut self.bytes_since_index, interval)?;
         self.buffer.extend_from_slice(&header.to_bytes());
@@ -154,11 +154,11 @@ impl SegmentWriter {
     }
 
     fn flush(&mut self, plan: &CleaningPlan, throttler: &mut Throttler<'_>) -> Result<(), CleaningError> {
-        let segment = self.new.last().expect("it is begun with one");
+        let segment = self.new.last().expect("the writer starts with a segment");
         let (file, path, end) = (segment.log.get()?, segment.log.path(), u64::from(segment.size()));
         let free = plan.host.disk.free_bytes(&plan.dir);
         let needed = self.buffer.len() as u64 + self.size_bytes.min(RESERVED_DISK_BYTES);
-        if free.map_err(LogFault::io("look at", &plan.dir))? < needed {
+        if free.map_err(LogFault::io("check the free space of", &plan.dir))? < needed {
             return Err(CleaningError::DiskFull);
         }
         file.write_at(&self.buffer, end - self.buffer.len() as u64)
@@ -184,11 +184,16 @@ impl SegmentWriter {
         }
         self.flush(plan, throttler)?;
         // Retention goes by it where records have no time.
-        let last = &self.old.last().expect("it is made of a segment").segment.log;
+        let last = &self
+            .old
+            .last()
+            .expect("the output has at least one source segment")
+            .segment
+            .log;
         let modified = last
             .get_uncached()?
             .modified()
-            .map_err(LogFault::io("look at", last.path()))?;
+            .map_err(LogFault::io("stat", last.path()))?;
         let mut new = Vec::new();
         for segment in &self.new {
             segment.unload()?;
@@ -207,7 +212,7 @@ impl SegmentWriter {
 fn sync_files(files: &[Arc<dyn File>], modified: WallMs, path: &Path) -> Result<(), LogFault> {
     for file in files {
         file.set_modified(modified)
-            .map_err(LogFault::io("set the time of", path))?;
+            .map_err(LogFault::io("set the modification time of", path))?;
         #[cfg(feature = "mutants")]
         if crate::mutants::cleaned_segment_not_synced() {
             continue;

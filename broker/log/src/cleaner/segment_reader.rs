@@ -132,7 +132,9 @@ impl<'a> SegmentReader<'a> {
         // No checksum covers the base offset.
         let (first, last) = (batch.header.base_offset, batch.header.last_offset());
         if first < self.next_offset.0 || last < first || self.source.end.0 <= last {
-            return Err(self.corruption_error(format!("a batch from offset {first} to {last}")));
+            return Err(
+                self.corruption_error(format!("a batch has the invalid offset range {first} to {last}"))
+            );
         }
         self.next_offset = Offset(last).next();
         throttler.read_bytes += batch.bytes.len() as u64;

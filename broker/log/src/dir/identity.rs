@@ -86,7 +86,7 @@ pub(super) fn read(host: &LogHost, path: &Path) -> Result<Option<DirIdentity>, L
     Ok(Some(DirIdentity {
         cluster_id: meta
             .cluster_id
-            .ok_or_else(|| invalid("it has no cluster.id".to_owned()))?,
+            .ok_or_else(|| invalid("the file has no cluster.id".to_owned()))?,
         node_id: meta.node_id,
         directory_id: meta.directory_id,
     }))

@@ -372,19 +372,19 @@ fn check_fetched(batches: &Bytes, leader_epoch: LeaderEpoch) -> Result<FetchedBa
         let batch = batch.map_err(|e| match e {
             BatchError::Magic(magic @ (0 | 1)) => AppendRefusal::UnsupportedMagic { magic },
             _ => AppendRefusal::Corrupt {
-                reason: "no batch where one should begin",
+                reason: "invalid batch header",
             },
         })?;
         if leader_epoch.0 < batch.header.partition_leader_epoch {
             break;
         }
         batch.check().map_err(|_| AppendRefusal::Corrupt {
-            reason: "the checksum does not fit",
+            reason: "checksum mismatch",
         })?;
         let (base, last) = (batch.header.base_offset, batch.header.last_offset());
         if last < base || base < 0 || last == i64::MAX {
             return Err(AppendRefusal::Malformed {
-                reason: "the last offset is below the first",
+                reason: "the last offset is below the base offset",
             });
         }
         if let Some(expected) = expected
@@ -419,7 +419,7 @@ fn contains_marker(marker: &Batch, run: &[(BatchHeader, u32)]) -> bool {
 fn control_batch(head: &[u8], records: &[u8]) -> Result<Vec<Batch>, AppendRefusal> {
     let bytes = Bytes::from([head, records].concat());
     let batch = Batch::parse(&bytes).map_err(|_| AppendRefusal::Malformed {
-        reason: "a broken control batch",
+        reason: "invalid control batch",
     })?;
     Ok(vec![batch])
 }

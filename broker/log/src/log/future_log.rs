@@ -111,7 +111,7 @@ impl FutureLog {
         let copied = self
             .segments
             .get_mut(&segment.base)
-            .expect("it was entered above");
+            .expect("the segment was inserted above");
         (copied.size, copied.is_complete) = (to, to == end && !is_last);
         Ok(CopyProgress {
             has_caught_up: to == end && is_last,
@@ -152,7 +152,8 @@ impl FutureLog {
             .read_exact_at(&mut chunk, from.into())
             .map_err(LogFault::io("read", segment.log.path()))?;
         let path = self.dir.join(file_name(segment.base, ".log"));
-        let free = (self.host.disk.free_bytes(&self.dir)).map_err(LogFault::io("look at", &self.dir))?;
+        let free = (self.host.disk.free_bytes(&self.dir))
+            .map_err(LogFault::io("check the free space of", &self.dir))?;
         if free < chunk.len() as u64 + self.size_bytes().min(RESERVED_DISK_BYTES) {
             return Err(LogFault::DiskFull { path });
         }
@@ -166,9 +167,9 @@ impl FutureLog {
     /// With their time: retention may go by it.
     fn sync_records(&self, segment: &Segment, file: &dyn File) -> Result<(), LogFault> {
         let modified = segment.log.get_uncached()?.modified();
-        let modified = modified.map_err(LogFault::io("look at", segment.log.path()))?;
+        let modified = modified.map_err(LogFault::io("stat", segment.log.path()))?;
         (file.set_modified(modified).and_then(|()| file.sync_all()))
-            .map_err(LogFault::io("sync a file of", &self.dir))
+            .map_err(LogFault::io("sync a file in", &self.dir))
     }
 
     /// Its indexes, and the producers as they were where it begins.
@@ -197,7 +198,7 @@ impl FutureLog {
 
 /// Proof that a copy is the log, durably, as long as nothing is done to the log. Give it to [`Log::switch_to_future`].
 #[derive(Debug)]
-#[must_use = "the log has not moved yet"]
+#[must_use = "the log moves only in Log::switch_to_future"]
 pub struct CompletedCopy(());
 
 impl Log {
@@ -248,7 +249,7 @@ impl Log {
         rename: impl FnOnce() -> Result<(), LogFault>,
     ) -> Result<(), LogFault> {
         let renaming = self.rename_lock.clone();
-        let _renaming = renaming.lock().expect("nobody panics while renaming");
+        let _renaming = renaming.lock().expect("no thread panics while it renames");
         let renamed = rename();
         if renamed.is_ok() {
             for segment in &mut self.segments {

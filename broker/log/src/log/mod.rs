@@ -326,11 +326,11 @@ impl Log {
     pub fn publish(&mut self, high_watermark: Offset, last_stable: Offset) {
         assert!(
             high_watermark <= self.bounds.log_end,
-            "only what is written can be committed"
+            "the high watermark never exceeds the log end offset"
         );
         assert!(
             last_stable <= high_watermark,
-            "only what is committed can be stable"
+            "the last stable offset never exceeds the high watermark"
         );
         self.bounds.high_watermark = high_watermark;
         self.bounds.last_stable = last_stable;

@@ -16,7 +16,7 @@ use crate::segment::Segment;
 
 /// The files of segments that were replaced.
 #[derive(Debug)]
-#[must_use = "they take their room until they are removed"]
+#[must_use = "the files use disk space until they are removed"]
 pub struct ReplacedFiles {
     host: LogHost,
     dir: PathBuf,
@@ -60,7 +60,7 @@ impl Log {
         let is_present = |(current, old): (&Arc<Segment>, &SourceSegment)| Arc::ptr_eq(current, &old.segment);
         assert!(
             self.segments[indexes.clone()].iter().zip(&*old).all(is_present),
-            "what is being cleaned stays until it is replaced"
+            "source segments stay in the log until they are replaced"
         );
         // They are durable. A note that could not be removed then would pass the gaps off for lost records.
         for source in &*old {
@@ -100,7 +100,7 @@ impl Log {
             .flat_map(|source| files(&source.segment))
             .chain(snapshots)
             .collect();
-        #[allow(unused_mut, reason = "only a planted fault changes the order")]
+        #[allow(unused_mut, reason = "only a mutant changes the order")]
         let mut steps: [Vec<PendingRename>; 3] = [
             new.iter()
                 .rev()

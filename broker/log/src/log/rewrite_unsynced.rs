@@ -110,7 +110,7 @@ fn rewrite_segment(segment: &Segment, from: Offset) -> Result<(), LogFault> {
             .map_err(LogFault::io("read", path))?;
         file.evict_page_cache(position, CHUNK_BYTES)
             .and_then(|()| file.write_at(&chunk, position))
-            .map_err(LogFault::io("write again", path))?;
+            .map_err(LogFault::io("rewrite", path))?;
         position += chunk.len() as u64;
     }
     file.sync_data().map_err(LogFault::io("sync", path))?;

@@ -92,7 +92,7 @@ impl Log {
         // A length of zero means the whole file.
         file.evict_page_cache(0, 0)
             .and_then(|()| file.write_at(&bytes, 0))
-            .map_err(LogFault::io("write again", &path))?;
+            .map_err(LogFault::io("rewrite", &path))?;
         self.mark_unsynced(path);
         Ok(())
     }

@@ -29,7 +29,7 @@ pub struct SyncJob {
 
 /// Proof that everything before an offset is durable. Give it to [`crate::Log::finish_sync`].
 #[derive(Clone, Debug)]
-#[must_use = "the recovery point moves only when the log is told"]
+#[must_use = "the recovery point moves only in Log::finish_sync"]
 pub struct SyncReceipt {
     upto: Offset,
     generation: u64,
@@ -132,7 +132,7 @@ impl Log {
         if is_current && self.recovery_point < receipt.upto {
             assert!(
                 receipt.upto <= self.bounds.log_end,
-                "only what is written can be durable"
+                "the recovery point never exceeds the log end offset"
             );
             roll_markers::remove_synced(
                 &*self.host.disk,

@@ -122,7 +122,7 @@ impl SyncState {
     fn sync_files(&self, disk: &dyn Disk, dir: &Path, files: &mut UnsyncedFiles) -> Result<(), LogFault> {
         for handle in &files.handles {
             self.sync(&**handle)
-                .map_err(LogFault::io("sync a file of", dir))?;
+                .map_err(LogFault::io("sync a file in", dir))?;
         }
         files.handles.clear();
         for path in &files.paths {

@@ -57,12 +57,14 @@ fn header_refusal(error: BatchError) -> AppendRefusal {
     match error {
         BatchError::Magic(magic @ (0 | 1)) => AppendRefusal::UnsupportedMagic { magic },
         BatchError::Magic(_) => AppendRefusal::Corrupt {
-            reason: "no such magic",
+            reason: "unknown magic byte",
         },
         BatchError::Length(_) => AppendRefusal::Corrupt {
-            reason: "a length below that of a header",
+            reason: "the length is smaller than a batch header",
         },
-        _ => AppendRefusal::Corrupt { reason: "no batch" },
+        _ => AppendRefusal::Corrupt {
+            reason: "invalid batch header",
+        },
     }
 }
 
@@ -116,7 +118,7 @@ fn records_refusal(error: BatchError) -> AppendRefusal {
             reason: reason.to_string(),
         },
         _ => AppendRefusal::Malformed {
-            reason: "broken records",
+            reason: "the records cannot be parsed",
         },
     }
 }
@@ -134,17 +136,17 @@ fn check_header(batch: &Batch, config: &LogConfig, origin: AppendOrigin) -> Resu
         check_size(header.size() as u64, config)?;
     }
     batch.check().map_err(|_| AppendRefusal::Corrupt {
-        reason: "the checksum does not fit",
+        reason: "checksum mismatch",
     })?;
     let malformed = |reason| Err(AppendRefusal::Malformed { reason });
     if header.last_offset_delta < 0 {
-        return malformed("the last offset is below the first");
+        return malformed("the last offset is below the base offset");
     }
     if header.record_count <= 0 {
         return malformed("no records");
     }
     if i64::from(header.record_count) != i64::from(header.last_offset_delta) + 1 {
-        return malformed("the number of records is not that of the offsets");
+        return malformed("the record count does not match the offset range");
     }
     if origin == AppendOrigin::Client && header.attributes.is_control() {
         return Err(AppendRefusal::ControlBatch);
@@ -196,7 +198,7 @@ fn check_records(
         let record = record.map_err(records_refusal)?;
         if deltas == OffsetDeltas::Consecutive && record.offset_delta != index {
             return Err(AppendRefusal::Malformed {
-                reason: "offsets of records that are not 0, 1, 2 and so on",
+                reason: "the offset deltas of the records are not 0, 1, 2 and so on",
             });
         }
         let timestamp = record_timestamp(&batch.header, record.timestamp_delta);

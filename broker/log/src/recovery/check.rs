@@ -92,7 +92,7 @@ impl LogLoader<'_> {
                 let (actual, current) = (header.partition_leader_epoch, newest_epoch);
                 break Some((
                     pos,
-                    format!("a batch of leader epoch {actual} behind one of {current}"),
+                    format!("a batch of leader epoch {actual} follows a batch of leader epoch {current}"),
                 ));
             }
             newest_epoch = newest_epoch.max(header.partition_leader_epoch);
@@ -223,10 +223,12 @@ fn invalid_batch_reason(batch: &Batch, base: Offset, expected: Offset) -> Option
         return Some(e.to_string());
     }
     if first < expected.0 {
-        return Some(format!("a batch at offset {first} where {expected} was expected"));
+        return Some(format!(
+            "a batch starts at offset {first}, but offset {expected} was expected"
+        ));
     }
     if last < first || i64::from(u32::MAX) < last - base.0 {
-        return Some(format!("a batch from offset {first} to {last}"));
+        return Some(format!("a batch has the invalid offset range {first} to {last}"));
     }
     None
 }

@@ -86,7 +86,7 @@ pub(super) fn list_and_clean_up(host: &LogHost, dir: &Path) -> Result<DirListing
         let log = u32::try_from(log).map_err(|_| LogFault::Corrupt {
             path: dir.join(file_name(*base, ".log")),
             position: u64::from(u32::MAX),
-            reason: "a segment of 4 GiB or more".to_owned(),
+            reason: "the segment is 4 GiB or larger".to_owned(),
         })?;
         let (index, time_index) = (size(".index"), size(".timeindex"));
         let is_aligned = |size: Option<u64>, entry| size.is_some_and(|size| size % entry == 0);

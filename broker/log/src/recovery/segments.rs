@@ -106,7 +106,10 @@ impl LogLoader<'_> {
                 continue;
             }
             if candidate.position.is_ge() && (base < self.log_end || candidate.follows_lost_records) {
-                let reason = format!("a segment at {base} where {} was expected", self.log_end);
+                let reason = format!(
+                    "a segment starts at offset {base}, but offset {} was expected",
+                    self.log_end
+                );
                 self.truncate_segments(&bases[index..], listing, 0, reason)?;
                 break;
             }

@@ -56,7 +56,7 @@ pub(super) fn complete_swap(
         if !is_complete
             && disk
                 .exists(&dir.join(file_name(from, ".log")))
-                .map_err(LogFault::io("look at", dir))?
+                .map_err(LogFault::io("check for a segment in", dir))?
         {
             return rename_to_stray(host, dir, &new).map(Some);
         }

@@ -26,6 +26,6 @@ impl Segment {
             return Ok(timestamp);
         }
         let modified = self.log.get()?.modified();
-        Ok(modified.map_err(LogFault::io("look at", self.log.path()))?.0)
+        Ok(modified.map_err(LogFault::io("stat", self.log.path()))?.0)
     }
 }

@@ -257,7 +257,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         }
         match &mut self.state {
             IndexState::Loaded { entries, .. } => Ok(entries),
-            IndexState::OnDisk { .. } => unreachable!("it was loaded above"),
+            IndexState::OnDisk { .. } => unreachable!("the index was loaded above"),
         }
     }
 

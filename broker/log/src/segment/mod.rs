@@ -196,13 +196,15 @@ impl Segment {
     }
 
     pub(crate) fn indexes(&self) -> RwLockReadGuard<'_, SegmentIndexes> {
-        self.indexes.read().expect("nobody panics while holding an index")
+        self.indexes
+            .read()
+            .expect("no thread panics while it holds an index")
     }
 
     pub(crate) fn indexes_mut(&self) -> RwLockWriteGuard<'_, SegmentIndexes> {
         self.indexes
             .write()
-            .expect("nobody panics while holding an index")
+            .expect("no thread panics while it holds an index")
     }
 
     pub(crate) fn relative(&self, offset: Offset) -> u32 {
@@ -253,7 +255,7 @@ impl Segment {
         let mut max_time = self
             .max_timestamp
             .lock()
-            .expect("nobody panics while looking a time up");
+            .expect("no thread panics while it holds the max timestamp");
         if let Some(max_time) = *max_time {
             return Ok(max_time);
         }
@@ -276,7 +278,7 @@ impl Segment {
         *self
             .max_timestamp
             .lock()
-            .expect("nobody panics while looking a time up") = Some(found);
+            .expect("no thread panics while it holds the max timestamp") = Some(found);
     }
 
     /// Has everything in memory that [`Segment::index_batch`] needs, so that it cannot fail on a file.
@@ -375,7 +377,7 @@ impl Segment {
         let max_time = *self
             .max_timestamp
             .lock()
-            .expect("nobody panics while looking a time up");
+            .expect("no thread panics while it holds the max timestamp");
         let mut indexes = self.indexes_mut();
         if let Some(max_time) = max_time {
             self.maybe_append_time_entry(&mut indexes, max_time)?;

@@ -48,7 +48,7 @@ impl Segment {
         if let Some(max_time) = *self
             .max_timestamp
             .lock()
-            .expect("nobody panics while looking a time up")
+            .expect("the max timestamp lock is poisoned")
         {
             moved.set_max_timestamp(max_time);
         }

@@ -155,13 +155,15 @@ impl BatchScanner {
             return Ok(None);
         }
         if remaining < HEADER_SIZE as u64 {
-            return Err(self.corrupt(format!("{remaining} bytes are less than a batch's header")));
+            return Err(self.corrupt(format!(
+                "only {remaining} bytes remain, too few for a batch header"
+            )));
         }
         let header = BatchHeader::parse(&self.bytes(position, HEADER_SIZE)?)
             .map_err(|e: BatchError| self.corrupt(e.to_string()))?;
         if remaining < header.size() as u64 {
             return Err(self.corrupt(format!(
-                "a batch of {} bytes where {remaining} are left",
+                "the batch has {} bytes, but only {remaining} remain in the file",
                 header.size()
             )));
         }

@@ -92,7 +92,7 @@ impl TxnIndex {
     }
 
     fn state(&self) -> MutexGuard<'_, TxnIndexState> {
-        self.state.lock().expect("nobody panics while writing an index")
+        self.state.lock().expect("the transaction index lock is poisoned")
     }
 
     /// What its file holds, or will; without keeping it open.

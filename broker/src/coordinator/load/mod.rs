@@ -62,7 +62,7 @@ pub async fn run(handle: Arc<PartitionHandle>, options: LoadOptions, coordinator
         match tokio::task::spawn_blocking(move || read(&reader.log, options)).await {
             Ok(Err(LoadError::Log(fault))) if fault.is_retriable() => {
                 if !std::mem::replace(&mut was_logged, true) {
-                    warn!(partition = %handle.name, %fault, "this machine ran short: loading the {kind_name}s is tried again");
+                    warn!(partition = %handle.name, %fault, "out of system resources while loading the {kind_name}s; retrying");
                 }
                 tokio::time::sleep(LOAD_RETRY_BACKOFF).await;
             }
@@ -72,7 +72,7 @@ pub async fn run(handle: Arc<PartitionHandle>, options: LoadOptions, coordinator
     let loaded = match read {
         Ok(Ok((shard, end))) => {
             if !wait_for_high_watermark(&handle, leader_epoch, end).await {
-                debug!(partition = %handle.name, epoch = leader_epoch.0, "no longer the leader; what was loaded is dropped");
+                debug!(partition = %handle.name, epoch = leader_epoch.0, "no longer the leader; discarding the loaded coordinator state");
                 return;
             }
             let count_for = |kind| (options.kind == kind).then(|| shard.count());
@@ -81,7 +81,7 @@ pub async fn run(handle: Arc<PartitionHandle>, options: LoadOptions, coordinator
             Some(shard)
         }
         Ok(Err(reason)) => {
-            error!(partition = %handle.name, why = %reason, "the {kind_name}s of this partition cannot be loaded");
+            error!(partition = %handle.name, why = %reason, "cannot load the {kind_name}s of this partition");
             None
         }
         // The runtime ends with the process.
@@ -122,7 +122,7 @@ fn read(log: &ReadView, options: LoadOptions) -> Result<(Shard, Offset), LoadErr
             next = Offset(last + 1).max(next);
         }
         if next == before {
-            return Err(corrupt("no whole batch".to_owned()));
+            return Err(corrupt("incomplete batch".to_owned()));
         }
     }
     Ok((shard, end))
@@ -156,10 +156,7 @@ fn replay(shard: &mut Shard, kind: CoordinatorType, batch: &Batch, from: Offset)
         let value = record.value.map(Bytes::copy_from_slice);
         match coordinator_records::decode(kind, &Bytes::copy_from_slice(key), value) {
             Ok(Some(record)) => shard.replay(record, attributes.is_transactional().then_some(producer)),
-            Ok(None) => debug!(
-                at = base_offset,
-                "a record of a kind that is not known here is skipped"
-            ),
+            Ok(None) => debug!(at = base_offset, "skipping a record of an unknown type"),
             Err(error) => return Err(corrupt(error.to_string())),
         }
     }

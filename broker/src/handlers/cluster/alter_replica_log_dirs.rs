@@ -69,7 +69,7 @@ fn start_move(node: &Node, image: &Image, topic: &str, partition: i32, path: &Pa
     }
     log_mover::start_move(node, &handle, to).map_err(|fault| {
         node.dirs
-            .report_fault(to, "a log cannot be moved", &handle.name, &fault);
+            .report_fault(to, "cannot move a log", &handle.name, &fault);
         errors::code_for_fault(&fault)
     })
 }

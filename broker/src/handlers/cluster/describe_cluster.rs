@@ -68,10 +68,10 @@ fn error_response(
 ) -> DescribeClusterResponse {
     let message = match code {
         ErrorCode::MISMATCHED_ENDPOINT_TYPE => {
-            "this is a broker's listener; ask for endpoint type 1".to_owned()
+            "this is a broker listener; request endpoint type 1".to_owned()
         }
         ErrorCode::UNSUPPORTED_ENDPOINT_TYPE => {
-            format!("there is no endpoint type {}", request.endpoint_type)
+            format!("unknown endpoint type {}", request.endpoint_type)
         }
         other => other.to_string(),
     };

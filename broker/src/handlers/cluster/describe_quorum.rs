@@ -26,7 +26,7 @@ pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> Desc
     if !ctx.authorize_cluster(Operation::Describe) {
         return DescribeQuorumResponse {
             error_code: ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
-            error_message: Some("the client may not describe the cluster".to_owned()),
+            error_message: Some("the client is not authorized to describe the cluster".to_owned()),
             ..Default::default()
         };
     }

@@ -19,7 +19,8 @@ pub async fn handle(ctx: RequestContext, request: UpdateFeaturesRequest) -> Upda
     match status::query_active(&ctx.node.controllers).await {
         Ok(active) if active.features.is_empty() => {
             let reason = format!(
-                "no level was changed, for controller {} is of a release that cannot: start it with a newer one",
+                "no feature level was changed: controller {} runs a release that cannot change feature \
+                 levels; upgrade it first",
                 active.id
             );
             return error_response(ErrorCode::INVALID_UPDATE_VERSION, Some(reason));

@@ -64,7 +64,7 @@ pub async fn add(ctx: RequestContext, request: AddRaftVoterRequest) -> AddRaftVo
         {
             return Err((
                 ErrorCode::INVALID_REQUEST,
-                format!("a voter needs the listener {name}"),
+                format!("the voter must have a listener named {name}"),
             ));
         }
         change_voter(&ctx, VoterChange::Add, (id, Some(directory)), request.timeout_ms).await
@@ -104,7 +104,7 @@ fn check_authorized(ctx: &RequestContext) -> Outcome {
     let denied = || {
         (
             ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
-            "the client may not alter the cluster".to_owned(),
+            "the client is not authorized to alter the cluster".to_owned(),
         )
     };
     ctx.authorize_cluster(Operation::Alter)
@@ -117,13 +117,16 @@ fn validate_voter(ctx: &RequestContext, cluster_id: Option<&str>, id: i32, direc
     if cluster_id.is_some_and(|provided| provided != ctx.cluster_id()) {
         return Err((
             ErrorCode::INCONSISTENT_CLUSTER_ID,
-            format!("this is cluster {}", ctx.cluster_id()),
+            format!(
+                "the request names another cluster ID; this is cluster {}",
+                ctx.cluster_id()
+            ),
         ));
     }
     if id < 0 || directory == Uuid::ZERO {
         return Err((
             ErrorCode::INVALID_REQUEST,
-            "a voter needs its id and that of its directory".to_owned(),
+            "a voter ID and a directory ID are required".to_owned(),
         ));
     }
     Ok(())

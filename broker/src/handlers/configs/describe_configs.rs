@@ -40,7 +40,7 @@ fn describe(ctx: &RequestContext, request: &DescribeConfigsRequest) -> DescribeC
     // A type that does not exist spoils the whole request.
     let unknown = |resource: &DescribeConfigsResource| !RESOURCE_TYPES.contains(&resource.resource_type);
     if let Some(other) = request.resources.iter().find(|resource| unknown(resource)) {
-        let message = format!("there is no resource type {}", other.resource_type);
+        let message = format!("unknown resource type {}", other.resource_type);
         let results = request
             .resources
             .iter()
@@ -58,7 +58,7 @@ fn describe(ctx: &RequestContext, request: &DescribeConfigsRequest) -> DescribeC
             .or_default();
         *counts += 1;
         if REPEATED_MAX < *counts {
-            let reason = format!("the resource is given more than {REPEATED_MAX} times");
+            let reason = format!("the request lists the resource more than {REPEATED_MAX} times");
             return Err(ResourceError::invalid(reason));
         }
         describe_resource(ctx, resource)
@@ -97,7 +97,7 @@ fn describe_resource(
     match kind {
         TOPIC => {
             if !topic_names::is_valid(name) {
-                let message = Some("no topic can have this name".to_owned());
+                let message = Some("invalid topic name".to_owned());
                 return Err(ResourceError {
                     code: ErrorCode::INVALID_TOPIC_EXCEPTION,
                     message,
@@ -122,17 +122,19 @@ fn describe_resource(
         BROKER => match name.parse().map(BrokerId) {
             Ok(id) if id == ctx.node.id => Ok(describe_broker(&ctx.node.config, &broker_config, &cluster)),
             Ok(id) => Err(ResourceError::invalid(format!(
-                "this is broker {}, not {id}; ask that one",
+                "this is broker {}; send the request to broker {id}",
                 ctx.node.id
             ))),
-            Err(_) => Err(ResourceError::invalid("a broker's name is its number")),
+            Err(_) => Err(ResourceError::invalid(
+                "the name of a broker resource must be a numeric broker ID",
+            )),
         },
         LOGGER if name == ctx.node.id.to_string() => Ok(Vec::new()),
         LOGGER => Err(ResourceError::invalid(format!(
-            "this is broker {}; a broker's loggers are asked of itself",
+            "this is broker {}; send a request for another broker's loggers to that broker",
             ctx.node.id
         ))),
-        _ if name.is_empty() => Err(ResourceError::invalid("the resource needs a name")),
+        _ if name.is_empty() => Err(ResourceError::invalid("the resource name must not be empty")),
         GROUP => Ok(describe_group(
             &overrides(&ConfigResource::Group(name.to_owned())),
             &ctx.node.config,

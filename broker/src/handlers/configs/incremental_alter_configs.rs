@@ -49,7 +49,9 @@ fn parse_operation(config: &AlterableConfig) -> Result<AlterConfigOp, ResourceEr
         SET => value().map(AlterConfigOp::Set),
         APPEND => value().map(AlterConfigOp::Append),
         SUBTRACT => value().map(AlterConfigOp::Subtract),
-        unknown => Err(ResourceError::invalid(format!("there is no operation {unknown}"))),
+        unknown => Err(ResourceError::invalid(format!(
+            "unknown config operation {unknown}"
+        ))),
     }
 }
 

@@ -114,7 +114,10 @@ pub fn authorize_resource(
     };
     match ctx.authorize(operation, resource_type, name) {
         true => Ok(()),
-        false => Err(ResourceError::new(code, format!("not allowed: {operation}"))),
+        false => Err(ResourceError::new(
+            code,
+            format!("not authorized for operation {operation}"),
+        )),
     }
 }
 
@@ -178,7 +181,9 @@ pub async fn alter(
     for (index, entry) in requested.into_iter().enumerate() {
         let is_repeated = counts[&(entry.kind, entry.name)] > 1;
         let validated = match is_repeated {
-            true => Err(ResourceError::invalid("the resource is given more than once")),
+            true => Err(ResourceError::invalid(
+                "the request lists the resource more than once",
+            )),
             false => validate_resource(ctx, entry, validate_only),
         };
         results.push(match validated {
@@ -217,10 +222,12 @@ fn validate_resource(
         )?;
     }
     let resource = match requested.kind {
-        TOPIC if requested.name.is_empty() => return Err(ResourceError::invalid("a topic needs a name")),
+        TOPIC if requested.name.is_empty() => {
+            return Err(ResourceError::invalid("the topic name must not be empty"));
+        }
         TOPIC if !topic_names::is_valid(requested.name) => {
             let code = ErrorCode::INVALID_TOPIC_EXCEPTION;
-            return Err(ResourceError::new(code, "no topic can have this name"));
+            return Err(ResourceError::new(code, "invalid topic name"));
         }
         TOPIC => ConfigResource::Topic(requested.name.to_owned()),
         BROKER if requested.name.is_empty() => ConfigResource::ClusterDefault,
@@ -230,14 +237,12 @@ fn validate_resource(
             return alter_loggers(requested.change?, validate_only).map(|()| None);
         }
         CLIENT_METRICS | GROUP if requested.name.is_empty() => {
-            return Err(ResourceError::invalid("the resource needs a name"));
+            return Err(ResourceError::invalid("the resource name must not be empty"));
         }
         CLIENT_METRICS => ConfigResource::ClientMetrics(requested.name.to_owned()),
         GROUP => ConfigResource::Group(requested.name.to_owned()),
         invalid => {
-            return Err(ResourceError::invalid(format!(
-                "there is no resource type {invalid}"
-            )));
+            return Err(ResourceError::invalid(format!("unknown resource type {invalid}")));
         }
     };
     let change = requested.change?;
@@ -271,7 +276,7 @@ fn validate_locally(
             let built = regex::RegexBuilder::new(pattern)
                 .size_limit(PATTERN_BYTES_MAX)
                 .build();
-            let reason = || format!("match: {pattern:?} is no regular expression");
+            let reason = || format!("match: {pattern:?} is not a valid regular expression");
             match built {
                 // It is sound, and nothing runs it.
                 Ok(_) | Err(regex::Error::CompiledTooBig(_)) => Ok(()),
@@ -287,10 +292,12 @@ fn require_local_broker(ctx: &RequestContext, name: &str) -> Result<BrokerId, Re
     match name.parse().map(BrokerId) {
         Ok(id) if id == ctx.node.id => Ok(id),
         Ok(id) => Err(ResourceError::invalid(format!(
-            "this is broker {}, not {id}; ask that one",
+            "this is broker {}; send the request to broker {id}",
             ctx.node.id
         ))),
-        Err(_) => Err(ResourceError::invalid("a broker's name is its number")),
+        Err(_) => Err(ResourceError::invalid(
+            "the name of a broker resource must be a numeric broker ID",
+        )),
     }
 }
 
@@ -382,16 +389,18 @@ fn alter_loggers(change: ConfigChange, validate_only: bool) -> Result<(), Resour
         match operation {
             AlterConfigOp::Append(_) | AlterConfigOp::Subtract(_) => {
                 return Err(ResourceError::invalid(
-                    "a level is no list: nothing can be added to it",
+                    "APPEND and SUBTRACT are not supported for log levels",
                 ));
             }
-            _ if !is_root => return Err(invalid(format!("there is no logger {logger:?}"))),
+            _ if !is_root => return Err(invalid(format!("unknown logger {logger:?}"))),
             AlterConfigOp::Delete => {
-                return Err(ResourceError::invalid("the root logger always has a level"));
+                return Err(ResourceError::invalid(
+                    "cannot delete the level of the root logger",
+                ));
             }
             AlterConfigOp::Set(level) => {
-                let level =
-                    log_level::parse(&level).ok_or_else(|| invalid(format!("{level:?} is no level")))?;
+                let level = log_level::parse(&level)
+                    .ok_or_else(|| invalid(format!("{level:?} is not a valid log level")))?;
                 requested = Some(level);
             }
         }

@@ -32,7 +32,8 @@ pub(super) fn validate_thread_count_change(
     match (min..=max).contains(&requested) {
         true => Ok(()),
         false => Err(format!(
-            "{key} is {current}, and goes to {min} to {max} in one step; go to {requested} in several"
+            "{key} is {current}, and one change must stay between {min} and {max}; change it to \
+             {requested} in several steps"
         )),
     }
 }

@@ -20,7 +20,7 @@ const TRANSACTION: i8 = 1;
 /// Share group state partitions, from version 6 on.
 const SHARE: i8 = 2;
 
-const UNAUTHORIZED_MESSAGE: &str = "the client may not look for this coordinator";
+const UNAUTHORIZED_MESSAGE: &str = "the client is not authorized to find this coordinator";
 
 /// Where the keys of a request stand, and how errors go out.
 const BATCHED_MIN_VERSION: i16 = 4;
@@ -62,9 +62,12 @@ fn find(ctx: &RequestContext, key_type: i8, key: &str) -> Coordinator {
         SHARE if !ctx.authorize_cluster(Operation::ClusterAction) => {
             error_result(key, ErrorCode::CLUSTER_AUTHORIZATION_FAILED, UNAUTHORIZED_MESSAGE)
         }
-        SHARE if !is_share_key(key) => invalid(key, "a share coordinator's key is group:topicId:partition"),
-        SHARE => unavailable(ctx, key, "no such coordinator runs in this cluster yet"),
-        other => invalid(key, &format!("no coordinator has type {other}")),
+        SHARE if !is_share_key(key) => invalid(
+            key,
+            "a share coordinator key must have the form group:topicId:partition",
+        ),
+        SHARE => unavailable(ctx, key, "this cluster does not run share coordinators yet"),
+        other => invalid(key, &format!("unknown coordinator type {other}")),
     }
 }
 
@@ -72,15 +75,15 @@ fn find(ctx: &RequestContext, key_type: i8, key: &str) -> Coordinator {
 fn find_leader(ctx: &RequestContext, kind: CoordinatorType, key: &str) -> Coordinator {
     let Some((_, partition)) = coordinator::coordinator_partition(&ctx.image, kind, key) else {
         auto_create::create_internal_topic(ctx, kind);
-        return unavailable(ctx, key, "the topic of these coordinators is being created");
+        return unavailable(ctx, key, "the coordinator's internal topic is being created");
     };
     let LeaderStatus::Available(leader) = partitions::leader_status(&ctx.image, &ctx.listener, partition)
     else {
-        return unavailable(ctx, key, "nobody coordinates this at the moment");
+        return unavailable(ctx, key, "the coordinator's partition has no available leader");
     };
     let broker = ctx.image.brokers.get(&leader);
     let Some(endpoint) = broker.and_then(|broker| broker.endpoint(&ctx.listener)) else {
-        return unavailable(ctx, key, "its coordinator is not reachable from here");
+        return unavailable(ctx, key, "the coordinator has no endpoint for this listener");
     };
     Coordinator {
         key: key.to_owned(),

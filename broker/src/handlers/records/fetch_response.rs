@@ -79,7 +79,7 @@ pub fn encode_response<'a>(
             HandlerResult::Send(response.with_throttle(throttle))
         }
         Err(error) => {
-            tracing::error!(%error, "a fetch cannot be answered");
+            tracing::error!(%error, "cannot encode a Fetch response; closing the connection");
             HandlerResult::Close
         }
     }

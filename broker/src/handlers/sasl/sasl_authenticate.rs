@@ -13,7 +13,7 @@ pub fn handle(_: &RequestContext, _: &SaslAuthenticateRequest) -> SaslAuthentica
 }
 
 fn error_response(error_code: ErrorCode) -> SaslAuthenticateResponse {
-    let reason = "no login has begun on this connection; it begins with a SaslHandshake";
+    let reason = "no SASL authentication is in progress on this connection; send a SaslHandshake first";
     SaslAuthenticateResponse {
         error_code,
         error_message: Some(reason.to_owned()),

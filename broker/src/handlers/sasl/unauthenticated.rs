@@ -37,7 +37,7 @@ pub fn reject_unauthenticated(header: &RequestHeader, body: Reader) -> HandlerRe
         ApiKey::SaslAuthenticate => {
             let rejected = SaslAuthenticateResponse {
                 error_code: CODE,
-                error_message: Some("a login begins with a SaslHandshake".to_owned()),
+                error_message: Some("SASL authentication must start with a SaslHandshake".to_owned()),
                 ..Default::default()
             };
             respond(header, version, &rejected)

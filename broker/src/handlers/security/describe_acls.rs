@@ -29,7 +29,7 @@ pub async fn handle(ctx: RequestContext, request: DescribeAclsRequest) -> Descri
 
 fn describe(ctx: &RequestContext, request: &DescribeAclsRequest) -> DescribeAclsResponse {
     if ctx.node.settings.authorizer.is_none() {
-        let error = "no authorizer is configured: authorizer.class.name";
+        let error = "no authorizer is configured; set authorizer.class.name";
         return error_response((ErrorCode::SECURITY_DISABLED, Some(error.to_owned())));
     }
     if let Some(error) = check_cluster_access(ctx, Operation::Describe) {

@@ -57,13 +57,15 @@ fn parse_filter(
     for component in components {
         let (entity_type, name) = (&component.entity_type, component.r#match.as_deref());
         if entity_type.is_empty() {
-            return invalid("a part of the filter does not say of what".to_owned());
+            return invalid("a filter component has an empty entity type".to_owned());
         }
         if !seen.insert(entity_type) {
-            return invalid(format!("{entity_type:?} is given more than once"));
+            return invalid(format!(
+                "the filter lists entity type {entity_type:?} more than once"
+            ));
         }
         let kind = EntityKind::from_name(entity_type).ok_or_else(|| {
-            let error = format!("{entity_type:?} is nothing that a quota is for: give user, client-id or ip");
+            let error = format!("unknown quota entity type {entity_type:?}; use user, client-id or ip");
             (ErrorCode::UNSUPPORTED_VERSION, error)
         })?;
         let part = match (component.match_type, name) {
@@ -74,18 +76,18 @@ fn parse_filter(
             (EXACT, Some(name)) => EntityMatch::Exact(EntityName::Named(name.to_owned())),
             (DEFAULT, None) => EntityMatch::Exact(EntityName::Default),
             (ANY, None) => EntityMatch::Any,
-            (EXACT, None) => return invalid(format!("{entity_type}: a name is missing")),
-            (DEFAULT | ANY, Some(_)) => return invalid(format!("{entity_type}: there is a name too much")),
+            (EXACT, None) => return invalid(format!("{entity_type}: an exact match requires a name")),
+            (DEFAULT | ANY, Some(_)) => {
+                return invalid(format!("{entity_type}: only an exact match can have a name"));
+            }
             (unknown, _) => {
-                return invalid(format!(
-                    "{entity_type}: there is no way {unknown} to compare names"
-                ));
+                return invalid(format!("{entity_type}: unknown match type {unknown}"));
             }
         };
         filter.insert(kind, part);
     }
     match filter.contains_key(&EntityKind::Ip) && filter.len() > 1 {
-        true => invalid("an ip goes with no user and no client-id".to_owned()),
+        true => invalid("an ip filter cannot be combined with user or client-id".to_owned()),
         false => Ok(filter),
     }
 }

@@ -37,12 +37,12 @@ pub fn handle(
                 .into_iter()
                 .map(|(user, counts)| match stored.for_user(user) {
                     _ if counts > 1 => {
-                        let error = format!("{user:?} is asked for more than once");
+                        let error = format!("the request lists user {user:?} more than once");
                         error_result(user, ErrorCode::DUPLICATE_RESOURCE, error)
                     }
                     Some(stored) => describe_entry(user, stored),
                     None => {
-                        let error = format!("{user:?} has no credential");
+                        let error = format!("user {user:?} has no SCRAM credential");
                         error_result(user, ErrorCode::RESOURCE_NOT_FOUND, error)
                     }
                 });

@@ -53,6 +53,6 @@ fn to_api_error(rejected: Option<&Refusal>) -> ApiError {
 
 /// Why a client may not see what the cluster holds, if he may not.
 fn check_cluster_access(ctx: &RequestContext, operation: Operation) -> Option<ApiError> {
-    let error = || format!("{operation} on the cluster is needed");
+    let error = || format!("the request requires {operation} permission on the cluster");
     (!ctx.authorize_cluster(operation)).then(|| (ErrorCode::CLUSTER_AUTHORIZATION_FAILED, Some(error())))
 }

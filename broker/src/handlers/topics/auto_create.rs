@@ -48,7 +48,7 @@ fn send_create<'a>(
         match forwarding::forward(&node.controllers, command, TIMEOUT).await {
             Ok(reply) => log_result(&node, &requested, &reply),
             Err(error) => {
-                warn!(topics = %summarize_names(&requested), %error, "topics that a client named were not created")
+                warn!(topics = %summarize_names(&requested), %error, "cannot auto-create topics")
             }
         }
         node.auto_creations.finish(&requested);
@@ -80,7 +80,7 @@ fn new_topic(node: &Node, name: &str) -> v1::NewTopic {
 /// A client that needs a topic asks for it again at once, so a reason is told once, and then once a minute.
 fn log_result(node: &Node, requested: &[String], reply: &v1::CreateTopicsReply) {
     let Some((names, reason)) = rejected_topics(requested, reply) else {
-        debug!(topics = %summarize_names(requested), "topics created because a client named them");
+        debug!(topics = %summarize_names(requested), "auto-created topics that a client requested");
         return;
     };
     let Some(times) = node.auto_creations.log_failure(&reason, node.now()) else {
@@ -92,13 +92,14 @@ fn log_result(node: &Node, requested: &[String], reply: &v1::CreateTopicsReply) 
         .find(|kind| names.iter().any(|name| name == kind.topic()))
     {
         Some(CoordinatorType::Transactions) => warn!(%topics, why = %reason, times,
-            "transactions are not served: the topic of their states cannot be made. Start as many brokers as \
-             transaction.state.log.replication.factor says, or set it and transaction.state.log.min.isr to how many there are \
-             and restart the brokers"),
+            "transactions are unavailable: cannot create the transaction state topic. Start at least \
+             transaction.state.log.replication.factor brokers, or set that key and \
+             transaction.state.log.min.isr to the number of brokers and restart the brokers"),
         Some(CoordinatorType::Groups) => warn!(%topics, why = %reason, times,
-            "consumer groups are not served: the topic of their offsets cannot be made. Start as many brokers as \
-             offsets.topic.replication.factor says, or set it to how many there are and restart the brokers"),
-        None => warn!(%topics, why = %reason, times, "topics that a client named were refused"),
+            "consumer groups are unavailable: cannot create the offsets topic. Start at least \
+             offsets.topic.replication.factor brokers, or set that key to the number of brokers and \
+             restart the brokers"),
+        None => warn!(%topics, why = %reason, times, "the controller rejected the auto-creation of topics"),
     }
 }
 

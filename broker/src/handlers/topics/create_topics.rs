@@ -51,7 +51,7 @@ fn validate_topics(topics: &[CreatableTopic]) -> (Vec<CreatableTopicResult>, Vec
             _ => rejected.push(error_result(
                 name,
                 ErrorCode::INVALID_REQUEST,
-                "the name is given more than once",
+                "the request lists the topic more than once",
             )),
         }
     }

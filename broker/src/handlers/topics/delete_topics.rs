@@ -35,7 +35,7 @@ pub async fn handle(ctx: RequestContext, request: DeleteTopicsRequest) -> Delete
         };
         let responses = requested
             .iter()
-            .map(|entry| error_result(entry, code, "deletion of topics is disabled"))
+            .map(|entry| error_result(entry, code, "topic deletion is disabled"))
             .collect();
         return DeleteTopicsResponse {
             responses,
@@ -79,7 +79,7 @@ fn validate_topics(requested: Vec<RequestedTopic>) -> (Vec<DeletableTopicResult>
             rejected.push(error_result(
                 &entry,
                 ErrorCode::INVALID_REQUEST,
-                "a topic is named by its name or by its id",
+                "specify either the topic name or the topic ID, but not both",
             ));
         } else {
             *counts.entry(entry).or_default() += 1;
@@ -91,7 +91,7 @@ fn validate_topics(requested: Vec<RequestedTopic>) -> (Vec<DeletableTopicResult>
             rejected.push(error_result(
                 entry,
                 ErrorCode::INVALID_REQUEST,
-                "the topic is given more than once",
+                "the request lists the topic more than once",
             ));
         } else {
             forwarded.push(entry.clone());

@@ -23,7 +23,7 @@ pub async fn handle(ctx: RequestContext, request: ElectLeadersRequest) -> ElectL
         PREFERRED => v1::ElectionKind::Preferred,
         UNCLEAN => v1::ElectionKind::Unclean,
         unknown => {
-            let reason = format!("there is no election type {unknown}");
+            let reason = format!("unknown election type {unknown}");
             return error_response(&request, ErrorCode::INVALID_REQUEST, Some(&reason));
         }
     };

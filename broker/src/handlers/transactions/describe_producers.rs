@@ -53,16 +53,16 @@ pub async fn handle(ctx: RequestContext, request: DescribeProducersRequest) -> D
 
 fn resolve_topic<'a>(ctx: &'a RequestContext, name: &str) -> Result<&'a Topic, (ErrorCode, &'static str)> {
     if !topic_names::is_valid(name) {
-        return Err((ErrorCode::INVALID_TOPIC_EXCEPTION, "no topic can have this name"));
+        return Err((ErrorCode::INVALID_TOPIC_EXCEPTION, "invalid topic name"));
     }
     if !ctx.authorize_topic(Operation::Read, name) {
         return Err((
             ErrorCode::TOPIC_AUTHORIZATION_FAILED,
-            "the client may not read this topic",
+            "the client is not authorized to read this topic",
         ));
     }
     let found = ctx.image.topic_by_name(name).map(AsRef::as_ref);
-    found.ok_or((ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "there is no such topic"))
+    found.ok_or((ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, "the topic does not exist"))
 }
 
 async fn producers(

@@ -30,7 +30,7 @@ impl LogDirs {
         let known = self.dirs.iter().find(|dir| dir.id == assigned);
         let assigned = known.map_or_else(|| "none".to_owned(), |dir| dir.path.display().to_string());
         warn!(%partition, directory = %self.path(dir).display(), %assigned,
-            "a log lies in another directory than the assigned one: it is served there, and the controller is told");
+            "a log is not in its assigned log directory; serving it from where it is and notifying the controller");
     }
 
     /// Where the replicas lie of which `image` says something else. The others are forgotten.

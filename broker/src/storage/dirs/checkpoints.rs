@@ -130,7 +130,7 @@ impl LogDirs {
     /// Faults of the disk.
     pub fn write_high_watermarks(&self, offsets: &[CheckpointOffsets]) -> Result<(), LogFault> {
         self.write_checkpoint(
-            "the watermarks",
+            "the high watermarks",
             offsets,
             |entry| entry.high_watermark,
             LogDir::high_watermark,
@@ -151,7 +151,7 @@ impl LogDirs {
             LogDir::write_recovery_points,
         );
         let starts = self.write_checkpoint(
-            "the log starts",
+            "the log start offsets",
             offsets,
             |entry| entry.log_start,
             LogDir::log_start,
@@ -235,7 +235,7 @@ impl LogDirs {
             }
             Err(fault) => {
                 self.incomplete.lock().insert((dir, operation));
-                self.report_fault(dir, "a checkpoint cannot be written", &operation, fault);
+                self.report_fault(dir, "cannot write a checkpoint", &operation, fault);
             }
         }
         written

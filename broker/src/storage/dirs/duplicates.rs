@@ -80,13 +80,14 @@ pub(super) fn unique_locations(
 impl fmt::Display for DuplicateLogs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.count {
-            1 => f.write_str("1 partition lies")?,
-            count => write!(f, "{count} partitions lie")?,
+            1 => f.write_str("1 partition is stored")?,
+            count => write!(f, "{count} partitions are stored")?,
         }
         f.write_str(
-            " in more than one log directory. Keep one directory of each and move the others out of log.dirs: keep the one whose \
-             topic id is that of the topic, of several the one with the higher log end, where these are equal the one that was \
-             written last; nothing is lost where another broker has an in-sync replica",
+            " in more than one log directory. Keep one copy of each and move the others out of \
+             log.dirs. Keep the copy whose topic id matches the topic's; if several match, the one with \
+             the higher log end offset; if those are equal, the one written last. No data is lost if \
+             another broker has an in-sync replica",
         )?;
         for entry in &self.listed {
             write!(f, "\n  {entry}")?;
@@ -200,7 +201,7 @@ mod tests {
         let lines: Vec<&str> = to_log.lines().collect();
         assert_eq!(lines.len(), 3, "{to_log}");
         assert!(
-            lines[0].starts_with("2 partitions lie in more than one log directory. Keep one"),
+            lines[0].starts_with("2 partitions are stored in more than one log directory. Keep one"),
             "{to_log}"
         );
         assert!(
@@ -235,7 +236,7 @@ mod tests {
 
         let to_log = copied(0);
         assert!(
-            to_log.starts_with("1 partition lies in more than one"),
+            to_log.starts_with("1 partition is stored in more than one"),
             "{to_log}"
         );
         let to_log: Vec<String> = (1..LISTED_MAX).map(copied).collect();
@@ -244,7 +245,7 @@ mod tests {
         copied(LISTED_MAX);
         let to_log = copied(LISTED_MAX + 1);
         assert_eq!(to_log.lines().count(), 1 + LISTED_MAX + 1, "{to_log}");
-        assert!(to_log.starts_with("22 partitions lie in more"), "{to_log}");
+        assert!(to_log.starts_with("22 partitions are stored in more"), "{to_log}");
         assert!(to_log.ends_with("\n  and 2 more"), "{to_log}");
     }
 

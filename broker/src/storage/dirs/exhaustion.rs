@@ -47,7 +47,7 @@ impl LogDirs {
         let has_space = self.space(path).is_some_and(has_free_space);
         let is_cleared = has_space && self.exhaustion.lock()[dir.0].maybe_clear_full(self.now());
         if is_cleared {
-            info!(directory = %path.display(), "the disk has room again");
+            info!(directory = %path.display(), "the disk has free space again");
         }
         is_cleared
     }
@@ -73,8 +73,10 @@ impl LogDirs {
     ) {
         match self.exhaustion.lock()[dir.0].record_shortage(self.now()) {
             Some(refused) => warn!(refused, last = operation, whom = %subject, %fault,
-                "this machine ran out of descriptors or memory: what was refused is tried again"),
-            None => debug!(what = operation, whom = %subject, %fault, "refused for a shortage"),
+                "out of file descriptors or memory; the failed operations will be retried"),
+            None => {
+                debug!(what = operation, whom = %subject, %fault, "operation failed: out of file descriptors or memory")
+            }
         }
     }
 }
@@ -91,7 +93,9 @@ fn backing_store_fault(fault: &LogFault, duration: Duration, free_bytes: u64) ->
     (BACKING_STORE_FULL_TIMEOUT <= duration && MIN_FREE_BYTES <= free_bytes).then(|| LogFault::Io {
         operation: "sync",
         path: path.clone(),
-        source: std::io::Error::other("the file system has room, but the storage below it has none"),
+        source: std::io::Error::other(
+            "the file system reports free space, but the underlying storage is full",
+        ),
     })
 }
 

@@ -81,7 +81,7 @@ impl LogDirs {
             return Ok(());
         };
         self.dirs[dir.0].log_dir.lock().promote_future_dir(&copy)?;
-        info!(%partition, copy = %copy.path.display(), "a log that was being moved is taken over: there is no other");
+        info!(%partition, copy = %copy.path.display(), "using the copy from an unfinished move as the log, because the original log is missing");
         let is_promoted = |other: &(DirIndex, PartitionDir)| other.1 == copy;
         if let Some(copies) = self.future_logs.lock().get_mut(partition) {
             copies.retain(|other| !is_promoted(other));
@@ -94,7 +94,7 @@ impl LogDirs {
     pub(super) fn remove_future_logs(&self, partition: &TopicPartition, topic: TopicId) {
         for (dir, copy) in self.future_logs_for(partition, topic) {
             if let Err(fault) = self.remove(dir, &copy.path) {
-                warn!(%partition, %fault, "a copy of a deleted log stays behind");
+                warn!(%partition, %fault, "cannot remove a copy of a deleted log");
             }
         }
     }

@@ -16,10 +16,10 @@ pub enum LogDirsError {
     #[error(transparent)]
     Unusable(#[from] LogDirError),
     /// Two names lead to one of them.
-    #[error("{} and {} are the same directory; name it once", .0.display(), .1.display())]
+    #[error("{} and {} are the same directory; list it only once", .0.display(), .1.display())]
     DuplicatePath(PathBuf, PathBuf),
     /// Two of them belong to different clusters.
-    #[error("{} belongs to cluster {held}, another log directory to {other}", path.display())]
+    #[error("{} belongs to cluster {held}, but another log directory belongs to cluster {other}", path.display())]
     MixedClusters {
         /// The second one.
         path: PathBuf,
@@ -29,7 +29,7 @@ pub enum LogDirsError {
         other: String,
     },
     /// It belongs to another node.
-    #[error("{} belongs to node {held}, this is node {given}", path.display())]
+    #[error("{} belongs to node {held}, but this is node {given}", path.display())]
     NodeIdMismatch {
         /// The directory.
         path: PathBuf,
@@ -39,7 +39,7 @@ pub enum LogDirsError {
         given: i32,
     },
     /// It belongs to another cluster than the configuration says.
-    #[error("{} belongs to cluster {held}, cluster.id is {given}", path.display())]
+    #[error("{} belongs to cluster {held}, but cluster.id is {given}", path.display())]
     ClusterIdMismatch {
         /// The directory.
         path: PathBuf,

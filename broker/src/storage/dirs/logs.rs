@@ -89,7 +89,8 @@ impl LogDirs {
                 }
                 ExistingLog::OtherTopic => {
                     drop(log);
-                    warn!(%partition, %topic, "a log of another topic is set aside");
+                    warn!(%partition, %topic, "the existing log belongs to another topic ID; renaming and keeping it as a stray \
+                     log");
                     self.release_name(partition, LogDir::rename_to_stray)?;
                 }
             }
@@ -129,15 +130,15 @@ impl LogDirs {
 
     fn log_open_report(&self, partition: &TopicPartition, report: &OpenReport) {
         if !report.stray_files.is_empty() {
-            warn!(%partition, files = ?report.stray_files, "files that are no segments of this log are set aside");
+            warn!(%partition, files = ?report.stray_files, "renamed and kept files that are not segments of this log");
         }
         if 0 < report.rebuilt_txn_indexes {
             warn!(%partition, segments = report.rebuilt_txn_indexes,
-                "indexes of aborted transactions were missing, changed or not known here; they are made anew from the log");
+                "rebuilt transaction indexes that were missing, modified or not checkpointed");
         }
         if let Some(truncation) = &report.truncated_tail {
             warn!(%partition, log_end = truncation.log_end.0, removed_bytes = truncation.removed_bytes, why = %truncation.reason,
-                "a damaged tail was cut off");
+                "truncated a corrupt log tail");
         } else if 0 < report.scanned_bytes {
             debug!(%partition, scanned_bytes = report.scanned_bytes, "log recovered");
         }

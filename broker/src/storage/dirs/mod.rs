@@ -206,9 +206,9 @@ impl LogDirs {
             self.disk_full_notify.notify_one();
             match to_log {
                 Some(refused) => error!(%directory, refused, last = operation, whom = %subject, %fault,
-                    "the disk is full: writes are refused until there is room"),
+                    "the disk is full: writes are rejected until space is freed"),
                 None => {
-                    debug!(%directory, what = operation, whom = %subject, %fault, "refused on a full disk")
+                    debug!(%directory, what = operation, whom = %subject, %fault, "operation failed: the disk is full")
                 }
             }
             return;
@@ -217,7 +217,7 @@ impl LogDirs {
             return self.report_shortage(dir, operation, subject, fault);
         }
         if self.is_offline(dir) {
-            debug!(%directory, what = operation, whom = %subject, %fault, "in a directory that failed");
+            debug!(%directory, what = operation, whom = %subject, %fault, "operation failed in an offline log directory");
             return;
         }
         match fault.is_log_dir_failure() {
@@ -226,7 +226,7 @@ impl LogDirs {
                 self.mark_offline(dir);
             }
             false => {
-                error!(what = operation, whom = %subject, %fault, "the disk holds something else than was written")
+                error!(what = operation, whom = %subject, %fault, "the data on disk is corrupt")
             }
         }
     }
@@ -247,8 +247,8 @@ impl LogDirs {
         if !failed.contains(&dir) {
             failed.push(dir);
             error!(directory = %self.dirs[dir.0].path.display(), failed = failed.len(), of = self.dirs.len(),
-                "a log directory is offline: its replicas stay out of service until the disk works and this broker is \
-                restarted");
+                "a log directory is offline: its replicas stay offline until the disk is repaired and \
+                 this broker is restarted");
             self.next_failure.notify_one();
         }
     }

@@ -31,7 +31,7 @@ impl LocalPartition {
         let outcome = self
             .apply_follower_op(shared, waiters, part.op, part.leader_epoch)
             .unwrap_or_else(|fault| {
-                self.handle_fault(shared, waiters, "following failed", &fault);
+                self.handle_fault(shared, waiters, "a follower write failed", &fault);
                 match fault.is_retriable() {
                     true => LogWriteOutcome::DiskFull,
                     false => LogWriteOutcome::Failed,
@@ -71,7 +71,7 @@ impl LocalPartition {
                             self.sync_as_needed(appended.sync, shared)?;
                         }
                         Err(AppendError::Rejected(refusal)) => {
-                            warn!(partition = %self.handle.name, %refusal, "fetched batches do not fit");
+                            warn!(partition = %self.handle.name, %refusal, "cannot append the batches fetched from the leader");
                             return Ok(LogWriteOutcome::CorruptRecords);
                         }
                         Err(AppendError::Fault(fault)) => {
@@ -91,7 +91,7 @@ impl LocalPartition {
                 let truncated = self.log.truncate_fully_and_start_at(start.0);
                 self.replica.on_truncated_fully(start);
                 self.sync_as_needed(truncated?, shared)?;
-                info!(partition = %self.handle.name, log_start = start.0.0, "begun anew at the leader's log start");
+                info!(partition = %self.handle.name, log_start = start.0.0, "truncated the whole log and restarted it at the leader's log start offset");
                 self.publish_high_watermark(self.high_watermark());
                 self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
             }
@@ -108,13 +108,13 @@ impl LocalPartition {
         self.replica.on_truncated(LogEnd(new_end));
         if let Ok(records @ 1..) = u64::try_from(committed - new_end.0) {
             shared.metrics.committed_truncated.inc_by(records);
-            warn!(partition = %self.handle.name, records, from = new_end.0, "committed records are cut off: an unclean election has given them up");
+            warn!(partition = %self.handle.name, records, from = new_end.0, "truncated committed records that were lost in an unclean leader election");
         }
         let sync = truncated?;
         // Whole batches go.
         self.checkpoint_truncation(shared, new_end)?;
         self.sync_as_needed(sync, shared)?;
-        info!(partition = %self.handle.name, log_end = new_end.0, "truncated to the leader's history");
+        info!(partition = %self.handle.name, log_end = new_end.0, "truncated the log to match the leader");
         self.publish_high_watermark(self.high_watermark());
         self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
         Ok(())

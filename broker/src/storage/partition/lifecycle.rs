@@ -73,7 +73,7 @@ impl LocalPartition {
             lso_blocked_since_ms: i64::MAX.into(),
         });
         if shared.partitions.insert(Arc::clone(&handle)) {
-            info!(partition = %handle.name, "the log is open now: its partition is served here again");
+            info!(partition = %handle.name, "the log is now open; this broker serves the partition again");
         }
         let checkpointed_point = shared
             .dirs
@@ -121,7 +121,7 @@ impl LocalPartition {
             Err(fault) => {
                 shared
                     .dirs
-                    .report_fault(self.dir, "a log cannot be deleted", &self.handle.name, &fault)
+                    .report_fault(self.dir, "cannot delete a log", &self.handle.name, &fault)
             }
         }
     }
@@ -161,7 +161,7 @@ impl LocalPartition {
             Ok(Some(synced)) => self.log.finish_sync(synced),
             Ok(None) => {}
             Err(fault) => {
-                self.report_fault(shared, "a log cannot be closed", &fault);
+                self.report_fault(shared, "cannot close a log", &fault);
                 shared.dirs.mark_unclean(self.dir);
             }
         }
@@ -178,24 +178,24 @@ fn report_open_failure(
     fault: &LogFault,
 ) -> OpenFailure {
     let dir = shared.dirs.dir_for(name, assigned);
-    shared
-        .dirs
-        .report_fault(dir, "a log cannot be opened", name, fault);
+    shared.dirs.report_fault(dir, "cannot open a log", name, fault);
     let is_new = shared.partitions.mark_offline(id);
     let next = match fault {
-        LogFault::DiskFull { .. } => Some("make room on that disk: it is then opened by itself"),
-        LogFault::Exhausted { .. } => {
-            Some("it is opened by itself when this machine has enough descriptors and memory again")
+        LogFault::DiskFull { .. } => {
+            Some("free up space on that disk; the broker then opens the log automatically")
         }
+        LogFault::Exhausted { .. } => Some(
+            "the broker opens the log automatically when enough file descriptors and memory are available",
+        ),
         LogFault::Corrupt { .. } => Some(
-            "where another replica is in sync, stop this broker, move the partition's directory away and start it again: \
-             it is then fetched from there",
+            "if another replica is in the ISR, stop this broker, move the partition's directory away \
+             and restart the broker; it then fetches the log from that replica",
         ),
         // That is told of the whole directory.
         LogFault::Io { .. } => None,
     };
     if let Some(next) = next.filter(|_| is_new) {
-        warn!(partition = %name, why = %fault, next, "a log cannot be opened: its partition is not served here");
+        warn!(partition = %name, why = %fault, next, "cannot open a log: this broker does not serve its partition");
     }
     match fault {
         LogFault::DiskFull { .. } | LogFault::Exhausted { .. } => OpenFailure::Retriable,

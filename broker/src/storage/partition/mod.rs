@@ -77,7 +77,7 @@ impl LocalPartition {
     /// Gives its files back.
     fn release_files(&mut self, shared: &LaneContext, release: fn(&mut Log) -> Result<(), LogFault>) {
         if let Err(fault) = release(&mut self.log) {
-            self.report_fault(shared, "an idle log cannot be put away", &fault);
+            self.report_fault(shared, "cannot close the files of an idle log", &fault);
         }
         self.files_are_open = false;
     }
@@ -145,7 +145,7 @@ impl LocalPartition {
                     self.record_isr_change(shared, isr.len());
                     self.publish_role();
                     let members: Vec<i32> = isr.iter().map(|broker| broker.0).collect();
-                    info!(partition = %self.handle.name, ?members, "in-sync set changed");
+                    info!(partition = %self.handle.name, ?members, "ISR changed");
                 }
                 Effect::Completed { waiter, outcome } => {
                     if let Some(pending) = waiters.remove(&waiter) {
@@ -214,7 +214,7 @@ impl LocalPartition {
     }
 
     fn on_log_start_error(&mut self, shared: &LaneContext, waiters: &mut Waiters, error: &ReadError) {
-        let operation = "the log start cannot be raised";
+        let operation = "cannot advance the log start offset";
         match error {
             ReadError::Fault(fault) => self.handle_fault(shared, waiters, operation, fault),
             ReadError::OffsetOutOfRange { .. } => {

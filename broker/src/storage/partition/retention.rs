@@ -66,11 +66,11 @@ impl LocalPartition {
                 let moved = self.replica.on_log_start_moved(start);
                 self.apply_effects(shared, waiters, moved);
                 info!(partition = %self.handle.name, segments = deleted.len(), log_start = self.log.log_start().0,
-                    "old segments go");
+                    "deleting old segments");
                 let paths = deleted.into_iter().flat_map(|segment| segment.paths).collect();
                 shared.remove_later(self.log.config().file_delete_delay, PendingDeletion::Files(paths));
             }
-            Err(fault) => self.handle_fault(shared, waiters, "old segments cannot be deleted", &fault),
+            Err(fault) => self.handle_fault(shared, waiters, "cannot delete old segments", &fault),
         }
     }
 }

@@ -59,7 +59,7 @@ impl LocalPartition {
         LogFault::Exhausted {
             operation: "write to",
             path: self.log.dir().to_owned(),
-            source: std::io::Error::other("what is there is not synced yet"),
+            source: std::io::Error::other("earlier writes are not synced to disk yet"),
         }
     }
 
@@ -118,7 +118,7 @@ impl LocalPartition {
             .dirs
             .record_recovered(&self.handle.name, self.dir, point, shared.wall())
         {
-            self.report_fault(shared, "the recovery point cannot be written", &fault);
+            self.report_fault(shared, "cannot write the recovery point", &fault);
         }
     }
 
@@ -159,7 +159,7 @@ impl LocalPartition {
             }
             Ok(None) => false,
             Err(fault) => {
-                self.report_fault(shared, "nothing can be synced", &fault);
+                self.report_fault(shared, "cannot start a sync", &fault);
                 self.retry_sync_at = Some(shared.now().after(SYNC_RETRY_BACKOFF));
                 self.needs_sync |= self.log.needs_rewrite();
                 false

@@ -29,9 +29,9 @@ impl BrokerControlState {
     /// Why a broker comes to it.
     fn reason(self) -> &'static str {
         match self {
-            Self::Fenced => "asked to be fenced",
+            Self::Fenced => "the broker requested to be fenced",
             Self::Unfenced => "ready to serve",
-            Self::ControlledShutdown | Self::ShutdownNow => "stopped in order",
+            Self::ControlledShutdown | Self::ShutdownNow => "controlled shutdown",
         }
     }
 }
@@ -210,6 +210,6 @@ fn image_after(context: &DecisionContext<'_>, pending_records: &[Record]) -> Ima
     let mut after = context.image.clone();
     after
         .replay_all(pending_records)
-        .expect("what was decided on an image replays on it");
+        .expect("records must replay on the image that they were decided on");
     after
 }

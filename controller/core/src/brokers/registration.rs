@@ -99,7 +99,7 @@ fn validate_directories(image: &Image, command: &RegisterBroker) -> Result<(), R
             return invalid(format!("the directory id {directory} is reserved"));
         }
         if command.directories[..at].contains(directory) {
-            return invalid(format!("the directory {directory} is given twice"));
+            return invalid(format!("the directory {directory} is listed twice"));
         }
         let owner = image
             .brokers
@@ -133,12 +133,12 @@ fn validate_features(image: &Image, command: &RegisterBroker) -> Result<(), Refu
     if !is_listed(METADATA_VERSION) {
         return Err(Refusal::InvalidRegistration {
             broker: command.broker,
-            reason: format!("it does not say which {METADATA_VERSION} it runs"),
+            reason: format!("it does not report a supported range for {METADATA_VERSION}"),
         });
     }
     for (name, level) in &image.features {
         if !is_listed(name) {
-            return unsupported(name, *level, "nothing of it".to_owned());
+            return unsupported(name, *level, "no level of that feature".to_owned());
         }
     }
     Ok(())
@@ -177,10 +177,10 @@ fn register_new_incarnation(
                 .iter()
                 .all(|id| command.directories.contains(id)) =>
         {
-            "started with another disk"
+            "restarted with a different disk"
         }
-        Some(existing) if had_clean_shutdown(command, existing) => "started again",
-        Some(_) => "started again after an unclean stop",
+        Some(existing) if had_clean_shutdown(command, existing) => "restarted",
+        Some(_) => "restarted after an unclean shutdown",
     };
     Decision {
         records,

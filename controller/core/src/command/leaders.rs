@@ -141,22 +141,22 @@ impl UncleanElection {
 impl std::fmt::Display for UncleanElection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (name, Some(chosen)) = (&self.name, self.chosen) else {
-            return write!(f, "no replica of {} can lead", self.name);
+            return write!(f, "no replica of {} can become leader", self.name);
         };
         match self.chosen_log_end() {
             Some(log_end) => write!(
                 f,
-                "{name} goes on with the log of broker {chosen}, which ends at {}",
+                "broker {chosen} becomes leader of {name}, with log end offset {}",
                 log_end.end_offset
             )?,
             None => write!(
                 f,
-                "{name} goes on with the log of broker {chosen}, which has not said where it ends"
+                "broker {chosen} becomes leader of {name}, but has not reported its log end offset"
             )?,
         }
         match self.records_lost() {
-            Some(count @ 1..) => write!(f, ": at least {count} committed records are given up"),
-            _ => f.write_str(": whether committed records are given up is not known"),
+            Some(count @ 1..) => write!(f, ": at least {count} committed records are lost"),
+            _ => f.write_str(": it is unknown whether committed records are lost"),
         }
     }
 }

@@ -36,7 +36,9 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterConfigs) -> Result<De
     let mut refusals = Vec::new();
     for alteration in &command.resources {
         let result = match duplicates.contains(&alteration.resource) {
-            true => Err(Refusal::InvalidRequest("the resource is given twice".to_owned())),
+            true => Err(Refusal::InvalidRequest(
+                "the resource appears twice in the request".to_owned(),
+            )),
             false => alter_one(context, alteration),
         };
         refusals.push(match result {
@@ -79,7 +81,7 @@ fn alter_one(context: &DecisionContext<'_>, alteration: &ConfigAlteration) -> Re
     validate_min_isr_change(context.image, resource, &alteration.change, &changed)?;
     validate_cordon_change(context.image, resource, before, &after)?;
     if let Some((key, _)) = after.iter().find(|(_, value)| value.len() > VALUE_BYTES_MAX) {
-        let reason = format!("{key}: a value is at most {VALUE_BYTES_MAX} bytes long");
+        let reason = format!("{key}: the value must not exceed {VALUE_BYTES_MAX} bytes");
         return Err(Refusal::InvalidConfig(reason));
     }
     validate_configs(context, resource, &after, &alteration.change)?;
@@ -168,7 +170,7 @@ fn current_list(resource: &ConfigResource, before: &Overrides, key: &str) -> Res
     let definition = definition.filter(|definition| definition.value_type == ValueType::List);
     let definition = definition.ok_or_else(|| {
         Refusal::InvalidConfig(format!(
-            "{key:?} is no list: nothing can be added to it or taken out of it"
+            "cannot append to or subtract from {key:?}: it is not a list"
         ))
     })?;
     let text = before.get(key).cloned();
@@ -203,12 +205,12 @@ fn validate_min_isr_change(
         .iter()
         .any(|(key, value)| *key == MIN_ISR_CONFIG && value.is_none());
     let problem = match resource {
-        ConfigResource::Broker(_) if sets_min_isr || is_deleted => "cannot differ from broker to broker",
-        ConfigResource::ClusterDefault if is_deleted => "cannot be taken back for all brokers",
+        ConfigResource::Broker(_) if sets_min_isr || is_deleted => "cannot be set per broker",
+        ConfigResource::ClusterDefault if is_deleted => "cannot be removed from the cluster-wide defaults",
         _ => return Ok(()),
     };
     Err(Refusal::InvalidConfig(format!(
-        "{MIN_ISR_CONFIG} {problem} while eligible leader replicas are kept"
+        "{MIN_ISR_CONFIG} {problem} while eligible leader replicas are enabled"
     )))
 }
 
@@ -309,6 +311,6 @@ fn election_records(context: &DecisionContext<'_>, records: &[Record]) -> Vec<Re
     let mut after = context.image.clone();
     after
         .replay_all(records)
-        .expect("what was decided on an image replays on it");
+        .expect("records must replay on the image that they were decided on");
     broker_changes::elect_leaderless(&after, context.settings)
 }

@@ -184,7 +184,7 @@ impl Driver {
         if self.pending.is_empty() && self.role.stage() == Some(Stage::Active) {
             assert!(
                 self.decided.next_offset <= self.committed.next_offset,
-                "what was decided is committed when nothing is on its way"
+                "all decided records must be committed when no proposal is in flight"
             );
             self.decided = self.committed.as_ref().clone();
         }

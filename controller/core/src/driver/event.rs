@@ -27,7 +27,7 @@ pub struct LogPosition(pub u64);
 #[derive(Clone, Debug)]
 #[allow(
     clippy::large_enum_variant,
-    reason = "the large one is the most frequent, and none is kept"
+    reason = "the large variant is the most frequent, and events are not stored"
 )]
 pub enum Event {
     /// This node leads `term`. Its log reached up to `log_end` when it took the leadership, the blank entry of the
@@ -181,7 +181,7 @@ pub enum Quarantine {
     #[error(transparent)]
     Replay(#[from] ReplayError),
     /// The bytes are damaged, or of a newer release.
-    #[error("the batch at position {position:?} cannot be read: {error}")]
+    #[error("cannot decode the batch at position {position:?}: {error}")]
     Decode {
         position: LogPosition,
         error: DecodeError,

@@ -32,7 +32,7 @@ impl Driver {
             ..Decision::new(Reply::Done)
         };
         self.propose(now, &decision, &Self::provenance(now), None, effects)
-            .expect("a few records of our own that always replay fit into a batch");
+            .expect("internal records are few and always replay, so they fit in one batch");
     }
 
     pub(super) fn propose_no_op(&mut self, now: Now, effects: &mut Vec<Effect>) {

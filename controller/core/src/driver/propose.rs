@@ -320,7 +320,7 @@ fn catch_panic<T>(compute: impl FnOnce() -> T) -> Result<T, String> {
     catch_unwind(AssertUnwindSafe(compute)).map_err(|panic| {
         let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
         text.or_else(|| panic.downcast_ref::<String>().cloned())
-            .unwrap_or_else(|| "a panic without words".to_owned())
+            .unwrap_or_else(|| "panic without a message".to_owned())
     })
 }
 
@@ -384,7 +384,8 @@ fn check_splittable(records: &[Record], atomicity: Atomicity) -> Result<(), Refu
 
 fn too_large(records: &[Record]) -> Refusal {
     Refusal::PolicyViolation(format!(
-        "{} records: one request writes at most {BATCH_RECORDS_MAX}, and {BATCH_BYTES_MAX} bytes",
+        "the request needs {} metadata records; the limit per request is {BATCH_RECORDS_MAX} records \
+         and {BATCH_BYTES_MAX} bytes",
         records.len()
     ))
 }

@@ -34,7 +34,7 @@ pub fn update(context: &DecisionContext<'_>, command: &UpdateFeatures) -> Result
         records.extend(validated.map_err(|reason| {
             let (name, level) = (name.escape_debug(), format_level(name, update.level));
             Refusal::InvalidUpdateVersion(format!(
-                "no level was changed, for {name} cannot go to {level}: {reason}"
+                "no level was changed, because {name} cannot be set to {level}: {reason}"
             ))
         })?);
     }
@@ -79,25 +79,25 @@ fn check_unsupported(update: &FeatureUpdate, is_release: bool) -> Result<(), Str
         return feature::parse_level(&update.name, "").map(drop);
     };
     if !levels.contains(update.level) {
-        return Err(format!("its levels are 0 to {}", levels.max));
+        return Err(format!("its valid levels are 0 to {}", levels.max));
     }
     validate_upgrade_type(update, if is_release { update.level } else { 0 })?;
     match update.level == 0 || is_release || update.name == KRAFT_VERSION {
         true => Ok(()),
-        false => Err("what it turns on is not served".to_owned()),
+        false => Err("Millrace does not implement this feature".to_owned()),
     }
 }
 
 /// The same level is reached with any type (R4.81).
 fn validate_upgrade_type(update: &FeatureUpdate, current: i16) -> Result<UpgradeType, String> {
     let current_name = format_level(&update.name, current);
-    match update.kind.ok_or("there is no such type of upgrade")? {
-        UpgradeType::Upgrade if update.level < current => {
-            Err(format!("it is at {current_name}; ask for a downgrade"))
-        }
-        UpgradeType::SafeDowngrade | UpgradeType::UnsafeDowngrade if current < update.level => {
-            Err(format!("it is at {current_name}; ask for an upgrade"))
-        }
+    match update.kind.ok_or("unknown upgrade type")? {
+        UpgradeType::Upgrade if update.level < current => Err(format!(
+            "the current level is {current_name}; request a downgrade instead"
+        )),
+        UpgradeType::SafeDowngrade | UpgradeType::UnsafeDowngrade if current < update.level => Err(format!(
+            "the current level is {current_name}; request an upgrade instead"
+        )),
         kind => Ok(kind),
     }
 }
@@ -120,10 +120,10 @@ fn downgrade_records(
         let lost = if listed.is_empty() {
             listed
         } else {
-            format!("; lost would be: {listed}")
+            format!("; the downgrade would delete {listed}")
         };
         return Err(format!(
-            "the format of metadata changed with {}, and no downgrade crosses that{lost}",
+            "the metadata format changed in {}, and a downgrade below that level is not possible{lost}",
             format_level(name, changed)
         ));
     }
@@ -131,10 +131,10 @@ fn downgrade_records(
     match discarded {
         Some(records) if losses.is_empty() || kind == UpgradeType::UnsafeDowngrade => Ok(records.concat()),
         Some(_) => Err(format!(
-            "lost would be: {listed}. Remove them first, or give them up with an unsafe downgrade"
+            "the downgrade would delete {listed}; remove them first, or use an unsafe downgrade"
         )),
         None => Err(format!(
-            "lost would be: {listed}. Not even an unsafe downgrade can give up all of that"
+            "the downgrade would lose {listed}; even an unsafe downgrade cannot delete all of these"
         )),
     }
 }

@@ -79,7 +79,7 @@ impl<B: Clone> Feed<B> {
         let end = image.snapshot_header();
         assert!(
             self.image.next_offset <= end.next_offset,
-            "the committed state never goes back"
+            "the committed offset must not decrease"
         );
         if is_downgrade(&self.image, &image) {
             return self.replace(image);

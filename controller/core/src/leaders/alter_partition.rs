@@ -33,7 +33,7 @@ pub fn alter(
             let topic = after
                 .topics
                 .get(&proposal.partition.topic)
-                .expect("the partition was found in it");
+                .expect("the topic exists, because the partition was validated");
             let config = config.for_topic(topic);
             let isr: Vec<BrokerId> = proposal.isr.iter().map(|member| member.broker).collect();
             let is_disk_full = |id: &&BrokerId| {
@@ -59,7 +59,7 @@ pub fn alter(
                 let record = Record::PartitionChanged(record);
                 after
                     .replay(&record)
-                    .expect("what was decided on an image replays on it");
+                    .expect("records must replay on the image that they were decided on");
                 records.push(record);
             }
             leader_and_isr(&after, command.broker, proposal.partition)
@@ -87,7 +87,7 @@ fn describe_changes(image: &Image, records: &[Record]) -> &'static str {
             joined || has_more(new_isr, old_isr),
         )
     }) {
-        (true, true) => "followers fell behind, and others caught up",
+        (true, true) => "some followers fell behind and others caught up",
         (true, false) => "a follower fell behind its leader",
         (false, true) => "a follower caught up",
         (false, false) => "",
@@ -96,7 +96,7 @@ fn describe_changes(image: &Image, records: &[Record]) -> &'static str {
 
 /// R3.53, and R3.54: when the change moved the leadership, its old holder must not go on.
 fn leader_and_isr(after: &Image, sender: BrokerId, id: PartitionId) -> Result<LeaderAndIsr, Refusal> {
-    let partition = after.partition(id).expect("the partition was found before");
+    let partition = after.partition(id).expect("the partition was validated earlier");
     match partition.leader {
         Some(leader) if leader != sender => Err(Refusal::NewLeaderElected {
             partition: id,
@@ -143,7 +143,7 @@ fn validate_proposal<'a>(
     }
     if current.leader != Some(sender) {
         return Err(Refusal::InvalidRequest(format!(
-            "broker {sender} does not lead {id}"
+            "broker {sender} is not the leader of {id}"
         )));
     }
     if mutants::is_selected(Mutant::StaleAlterPartitionAccepted) {
@@ -173,14 +173,14 @@ fn validate_isr_members(
     for (at, member) in proposal.isr.iter().enumerate() {
         let broker = member.broker;
         if !current.replicas.contains(&broker) {
-            return invalid(format!("broker {broker} is no replica"));
+            return invalid(format!("broker {broker} is not a replica"));
         }
         if proposal.isr[..at].iter().any(|other| other.broker == broker) {
-            return invalid(format!("broker {broker} is in sync twice"));
+            return invalid(format!("broker {broker} appears twice in the proposed ISR"));
         }
     }
     if !proposal.isr.iter().any(|member| member.broker == sender) {
-        return invalid("the leader is not in sync".to_owned());
+        return invalid("the proposed ISR does not contain the leader".to_owned());
     }
     Ok(())
 }
@@ -192,11 +192,13 @@ fn validate_recovery_state(current: &Partition, proposal: &AlterPartitionEntry) 
         return Ok(());
     }
     if proposal.isr.len() > 1 {
-        let reason = format!("{id}: nobody is in sync with a leader that is recovering");
+        let reason = format!("{id}: the ISR must contain only the leader while the leader is recovering");
         return Err(Refusal::InvalidRequest(reason));
     }
     if current.recovery == LeaderRecovery::Recovered {
-        return Err(Refusal::InvalidRequest(format!("{id}: the leader has recovered")));
+        return Err(Refusal::InvalidRequest(format!(
+            "{id}: the leader has already recovered and cannot return to the recovering state"
+        )));
     }
     Ok(())
 }
@@ -225,12 +227,12 @@ fn validate_isr_eligibility(
             return ineligible("it is fenced".to_owned());
         }
         if !image.is_replica_online(current, member.broker) {
-            return ineligible("the directory of its replica failed".to_owned());
+            return ineligible("the log directory of its replica has failed".to_owned());
         }
         if let Some(given) = member.epoch
             && given != broker.epoch
         {
-            return ineligible(format!("its epoch is {}, not {given}", broker.epoch));
+            return ineligible(format!("its broker epoch is {}, not {given}", broker.epoch));
         }
     }
     Ok(())

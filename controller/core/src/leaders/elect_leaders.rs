@@ -75,7 +75,7 @@ pub fn elect(
     }
     let decision = Decision {
         records,
-        ..Decision::new(Reply::LeadersElected(outcomes)).with_reason("an election was asked for")
+        ..Decision::new(Reply::LeadersElected(outcomes)).with_reason("leader election requested")
     };
     Ok(match command.partitions {
         Some(_) => decision,

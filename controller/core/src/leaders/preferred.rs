@@ -20,7 +20,7 @@ pub fn elect(context: &DecisionContext<'_>) -> Decision {
         records: election_records(context.image, context.settings),
         ..Decision::new(Reply::Done)
             .splittable()
-            .with_reason("leadership goes back to preferred replicas")
+            .with_reason("preferred leader election")
     }
 }
 

@@ -80,16 +80,20 @@ impl ExpiredSession {
         let witnesses: Vec<String> = self.witnesses.iter().map(ToString::to_string).collect();
         let witnesses = witnesses.join(", ");
         match self.cause {
-            FenceCause::SessionLapsed => "no heartbeat for broker.session.timeout.ms".into(),
+            FenceCause::SessionLapsed => "no heartbeat within broker.session.timeout.ms".into(),
             FenceCause::StreamBroken => {
-                "the connection to the controller broke, as when a process is killed".into()
+                "its connection to the controller broke; the process was probably killed".into()
             }
-            FenceCause::TookLeave => "ended without a controlled shutdown".into(),
+            FenceCause::TookLeave => "exited without a controlled shutdown".into(),
             FenceCause::ClosedPort => {
-                format!("no connection to the controller, and brokers {witnesses} find its port closed")
+                format!(
+                    "no connection to the controller, and brokers {witnesses} report that its port is closed"
+                )
             }
             FenceCause::Silence => {
-                format!("no heartbeat, and no answer to brokers {witnesses} for broker.session.silence.ms")
+                format!(
+                    "no heartbeat, and no response to brokers {witnesses} within broker.session.silence.ms"
+                )
             }
         }
     }

@@ -90,7 +90,7 @@ impl ReassignmentPlanner<'_> {
         if let Some(record) = changed.map(Record::PartitionChanged) {
             self.after
                 .replay(&record)
-                .expect("what was decided on an image replays on it");
+                .expect("records must replay on the image that they were decided on");
             self.records.push(record);
         }
         Ok(())
@@ -104,7 +104,7 @@ impl ReassignmentPlanner<'_> {
         if self.keep_replication_factor && target.len() != factor {
             return Err(Refusal::InvalidReplicationFactor {
                 given: i32::try_from(target.len()).unwrap_or(i32::MAX),
-                reason: format!("the request asks that it stays {factor}"),
+                reason: format!("the request does not allow changing it from {factor}"),
             });
         }
         Ok(())
@@ -130,6 +130,7 @@ fn cancel(
         return Ok(changed);
     }
     Err(Refusal::InvalidReplicaAssignment(format!(
-        "none of the replicas that would stay is in sync; wait until one is, or give up what they lack with {UNCLEAN_LEADER_ELECTION_ENABLE}"
+        "cannot cancel the reassignment: none of the original replicas is in the ISR; wait until one \
+         is, or set {UNCLEAN_LEADER_ELECTION_ENABLE} and lose the records that they lack"
     )))
 }

@@ -28,7 +28,7 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterClientQuotas) -> Resu
         let parts: EntityParts = entry.entity.iter().cloned().collect();
         // As Kafka has it: what was asked first is done, and the answer tells of the second.
         if let Some(index) = index_by_entity.get(&parts) {
-            let reason = "the entity is given more than once: only what was asked first counts";
+            let reason = "the entity appears more than once in the request; only its first entry is applied";
             outcomes[*index].refusal = Some(Refusal::InvalidRequest(reason.to_owned()));
             continue;
         }
@@ -61,7 +61,7 @@ fn records_for_entity(
     for (name, op) in limits {
         if !seen.insert(name) {
             return Err(Refusal::InvalidRequest(format!(
-                "{name:?} is given more than once"
+                "{name:?} appears more than once in the request"
             )));
         }
         let key = QuotaKey::from_name(name);
@@ -69,7 +69,8 @@ fn records_for_entity(
             QuotaOp::Remove => None,
             QuotaOp::Set(rate) => Some(validate_quota_value(&entity, name, key, *rate)?),
             QuotaOp::Invalid(given) => {
-                let reason = format!("{name}: {given} is no limit: give a number above 0, or remove the key");
+                let reason =
+                    format!("{name}: {given} is not a valid quota; use a number above 0, or remove the key");
                 return Err(Refusal::InvalidRequest(reason));
             }
         };
@@ -91,21 +92,19 @@ fn parse_entity(parts: &EntityParts) -> Result<QuotaEntity, Refusal> {
     for (kind, name) in parts {
         let entity_kind = EntityKind::from_name(kind).ok_or_else(|| {
             Refusal::InvalidRequest(format!(
-                "{kind:?} is nothing that a quota is for: give user, client-id, both of them, or ip"
+                "{kind:?} is not a quota entity type; use user, client-id, both, or ip"
             ))
         })?;
         let name = match name.as_deref() {
             None => EntityName::Default,
             Some("") => {
-                let reason = format!(
-                    "the name of {kind} is empty; no name at all is for whoever has no quota of his own"
-                );
+                let reason = format!("the {kind} name is empty; omit the name to set the default quota");
                 return Err(Refusal::InvalidRequest(reason));
             }
             Some(name) if entity_kind == EntityKind::Ip => {
                 let address = canonical_ip(name);
                 EntityName::Named(address.ok_or_else(|| {
-                    Refusal::InvalidRequest(format!("{name:?} is no address: give one as 10.1.2.3"))
+                    Refusal::InvalidRequest(format!("{name:?} is not an IP address, such as 10.1.2.3"))
                 })?)
             }
             Some(name) => EntityName::Named(name.to_owned()),
@@ -119,7 +118,9 @@ fn parse_entity(parts: &EntityParts) -> Result<QuotaEntity, Refusal> {
         part(EntityKind::Ip),
     );
     entity.ok_or_else(|| {
-        Refusal::InvalidRequest("a quota is for a user, a client id, both of them, or an ip".to_owned())
+        Refusal::InvalidRequest(
+            "a quota entity must be a user, a client ID, both, or an IP address".to_owned(),
+        )
     })
 }
 
@@ -136,7 +137,7 @@ fn validate_quota_value(
         let valid_keys = all.filter(|key| key.is_ip_quota() == is_address);
         let valid_keys: Vec<&str> = valid_keys.map(|key| key.name()).collect();
         return Err(Refusal::InvalidRequest(format!(
-            "{name:?} is no quota of such an entity: it has {}",
+            "{name:?} is not a quota key for this entity type; valid keys are {}",
             valid_keys.join(", ")
         )));
     };
@@ -145,7 +146,7 @@ fn validate_quota_value(
         let rounded = value.round();
         let is_integer = (value - rounded).abs() <= INTEGER_TOLERANCE && 1.0 <= rounded && rounded <= highest;
         if !is_integer {
-            let reason = format!("{name}: {value} is no whole number from 1 to {highest}");
+            let reason = format!("{name}: {value} is not an integer from 1 to {highest}");
             return Err(Refusal::InvalidRequest(reason));
         }
     }

@@ -65,7 +65,7 @@ impl<'a> UserResults<'a> {
             }
             Entry::Occupied(mut current) if current.get().is_ok() => {
                 let reason = format!(
-                    "{user:?} is given more than once: one credential of a user is changed at a time"
+                    "user {user:?} appears more than once; a request can change only one credential per user"
                 );
                 *current.get_mut() = Err(Refusal::DuplicateResource(reason));
             }
@@ -77,7 +77,7 @@ impl<'a> UserResults<'a> {
 fn validate_deletion(context: &DecisionContext<'_>, user: &str, mechanism: i8) -> Result<Record, Refusal> {
     let mechanism = validate_user_and_mechanism(user, mechanism)?;
     if context.image.security.scram.get(user, mechanism).is_none() {
-        let reason = format!("{user:?} has no credential for {}", mechanism.name());
+        let reason = format!("user {user:?} has no credential for {}", mechanism.name());
         return Err(Refusal::ResourceNotFound(reason));
     }
     Ok(Record::ScramCredentialSet {
@@ -92,7 +92,7 @@ fn validate_upsertion(upsertion: &ScramUpsertion) -> Result<Record, Refusal> {
     let credential = &upsertion.credential;
     if !(ITERATIONS_MIN..=ITERATIONS_MAX).contains(&credential.iterations) {
         return Err(Refusal::UnacceptableCredential(format!(
-            "{} iterations: {ITERATIONS_MIN} to {ITERATIONS_MAX} are taken",
+            "invalid iteration count {}: it must be from {ITERATIONS_MIN} to {ITERATIONS_MAX}",
             credential.iterations
         )));
     }
@@ -113,8 +113,10 @@ fn validate_upsertion(upsertion: &ScramUpsertion) -> Result<Record, Refusal> {
 /// The mechanism, where there is a user and there is such a one.
 fn validate_user_and_mechanism(user: &str, mechanism: i8) -> Result<ScramMechanism, Refusal> {
     if user.is_empty() {
-        return Err(Refusal::UnacceptableCredential("the user has no name".to_owned()));
+        return Err(Refusal::UnacceptableCredential(
+            "the user name is empty".to_owned(),
+        ));
     }
     ScramMechanism::from_number(mechanism)
-        .ok_or_else(|| Refusal::UnsupportedSaslMechanism(format!("there is no SCRAM mechanism {mechanism}")))
+        .ok_or_else(|| Refusal::UnsupportedSaslMechanism(format!("unknown SCRAM mechanism {mechanism}")))
 }

@@ -19,8 +19,7 @@ const FILTER_ONLY_CODES: [i8; 2] = [1, 2];
 pub fn create(context: &DecisionContext<'_>, command: &CreateAcls) -> Result<Decision, Refusal> {
     authorize_acl_change(context)?;
     if command.acls.iter().any(is_filter) {
-        let reason =
-            "a rule names one type of resource, one operation and one permission: \"any\" is for filters";
+        let reason = "an ACL needs a specific resource type, operation and permission; \"any\" is valid only in filters";
         return Err(Refusal::InvalidRequest(reason.to_owned()));
     }
     let mut acls = context.image.security.acls.clone();
@@ -51,18 +50,18 @@ fn is_filter(raw: &RawAcl) -> bool {
 
 fn validate_acl(context: &DecisionContext<'_>, raw: &RawAcl) -> Result<Acl, Refusal> {
     fn require_known<T>(found: Option<T>, what: &str, number: i8) -> Result<T, Refusal> {
-        found.ok_or_else(|| Refusal::InvalidRequest(format!("there is no {what} {number}")))
+        found.ok_or_else(|| Refusal::InvalidRequest(format!("unknown {what} {number}")))
     }
     let invalid = |reason: String| Err(Refusal::InvalidRequest(reason));
     let acl = Acl {
         resource_type: require_known(
             ResourceType::from_number(raw.resource_type),
-            "type of resource",
+            "resource type",
             raw.resource_type,
         )?,
         pattern_type: require_known(
             PatternType::from_number(raw.pattern_type),
-            "type of pattern",
+            "pattern type",
             raw.pattern_type,
         )?,
         operation: require_known(Operation::from_number(raw.operation), "operation", raw.operation)?,
@@ -76,17 +75,20 @@ fn validate_acl(context: &DecisionContext<'_>, raw: &RawAcl) -> Result<Acl, Refu
         host: raw.host.clone(),
     };
     if acl.name.is_empty() {
-        return invalid("the resource has no name; * names all of a type".to_owned());
+        return invalid("the resource name is empty; use * for all resources of a type".to_owned());
     }
     if acl.resource_type == ResourceType::Cluster && acl.name != CLUSTER_NAME {
-        return invalid(format!("a cluster has no other name than {CLUSTER_NAME}"));
+        return invalid(format!("the name of the cluster resource must be {CLUSTER_NAME}"));
     }
     if !acl.principal.contains(':') {
-        return invalid(format!("{:?} is no principal as User:alice is", acl.principal));
+        return invalid(format!(
+            "invalid principal {:?}: expected TYPE:NAME, such as User:alice",
+            acl.principal
+        ));
     }
     match HostKind::classify(&acl.host) {
         HostKind::Malformed => invalid(format!(
-            "{:?} is no host: give *, an address, or a range as 10.0.0.0/8",
+            "invalid host {:?}: expected *, an IP address, or a CIDR range such as 10.0.0.0/8",
             acl.host
         )),
         HostKind::Range => gate::require_levels(context.image, RequiredLevel::FOR_CIDR_ACLS).map(|()| acl),

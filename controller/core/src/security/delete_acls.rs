@@ -28,8 +28,8 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteAcls) -> Result<Dec
     let nameless = nameless.filter(|filter| filter.name.is_none()).count();
     if SCANNED_MAX < nameless.saturating_mul(acls.len()) {
         return Err(Refusal::InvalidRequest(format!(
-            "{nameless} filters without the name of a resource, for {} rules, are too much for one request: nothing \
-             is removed; give fewer at a time",
+            "checking {nameless} filters without a resource name against {} ACLs is too much for one \
+             request; no ACL was deleted; send fewer filters at a time",
             acls.len()
         )));
     }
@@ -40,7 +40,7 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteAcls) -> Result<Dec
         results.push(match filter {
             Some(filter) => Ok(find_matching(context, filter, &mut removed, &mut response_bytes)?),
             None => Err(Refusal::InvalidRequest(
-                "a number in the filter means nothing".to_owned(),
+                "the filter contains an unknown code".to_owned(),
             )),
         });
     }
@@ -63,8 +63,8 @@ fn find_matching<'a>(
         *response_bytes += size_of::<Acl>() + acl.name.len() + acl.principal.len() + acl.host.len();
         if REMOVED_MAX < removed.len() || RESPONSE_BYTES_MAX < *response_bytes {
             return Err(Refusal::InvalidRequest(format!(
-                "the filters find more than the {REMOVED_MAX} rules that one request removes, or the same ones too \
-                 often: nothing is removed; give narrower filters, one after the other"
+                "the filters match more than the limit of {REMOVED_MAX} ACLs per request, or match the \
+                 same ACLs too often; no ACL was deleted; send narrower filters, one at a time"
             )));
         }
         matched.push(acl.clone());

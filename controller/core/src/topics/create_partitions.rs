@@ -38,7 +38,7 @@ pub fn create(context: &DecisionContext<'_>, command: &CreatePartitions) -> Resu
     let duplicates = |topic: &&NewPartitions| CreatePartitionsOutcome {
         name: topic.name.clone(),
         refusal: Some(Refusal::InvalidRequest(format!(
-            "topic {:?} is given twice",
+            "topic {:?} appears twice in the request",
             topic.name
         ))),
     };
@@ -97,13 +97,13 @@ fn add_partitions(
         .ok_or_else(|| Refusal::UnknownTopic {
             name: requested.name.clone(),
         })?;
-    let current = i32::try_from(topic.partitions.len()).expect("indexes are i32 and dense");
+    let current = i32::try_from(topic.partitions.len()).expect("partition indexes are contiguous i32 values");
     let additional = usize::try_from(i64::from(requested.count) - i64::from(current))
         .ok()
         .filter(|additional| *additional > 0)
         .ok_or_else(|| Refusal::InvalidPartitions {
             given: requested.count,
-            reason: format!("the topic has {current} already, and can only get more"),
+            reason: format!("the topic already has {current} partitions, and the count can only increase"),
         })?;
     let factor = replication_factor(topic);
     let replicas = match &requested.assignments {
@@ -138,7 +138,7 @@ fn manual_assignment(
 ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     if manual.len() != additional {
         let reason = format!(
-            "replicas for {} partitions, but {additional} are new",
+            "the assignment lists replicas for {} partitions, but {additional} are being added",
             manual.len()
         );
         return Err(Refusal::InvalidReplicaAssignment(reason));

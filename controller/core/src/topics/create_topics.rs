@@ -51,7 +51,7 @@ pub fn create(context: &DecisionContext<'_>, command: &CreateTopics) -> Result<D
         .map(|topic| CreateTopicResult {
             name: topic.name.clone(),
             result: Err(Refusal::InvalidRequest(format!(
-                "topic {:?} is given twice",
+                "topic {:?} appears twice in the request",
                 topic.name
             ))),
         })
@@ -156,7 +156,7 @@ fn create_one(
 }
 
 fn count_as_i32(length: usize) -> i32 {
-    i32::try_from(length).expect("it is at most the partitions of one request")
+    i32::try_from(length).expect("the count is bounded by the partition limit per request")
 }
 
 /// R2.6: random, and no text form that a shell could take for an option.
@@ -189,10 +189,10 @@ fn automatic_assignment(
     let Some(requested) = requested else {
         return Err(Refusal::InvalidPartitions {
             given: partitions,
-            reason: "there must be at least 1".to_owned(),
+            reason: "it must be at least 1".to_owned(),
         });
     };
-    let factor = usize::try_from(factor).expect("it is positive");
+    let factor = usize::try_from(factor).expect("the replication factor is positive");
     place(context.image, requested, factor, rng)
 }
 
@@ -200,7 +200,8 @@ fn automatic_assignment(
 fn manual_assignment(image: &Image, topic: &NewTopic) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     if topic.replication_factor.is_some() || topic.partitions.is_some() {
         return Err(Refusal::InvalidRequest(
-            "replicas by hand go with neither a partition count nor a replication factor".to_owned(),
+            "a manual replica assignment cannot be combined with a partition count or a replication factor"
+                .to_owned(),
         ));
     }
     let mut by_index: Vec<&ReplicaAssignment> = topic.assignments.iter().collect();
@@ -209,7 +210,9 @@ fn manual_assignment(image: &Image, topic: &NewTopic) -> Result<Vec<Vec<BrokerId
     for (assignment, expected) in by_index.iter().zip(0..) {
         let given = assignment.partition;
         if given != expected {
-            let reason = format!("partition {given} stands where {expected} is due");
+            let reason = format!(
+                "partitions must be numbered consecutively from 0: expected {expected}, found {given}"
+            );
             return Err(Refusal::InvalidReplicaAssignment(reason));
         }
         validate_manual_assignment(image, given, &assignment.replicas, factor)?;

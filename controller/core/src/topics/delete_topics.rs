@@ -46,7 +46,7 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<D
         }
         let deleted = match is_repeated {
             true => Err(Refusal::InvalidRequest(format!(
-                "topic {} is given twice",
+                "topic {} appears twice in the request",
                 topic.name
             ))),
             false => usage.acquire(topic.partitions.len()),
@@ -116,7 +116,7 @@ fn resolve_topic<'a>(
 fn duplicate_result(given: &TopicRef) -> DeleteTopicResult {
     error_result(
         given,
-        Refusal::InvalidRequest("the topic is given twice".to_owned()),
+        Refusal::InvalidRequest("the topic appears twice in the request".to_owned()),
     )
 }
 

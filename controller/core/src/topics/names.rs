@@ -17,7 +17,7 @@ pub fn validate_name(name: &str) -> Result<(), Refusal> {
     let reason = if name.is_empty() {
         "it is empty".to_owned()
     } else if name == "." || name == ".." {
-        "it names a directory".to_owned()
+        "'.' and '..' are not allowed".to_owned()
     } else if name.len() > LENGTH_MAX {
         format!("it is longer than {LENGTH_MAX} characters")
     } else if !name.chars().all(is_allowed) {
@@ -55,7 +55,7 @@ impl NormalisedNames {
             None => Ok(()),
             Some(other) => Err(Refusal::InvalidTopicName {
                 name: name.to_owned(),
-                reason: format!("it is too like topic {other}: metrics write '.' as '_'"),
+                reason: format!("it collides with topic {other}, because metric names replace '.' with '_'"),
             }),
         }
     }

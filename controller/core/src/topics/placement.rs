@@ -39,7 +39,7 @@ pub enum PlacementError {
     #[error("it must be at least 1")]
     NonPositiveFactor,
     /// Nobody could lead.
-    #[error("no broker is live")]
+    #[error("no unfenced broker is available")]
     AllBrokersFenced,
     /// More replicas than brokers.
     #[error("there {} that can take replicas", only(*.candidates))]
@@ -205,7 +205,7 @@ impl RackList {
         (0..count)
             .map(|step| (self.first + step) % count)
             .find_map(|at| self.racks[at].unfenced.take().map(|leader| (at, leader)))
-            .expect("some rack has a live broker")
+            .expect("at least one rack has an unfenced broker")
     }
 
     fn reshuffle(&mut self, rng: &mut SeededRng) {

@@ -24,7 +24,7 @@ pub(super) fn place(
     if !replicas.iter().all(has_active) {
         return Err(invalid_replication_factor(
             given,
-            "a partition would have no live replica".to_owned(),
+            "a partition would have no replica on an active broker".to_owned(),
         ));
     }
     Ok(replicas)
@@ -52,7 +52,7 @@ pub(super) fn validate_manual_assignment(
         return invalid(&cause);
     }
     if !replicas.iter().any(|id| is_active(image, *id)) {
-        return invalid("none of its brokers is live");
+        return invalid("none of its brokers is active");
     }
     Ok(())
 }
@@ -68,13 +68,15 @@ pub(crate) fn invalid_replicas_reason(
             return Some(format!("broker {id} is not registered"));
         }
         if replicas[..at].contains(id) {
-            return Some(format!("broker {id} is given twice"));
+            return Some(format!("broker {id} is listed twice"));
         }
         if !current.contains(id) && image.is_cordoned(*id) {
             return Some(format!("broker {id} is cordoned"));
         }
     }
-    replicas.is_empty().then(|| "it has no replica".to_owned())
+    replicas
+        .is_empty()
+        .then(|| "the replica list is empty".to_owned())
 }
 
 /// A broker whose log directories have all failed is unfenced until it exits, but it cannot store a new replica.

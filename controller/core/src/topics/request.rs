@@ -28,7 +28,7 @@ pub(super) fn split_duplicates<'a, T, K: Ord + ?Sized + 'a>(
 pub(super) fn too_many_partitions(total: i64) -> Option<Refusal> {
     (total > PARTITIONS_MAX).then(|| {
         Refusal::PolicyViolation(format!(
-            "{total} partitions: one request creates at most {PARTITIONS_MAX}"
+            "cannot create {total} partitions: the limit per request is {PARTITIONS_MAX}"
         ))
     })
 }

@@ -77,7 +77,8 @@ impl VoterRequest {
         }
         let Some(member) = member.filter(|_| view.responsive.contains(&id)) else {
             return Err(Refusal::VotersNotYet(format!(
-                "controller {id} does not follow the quorum; start it with controller.quorum.bootstrap.servers, and see its log"
+                "controller {id} is not replicating from the quorum leader; start it with \
+                 controller.quorum.bootstrap.servers, and check its log"
             )));
         };
         if let Some(reason) = self.directory_mismatch(member) {
@@ -102,7 +103,7 @@ impl VoterRequest {
     ) -> Result<QuorumMember, Refusal> {
         let id = self.controller;
         let Some(member) = member.filter(|member| member.is_or_will_be_voter()) else {
-            return Err(Refusal::VoterNotFound(format!("controller {id} has no vote")));
+            return Err(Refusal::VoterNotFound(format!("controller {id} is not a voter")));
         };
         if let Some(reason) = self.directory_mismatch(member) {
             return Err(Refusal::VoterNotFound(reason));
@@ -118,7 +119,8 @@ impl VoterRequest {
         }
         if !view.has_majority_with(|other, member| other != id && member.desired_role == DesiredRole::Vote) {
             return Err(Refusal::VotersNotYet(format!(
-                "without controller {id} no majority of the voters answers; first bring back those that are silent, or remove them"
+                "without controller {id}, no majority of the voters would be reachable; first restore \
+                 or remove the unresponsive voters"
             )));
         }
         let desired_role = DesiredRole::Removed;
@@ -143,9 +145,9 @@ fn validate_unregister(
 ) -> Result<(), Refusal> {
     let reason = match member.ok_or(Refusal::ControllerNotRegistered(id))? {
         member if member.is_or_will_be_voter() => "is a voter; remove it first",
-        _ if view.responsive.contains(&id) => "still runs; stop it first",
+        _ if view.responsive.contains(&id) => "is still running; stop it first",
         _ if view.static_voters.contains(&id) => {
-            "would be counted on again; take it out of controller.quorum.voters first"
+            "would become a voter again; remove it from controller.quorum.voters first"
         }
         _ => return Ok(()),
     };

@@ -119,7 +119,12 @@ fn an_observer_waits_to_be_added_and_is_forgotten_when_it_goes() {
     let mut view = quorum(3);
     view.assert_rejected(VoterChange::Add, 4, "new", "StaticVoters");
     assert_eq!(view.probe_finds(4, probed_on("new")), ["4 new Learner Observe"]);
-    view.assert_rejected(VoterChange::Add, 5, "new", "does not follow");
+    view.assert_rejected(
+        VoterChange::Add,
+        5,
+        "new",
+        "is not replicating from the quorum leader",
+    );
     view.responsive.insert(ControllerId(4));
     view.assert_rejected(VoterChange::Add, 4, "new", "not caught up");
     assert_eq!(view.catch_up(4), NOTHING);
@@ -200,7 +205,7 @@ fn only_one_that_is_gone_for_good_is_unregistered() {
     let mut view = quorum(3);
     view.assert_rejected(VoterChange::Unregister, 3, "", "is a voter");
     view.request(VoterChange::Remove, 3, "old").unwrap();
-    view.assert_rejected(VoterChange::Unregister, 3, "", "still runs");
+    view.assert_rejected(VoterChange::Unregister, 3, "", "is still running");
     view.probe_fails(3);
     view.assert_rejected(VoterChange::Unregister, 3, "", "controller.quorum.voters");
     view.static_voters.clear();

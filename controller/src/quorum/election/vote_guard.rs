@@ -43,7 +43,8 @@ impl StartupLogState {
         };
         (self.term < term || self.log_end < expected).then(|| {
             format!(
-                "it was put back to an older state: it ends at {} in term {}, and had acknowledged {expected} in term {term}",
+                "the directory was restored from an older copy: its log ends at {} in term {}, but it \
+                 had acknowledged {expected} in term {term}",
                 self.log_end, self.term
             )
         })

@@ -32,8 +32,10 @@ impl RaftNode {
         }
         tracing::warn!(
             reached_at = self.peers.quorum_config().advertised_address,
-            "this controller belongs to no quorum yet. One that exists must have a leader that reaches it; a new one begins \
-             when all of controller.quorum.voters answer, or without that key all of controller.quorum.bootstrap.servers"
+            "this controller has not joined a quorum yet. To join an existing quorum, its leader must \
+             be able to reach this controller. A new quorum is bootstrapped once all of \
+             controller.quorum.voters respond or, if that key is not set, all of \
+             controller.quorum.bootstrap.servers"
         );
         bootstrap.await
     }
@@ -74,9 +76,13 @@ impl RaftNode {
                     self.peers.adopt_founding_id("")?;
                     // Nobody could know better: it is named in the only entry there is.
                     self.raft.runtime_config().elect(true);
-                    tracing::info!(cluster_id, voters, "cluster founded");
+                    tracing::info!(
+                        cluster_id,
+                        voters,
+                        "cluster founded: this controller bootstrapped a new quorum"
+                    );
                 }
-                Err(error) => tracing::debug!(%error, "founding was refused"),
+                Err(error) => tracing::debug!(%error, "cluster bootstrap was rejected"),
             }
         }
         Ok(())

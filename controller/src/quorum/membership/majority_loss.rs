@@ -34,7 +34,7 @@ impl RaftNode {
     /// Why not, for the operator.
     pub(crate) async fn recover(&self, execute: bool) -> Result<v1::RecoverReply, String> {
         if self.store.is_uninitialized() {
-            return Err("it holds nothing".into());
+            return Err("it has no metadata log".into());
         }
         let own = self
             .peers
@@ -44,7 +44,7 @@ impl RaftNode {
         if own.is_some_and(|member| {
             member.desired_role == DesiredRole::Removed && !member.is_or_will_be_voter()
         }) {
-            return Err("it was removed".into());
+            return Err("it was removed from the quorum".into());
         }
         let replies = self.probe_all_voters().await?;
         let known = self.raft.metrics().borrow_watched().membership_config.clone();
@@ -54,7 +54,8 @@ impl RaftNode {
                 .await?;
             tracing::warn!(
                 ?lost,
-                "the quorum was recovered from this log; what only the lost controllers held is given up"
+                "recovered the quorum from this controller's log; metadata stored only on the lost \
+                 controllers is lost"
             );
         }
         Ok(v1::RecoverReply {
@@ -74,7 +75,10 @@ impl RaftNode {
         for (id, probe) in locate_all(&self.peers, others).collect::<BTreeMap<_, _>>().await {
             let probe = probe.ok_or_else(|| {
                 let address = self.address_of(id).unwrap_or_default();
-                format!("controller {id} does not answer at {address}; start it, on an empty directory if its own is lost")
+                format!(
+                    "controller {id} does not respond at {address}; start it, with an empty directory if \
+                 its data is lost"
+                )
             })?;
             let address = probe.address;
             let reply = v1::ProbeReply {
@@ -118,7 +122,7 @@ impl RaftNode {
         };
         match self.raft.append_entries(request).await {
             Ok(AppendEntriesResponse::Success) => Ok(()),
-            Ok(_) => Err("its log has changed meanwhile; look again".into()),
+            Ok(_) => Err("its log changed during the recovery; try again".into()),
             Err(error) => Err(error.to_string()),
         }
     }
@@ -138,15 +142,17 @@ fn lost_voters(me: u64, known: &Membership<u64, Peer>, replies: &ProbeReplies) -
     if lost.is_empty()
         || configs.all(|voters| voters.len() < 2 * voters.iter().filter(|id| has_same_directory(id)).count())
     {
-        return Err("a majority still has its data, and takes the others back by itself".into());
+        return Err(
+            "a majority of the voters still has its data and restores the others automatically".into(),
+        );
     }
     let best = replies
         .iter()
         .max_by_key(|(_, reply)| (reply.last.map(|last| (last.term, last.index)), !reply.pristine));
     match best {
-        Some((best, _)) if *best != me => {
-            Err(format!("the log of controller {best} is the one to go on with"))
-        }
+        Some((best, _)) if *best != me => Err(format!(
+            "the quorum must be recovered from controller {best}, which has the newest log"
+        )),
         _ => Ok(lost),
     }
 }

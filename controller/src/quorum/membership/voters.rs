@@ -73,7 +73,7 @@ impl RaftNode {
         .await;
         written
             .ok()?
-            .map_err(|reason| tracing::debug!(why = reason, "a seat was not changed"))
+            .map_err(|reason| tracing::debug!(why = reason, "cannot update a quorum member"))
             .ok()?;
         logger.log_change(id, view.members.get(&id), member.as_ref());
         Some(())
@@ -188,7 +188,7 @@ impl RaftNode {
     /// # Errors
     /// Why it does not hold. Once it is written down it is carried out all the same, and the refusal says so.
     pub async fn change_voter(&self, request: &VoterRequest, validate_only: bool) -> Result<(), Refusal> {
-        let mut cause = "another change of the voters is open".to_owned();
+        let mut cause = "another voter change is in progress".to_owned();
         let trying = async {
             loop {
                 match self.try_change_voter(request, validate_only).await {
@@ -199,7 +199,8 @@ impl RaftNode {
                 }
                 tokio::time::sleep(REQUEST_POLL_INTERVAL).await;
             }
-            cause = "the change is written down, and is made as soon as the controllers answer".to_owned();
+            cause =
+                "the voter change is recorded and takes effect as soon as the controllers respond".to_owned();
             while !validate_only && !request.is_complete(&self.committed_members()) {
                 tokio::time::sleep(REQUEST_POLL_INTERVAL).await;
             }
@@ -242,7 +243,7 @@ impl RaftNode {
             .change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), true);
         // Otherwise the next look finds it open again.
         if let Ok(Ok(_)) = tokio::time::timeout(WRITE_TIMEOUT, second).await {
-            tracing::info!("a change of the voters that was left halfway is finished");
+            tracing::info!("completed an interrupted voter change");
         }
     }
 }
@@ -250,22 +251,24 @@ impl RaftNode {
 impl MembershipLogger {
     fn log_change(&mut self, id: ControllerId, before: Option<&QuorumMember>, after: Option<&QuorumMember>) {
         let Some(member) = after else {
-            return tracing::info!(controller = id.0, "an observer is gone");
+            return tracing::info!(controller = id.0, "removed an unresponsive observer");
         };
         let is_replaced = before.is_some_and(|before| before.directory != member.directory);
         let what = match (before.map(|before| before.role), member.role) {
             _ if is_replaced && member.desired_role == DesiredRole::Vote => {
                 self.returning.insert(id);
-                "taking a controller back, on another data directory"
+                "taking a controller back into the quorum with a new data directory"
             }
             (Some(MemberRole::Learner), MemberRole::Voter) if self.returning.remove(&id) => {
-                "controller has its vote again"
+                "the rejoined controller has caught up and has its vote again"
             }
-            (Some(MemberRole::Learner), MemberRole::Voter) => "controller has got a vote",
-            (Some(MemberRole::Voter), MemberRole::Learner) => "controller has no vote any more",
-            (None | Some(MemberRole::Vacant), MemberRole::Learner) => "controller is sent the log",
-            (_, MemberRole::Vacant) => "controller is not sent the log",
-            _ => "controller's entry is updated",
+            (Some(MemberRole::Learner), MemberRole::Voter) => "controller became a voter",
+            (Some(MemberRole::Voter), MemberRole::Learner) => "controller is no longer a voter",
+            (None | Some(MemberRole::Vacant), MemberRole::Learner) => {
+                "started replicating the log to controller"
+            }
+            (_, MemberRole::Vacant) => "no longer replicating the log to controller",
+            _ => "updated the membership entry of controller",
         };
         tracing::info!(controller = id.0, member.address, member.directory, "{what}");
     }
@@ -284,8 +287,8 @@ impl MembershipLogger {
                 tracing::warn!(
                     controller = id.0,
                     directory = current.directory,
-                    "a controller is left out: its directory believes in a vote that this quorum does not give it. Start it on \
-                     an empty one"
+                    "a controller is left out of the quorum: its directory lists it as a voter, but \
+                     this quorum does not. Restart it with an empty directory"
                 );
             }
         }

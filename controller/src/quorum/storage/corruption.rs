@@ -16,9 +16,7 @@ pub fn classify_io_error(fault: io::Error) -> io::Error {
         | ErrorKind::IsADirectory
         | ErrorKind::NotADirectory
         | ErrorKind::InvalidInput
-        | ErrorKind::UnexpectedEof => {
-            corrupt_data(&format!("one of its files is not what was written: {fault}"))
-        }
+        | ErrorKind::UnexpectedEof => corrupt_data(&format!("a file is missing or corrupt: {fault}")),
         _ => fault,
     }
 }
@@ -45,12 +43,12 @@ fn is_out_of_descriptors(fault: &io::Error) -> bool {
 /// What an operator can do about trouble, before or while this process tries again.
 pub fn operator_hint(fault: &io::Error) -> &'static str {
     match fault.kind() {
-        _ if is_disk_full(fault) => "make room on its disk",
-        ErrorKind::PermissionDenied => "give the user of this process the right to read and write it",
-        ErrorKind::ReadOnlyFilesystem => "mount its disk for writing",
+        _ if is_disk_full(fault) => "free up space on the disk",
+        ErrorKind::PermissionDenied => "give the user that runs this process read and write permission",
+        ErrorKind::ReadOnlyFilesystem => "mount the disk read-write",
         ErrorKind::OutOfMemory => "give this process more memory",
-        _ if is_out_of_descriptors(fault) => "raise the limit of open files (ulimit -n)",
-        _ => "nothing says that the data is damaged: look at the disk and at the kernel's log",
+        _ if is_out_of_descriptors(fault) => "raise the open file limit (ulimit -n)",
+        _ => "there is no sign of damaged data: check the disk and the kernel log",
     }
 }
 

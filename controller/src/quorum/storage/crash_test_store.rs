@@ -45,7 +45,7 @@ impl PendingWrite {
     /// # Errors
     /// The disk's.
     pub fn wait(&self) -> io::Result<()> {
-        let ended = |_| io::Error::other("the writer has ended");
+        let ended = |_| io::Error::other("the store writer has stopped");
         self.0.recv().map_err(ended)?
     }
 

@@ -64,7 +64,7 @@ impl FloorFile {
             }
         }
         if newest.is_none() && 0 < length {
-            return Err(corrupt_data("the floor file has no whole slot"));
+            return Err(corrupt_data("both slots of the floor file are corrupt"));
         }
         let fresh = newest.is_none();
         let (sequence, current) = newest.unwrap_or_default();
@@ -161,7 +161,8 @@ fn reject_newer_format(bytes: &[u8; SLOT_BYTES]) -> io::Result<()> {
     }
     let (found, known) = (bytes[..4].escape_ascii(), MAGIC.escape_ascii());
     let reason = format!(
-        "the floor file has format {found} where {known} is known: a newer release wrote it, start that one"
+        "the floor file has format {found}, but this release reads only {known}; start the newer \
+         release that wrote it"
     );
     Err(io::Error::new(io::ErrorKind::Unsupported, reason))
 }

@@ -149,7 +149,7 @@ pub fn check_contiguous(entries: &[(u64, Bytes)]) -> io::Result<()> {
         if pair[0].0.checked_add(1) != Some(pair[1].0) {
             let (before, after) = (pair[0].0, pair[1].0);
             return Err(crate::quorum::types::corrupt_data(&format!(
-                "a hole in the log: entry {before} is followed by entry {after}"
+                "gap in the log: entry {before} is followed by entry {after}"
             )));
         }
     }

@@ -45,7 +45,7 @@ impl fmt::Display for StoreOpenError {
             Self::Corrupt(reason) => write!(f, "damaged: {reason}"),
             Self::Io(fault) => write!(
                 f,
-                "cannot be opened: {fault}; {}, then start again",
+                "cannot be opened: {fault}; {}, then restart the controller",
                 operator_hint(fault)
             ),
         }
@@ -99,7 +99,9 @@ impl LogStore {
         let loaded = backend.load()?;
         let state = State::from_loaded(&loaded)?;
         if !FloorFile::is_written(disk, floor_path)? && !state.is_uninitialized() {
-            return Err(StoreOpenError::Corrupt("the floor file is gone or empty".into()));
+            return Err(StoreOpenError::Corrupt(
+                "the floor file is missing or empty".into(),
+            ));
         }
         let mut floor = FloorFile::open(disk, floor_path)?;
         state
@@ -184,7 +186,7 @@ impl LogStore {
             }),
         );
         rx.await
-            .unwrap_or_else(|_| Err(io::Error::other("the writer of the metadata log has ended")))
+            .unwrap_or_else(|_| Err(io::Error::other("the metadata log writer has stopped")))
     }
 }
 
@@ -196,7 +198,7 @@ impl State {
             let entry = decode_entry(bytes)?;
             if entry.log_id.index != *index {
                 return Err(crate::quorum::types::corrupt_data(&format!(
-                    "entry {index} says that it is entry {}",
+                    "the entry stored at index {index} contains index {}",
                     entry.log_id.index
                 )));
             }
@@ -210,7 +212,7 @@ impl State {
             && *first != expected
         {
             return Err(crate::quorum::types::corrupt_data(&format!(
-                "a hole in the log: it begins at entry {first}, and {expected} was expected"
+                "gap in the log: the first entry is {first}, expected {expected}"
             )));
         }
         Ok(State {
@@ -235,7 +237,7 @@ impl State {
         let last = self.last().map(|id| id.index);
         if last < floor.index {
             return Err(format!(
-                "its log ends at {}, and everything up to {} was synced",
+                "the log ends at {}, but entries up to {} were synced",
                 last.map_or("nothing".into(), |index| index.to_string()),
                 floor.index.unwrap_or_default()
             ));
@@ -250,7 +252,7 @@ impl State {
             ),
         };
         if behind {
-            return Err("its vote is older than the last one it gave".into());
+            return Err("the stored vote is older than the last vote that this controller cast".into());
         }
         Ok(())
     }

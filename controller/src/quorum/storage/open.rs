@@ -103,7 +103,7 @@ impl RaftStorage {
         let end = newest.as_ref().and_then(|(meta, ..)| meta.last_log_id);
         if end < store.purged() {
             return Err(StoreOpenError::Corrupt(
-                "the log begins behind the newest snapshot that can be read".into(),
+                "gap between the newest readable snapshot and the start of the log".into(),
             ));
         }
         Ok(RaftStorage {
@@ -125,7 +125,7 @@ async fn retry_transient<T>(
         };
         if attempts.is_multiple_of(ATTEMPTS_PER_WARNING) {
             let next_step = operator_hint(&fault);
-            tracing::warn!(%fault, next_step, "the metadata log cannot be opened for now, this node waits");
+            tracing::warn!(%fault, next_step, "cannot open the metadata log; retrying");
         }
         attempts += 1;
         tokio::time::sleep(RETRY_BACKOFF).await;
@@ -165,6 +165,6 @@ mod tests {
         .await;
 
         let refused = storage.err().map(|reason| reason.to_string()).unwrap_or_default();
-        assert!(refused.contains("the right to read and write it"), "{refused}");
+        assert!(refused.contains("read and write permission"), "{refused}");
     }
 }

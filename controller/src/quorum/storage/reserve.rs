@@ -65,13 +65,13 @@ impl DiskReserve {
     pub fn release_if_full<T>(&self, mut work: impl FnMut() -> io::Result<T>) -> io::Result<T> {
         match work() {
             Err(fault) if is_disk_full(&fault) && self.exists() => {
-                tracing::warn!("the disk of the metadata log is full, its reserve is given up");
+                tracing::warn!("the metadata log disk is full; releasing the reserved space");
                 self.disk.remove_file(&self.path)?;
                 let done = work()?;
                 // Usually a few blocks were enough, and others are after the rest.
                 let dir = self.path.parent().unwrap_or(Path::new("."));
                 if let Err(fault) = self.disk.free_bytes(dir).and_then(|free| self.allocate(free)) {
-                    tracing::debug!(%fault, "nothing is left of the reserve");
+                    tracing::debug!(%fault, "cannot allocate the disk reserve again");
                 }
                 Ok(done)
             }

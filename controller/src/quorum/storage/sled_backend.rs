@@ -141,7 +141,7 @@ impl SledBackend {
         let mut joined = BytesMut::new();
         for part in 0..chunk.parts {
             let value = call_sled(|| self.tree.get(log_key(first, part)))?;
-            joined.put_slice(&value.ok_or_else(|| corrupt_data("a part of a chunk is gone"))?);
+            joined.put_slice(&value.ok_or_else(|| corrupt_data("a part of a log chunk is missing"))?);
         }
         Ok(joined.freeze())
     }
@@ -225,7 +225,10 @@ impl LogBackend for SledBackend {
                     let (first, part) = parse_log_key(rest)?;
                     let chunk = joined.entry(first).or_default();
                     if chunk.0 != part {
-                        return Err(corrupt_data(&format!("chunk {first} lacks its part {}", chunk.0)));
+                        return Err(corrupt_data(&format!(
+                            "log chunk {first} is missing part {}",
+                            chunk.0
+                        )));
                     }
                     chunk.0 += 1;
                     chunk.1.put_slice(&value);
@@ -233,13 +236,15 @@ impl LogBackend for SledBackend {
                 Some((&META, name)) => loaded
                     .meta
                     .push((meta_key(name)?, Bytes::copy_from_slice(&value))),
-                _ => return Err(corrupt_data("a key of unknown kind")),
+                _ => return Err(corrupt_data("the store contains a key of an unknown type")),
             }
         }
         self.chunks.clear();
         for (first, (parts, bytes)) in joined {
             let entries = decode_frames(&bytes.freeze(), first)?;
-            let (last, _) = entries.last().ok_or_else(|| corrupt_data("an empty chunk"))?;
+            let (last, _) = entries
+                .last()
+                .ok_or_else(|| corrupt_data("the store contains an empty log chunk"))?;
             self.chunks.insert(first, Chunk { last: *last, parts });
             loaded.entries.extend(entries);
         }
@@ -281,7 +286,7 @@ impl LogBackend for SledBackend {
         sled_dir::close(std::mem::replace(self, next));
         // What is left of the old one is cleared away by the next start at the latest.
         if let Err(fault) = sled_dir::recover_swap(self.disk.as_ref(), &self.dir) {
-            tracing::debug!(%fault, "a store that was replaced is still there");
+            tracing::debug!(%fault, "cannot delete the replaced store");
         }
         Ok(())
     }
@@ -306,7 +311,7 @@ fn log_key(first: u64, part: u32) -> [u8; 13] {
 
 fn parse_log_key(rest: &[u8]) -> io::Result<(u64, u32)> {
     let (Some(first), Some(part), 12) = (rest.first_chunk::<8>(), rest.last_chunk::<4>(), rest.len()) else {
-        return Err(corrupt_data("a log key of the wrong length"));
+        return Err(corrupt_data("a log key has the wrong length"));
     };
     Ok((u64::from_be_bytes(*first), u32::from_be_bytes(*part)))
 }
@@ -315,7 +320,7 @@ fn meta_key(name: &[u8]) -> io::Result<MetaKey> {
     [VOTE, PURGED, COMMITTED]
         .into_iter()
         .find(|key| key.as_bytes() == name)
-        .ok_or_else(|| corrupt_data("a small value of unknown name"))
+        .ok_or_else(|| corrupt_data("the store contains an unknown metadata key"))
 }
 
 /// Cuts a chunk into its entries and checks each.
@@ -330,15 +335,15 @@ fn decode_frames(chunk: &Bytes, first: u64) -> io::Result<Vec<(u64, Bytes)>> {
                 .and_then(|bytes| bytes.first_chunk::<4>().copied())
         };
         let (Some(length), Some(crc)) = (word(at), word(at + 4)) else {
-            return Err(corrupt_data(&format!("entry {index} has no whole header")));
+            return Err(corrupt_data(&format!("entry {index} has a truncated header")));
         };
         let begin = at + FRAME_HEADER_BYTES;
         let length = usize::try_from(u32::from_be_bytes(length)).map_err(io::Error::other)?;
         let end = begin.checked_add(length).filter(|end| *end <= chunk.len());
-        let end = end.ok_or_else(|| corrupt_data(&format!("entry {index} is cut short")))?;
+        let end = end.ok_or_else(|| corrupt_data(&format!("entry {index} is truncated")))?;
         let entry = chunk.slice(begin..end);
         if crc32c::crc32c(&entry) != u32::from_be_bytes(crc) {
-            return Err(corrupt_data(&format!("entry {index} does not fit its checksum")));
+            return Err(corrupt_data(&format!("checksum mismatch in entry {index}")));
         }
         entries.push((index, entry));
         index += 1;

@@ -129,7 +129,7 @@ pub fn open(disk: &dyn Disk, dir: &Path) -> io::Result<(sled::Db, sled::Tree)> {
 /// Closes a store that nobody needs any more. Sled panics when its last sync fails.
 pub fn close<T>(open: T) {
     if catch_unwind(AssertUnwindSafe(move || drop(open))).is_err() {
-        tracing::debug!("a store that was replaced did not close in order");
+        tracing::debug!("the replaced store did not close cleanly");
     }
 }
 
@@ -149,7 +149,7 @@ pub fn call_sled<T>(call: impl FnOnce() -> sled::Result<T>) -> io::Result<T> {
                 .downcast_ref::<String>()
                 .map(String::as_str)
                 .or_else(|| panic.downcast_ref::<&str>().copied())
-                .unwrap_or("a panic without words");
+                .unwrap_or("panic without a message");
             Err(classify_panic(text))
         }
     }
@@ -160,7 +160,7 @@ fn classify_panic(panic: &str) -> io::Error {
     match parse_os_error(panic) {
         Some(fault) => classify_io_error(fault),
         None if panic.contains("failed to allocate") => io::ErrorKind::OutOfMemory.into(),
-        None => corrupt_data(&format!("the store is damaged beyond reading: {panic}")),
+        None => corrupt_data(&format!("the store is damaged and unreadable: {panic}")),
     }
 }
 

@@ -122,7 +122,7 @@ impl SnapshotStore {
             };
             if attempts.is_multiple_of(ATTEMPTS_PER_WARNING) {
                 let next_step = operator_hint(&fault);
-                tracing::warn!(%fault, next_step, "a snapshot of the metadata cannot be written for now");
+                tracing::warn!(%fault, next_step, "cannot write a metadata snapshot; retrying");
             }
             attempts += 1;
             tokio::time::sleep(RETRY_BACKOFF).await;
@@ -171,7 +171,7 @@ impl SnapshotStore {
         match unreadable.first() {
             None => Ok(None),
             Some(name) => Err(corrupt_data(&format!(
-                "no snapshot can be read, the newest is {name}"
+                "no snapshot is readable; the newest is {name}"
             ))),
         }
     }
@@ -282,7 +282,7 @@ fn read(disk: &dyn Disk, path: &Path) -> io::Result<(SnapshotMeta, SnapshotConte
         let bytes = position.get(from..).and_then(|rest| rest.first_chunk::<8>());
         bytes
             .copied()
-            .ok_or_else(|| corrupt_data("a snapshot without its position"))
+            .ok_or_else(|| corrupt_data("the snapshot has no valid position header"))
     };
     let next_offset = i64::from_be_bytes(word(0)?);
     let last_term = u64::from_be_bytes(word(8)?);
@@ -292,7 +292,7 @@ fn read(disk: &dyn Disk, path: &Path) -> io::Result<(SnapshotMeta, SnapshotConte
         records.push(frame()?);
     }
     if !frames.is_at_end() {
-        return Err(corrupt_data("a snapshot with bytes behind its end"));
+        return Err(corrupt_data("the snapshot has trailing bytes"));
     }
     let contents = SnapshotContents {
         next_offset,
@@ -304,7 +304,7 @@ fn read(disk: &dyn Disk, path: &Path) -> io::Result<(SnapshotMeta, SnapshotConte
 
 fn classify_read_error(error: io::Error) -> io::Error {
     match error.kind() {
-        io::ErrorKind::UnexpectedEof => corrupt_data("a snapshot that is cut short"),
+        io::ErrorKind::UnexpectedEof => corrupt_data("the snapshot is truncated"),
         _ => classify_io_error(error),
     }
 }

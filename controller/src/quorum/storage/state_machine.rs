@@ -197,7 +197,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuildTask {
     type SnapshotData = SnapshotFile;
 
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
-        let ended = || io::Error::other("the driver has ended");
+        let ended = || io::Error::other("the driver has stopped");
         let captured = self.captured.take().ok_or_else(ended)?;
         let capture = captured.await.map_err(|_| ended())?;
         self.bytes_since_snapshot.store(0, Ordering::Relaxed);

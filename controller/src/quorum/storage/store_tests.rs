@@ -100,7 +100,7 @@ fn a_store_that_lost_its_tail_is_damaged() {
     assert!(
         refused
             .to_string()
-            .contains("ends at 3, and everything up to 4 was synced")
+            .contains("ends at 3, but entries up to 4 were synced")
     );
 }
 
@@ -145,7 +145,7 @@ fn a_hole_in_the_log_is_damage() {
 
     assert_eq!(
         refused.to_string(),
-        "a hole in the log: entry 1 is followed by entry 3"
+        "gap in the log: entry 1 is followed by entry 3"
     );
 }
 

@@ -126,7 +126,7 @@ impl StoreWriter {
         if let Err(unsent) = jobs.send(job)
             && let Some(done) = unsent.0.done
         {
-            done(Err(io::Error::other("the writer of the metadata log has ended")));
+            done(Err(io::Error::other("the metadata log writer has stopped")));
         }
     }
 }
@@ -323,7 +323,7 @@ impl<B: LogBackend> GroupCommitter<B> {
         loop {
             let again = match self.rebuild(floors) {
                 Ok(()) => {
-                    tracing::warn!(%fault, "the metadata log could not be written, and was written anew");
+                    tracing::warn!(%fault, "a write to the metadata log failed; the log was rebuilt from memory");
                     return Ok(());
                 }
                 Err(again) if again.kind() == io::ErrorKind::Unsupported => return Err(fault),
@@ -335,7 +335,7 @@ impl<B: LogBackend> GroupCommitter<B> {
             }
             if attempts.is_multiple_of(ATTEMPTS_PER_WARNING) {
                 let next_step = operator_hint(&again);
-                tracing::warn!(%fault, %again, next_step, "the metadata log cannot be written for now, this node waits");
+                tracing::warn!(%fault, %again, next_step, "cannot write the metadata log; retrying");
             }
             attempts += 1;
             std::thread::sleep(RETRY_BACKOFF);
@@ -356,8 +356,8 @@ impl<B: LogBackend> GroupCommitter<B> {
             return;
         }
         match self.backend.rebuild(&self.contents) {
-            Ok(()) => tracing::debug!(size_bytes, "the metadata log was written anew, to take less room"),
-            Err(fault) => tracing::debug!(%fault, "the metadata log stays as large as it is for now"),
+            Ok(()) => tracing::debug!(size_bytes, "rebuilt the metadata log to reclaim disk space"),
+            Err(fault) => tracing::debug!(%fault, "cannot rebuild the metadata log to reclaim disk space"),
         }
     }
 }

@@ -55,7 +55,9 @@ impl AppendStream {
     /// Why there is no answer. The stream is of no use then.
     pub async fn call(&mut self, message: Addressed) -> Result<Answer, Status> {
         if IN_FLIGHT_MAX <= self.in_flight {
-            return Err(Status::deadline_exceeded("too many messages without an answer"));
+            return Err(Status::deadline_exceeded(
+                "too many append requests are awaiting a response",
+            ));
         }
         let sent = self.requests.try_send(message);
         sent.map_err(|_| Status::unavailable("the append stream is closed"))?;

@@ -172,7 +172,8 @@ type RpcError = RPCError<TypeConfig>;
 impl PeerClient {
     /// To where the peer is now; the membership knows which disk is meant.
     fn client(&self) -> Result<QuorumClient<Channel>, RpcError> {
-        let id = encoding::controller_id_of(self.target).ok_or_else(|| unreachable("its seat is vacant"))?;
+        let id = encoding::controller_id_of(self.target)
+            .ok_or_else(|| unreachable("the quorum member is vacant"))?;
         let known = self.network.peers.address_book().address(id).cloned();
         let address = known.as_deref().unwrap_or(encoding::split_address(&self.peer).0);
         Ok(client(self.network.channel(self.channel_kind, address)))
@@ -211,7 +212,7 @@ impl PeerClient {
         let stream = self.stream.insert(stream);
         // The library's own limit, one heartbeat, would cut off a large message to a loaded machine for ever.
         let result = tokio::time::timeout(RESPONSE_TIMEOUT, stream.call(message)).await;
-        let result = result.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer in time")));
+        let result = result.unwrap_or_else(|_| Err(Status::deadline_exceeded("the request timed out")));
         result.map_err(|status| {
             self.stream = None;
             self.call_failed(&status)
@@ -324,7 +325,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             closed = cancel => Err(StreamingError::Closed(closed)),
             sent = tokio::time::timeout(SNAPSHOT_TIMEOUT, self.send_snapshot(vote, snapshot)) => match sent {
                 Ok(response) => response.map_err(StreamingError::from),
-                Err(_) => Err(unreachable("the snapshot was not taken in time").into()),
+                Err(_) => Err(unreachable("the snapshot transfer timed out").into()),
             },
         }
     }
@@ -337,7 +338,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         let message = self.encode_request(None, &req)?;
         let mut client = self.client()?;
         let response = tokio::time::timeout(option.soft_ttl(), client.transfer(message)).await;
-        let response = response.map_err(|_| unreachable("no answer in time"))?;
+        let response = response.map_err(|_| unreachable("the request timed out"))?;
         let response = response.map_err(|status| self.call_failed(&status))?;
         self.decode_response(response.into_inner())
     }
@@ -378,7 +379,7 @@ impl PeerClient {
         let message = self.encode_request(Some(kind), rpc)?;
         let mut client = self.client()?;
         let response = tokio::time::timeout(option.soft_ttl(), client.vote(message)).await;
-        let response = response.map_err(|_| unreachable("no answer in time"))?;
+        let response = response.map_err(|_| unreachable("the request timed out"))?;
         let response = response.map_err(|status| self.call_failed(&status))?;
         self.decode_response(response.into_inner())
     }

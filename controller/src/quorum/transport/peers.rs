@@ -191,7 +191,7 @@ impl PeerRegistry {
             Some(current) if !current.is_empty() => {
                 return Err(io::Error::new(
                     io::ErrorKind::InvalidInput,
-                    format!("this node belongs to founding {current} of the cluster, not to {given}"),
+                    format!("this node has cluster founding ID {current}, not {given}"),
                 ));
             }
             _ => {}
@@ -265,14 +265,15 @@ impl PeerRegistry {
         let is_unknown = || self.address_book().address(ControllerId(sender)).is_none();
         let expected = match caller.is_authenticated() && is_unknown() {
             true => Err(format!(
-                "it says that it is controller {sender}, and neither controller.quorum.voters nor the log has one of that id"
+                "the caller claims to be controller {sender}, but that ID is in neither \
+                 controller.quorum.voters nor the metadata log"
             )),
             false => caller.verify_controller(sender),
         };
         if let Err(reason) = &expected
             && self.rejected_senders.lock().insert(sender)
         {
-            tracing::warn!(why = %reason, "a message between controllers was refused");
+            tracing::warn!(why = %reason, "rejected a message from another controller");
         }
         expected
     }
@@ -288,12 +289,12 @@ impl PeerRegistry {
         let is_target = is_target || crate::mutants::old_incarnation_votes();
         if !is_target {
             return Some(format!(
-                "{ANOTHER_INCARNATION}: controller {} has directory {} here, not {}",
+                "{ANOTHER_INCARNATION}: controller {} has directory {}, not {}",
                 self.me, self.directory, message.target_directory
             ));
         }
         if message.cluster_id.is_empty() {
-            return Some("the message names no cluster".into());
+            return Some("the message has no cluster ID".into());
         }
         let taken = self.adopt_cluster_id(&message.cluster_id);
         taken
@@ -313,7 +314,7 @@ impl PeerRegistry {
             tracing::warn!(
                 controller = %target,
                 why = reason,
-                "another controller does not let this one in"
+                "authentication or authorization with another controller failed"
             );
         }
     }
@@ -348,7 +349,7 @@ async fn wait_for_value(value: &watch::Sender<Option<String>>) -> String {
     }
 }
 
-const ANOTHER_INCARNATION: &str = "another incarnation";
+const ANOTHER_INCARNATION: &str = "the message is for another incarnation";
 
 #[cfg(test)]
 mod tests {

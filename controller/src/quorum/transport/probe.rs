@@ -175,6 +175,6 @@ async fn send_probe(
 ) -> Result<v1::ProbeReply, Status> {
     let mut client = QuorumClient::new(dial(address, CHANNEL_TIMEOUTS));
     let responded = tokio::time::timeout(RESPONSE_TIMEOUT, client.probe(request)).await;
-    let late = |_| Status::deadline_exceeded("no answer");
+    let late = |_| Status::deadline_exceeded("the probe timed out");
     Ok(responded.map_err(late)??.into_inner())
 }

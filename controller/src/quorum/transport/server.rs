@@ -57,7 +57,7 @@ fn decode_request<T: DeserializeOwned>(
 ) -> Result<T, v1::Answer> {
     verify_envelope(quorum, caller, message)?;
     let payload = message.payload.get(skip..).unwrap_or_default();
-    postcard::from_bytes(payload).map_err(|error| misdirected(&format!("not understood: {error}")))
+    postcard::from_bytes(payload).map_err(|error| misdirected(&format!("cannot decode the message: {error}")))
 }
 
 fn verify_envelope(
@@ -175,14 +175,14 @@ impl QuorumRpc for QuorumService {
         let (quorum, raft) = (&self.quorum, &self.quorum.raft);
         // Who stands at the wish of a leader has everything that this one had.
         if !rpc.leadership_transfer && !quorum.may_vote_for(rpc.last_log_id) {
-            let reason =
-                "this controller has just started, and does not know yet whether another one has more";
+            let reason = "this controller has just started and cannot vote until it knows whether another \
+                 controller has a newer log";
             return Err(Status::unavailable(reason));
         }
         let response = match message.payload.first() {
             Some(&REAL_VOTE) => respond(quorum, raft.vote(rpc)).await?,
             Some(&PRE_VOTE) => respond(quorum, raft.pre_vote(rpc)).await?,
-            _ => misdirected("a vote of unknown kind"),
+            _ => misdirected("unknown vote request type"),
         };
         Ok(Response::new(response))
     }
@@ -205,14 +205,14 @@ impl QuorumRpc for QuorumService {
         let (caller, mut chunks) = (CallerIdentity::from_request(&request), request.into_inner());
         let first = chunks.message().await?;
         let Some(description) = first.and_then(|chunk| chunk.description) else {
-            return Err(Status::invalid_argument("a snapshot without its description"));
+            return Err(Status::invalid_argument("the snapshot stream has no header"));
         };
         if let Err(refused) = verify_envelope(&self.quorum, &caller, &description) {
             return Ok(Response::new(refused));
         }
         let undecodable = |error: io::Error| Status::invalid_argument(error.to_string());
         if description.payload.len() < VOTE_BYTES {
-            return Err(Status::invalid_argument("a snapshot without its vote"));
+            return Err(Status::invalid_argument("the snapshot header has no vote"));
         }
         let vote = decode_vote(&description.payload.slice(..VOTE_BYTES)).map_err(undecodable)?;
         let meta = decode_snapshot_meta(&description.payload.slice(VOTE_BYTES..)).map_err(undecodable)?;
@@ -230,7 +230,7 @@ impl QuorumRpc for QuorumService {
             .blocking(move || snapshots.discard(&path))
             .await
         {
-            tracing::warn!(%fault, "a snapshot that was not installed is left behind");
+            tracing::warn!(%fault, "cannot delete the temporary file of a snapshot that was not installed");
         }
         installed.map(Response::new)
     }
@@ -305,7 +305,7 @@ impl QuorumService {
             file.sync_data()?;
             let (actual, _) = reader.read(&received)?;
             if actual.last_log_id != announced {
-                return Err(corrupt_data("the snapshot received is not the one announced"));
+                return Err(corrupt_data("the received snapshot does not match its header"));
             }
             Ok(())
         };

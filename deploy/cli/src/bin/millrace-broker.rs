@@ -31,7 +31,7 @@ fn main() -> ExitCode {
     tracing_subscriber::registry().with(levels).with(lines).init();
     broker::log_level::install(reload);
     if let Err(error) = small_pages {
-        tracing::debug!(%error, "memory may be backed by huge pages, and more of it than is in use");
+        tracing::debug!(%error, "cannot disable huge pages; memory use may be higher than necessary");
     }
     arguments.node.run("millrace-broker", run)
 }

@@ -19,7 +19,7 @@ const ANY: i8 = 1;
 const MATCH: i8 = 2;
 
 /// What cannot be read or changed, for whoever is refused.
-const ERROR_CONTEXT: &str = "the rules";
+const ERROR_CONTEXT: &str = "ACLs";
 
 /// The rules that a filter lets through.
 #[derive(Debug, Default)]

@@ -116,7 +116,7 @@ impl Client {
     async fn connect_to(address: &Address, conn_config: &ConnectionConfig) -> Result<Self, ConnectError> {
         match timeout(CONNECT_TIMEOUT, Self::handshake(address, conn_config)).await {
             Ok(connected) => connected,
-            Err(_) => Err(format!("no answer within {} s", CONNECT_TIMEOUT.as_secs()).into()),
+            Err(_) => Err(format!("no response within {} s", CONNECT_TIMEOUT.as_secs()).into()),
         }
     }
 
@@ -138,7 +138,7 @@ impl Client {
         };
         let response = client.round_trip(API_VERSIONS, &request).await?;
         if response.error_code.is_error() {
-            return Err(format!("it refused ApiVersions: {}", response.error_code).into());
+            return Err(format!("the ApiVersions request failed: {}", response.error_code).into());
         }
         let range = |api: &wire::messages::api_versions::ApiVersionRange| {
             (api.api_key, (api.min_version, api.max_version))
@@ -298,12 +298,14 @@ impl Client {
         };
         let (sent_id, received) = match timeout(max_wait, task).await {
             Ok(received) => received?,
-            Err(_) => return Err(format!("silent for {} s", max_wait.as_secs_f32())),
+            Err(_) => return Err(format!("no response within {} s", max_wait.as_secs_f32())),
         };
         let (received_id, body) =
             frame::parse_response::<R>(version, received).map_err(|error| error.to_string())?;
         if received_id != sent_id {
-            return Err(format!("the answer is to question {received_id}, not {sent_id}"));
+            return Err(format!(
+                "the response has correlation ID {received_id}, expected {sent_id}"
+            ));
         }
         self.response_pending = false;
         Ok(body)
@@ -318,13 +320,13 @@ impl Client {
         let reason = self.conn_config.describe_io_error(error);
         match self.correlation_id {
             1 if is_closed => format!(
-                "{reason}; it closed the connection at the first question: perhaps this is the address of a controller, and \
-                 not of a broker"
+                "{reason}; the server closed the connection on the first request: this may be the \
+                 address of a controller, not of a broker"
             ),
             // Until somebody has logged in he is told what is served, and nothing else.
             2 if is_closed && self.conn_config.sasl.is_none() => format!(
-                "{reason}; perhaps its listener wants a login: name a file with security.protocol=SASL_SSL, sasl.mechanism and \
-                 sasl.jaas.config by --command-config"
+                "{reason}; the listener may require SASL authentication: use --command-config with a \
+                 file that sets security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config"
             ),
             _ => reason,
         }
@@ -367,11 +369,12 @@ async fn read_frame(stream: &mut Stream) -> std::io::Result<Bytes> {
 fn detect_other_protocol(prefix: [u8; frame::PREFIX]) -> Option<&'static str> {
     match prefix {
         [b'H', b'T', b'T', b'P'] => {
-            Some("it speaks HTTP, not Kafka's protocol; is it the port of the metrics?")
+            Some("the server speaks HTTP, not the Kafka protocol; this may be the metrics port")
         }
         // An alert: TLS is expected, and this was none.
         [0x15, 0x03, ..] => Some(
-            "it speaks TLS: name a file with security.protocol=SSL, or SASL_SSL, by --command-config, or a listener in plain text",
+            "the listener requires TLS: use --command-config with a file that sets \
+             security.protocol=SSL or SASL_SSL, or connect to a plaintext listener",
         ),
         _ => None,
     }

@@ -62,7 +62,7 @@ impl ConnectionConfig {
             Ok(Ok((stream, _))) => Ok(stream),
             Ok(Err(error)) => Err(describe_tls_error(&error)),
             Err(_) => Err(format!(
-                "no TLS within {} s; {PLAINTEXT_HINT}",
+                "the TLS handshake timed out after {} s; {PLAINTEXT_HINT}",
                 max_wait.as_secs_f32()
             )),
         }
@@ -81,7 +81,7 @@ impl ConnectionConfig {
 }
 
 const PLAINTEXT_HINT: &str =
-    "for a listener in plain text use security.protocol=PLAINTEXT, or name one that speaks TLS";
+    "if the listener is plaintext, set security.protocol=PLAINTEXT or connect to a TLS listener";
 
 /// Why there is no TLS, and what to change where the reason does not name it.
 fn describe_tls_error(error: &Error) -> String {
@@ -96,12 +96,14 @@ fn describe_tls_error(error: &Error) -> String {
     );
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<Tls>());
     let hint = match inner {
-        Some(Tls::InvalidCertificate(CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. })) => {
-            "; name the broker as its certificate does; an empty ssl.endpoint.identification.algorithm takes any name".to_owned()
-        }
+        Some(Tls::InvalidCertificate(
+            CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+        )) => "; connect with a host name that is in the broker's certificate, or set an empty \
+             ssl.endpoint.identification.algorithm to skip host name verification"
+            .to_owned(),
         Some(Tls::InvalidMessage(_)) => format!("; {PLAINTEXT_HINT}"),
         _ if is_closed => format!("; {PLAINTEXT_HINT}"),
         _ => String::new(),
     };
-    format!("no TLS: {}{hint}", tls::describe_error(error))
+    format!("TLS handshake failed: {}{hint}", tls::describe_error(error))
 }

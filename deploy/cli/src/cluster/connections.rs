@@ -99,7 +99,8 @@ impl Cluster {
     pub async fn topic(&mut self, name: &str) -> Result<TopicLeaders, CliError> {
         let response = self.metadata(&[name]).await?;
         let topic = response.topics.first();
-        let topic = topic.ok_or_else(|| CliError::Failed(format!("{name}: the answer is empty")))?;
+        let topic = topic
+            .ok_or_else(|| CliError::Failed(format!("{name}: the broker returned an empty response")))?;
         if topic.error_code != ErrorCode::LEADER_NOT_AVAILABLE {
             check_error(topic.error_code, None, name)?;
         }
@@ -193,7 +194,7 @@ impl Cluster {
                 (Some(client), _) => Ok(client),
                 (None, Some(conn_config)) => Ok(Client::connect(&conn_config).await?),
                 (None, None) => Err(CliError::Failed(format!(
-                    "broker {broker} is not known; `millrace status` shows the brokers"
+                    "unknown broker {broker}; `millrace status` lists the brokers"
                 ))),
             }
         }

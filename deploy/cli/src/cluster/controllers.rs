@@ -85,14 +85,14 @@ pub async fn call<R>(
         match send(connect_channel(address, conn_config, max_wait).await?).await {
             Ok(reply) => Ok(reply.into_inner()),
             Err(status) if status.code() == tonic::Code::Unimplemented => {
-                Err("it is of a release that cannot; start it with this one".to_owned())
+                Err("the controller runs a release that does not support this request; restart it with this release".to_owned())
             }
             Err(status) => Err(status.message().to_owned()),
         }
     };
     timeout(max_wait, task)
         .await
-        .unwrap_or_else(|_| Err(format!("silent for {} s", max_wait.as_secs())))
+        .unwrap_or_else(|_| Err(format!("no response within {} s", max_wait.as_secs())))
 }
 
 /// A connection for gRPC, protected as those to brokers are.

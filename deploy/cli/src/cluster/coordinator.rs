@@ -24,11 +24,12 @@ pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 /// Where those of transactions do.
 pub const TXN_STATE_TOPIC: &str = "__transaction_state";
 
-const NO_OFFSETS_TOPIC_HINT: &str = "groups need the topic __consumer_offsets, which is made once as many brokers live as \
-    offsets.topic.replication.factor says (3 unless set); with fewer brokers, start them with a smaller one";
+const NO_OFFSETS_TOPIC_HINT: &str = "consumer groups need the topic __consumer_offsets, which is created once the number of live brokers \
+ reaches offsets.topic.replication.factor (default 3); with fewer brokers, start them with a lower value";
 
-const NO_TXN_TOPIC_HINT: &str = "transactions need the topic __transaction_state, which is made once as many brokers \
-    live as transaction.state.log.replication.factor says (3 unless set); with fewer brokers, start them with a smaller one";
+const NO_TXN_TOPIC_HINT: &str = "transactions need the topic __transaction_state, which is created once the number of live brokers \
+ reaches transaction.state.log.replication.factor (default 3); with fewer brokers, start them with a \
+ lower value";
 
 /// What a coordinator keeps.
 #[derive(Debug, Clone, Copy)]
@@ -167,7 +168,7 @@ pub async fn connect(
         if found.error_code.is_retriable() && !timed_out {
             let reason = async || {
                 let reason = diagnose(cluster, key, found.error_code).await;
-                format!("no coordinator of {key} yet: {reason}")
+                format!("no coordinator for {key} yet: {reason}")
             };
             retry.backoff_with_reason(reason).await;
             continue;
@@ -179,7 +180,7 @@ pub async fn connect(
         }
         check_error(found.error_code, found.error_message.as_deref(), &what)?;
         let port = u16::try_from(found.port)
-            .map_err(|_| CliError::Failed(format!("{what}: port {}", found.port)))?;
+            .map_err(|_| CliError::Failed(format!("{what}: invalid port {}", found.port)))?;
         let address = Address {
             host: found.host,
             port,

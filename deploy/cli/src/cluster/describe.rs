@@ -97,7 +97,7 @@ pub async fn describe_cluster(client: &mut Client) -> Result<ClusterView, CliErr
     check_error(
         response.error_code,
         response.error_message.as_deref(),
-        "the cluster cannot be described",
+        "cannot describe the cluster",
     )?;
     let broker = |broker: &DescribeClusterBroker| BrokerView {
         id: broker.broker_id,
@@ -178,7 +178,7 @@ pub async fn describe_topics(client: &mut Client, names: &[String]) -> Result<Ve
             Some(next) => {
                 if request.cursor.as_ref() == Some(&next) {
                     return Err(CliError::Failed(
-                        "the broker gives the same page again and again".to_owned(),
+                        "cannot describe the topics: the broker keeps returning the same page".to_owned(),
                     ));
                 }
                 request.cursor = Some(next);

@@ -60,29 +60,26 @@ pub fn collect_errors(results: impl IntoIterator<Item = Result<(), CliError>>) -
 const fn error_hints(code: ErrorCode) -> (&'static str, &'static str) {
     match code {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => (
-            "there is no such topic or partition",
-            "`millrace topic list` shows what there is",
+            "the topic or partition does not exist",
+            "`millrace topic list` lists the topics",
         ),
         ErrorCode::REQUEST_TIMED_OUT => (
-            "not done in time",
+            "the request timed out",
             "`millrace status` shows whether controllers answer",
         ),
         ErrorCode::COORDINATOR_LOAD_IN_PROGRESS => (
-            "the broker that keeps the group still reads its log",
-            "try again, and if it stays so `millrace status` shows whether enough brokers are in sync",
+            "the coordinator is still loading the group",
+            "try again; if the error persists, `millrace status` shows whether enough brokers are in sync",
         ),
         ErrorCode::COORDINATOR_NOT_AVAILABLE => (
-            "no broker keeps the group",
+            "the group has no coordinator",
             "`millrace status` shows whether brokers are missing, or partitions of __consumer_offsets have no leader",
         ),
-        ErrorCode::NOT_COORDINATOR => ("the group is moving to another broker", "try again"),
-        ErrorCode::GROUP_ID_NOT_FOUND => (
-            "there is no such group",
-            "`millrace group list` shows what there is",
-        ),
+        ErrorCode::NOT_COORDINATOR => ("the group's coordinator is moving to another broker", "try again"),
+        ErrorCode::GROUP_ID_NOT_FOUND => ("there is no such group", "`millrace group list` lists the groups"),
         ErrorCode::TRANSACTIONAL_ID_NOT_FOUND => (
             "there is no such transactional id",
-            "`millrace transaction list` shows what there is",
+            "`millrace transaction list` lists the transactional IDs",
         ),
         ErrorCode::NON_EMPTY_GROUP | ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC => (
             "the group is in use",
@@ -93,19 +90,19 @@ const fn error_hints(code: ErrorCode) -> (&'static str, &'static str) {
         | ErrorCode::GROUP_AUTHORIZATION_FAILED
         | ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
         | ErrorCode::CLUSTER_AUTHORIZATION_FAILED => (
-            "no rule allows it to whoever asks",
-            "`millrace acl explain` says to an operator which one is missing",
+            "no ACL authorizes this principal",
+            "an operator can run `millrace acl explain` to see which ACL is missing",
         ),
         ErrorCode::SECURITY_DISABLED => (
-            "there are no rules: everybody may do everything",
-            "rules count where nodes are started with authorizer.class.name",
+            "authorization is disabled, so every client can do everything",
+            "ACLs apply only when the nodes are started with authorizer.class.name",
         ),
         ErrorCode::INVALID_REPLICATION_FACTOR => ("", "`millrace status` shows the brokers"),
-        ErrorCode::INVALID_CONFIG => ("", "`millrace keys` says what there is to configure"),
+        ErrorCode::INVALID_CONFIG => ("", "`millrace keys` lists the configuration keys"),
         ErrorCode::TOPIC_ALREADY_EXISTS => ("", "`millrace topic describe` shows it"),
         ErrorCode::NOT_ENOUGH_REPLICAS | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND => (
-            "fewer replicas are in sync than min.insync.replicas",
-            "`millrace status` shows who is missing",
+            "the ISR is smaller than min.insync.replicas",
+            "`millrace status` shows which brokers are missing",
         ),
         _ => ("", ""),
     }

@@ -77,7 +77,7 @@ impl MetadataHistory {
         let best = opened
             .into_iter()
             .min_by_key(|it| it.as_ref().map_or(i64::MAX, MetadataHistory::start_offset));
-        let history = best.expect("somebody has the most")?;
+        let history = best.expect("at least one controller has the highest committed offset")?;
         Ok(MetadataHistory {
             until: end.map(MetadataOffset),
             ..history
@@ -177,9 +177,9 @@ impl MetadataHistory {
                     event: None | Some(Event::Hello(_)),
                 }))) => {}
                 Ok(Ok(Some(FollowEvent { event: Some(event) }))) => return Ok(event),
-                Ok(Ok(None)) => return Err(self.error("it has stopped")),
+                Ok(Ok(None)) => return Err(self.error("the controller closed the stream")),
                 Ok(Err(status)) => return Err(self.error(status.message())),
-                Err(_) => return Err(self.error("it has fallen silent")),
+                Err(_) => return Err(self.error("the controller stopped responding")),
             }
         }
     }
@@ -225,7 +225,7 @@ impl MetadataHistory {
 
     fn error(&self, reason: &str) -> CliError {
         CliError::Failed(format!(
-            "the metadata of the controller at {}: {reason}",
+            "cannot read the metadata from the controller at {}: {reason}",
             self.address
         ))
     }

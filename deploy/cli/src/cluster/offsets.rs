@@ -38,7 +38,11 @@ impl std::str::FromStr for OffsetSpec {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let bad = || format!("{text:?} is not beginning, end, OFFSET, -COUNT, @MILLISECONDS or @TIME");
+        let bad = || {
+            format!(
+                "invalid offset {text:?}: expected beginning, end, OFFSET, -COUNT, @MILLISECONDS or @TIME"
+            )
+        };
         let number = |text: &str| {
             text.parse::<i64>()
                 .ok()
@@ -201,7 +205,11 @@ pub async fn query_leader(
         _ => OffsetResults::new(),
     };
     let offsets = |partition: &i32| {
-        let missing = || Err(format!("offsets of {topic}-{partition}: the answer is empty"));
+        let missing = || {
+            Err(format!(
+                "offsets of {topic}-{partition}: the broker returned an empty response"
+            ))
+        };
         let lookup = |results: &OffsetResults<i64>| results.get(partition).cloned().unwrap_or_else(missing);
         let (start, end) = (lookup(&starts)?, lookup(&ends)?);
         let readable_end = lookup(&readable_ends)?.min(end);

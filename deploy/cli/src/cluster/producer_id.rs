@@ -14,8 +14,8 @@ use crate::error::CliError;
 const INIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What this code says here: there is no coordinator in it.
-const NO_ID_BLOCK_HINT: &str =
-    "the broker has no ids left and gets none; `millrace status` shows whether the controllers have a quorum";
+const NO_ID_BLOCK_HINT: &str = "the broker has run out of producer ids and cannot get more; run `millrace status` to check that \
+     the controllers have a quorum";
 
 /// A new id and its epoch.
 ///
@@ -31,13 +31,18 @@ pub async fn init(cluster: &mut Cluster) -> Result<(i64, i16), CliError> {
     loop {
         let (_, response) = cluster.call_any(4, &request).await?;
         if response.error_code.is_retriable() && !retry.is_exhausted() {
-            let reason = async || format!("no producer id: {}: {NO_ID_BLOCK_HINT}", response.error_code);
+            let reason = async || {
+                format!(
+                    "cannot get a producer id: {}: {NO_ID_BLOCK_HINT}",
+                    response.error_code
+                )
+            };
             retry.backoff_with_reason(reason).await;
             continue;
         }
         let reason =
             (response.error_code == ErrorCode::COORDINATOR_LOAD_IN_PROGRESS).then_some(NO_ID_BLOCK_HINT);
-        check_error(response.error_code, reason, "no producer id")?;
+        check_error(response.error_code, reason, "cannot get a producer id")?;
         return Ok((response.producer_id, response.producer_epoch));
     }
 }

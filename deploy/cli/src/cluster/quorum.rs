@@ -31,14 +31,18 @@ impl Quorum {
     ) -> Result<Quorum, CliError> {
         if addresses.is_empty() {
             addresses = controllers_from_broker(conn_config).await.map_err(|reason| {
-                CliError::Failed(format!("{reason}\nname controllers with --controllers"))
+                CliError::Failed(format!(
+                    "{reason}\nspecify the controller addresses with --controllers"
+                ))
             })?;
         }
         let conn_config = conn_config.with_brokers(addresses);
         let mut responses = controllers::query_statuses(&conn_config).await;
         controllers::query_discovered(&conn_config, &mut responses).await;
         let mut reason = vec![
-            "no controller answers. They are asked themselves: from where they can be reached, and with TLS as one of super.users".to_owned(),
+            "no controller responds. This command connects to the controllers directly: run it on a \
+             host that can reach them and, with TLS, as a principal in super.users"
+                .to_owned(),
         ];
         let mut members = Vec::new();
         for (address, response) in responses {
@@ -81,5 +85,5 @@ async fn controllers_from_broker(conn_config: &ConnectionConfig) -> Result<Vec<A
     let mut client = Client::connect(conn_config).await?;
     let brokers = describe::describe_cluster(&mut client).await?.brokers;
     let found = describe::controller_addresses(&mut client, &brokers).await?;
-    found.ok_or_else(|| CliError::Failed("the broker does not say where the controllers are".to_owned()))
+    found.ok_or_else(|| CliError::Failed("the broker does not report the controller addresses".to_owned()))
 }

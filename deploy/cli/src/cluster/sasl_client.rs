@@ -54,20 +54,21 @@ pub async fn start(
         ErrorCode::NONE => {}
         ErrorCode::UNSUPPORTED_SASL_MECHANISM => {
             return Err(format!(
-                "its listener does not take {mechanism} as sasl.mechanism, but {}",
+                "the listener does not support sasl.mechanism {mechanism}; it supports {}",
                 response.mechanisms.join(", ")
             ));
         }
         ErrorCode::ILLEGAL_SASL_STATE => {
             return Err(
-                "its listener wants no login; use security.protocol=SSL or PLAINTEXT, or name a listener that does"
+                "the listener does not use SASL; set security.protocol=SSL or PLAINTEXT, or connect to \
+                 a SASL listener"
                     .to_owned(),
             );
         }
-        code => return Err(format!("it refused SaslHandshake: {code}")),
+        code => return Err(format!("the broker rejected SaslHandshake: {code}")),
     }
     let started = sasl.start().await;
-    let (exchange, token) = started.map_err(|error| format!("there is nothing to log in with: {error}"))?;
+    let (exchange, token) = started.map_err(|error| format!("cannot obtain SASL credentials: {error}"))?;
     Ok(SaslAuthentication {
         exchange,
         next_request: authenticate_request(token),
@@ -87,12 +88,12 @@ impl SaslAuthentication {
                 .filter(|reason| !reason.is_empty());
             let reason = reason.map_or_else(|| response.error_code.to_string(), str::to_owned);
             return Err(format!(
-                "the login was refused: {reason}; sasl.mechanism and sasl.jaas.config say who logs in, and how"
+                "the broker rejected the credentials: {reason}; check sasl.mechanism and sasl.jaas.config"
             ));
         }
         let token = self.exchange.evaluate_challenge(&response.auth_bytes);
         Ok(
-            match token.map_err(|error| format!("the login failed: {error}"))? {
+            match token.map_err(|error| format!("the SASL exchange failed: {error}"))? {
                 Some(token) => {
                     self.next_request = authenticate_request(token);
                     AuthStep::Continue(self)

@@ -72,7 +72,7 @@ async fn describe_log_dirs(
     let mut client = cluster.checkout(broker).await?;
     let (_, response) = client.call(5, request).await?;
     cluster.checkin(broker, client);
-    check_error(response.error_code, None, "log directories")?;
+    check_error(response.error_code, None, "cannot describe the log directories")?;
     let topics = response.results.into_iter().flat_map(|dir| dir.topics);
     let logs = topics.flat_map(|topic| {
         topic

@@ -60,7 +60,9 @@ pub async fn create(
     let retry = Retry::every(RETRY_BACKOFF).with_timeout(TOPIC_TIMEOUT);
     match retry.poll_while(poll, |is_replicated| !is_replicated).await {
         true => Ok(name),
-        false => Err(CliError::Failed(format!("{name} does not come in sync"))),
+        false => Err(CliError::Failed(format!(
+            "timed out waiting for all replicas of topic {name} to join the ISR"
+        ))),
     }
 }
 

@@ -31,7 +31,9 @@ pub async fn diagnose(cluster: &mut Cluster, topic: &str, partition: i32) -> Opt
 
 /// Why nothing can be asked of a partition, and who knows more.
 pub fn no_leader_message(topic: &str, partition: i32) -> String {
-    format!("{topic}-{partition} has no leader; `millrace explain partition {topic}-{partition}` says why")
+    format!(
+        "{topic}-{partition} has no leader; run `millrace explain partition {topic}-{partition}` for the cause"
+    )
 }
 
 fn describe_unavailable(topic: &str, partition_view: &PartitionView, min_isr: usize) -> Option<String> {
@@ -51,12 +53,13 @@ fn describe_unavailable(topic: &str, partition_view: &PartitionView, min_isr: us
     let (offline, present): (Vec<i32>, Vec<i32>) =
         missing.iter().partition(|id| partition_view.offline.contains(id));
     let next_step = match (offline.as_slice(), present.as_slice()) {
-        ([], present) => format!("broker {} is there and not in sync yet", format_ids(present)),
+        ([], present) => format!("broker {} is up but not in the ISR yet", format_ids(present)),
         ([partition_view], _) => format!("bring back broker {partition_view}"),
-        (many, _) => format!("bring back one of the brokers {}", format_ids(many)),
+        (many, _) => format!("bring back one of brokers {}", format_ids(many)),
     };
     Some(format!(
-        "{topic}-{} takes no writes: {} in sync ({}), {MIN_ISR_CONFIG} is {min_isr}; {next_step}; `millrace status` shows more",
+        "{topic}-{} rejects writes: {} in sync ({}), {MIN_ISR_CONFIG} is {min_isr}; {next_step}; run \
+         `millrace status` for details",
         partition_view.partition,
         pluralize(partition_view.in_sync.len(), "replica"),
         format_ids(&partition_view.in_sync),
@@ -85,15 +88,15 @@ mod tests {
         assert_eq!(
             describe_unavailable("orders", &orders(Some(1), &[1], &[2, 3]), 2).as_deref(),
             Some(
-                "orders-0 takes no writes: 1 replica in sync (1), min.insync.replicas is 2; bring back one of the brokers \
-                 2,3; `millrace status` shows more"
+                "orders-0 rejects writes: 1 replica in sync (1), min.insync.replicas is 2; bring back \
+                 one of brokers 2,3; run `millrace status` for details"
             )
         );
         let partition_view =
             describe_unavailable("orders", &orders(Some(1), &[1], &[3]), 2).unwrap_or_default();
         assert!(partition_view.contains("bring back broker 3"), "{partition_view}");
         let late = describe_unavailable("orders", &orders(Some(1), &[1, 3], &[]), 3).unwrap_or_default();
-        assert!(late.contains("broker 2 is there and not in sync yet"), "{late}");
+        assert!(late.contains("broker 2 is up but not in the ISR yet"), "{late}");
         let none = describe_unavailable("orders", &orders(None, &[], &[1, 2, 3]), 2).unwrap_or_default();
         assert!(none.contains("orders-0 has no leader"), "{none}");
     }

@@ -40,7 +40,7 @@ impl<E: Into<CliError>> From<E> for VoterChangeError {
 /// # Errors
 /// When the broker does not answer or refuses.
 pub async fn describe_quorum(client: &mut Client) -> Result<(ResponsePartitionData, Vec<Node>), CliError> {
-    const ERROR_CONTEXT: &str = "the quorum cannot be described";
+    const ERROR_CONTEXT: &str = "cannot describe the quorum";
     let topics = vec![RequestTopicData {
         topic_name: "__cluster_metadata".to_owned(),
         partitions: vec![RequestPartitionData::default()],
@@ -56,7 +56,8 @@ pub async fn describe_quorum(client: &mut Client) -> Result<(ResponsePartitionDa
         .into_iter()
         .flat_map(|topic| topic.partitions)
         .next();
-    let log = log.ok_or_else(|| CliError::Failed(format!("{ERROR_CONTEXT}: the answer is empty")))?;
+    let log = log
+        .ok_or_else(|| CliError::Failed(format!("{ERROR_CONTEXT}: the broker returned an empty response")))?;
     check_error(log.error_code, log.error_message.as_deref(), ERROR_CONTEXT)?;
     Ok((log, response.nodes))
 }
@@ -107,7 +108,7 @@ pub async fn change_via_controllers(
         )));
     };
     let request = ChangeVoterRequest {
-        principal: "a caller at the controller's own port".to_owned(),
+        principal: "a client connected directly to the controller".to_owned(),
         change: change.into(),
         controller: id,
         directory: None,
@@ -133,7 +134,7 @@ pub async fn change_via_controllers(
 
 fn not_a_voter(id: i32) -> VoterChangeError {
     CliError::Failed(format!(
-        "controller {id} has no vote; `millrace status` shows who has"
+        "controller {id} is not a voter; run `millrace status` to list the voters"
     ))
     .into()
 }
@@ -153,7 +154,8 @@ pub async fn change_via_broker(
     let directory = found.map(|item| item.replica_directory_id);
     let (code, reason) = if change == VoterChange::Add {
         let unknown = format!(
-            "controller {voter_id} does not follow the quorum; start it with controller.quorum.bootstrap.servers"
+            "controller {voter_id} is not replicating the metadata log; start it with \
+             controller.quorum.bootstrap.servers"
         );
         // Where it listens it has said itself.
         let listeners = nodes.into_iter().take(1).flat_map(|node| node.listeners);
@@ -185,10 +187,6 @@ pub async fn change_via_broker(
         ErrorCode::REQUEST_TIMED_OUT => Err(VoterChangeError::Retriable(
             reason.unwrap_or_else(|| code.to_string()),
         )),
-        _ => Ok(check_error(
-            code,
-            reason.as_deref(),
-            "the voters stay as they are",
-        )?),
+        _ => Ok(check_error(code, reason.as_deref(), "cannot change the voters")?),
     }
 }

@@ -59,7 +59,7 @@ pub async fn run(BrokerCommand::Drain(args): &BrokerCommand, style: Style) -> Re
     };
     if let Some(id) = ids.iter().find(|id| !is_known(**id)) {
         return Err(CliError::Failed(format!(
-            "broker {id} is not registered and holds nothing; `millrace status` shows the brokers"
+            "broker {id} is not registered and has no replicas; run `millrace status` to list the brokers"
         )));
     }
     let id_list = format_ids(&ids);
@@ -72,13 +72,13 @@ pub async fn run(BrokerCommand::Drain(args): &BrokerCommand, style: Style) -> Re
     } else if args.cancel {
         drain::cancel(&conn_config, &ids).await?;
         (
-            format!("The drain of {id_list} is cancelled."),
+            format!("Cancelled the drain of brokers: {id_list}."),
             json!({ "cancelled": ids }),
         )
     } else {
         let moved = drain::run(&conn_config, &ids, args.pace).await?;
         let text = format!(
-            "{} moved. Empty, unregistered and to be stopped: {id_list}.",
+            "{} moved. These brokers are empty and unregistered, and can be stopped: {id_list}.",
             pluralize(moved, "partition")
         );
         (text, json!({ "unregistered": ids, "moved": moved }))

@@ -101,7 +101,8 @@ async fn change_voter(change: VoterChange, args: &VoterArgs, style: Style) -> Re
     let id = args.id;
     let timed_out = |_| {
         CliError::Failed(format!(
-            "controller {id}: no answer in time{MAY_STILL_APPLY}; `millrace status` shows who has a vote"
+            "controller {id}: timed out waiting for a response{MAY_STILL_APPLY}; run `millrace status` \
+             to list the voters"
         ))
     };
     // The last question begins in time, and says what was waited for.
@@ -110,9 +111,9 @@ async fn change_voter(change: VoterChange, args: &VoterArgs, style: Style) -> Re
         .map_err(timed_out)??;
     match (style, change == VoterChange::Add) {
         (Style::Json, votes) => print_json(&serde_json::json!({ "controller": id, "votes": votes })),
-        (Style::Text, true) => print(&format!("Controller {id} has a vote.")),
+        (Style::Text, true) => print(&format!("Controller {id} is now a voter.")),
         (Style::Text, false) => print(&format!(
-            "Controller {id} has no vote any more, and can be stopped."
+            "Controller {id} is no longer a voter and can be stopped."
         )),
     }
     Ok(())
@@ -123,7 +124,7 @@ async fn recover(args: &RecoverQuorumArgs, style: Style) -> Result<(), CliError>
         .with_brokers(flatten_lists(&args.controllers));
     let mut all = controllers::query_statuses(&config).await;
     controllers::query_discovered(&config, &mut all).await;
-    let mut rejections = vec!["no controller goes on with its log:".to_owned()];
+    let mut rejections = vec!["cannot recover the quorum:".to_owned()];
     for (address, _) in &all {
         let request = RecoverRequest {
             execute: args.execute,
@@ -150,10 +151,12 @@ fn print_recovery(RecoverReply { survivor, lost }: &RecoverReply, executed: bool
     ));
     print(&match executed {
         true => format!(
-            "The quorum goes on with the log of controller {survivor}; `millrace status` shows when it leads."
+            "The quorum is recovering from the log of controller {survivor}; run `millrace status` to \
+             see when it becomes the leader."
         ),
         false => format!(
-            "With --execute the quorum goes on with the log of controller {survivor}, and gives up what that lacks."
+            "With --execute, the quorum recovers from the log of controller {survivor}, and any \
+             metadata changes missing from that log are lost."
         ),
     });
 }

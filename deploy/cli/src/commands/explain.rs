@@ -62,7 +62,8 @@ struct FindingView {
 impl ExplanationView {
     fn new(quorum: &Quorum, mut explanation: Explanation) -> Self {
         if quorum.active().is_none() {
-            let text = "no controller is active: this is the last that was decided, and nobody is fenced or elected meanwhile";
+            let text = "no controller is active: this is the last committed state, and no broker is fenced and no \
+             leader is elected until a controller is active";
             explanation.causes.insert(
                 0,
                 Finding {
@@ -70,8 +71,10 @@ impl ExplanationView {
                     origin: None,
                 },
             );
-            explanation.next_step =
-                Some("start controllers until most of them run; `millrace status` shows which do".to_owned());
+            explanation.next_step = Some(
+                "start controllers until a majority is running; `millrace status` shows which are running"
+                    .to_owned(),
+            );
             explanation.health = explanation.health.max(Health::Degraded);
         }
         let view = |it: Finding| FindingView {
@@ -176,7 +179,7 @@ async fn explain_resource(
             };
             let none = || {
                 CliError::Failed(format!(
-                    "{topic} has partitions 0 to {}",
+                    "topic {topic} has only partitions 0 to {}",
                     found.partitions.len() - 1
                 ))
             };
@@ -186,7 +189,7 @@ async fn explain_resource(
             let id = name
                 .trim()
                 .parse()
-                .map_err(|_| invalid(format!("{name:?} is not the id of a broker")))?;
+                .map_err(|_| invalid(format!("{name:?} is not a valid broker id")))?;
             Ok(explain::broker(image, trail, BrokerId(id)))
         }
         ExplainKind::Group => explain_group(args, image, trail, name).await,
@@ -212,7 +215,7 @@ async fn explain_group(
         });
     let mut explanation = found.ok_or_else(|| {
         CliError::Failed(format!(
-            "there is no group yet, nor {}",
+            "no groups exist yet: the topic {} has not been created",
             coordinator::OFFSETS_TOPIC
         ))
     })?;
@@ -230,7 +233,7 @@ async fn explain_group(
     let (text, next) = match tokio::time::timeout(COORDINATOR_TIMEOUT, query).await {
         Ok(Ok(group)) => describe_group_state(&group.group_state, &pluralize(group.members.len(), "member")),
         Ok(Err(reason)) => (reason.to_string(), None),
-        Err(_) => ("its coordinator does not answer".to_owned(), None),
+        Err(_) => ("the group coordinator is not responding".to_owned(), None),
     };
     explanation.causes.push(Finding { text, origin: None });
     explanation.next_step = explanation.next_step.or(next.map(str::to_owned));
@@ -240,20 +243,23 @@ async fn explain_group(
 fn describe_group_state(state: &str, count: &str) -> (String, Option<&'static str>) {
     let (text, next) = match state {
         "Empty" | "Dead" => (
-            "it has no members, so nobody reads for it".to_owned(),
+            "the group has no members, so nothing is being consumed".to_owned(),
             "start a consumer",
         ),
         "PreparingRebalance" => (
-            format!("it rebalances, and waits for all of its {count} to join again"),
-            "wait: a member that is gone is given up after its session.timeout.ms, a busy one after its max.poll.interval.ms",
+            format!("the group is rebalancing and waiting for its {count} to rejoin"),
+            "wait: a dead member is removed after its session.timeout.ms, and a busy member after its \
+             max.poll.interval.ms",
         ),
         "CompletingRebalance" => (
-            format!("it rebalances, and its {count} wait for their leader to assign partitions"),
-            "wait; if it stays so, look at the assignor of the leading member",
+            format!(
+                "the group is rebalancing, with {count} waiting for the group leader to assign partitions"
+            ),
+            "wait; if this persists, check the partition assignor of the group leader",
         ),
         other => {
             return (
-                format!("it is {other} with {count}; `millrace group describe` shows their lag"),
+                format!("the group is {other} with {count}; run `millrace group describe` to see the lag"),
                 None,
             );
         }

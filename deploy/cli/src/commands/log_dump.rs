@@ -78,7 +78,7 @@ pub fn run(args: &DumpArgs, style: Style) -> Result<(), CliError> {
         }
         if 0 < summary.trailing_bytes {
             corrupt.push(format!(
-                "{displayed}: {} at the end without a batch",
+                "{displayed}: trailing data that is not a batch: {}",
                 pluralize(summary.trailing_bytes, "byte")
             ));
         }
@@ -97,7 +97,7 @@ fn file_name_error(file: &Path) -> Option<String> {
     let is_segment = SEGMENTS.iter().any(|end| name.ends_with(end));
     (!is_segment).then(|| {
         format!(
-            "{}: not a segment; what can be dumped are the files of a partition that end in {}",
+            "{}: not a segment; only partition files whose names end in {} can be dumped",
             file.display(),
             SEGMENTS.join(" or ")
         )

@@ -95,7 +95,7 @@ pub fn parse_partition(text: &str) -> Result<(String, i32), String> {
         .rsplit_once(['-', ':'])
         .filter(|(topic, _)| !topic.is_empty());
     let named = split.and_then(|(topic, index)| Some((topic.to_owned(), index.parse().ok()?)));
-    named.ok_or_else(|| format!("{text:?} is not a partition as orders-3 is"))
+    named.ok_or_else(|| format!("invalid partition {text:?}; expected TOPIC-PARTITION, such as orders-3"))
 }
 
 /// By a file alone, or in plain text where there is none.

@@ -17,7 +17,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 pub async fn run(node: &Address, style: Style) -> Result<(), CliError> {
     let failed = |reason: String| {
         CliError::Failed(format!(
-            "{node}: {reason}; name the metrics.listener of a node that runs"
+            "{node}: {reason}; specify the metrics.listener address of a running node"
         ))
     };
     let (status, body) = http::get((&node.host, node.port), "/readyz", REQUEST_TIMEOUT)
@@ -26,7 +26,7 @@ pub async fn run(node: &Address, style: Style) -> Result<(), CliError> {
     let is_ready = match status {
         StatusCode::OK => true,
         StatusCode::SERVICE_UNAVAILABLE => false,
-        other => return Err(failed(format!("it answers {other}"))),
+        other => return Err(failed(format!("unexpected HTTP status {other}"))),
     };
     let body_text = body.trim_ascii();
     match style {

@@ -142,7 +142,7 @@ async fn fetch_placements(client: &mut Client) -> Result<BTreeMap<PartitionKey, 
     check_error(
         reassignments.error_code,
         reassignments.error_message.as_deref(),
-        "reassignments cannot be listed",
+        "cannot list reassignments",
     )?;
     let mut all = BTreeMap::new();
     for topic in describe::describe_all_topics(client).await? {

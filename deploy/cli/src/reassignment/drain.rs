@@ -20,7 +20,7 @@ use crate::terminal::eprint;
 /// # Errors
 /// Why the other brokers cannot hold it all.
 pub fn plan_targets(state: &ClusterState, leaving: &[i32]) -> Result<TargetAssignments, CliError> {
-    plan::drain(state, leaving).map_err(|reason| CliError::Failed(format!("the drain is refused: {reason}")))
+    plan::drain(state, leaving).map_err(|reason| CliError::Failed(format!("cannot drain: {reason}")))
 }
 
 /// Drains, and unregisters in this order. How many partitions were moved.
@@ -86,7 +86,7 @@ async fn set_cordoned(state: &ClusterState, brokers: &[i32], cordoned: bool) -> 
     {
         let Some(own) = &broker.conn_config else {
             eprint(&format!(
-                "broker {id} does not answer; if it was cordoned, cancel once more when it runs"
+                "broker {id} is not responding; if it was cordoned, cancel the drain again when it is back"
             ));
             continue;
         };
@@ -104,7 +104,8 @@ async fn set_cordoned(state: &ClusterState, brokers: &[i32], cordoned: bool) -> 
 async fn unregister(client: &mut Client, state: &ClusterState, leaving: &[i32]) -> Result<(), CliError> {
     if let Some(topic) = &state.hidden_topic {
         return Err(CliError::Failed(format!(
-            "brokers hold {topic}, which is not described to whoever asks; a drain must be allowed to describe every topic"
+            "the brokers hold topic {topic}, which the caller cannot describe; a drain needs permission \
+             to describe every topic"
         )));
     }
     for broker_id in leaving

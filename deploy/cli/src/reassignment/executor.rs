@@ -186,7 +186,7 @@ impl ReassignmentExecutor {
         let offline = match offline.is_empty() {
             true => String::new(),
             false => format!(
-                "; these brokers of theirs do not answer: {}",
+                "; these target brokers are not responding: {}",
                 format_ids(&Vec::from_iter(offline))
             ),
         };
@@ -250,7 +250,7 @@ async fn reassign(
         check_write_error(
             response.error_code,
             response.error_message.as_deref(),
-            "replicas cannot be moved",
+            "cannot reassign replicas",
         )?;
         for topic in &response.responses {
             for item in topic

@@ -26,14 +26,15 @@ pub type TargetAssignments = BTreeMap<PartitionKey, Vec<i32>>;
 pub fn drain(state: &ClusterState, leaving: &[i32]) -> Result<TargetAssignments, String> {
     let mut balancer = Balancer::new(state, leaving);
     if balancer.loads.is_empty() {
-        return Err("no other broker takes replicas; `millrace status` shows the brokers".to_owned());
+        return Err("no other broker accepts replicas; run `millrace status` to list the brokers".to_owned());
     }
     let mut all = largest_first(state);
     for ((topic, index), placement, replicas) in &mut all {
         while let Some(at) = replicas.iter().position(|id| leaving.contains(id)) {
             if placement.leader.is_none() {
                 return Err(format!(
-                    "{topic}-{index} has no leader to be copied from; `millrace explain partition {topic}-{index}` says why"
+                    "{topic}-{index} has no leader to copy from; run `millrace explain partition \
+                     {topic}-{index}` for the cause"
                 ));
             }
             let to = balancer.best_broker(placement, replicas, at);
@@ -182,12 +183,14 @@ impl<'a> Balancer<'a> {
         let candidates: Vec<i32> = self.loads.keys().copied().collect();
         match candidates.iter().all(|id| replicas.contains(id)) {
             true => format!(
-                "has {} replicas, and the brokers left to take them are {}; start another broker, or give it fewer replicas",
+                "has {} replicas, but the only remaining brokers are {}; start another broker, or \
+                 reduce its replication factor",
                 replicas.len(),
                 format_ids(&candidates)
             ),
             false => format!(
-                "needs {}, and no other broker has that left; start another, or make room",
+                "needs {}, and no other broker has that much free disk space; start another broker, or \
+                 free up disk space",
                 format_bytes(placement.size())
             ),
         }

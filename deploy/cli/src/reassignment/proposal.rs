@@ -70,7 +70,7 @@ pub fn lines(state: &ClusterState, targets: &TargetAssignments) -> Vec<String> {
     }
     if LISTED_MAX < targets.len() {
         lines.push(format!(
-            "and {} more, which --json lists",
+            "and {} more; --json lists all",
             targets.len() - LISTED_MAX
         ));
     }

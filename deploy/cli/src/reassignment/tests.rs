@@ -116,11 +116,11 @@ fn a_drain_is_refused_without_enough_brokers_room_or_a_leader() {
         assert!(reason.contains(words), "{reason}");
     };
     let mut state = cluster(4, [600, 400]);
-    rejected(&state, &[0, 1, 2, 3], "no other broker takes");
+    rejected(&state, &[0, 1, 2, 3], "no other broker accepts");
     rejected(
         &state,
         &[0, 1],
-        "t-0 has 3 replicas, and the brokers left to take them are 2,3",
+        "t-0 has 3 replicas, but the only remaining brokers are 2,3",
     );
     state.brokers.get_mut(&3).unwrap().free_bytes = 1_050;
     rejected(&state, &[0], "t-1 needs 400 B");

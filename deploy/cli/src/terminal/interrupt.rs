@@ -26,7 +26,7 @@ impl Interrupt {
     }
 
     fn from_signals(signals: std::io::Result<Signals>) -> Result<Self, CliError> {
-        let signals = signals.map_err(|error| CliError::io("signals cannot be received", &error))?;
+        let signals = signals.map_err(|error| CliError::io("cannot install signal handlers", &error))?;
         Ok(Self(signals))
     }
 

@@ -68,7 +68,8 @@ pub fn eprint(line: &str) {
 
 /// The answer as one JSON document.
 pub fn print_json(value: &impl Serialize) {
-    let text = serde_json::to_string_pretty(value).expect("answers hold texts, numbers and lists only");
+    let text =
+        serde_json::to_string_pretty(value).expect("the output contains only strings, numbers and lists");
     print(&text);
 }
 

@@ -18,17 +18,17 @@ async fn who_names_what_does_not_exist_is_told_what_does() {
     for (line, stderr_text) in [
         (
             &["topic", "create", "misspelt", "--config", "retention.mss=5"][..],
-            "misspelt: INVALID_CONFIG: unknown topic configuration: retention.mss; `millrace keys` says what there is to \
-             configure; perhaps retention.ms is meant",
+            "misspelt: INVALID_CONFIG: unknown topic configuration: retention.mss; `millrace keys` \
+             lists the configuration keys; did you mean retention.ms?",
         ),
         (
             &["config", "get", "topic:orders", "retention.mss"],
-            "topic:orders has no key retention.mss; perhaps retention.ms is meant; `millrace config get topic:orders --all` \
-             shows what there is",
+            "topic:orders has no key retention.mss; did you mean retention.ms? (`millrace config get \
+             topic:orders --all` lists all keys)",
         ),
         (
             &["config", "get", "broker:9"],
-            "broker 9 is not known; `millrace status` shows the brokers",
+            "unknown broker 9; `millrace status` lists the brokers",
         ),
         (
             &["consume", "orders", "--partition", "7"],
@@ -56,8 +56,8 @@ async fn a_brokers_key_that_nobody_knows_is_kept_with_a_warning() {
     let kept = broker
         .command(&["config", "set", "brokers", "log.retention.mss=5"])
         .await;
-    let warning = "warning: neither Kafka nor Millrace knows log.retention.mss; it is kept, and nothing reads it; perhaps \
-                   log.retention.ms is meant\n";
+    let warning = "warning: log.retention.mss is not a Kafka or Millrace configuration key; it is stored, but has no \
+     effect; did you mean log.retention.ms?\n";
     assert_eq!((kept.status.code(), err(&kept).as_str()), (Some(0), warning));
 }
 

@@ -85,7 +85,7 @@ async fn a_refusal_is_told_in_the_brokers_words_and_ends_with_one() {
     );
     assert_eq!(
         (allowed.status.code(), out(&allowed)),
-        (Some(0), "taken exists already\n".to_owned())
+        (Some(0), "taken already exists\n".to_owned())
     );
 }
 
@@ -104,12 +104,12 @@ async fn of_several_deletions_each_is_told_and_one_refusal_ends_with_one() {
     );
     assert_eq!(
         err(&mixed),
-        "millrace: gone: UNKNOWN_TOPIC_OR_PARTITION: there is no such topic or partition; `millrace topic list` shows \
-         what there is\n"
+        "millrace: gone: UNKNOWN_TOPIC_OR_PARTITION: the topic or partition does not exist; `millrace \
+         topic list` lists the topics\n"
     );
     assert_eq!(
         (lenient.status.code(), out(&lenient)),
-        (Some(0), "there is no gone\ndeleted orders\n".to_owned())
+        (Some(0), "no such topic: gone\ndeleted orders\n".to_owned())
     );
     assert_eq!(broker.requests()[0], "DeleteTopics orders gone");
 }
@@ -132,7 +132,7 @@ async fn a_key_that_this_cluster_does_not_act_on_is_kept_with_a_warning() {
     assert!(idle.status.success(), "{idle:?}");
     assert_eq!(
         err(&idle).trim(),
-        "warning: preallocate is kept, but has no effect in this cluster"
+        "warning: preallocate is stored, but has no effect in this cluster"
     );
     let acted_on = set("topic:theirs", "preallocate=true").await;
     assert!(
@@ -202,7 +202,7 @@ async fn a_status_says_what_it_could_not_ask() {
         "fenced",
         "without a leader 1",
         "under min.insync.replicas unknown",
-        "orders-1: broker 2 may lead; look again in a moment",
+        "orders-1: broker 2 is eligible to become the leader; check again in a moment",
     ] {
         assert!(text.contains(part), "{part} in {text}");
     }
@@ -233,7 +233,7 @@ async fn a_status_finds_the_controllers_by_the_broker_that_knows_them() {
     for part in [
         "quorum: no controller answers",
         "127.0.0.1:1",
-        "does not answer: ",
+        "not responding: ",
         "under min.insync.replicas 2",
     ] {
         assert!(text.contains(part), "{part} in {text}");
@@ -256,13 +256,13 @@ async fn a_full_disk_and_a_dead_one_are_trouble_with_their_broker_and_directory(
     assert_eq!(json(&checked)["log_dirs"][1]["usable_bytes"], 10_u64 << 30);
     let reason = err(&checked);
     for part in [
-        "broker 1: the disk of /full is full: 4.0 KiB of 20.0 GiB can be written",
+        "broker 1: the disk of /full is full: 4.0 KiB of 20.0 GiB free",
         "broker 1: /dead is offline: KAFKA_STORAGE_ERROR",
     ] {
         assert!(reason.contains(part), "{part} in {reason}");
     }
     assert!(
-        !reason.contains("/roomy") && !reason.contains("the disks of"),
+        !reason.contains("/roomy") && !reason.contains("the log directories of"),
         "{reason}"
     );
 }
@@ -315,7 +315,7 @@ async fn a_status_without_brokers_or_controllers_fails_but_shows_who_was_asked()
     let text = out(&output);
     for part in [
         "quorum: no controller answers",
-        "does not answer: ",
+        "not responding: ",
         "brokers: unknown",
         "partitions: unknown",
     ] {
@@ -345,7 +345,7 @@ async fn an_api_that_is_not_served_is_said_to_be_so() {
     let refused = broker.command(&["topic", "create", "orders"]).await;
     assert_eq!(refused.status.code(), Some(1));
     let line = format!(
-        "millrace: {} does not serve CreateTopics in a version that this command speaks\n",
+        "millrace: {} does not support any version of CreateTopics that this command can use\n",
         broker.address
     );
     assert_eq!(err(&refused), line);
@@ -367,7 +367,7 @@ async fn when_nobody_listens_every_address_is_named() {
         .unwrap();
     assert_eq!(output.status.code(), Some(1));
     assert!(
-        err(&output).starts_with(&format!("millrace: no broker answers: {gone}: ")),
+        err(&output).starts_with(&format!("millrace: no broker responds: {gone}: ")),
         "{}",
         err(&output)
     );
@@ -437,7 +437,7 @@ async fn a_damaged_segment_is_shown_and_ends_with_one() {
         err(&damaged)
     );
     assert!(
-        err(&damaged).contains("4 bytes at the end without a batch"),
+        err(&damaged).contains("trailing data that is not a batch: 4 bytes"),
         "{}",
         err(&damaged)
     );
@@ -552,7 +552,7 @@ async fn a_reader_that_waits_for_a_coordinator_says_what_is_probably_missing() {
         .unwrap();
     let mut stderr_text = BufReader::new(reader.stderr.take().unwrap()).lines();
     let line = stderr_text.next_line().await.unwrap().unwrap();
-    assert!(line.contains("no coordinator of g yet"), "{line}");
+    assert!(line.contains("no coordinator for g yet"), "{line}");
     assert!(line.contains("offsets.topic.replication.factor"), "{line}");
 }
 
@@ -567,7 +567,8 @@ async fn a_coordinator_that_still_reads_its_log_is_asked_again() {
     let broker = FakeBroker::serving(apis).await;
     let described = broker.command(&["group", "describe", "nope"]).await;
     assert_eq!(described.status.code(), Some(1));
-    let line = "millrace: nope: GROUP_ID_NOT_FOUND: there is no such group; `millrace group list` shows what there is\n";
+    let line = "millrace: nope: GROUP_ID_NOT_FOUND: there is no such group; `millrace group list` lists the \
+     groups\n";
     assert_eq!(err(&described), line);
     assert_eq!(broker.requests(), ["DescribeGroups ", "DescribeGroups "]);
 }
@@ -598,15 +599,15 @@ async fn a_reader_with_a_timeout_waits_no_longer_for_whatever_it_is() {
     let alone = read(&["--from-beginning", "--partition", "1"]).await;
 
     let expected = |reason: &str| {
-        let text = format!("millrace: no record for 3 s; 0 records read; it waited: {reason}\n");
+        let text = format!("millrace: no record received for 3 s; 0 records read; last status: {reason}\n");
         (Some(1), text)
     };
-    let joining = "joining g: a new group gives others the time of group.initial.rebalance.delay.ms to come, \
-                   3 s unless set; one that others are in waits until they have joined again";
+    let joining = "joining g: a new group waits group.initial.rebalance.delay.ms (3 s by default) for more members; \
+     an existing group waits until its members have rejoined";
     assert_eq!(in_group, expected(joining));
     assert_eq!(
         alone,
-        expected("orders-1 has no leader; `millrace explain partition orders-1` says why")
+        expected("orders-1 has no leader; run `millrace explain partition orders-1` for the cause")
     );
 }
 
@@ -629,7 +630,7 @@ async fn a_reader_of_a_partition_without_a_leader_says_so_and_waits() {
         let line = stderr_text.next_line().await.unwrap().unwrap();
         assert_eq!(
             line,
-            "waiting: orders-1 has no leader; `millrace explain partition orders-1` says why"
+            "waiting: orders-1 has no leader; run `millrace explain partition orders-1` for the cause"
         );
         assert_eq!(reader.try_wait().unwrap(), None, "it waits");
     }
@@ -671,7 +672,7 @@ async fn who_closes_at_the_first_question_is_perhaps_a_controller() {
     assert_eq!(output.status.code(), Some(1));
     let reason = err(&output);
     assert!(
-        reason.contains("perhaps this is the address of a controller"),
+        reason.contains("this may be the address of a controller"),
         "{reason}"
     );
 }
@@ -680,8 +681,8 @@ async fn who_closes_at_the_first_question_is_perhaps_a_controller() {
 #[tokio::test]
 async fn what_speaks_another_protocol_is_told_by_its_first_bytes() {
     for (greeting, part) in [
-        (&b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], "it speaks HTTP"),
-        (&[0x15, 0x03, 0x03, 0, 2, 2, 10][..], "it speaks TLS"),
+        (&b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], "the server speaks HTTP"),
+        (&[0x15, 0x03, 0x03, 0, 2, 2, 10][..], "the listener requires TLS"),
     ] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();

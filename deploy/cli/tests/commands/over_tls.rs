@@ -256,7 +256,10 @@ async fn who_shows_the_wrong_certificate_is_not_spoken_to() {
             .run_failing(&["topic", "list", "--bootstrap", &broker.address])
             .await;
         assert_eq!(code, Some(1));
-        assert!(reason.contains("no TLS: ") && reason.contains(part), "{reason}");
+        assert!(
+            reason.contains("TLS handshake failed: ") && reason.contains(part),
+            "{reason}"
+        );
     }
     let elsewhere = FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "10.0.0.1", 4000), None)).await;
     let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &unchecked)]);
@@ -294,7 +297,7 @@ async fn a_file_that_is_wrong_ends_with_two_and_names_the_key() {
         ("security.protocol=SASL_SSL\n", "sasl.mechanism"),
         (
             "ssl.trustore.location=x\n",
-            "perhaps ssl.truststore.location is meant",
+            "did you mean ssl.truststore.location?",
         ),
         (
             "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.location=gone.pem\n",
@@ -344,6 +347,6 @@ async fn a_status_shows_when_certificates_end_and_a_check_complains_in_time() {
     let line = ["status", "--check", "--bootstrap", &late.address];
     let (code, reason) = client.run_failing(&line).await;
     assert_eq!(code, Some(1));
-    let stderr_text = "the certificate of CN=late (broker 1) ends in 11 days: replace it";
+    let stderr_text = "the certificate of CN=late (broker 1) expires in 11 days: replace it";
     assert!(reason.contains(stderr_text), "{reason}");
 }

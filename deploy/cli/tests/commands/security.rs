@@ -248,7 +248,7 @@ async fn what_is_added_is_shown_and_whom_it_shuts_out_is_told() {
     ];
     let first = broker.command(&line).await;
     assert!(
-        err(&first).contains("group new was open to everybody"),
+        err(&first).contains("group new had no ACL and was open to all principals"),
         "{}",
         err(&first)
     );
@@ -293,10 +293,10 @@ async fn no_more_is_removed_than_was_named() {
     let missing = broker.command(&line).await;
     assert_eq!(
         (missing.status.code(), out(&missing).as_str()),
-        (Some(1), "removed: no rule\n")
+        (Some(1), "removed: no ACLs\n")
     );
     assert!(
-        err(&missing).contains("there is no such rule: allow User:bob all on topic ord*"),
+        err(&missing).contains("ACL not found: allow User:bob all on topic ord*"),
         "{}",
         err(&missing)
     );
@@ -330,29 +330,30 @@ async fn a_no_ends_with_three_and_the_command_that_makes_it_a_yes() {
         (
             "User:bob read --topic orders",
             0,
-            "yes: User:bob may read topic orders: by the rule \"allow User:bob read on topic ord*\"\n",
+            "yes: User:bob may read topic orders: matched by the ACL \"allow User:bob read on topic ord*\"\n",
         ),
         (
             "User:bob write --topic orders",
             3,
-            "no: User:bob may not write topic orders: no rule allows it; this adds one:\n  \
+            "no: User:bob may not write topic orders: no ACL allows the operation; to add one, run:\n  \
              millrace acl add --allow User:bob --to write --topic orders\n",
         ),
         (
             "User:admin alter --cluster",
             0,
-            "yes: User:admin may alter cluster: he is one of super.users\n",
+            "yes: User:admin may alter cluster: the principal is listed in super.users\n",
         ),
         (
             "User:bob read --group new",
             0,
-            "yes: User:bob may read group new: no rule names it, and allow.everyone.if.no.acl.found is on\n",
+            "yes: User:bob may read group new: the resource has no ACL, and \
+             allow.everyone.if.no.acl.found is true\n",
         ),
         (
             "User:alice delete --topic orders --from 10.1.2.3",
             3,
-            "no: User:alice may not delete topic orders: by the rule \"deny User:* delete on topic * from 10.0.0.0/8\"; this \
-             removes it, for whomever it is about:\n  \
+            "no: User:alice may not delete topic orders: matched by the ACL \"deny User:* delete on \
+             topic * from 10.0.0.0/8\"; to remove this ACL for every principal it covers, run:\n  \
              millrace acl remove --deny 'User:*' --to delete --topic '*' --from 10.0.0.0/8\n",
         ),
     ] {
@@ -366,7 +367,7 @@ async fn a_no_ends_with_three_and_the_command_that_makes_it_a_yes() {
     }
     let open = explain("User:alice delete --topic orders").await;
     assert_eq!(open.status.code(), Some(2));
-    assert!(err(&open).contains("give --from ADDRESS"), "{}", err(&open));
+    assert!(err(&open).contains("specify --from ADDRESS"), "{}", err(&open));
 }
 
 /// A `topic list` by somebody who logs in with this line of a JAAS configuration.
@@ -407,19 +408,19 @@ async fn who_is_not_let_in_is_told_why_and_what_to_change() {
         (
             "PLAIN",
             "plain.PlainLoginModule",
-            "Invalid username or password; sasl.mechanism and",
+            "Invalid username or password; check sasl.mechanism and",
         ),
         (
             "SCRAM-SHA-512",
             "scram.ScramLoginModule",
-            "does not take SCRAM-SHA-512 as sasl.mechanism, but PLAIN",
+            "does not support sasl.mechanism SCRAM-SHA-512; it supports PLAIN",
         ),
     ] {
         let refused = list_topics(&broker, mechanism, &[(VARIABLE, &jaas(module, "geheim"))]).await;
         let reason = err(&refused);
         assert_eq!(refused.status.code(), Some(1), "{reason}");
         assert!(
-            reason.contains("does not let this command in") && reason.contains(part),
+            reason.contains("authentication with ") && reason.contains(part),
             "{reason}"
         );
         assert!(!reason.contains("geheim"), "{reason}");
@@ -427,7 +428,7 @@ async fn who_is_not_let_in_is_told_why_and_what_to_change() {
     let nobody = broker.command(&["topic", "list"]).await;
     assert_eq!(nobody.status.code(), Some(1));
     assert!(
-        err(&nobody).contains("perhaps its listener wants a login"),
+        err(&nobody).contains("the listener may require SASL authentication"),
         "{}",
         err(&nobody)
     );

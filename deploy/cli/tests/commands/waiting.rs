@@ -54,8 +54,8 @@ async fn a_member_that_may_not_join_says_which_partition_takes_no_writes_and_goe
 
     assert_eq!(
         member.stderr().await,
-        "waiting: joining g: COORDINATOR_NOT_AVAILABLE: __consumer_offsets-0 takes no writes: 1 replica in sync (2), \
-         min.insync.replicas is 2; bring back broker 1; `millrace status` shows more"
+        "waiting: joining g: COORDINATOR_NOT_AVAILABLE: __consumer_offsets-0 rejects writes: 1 replica \
+         in sync (2), min.insync.replicas is 2; bring back broker 1; run `millrace status` for details"
     );
     assert_eq!(member.child.try_wait().unwrap(), None, "it waits");
 }
@@ -78,12 +78,13 @@ async fn a_member_that_gives_up_says_what_kept_it_from_joining() {
     let reason = stderr_text.lines().last().unwrap();
     assert!(
         reason.starts_with(
-            "millrace: no record for 5 s; 0 records read; it waited: joining g: COORDINATOR_NOT_AVAILABLE: "
+            "millrace: no record received for 5 s; 0 records read; last status: joining g: \
+             COORDINATOR_NOT_AVAILABLE: "
         ),
         "{stderr_text}"
     );
     assert!(
-        reason.contains("__consumer_offsets-0 takes no writes: 1 replica in sync (2)"),
+        reason.contains("__consumer_offsets-0 rejects writes: 1 replica in sync (2)"),
         "{stderr_text}"
     );
 }
@@ -104,7 +105,7 @@ async fn a_reader_shows_what_has_a_leader_and_says_what_has_none() {
     assert_eq!(reader.stdout.next_line().await.unwrap().unwrap(), "v");
     assert_eq!(
         reader.stderr().await,
-        "waiting: orders-1 has no leader; `millrace explain partition orders-1` says why"
+        "waiting: orders-1 has no leader; run `millrace explain partition orders-1` for the cause"
     );
     assert_eq!(reader.child.try_wait().unwrap(), None, "it waits");
 
@@ -129,7 +130,7 @@ async fn a_reader_that_is_refused_for_long_says_by_what() {
     let mut reader = Running::spawn(&broker, &line);
     assert_eq!(
         reader.stderr().await,
-        "waiting: orders-0: KAFKA_STORAGE_ERROR; `millrace status` shows more"
+        "waiting: orders-0: KAFKA_STORAGE_ERROR; run `millrace status` for details"
     );
     assert_eq!(reader.child.try_wait().unwrap(), None, "it waits");
 }
@@ -142,8 +143,8 @@ async fn a_question_that_is_not_answered_for_long_is_named_with_whom_it_waits_fo
     assert_eq!(
         command.stderr().await,
         format!(
-            "waiting: {} has not answered CreateTopics yet; the controllers have to do with it: `millrace status` shows \
-             whether one leads",
+            "waiting: {} has not answered CreateTopics yet; this request needs an active controller: \
+             run `millrace status` to check that there is one",
             broker.address
         )
     );
@@ -158,8 +159,8 @@ async fn a_change_that_is_not_done_in_time_ends_with_the_next_step() {
     assert_eq!(late.status.code(), Some(1));
     assert_eq!(
         err(&late),
-        "millrace: late: REQUEST_TIMED_OUT: no controller took it; `millrace status` shows whether controllers answer; the change may \
-         be made all the same, also later: look before you repeat it\n"
+        "millrace: late: REQUEST_TIMED_OUT: no controller took it; `millrace status` shows whether \
+         controllers answer; the change may still be applied, even later, so check before you retry\n"
     );
 }
 
@@ -192,8 +193,9 @@ async fn records_that_too_few_replicas_take_are_given_up_with_who_is_missing() {
     assert_eq!(fenced.status.code(), Some(1));
     assert_eq!(
         err(&fenced),
-        "millrace: not written within 0 s: orders-0: NOT_ENOUGH_REPLICAS: orders-0 takes no writes: 1 replica in sync (2), \
-         min.insync.replicas is 2; broker 1 is there and not in sync yet; `millrace status` shows more\n"
+        "millrace: records were not written within 0 s: orders-0: NOT_ENOUGH_REPLICAS: orders-0 rejects \
+         writes: 1 replica in sync (2), min.insync.replicas is 2; broker 1 is up but not in the ISR yet; \
+         run `millrace status` for details\n"
     );
 }
 
@@ -210,7 +212,7 @@ async fn a_leader_that_never_answers_is_given_up_when_the_time_is_over() {
     let stderr_text = err(&fenced);
     assert!(
         stderr_text
-            .contains("not written within 5 s: the leader of orders-0 has not answered, and may still"),
+            .contains("not written within 5 s: the leader of orders-0 has not responded and may still"),
         "{stderr_text}"
     );
 }
@@ -228,7 +230,7 @@ async fn a_change_without_an_answer_is_said_to_be_open() {
         .command(&["config", "set", "topic:lost", "retention.ms=1"])
         .await);
     assert!(
-        stderr_text.contains("did not answer") && stderr_text.contains("may be made all the same"),
+        stderr_text.contains("did not respond") && stderr_text.contains("may still be applied"),
         "{stderr_text}"
     );
 }
@@ -247,7 +249,7 @@ async fn a_name_that_cannot_be_sent_is_not_taken_for_a_broker_that_is_away() {
         ])
         .await);
     assert!(
-        stderr_text.starts_with("millrace: this cannot be sent: "),
+        stderr_text.starts_with("millrace: cannot encode the request: "),
         "{stderr_text:.200}"
     );
 }

@@ -245,7 +245,7 @@ impl State {
             Some(NameEntry::File(inode)) => Ok(self
                 .files
                 .get_mut(inode)
-                .expect("a name of a file always has its inode")),
+                .expect("a file name always refers to an existing inode")),
             Some(NameEntry::Directory) => Err(io::ErrorKind::IsADirectory.into()),
             None => Err(io::ErrorKind::NotFound.into()),
         }
@@ -346,7 +346,7 @@ impl SimFile {
         let mut state = self.disk.usable_state()?;
         if state.boot != self.boot {
             return Err(io::Error::other(
-                "this handle was opened before the machine crashed",
+                "the file handle was opened before the simulated crash",
             ));
         }
         operation(&mut state)
@@ -443,7 +443,10 @@ impl File for SimFile {
             state.count_op(DiskOp::Sync)?;
             state.counts.syncs += 1;
             let fault = state.take_sync_fault(self.inode);
-            let mut seen = self.seen_errors.lock().expect("nobody panics with it");
+            let mut seen = self
+                .seen_errors
+                .lock()
+                .expect("no caller panics while it holds the error counter");
             let contents = self.contents(state);
             if fault == Some(SyncFault::Fails) {
                 contents.fail_writeback();
@@ -503,7 +506,10 @@ impl Disk for SimDisk {
             }
         };
         let boot = state.boot;
-        let contents = state.files.get_mut(&inode).expect("it was found, or made");
+        let contents = state
+            .files
+            .get_mut(&inode)
+            .expect("the inode was just found or created");
         contents.handles += 1;
         let seen_errors = Mutex::new(contents.seen_errors());
         drop(state);

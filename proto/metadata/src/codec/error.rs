@@ -8,13 +8,13 @@ pub const BATCH_RECORDS_MAX: usize = 10_000;
 
 /// What to do about metadata that this release cannot read.
 pub const NEWER_RELEASE_HINT: &str =
-    "a newer release wrote it: start this node with the release that the others run";
+    "a newer release wrote this metadata: start this node with the release that the other nodes run";
 
 /// Bytes that are not what they claim to be, or come from a newer release.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// Longer than anything this project writes.
-    #[error("{size} bytes, and a batch has at most {BATCH_BYTES_MAX}")]
+    #[error("the batch has {size} bytes, but the limit is {BATCH_BYTES_MAX}")]
     TooLong {
         /// Bytes given.
         size: usize,
@@ -47,7 +47,7 @@ pub enum DecodeError {
         field: &'static str,
     },
     /// A batch holds between one record and [`BATCH_RECORDS_MAX`].
-    #[error("{0} records, and a batch has 1 to {BATCH_RECORDS_MAX}")]
+    #[error("the batch has {0} records, but must have 1 to {BATCH_RECORDS_MAX}")]
     RecordCount(usize),
 }
 

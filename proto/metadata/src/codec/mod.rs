@@ -102,7 +102,7 @@ impl MetadataBatch {
         }
         if batch.base_offset < 0 {
             return Err(DecodeError::Malformed(format!(
-                "base offset {}",
+                "negative base offset {}",
                 batch.base_offset
             )));
         }

@@ -212,7 +212,7 @@ impl BrokerSettings {
         );
         if settings.replica_fetch.socket_timeout < settings.replica_fetch.wait_max {
             let provided = settings.replica_fetch.socket_timeout.as_millis().to_string();
-            let allowed = "no less than replica.fetch.wait.max.ms";
+            let allowed = "must be at least replica.fetch.wait.max.ms";
             errors.push(ConfigError::conflict(
                 "replica.socket.timeout.ms",
                 &provided,
@@ -254,7 +254,7 @@ impl TopicDefaults {
             .filter(|factor| *factor <= i16::MAX as u16);
         if fits.is_none() {
             let provided = replication_factor.to_string();
-            let allowed = "a whole number from 1 to 32767";
+            let allowed = "must be an integer from 1 to 32767";
             errors.push(ConfigError::new(
                 "default.replication.factor",
                 Some(&provided),
@@ -287,7 +287,8 @@ impl ReplicaFetchSettings {
 
 /// A key of 32 bits that its table keeps from being negative.
 pub(super) fn non_negative(config: &NodeConfig, key: &str) -> u32 {
-    u32::try_from(config.integer(key)).unwrap_or_else(|_| panic!("the tables keep {key} from being negative"))
+    u32::try_from(config.integer(key))
+        .unwrap_or_else(|_| panic!("the catalogue rejects negative values of {key}"))
 }
 
 /// A key of 32 bits that must be 1 or more although its table does not say so.
@@ -299,7 +300,7 @@ fn positive(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> u3
             key,
             Some(&text),
             ConfigErrorKind::OutOfRange,
-            "a whole number of 1 or more",
+            "must be an integer of 1 or more",
         ));
     }
     u32::try_from(number).unwrap_or(1)
@@ -314,7 +315,7 @@ pub(super) fn positive_millis(config: &NodeConfig, key: &str, errors: &mut Vec<C
             key,
             Some(&text),
             ConfigErrorKind::OutOfRange,
-            "a whole number of 1 or more",
+            "must be an integer of 1 or more",
         ));
     }
     config.millis(key)
@@ -329,7 +330,7 @@ pub(super) fn check_less_than(
 ) {
     let (small, large) = (config.integer(min_key), config.integer(max_key));
     if large <= small {
-        let allowed = format!("less than {max_key}, which is {large}");
+        let allowed = format!("must be less than {max_key}, which is {large}");
         errors.push(ConfigError::conflict(min_key, &small.to_string(), allowed));
     }
 }
@@ -347,7 +348,7 @@ pub(super) fn check_role(config: &NodeConfig, role: Role) -> Result<(), Vec<Conf
     Err(vec![ConfigError::conflict(
         "process.roles",
         provided,
-        format!("{role_name}, since this is {program}"),
+        format!("must be {role_name}, because this program is {program}"),
     )])
 }
 
@@ -368,7 +369,8 @@ pub(super) fn super_users(config: &NodeConfig, errors: &mut Vec<ConfigError>) ->
         match entry.parse() {
             Ok(principal) => found.push(principal),
             Err(()) => {
-                let allowed = "User:name, separated by semicolons, such as User:CN=broker-1;User:CN=broker-2";
+                let allowed = "must be User:name entries separated by semicolons, such as \
+                 User:CN=broker-1;User:CN=broker-2";
                 errors.push(ConfigError::new(
                     "super.users",
                     Some(entry),
@@ -386,7 +388,7 @@ pub(super) fn authorizer(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> 
     const KEY: &str = "authorizer.class.name";
     let name = config.text(KEY)?;
     if name != STANDARD_AUTHORIZER {
-        let allowed = format!("{STANDARD_AUTHORIZER}, or nothing for no rules");
+        let allowed = format!("must be {STANDARD_AUTHORIZER}, or empty to disable ACLs");
         errors.push(ConfigError::new(
             KEY,
             Some(&name),
@@ -410,7 +412,7 @@ pub(super) fn cluster_id(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> 
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte));
     if !is_valid || id.len() > 249 {
-        let allowed = "up to 249 letters, digits, '_', '-' and '.'";
+        let allowed = "must be at most 249 characters from letters, digits, '_', '-' and '.'";
         errors.push(ConfigError::new(
             "cluster.id",
             Some(&id),
@@ -430,7 +432,7 @@ pub(super) fn log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Ve
     };
     let dirs: Vec<PathBuf> = config.list(key).into_iter().map(PathBuf::from).collect();
     if dirs.is_empty() {
-        errors.push(ConfigError::missing(key, "at least one directory must be given"));
+        errors.push(ConfigError::missing(key, "set at least one directory"));
     }
     dirs
 }

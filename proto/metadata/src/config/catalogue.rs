@@ -113,7 +113,7 @@ pub struct Key {
 }
 
 /// The documentation that DescribeConfigs gives of a key that does nothing here.
-pub const IGNORED_KEY_DOC: &str = "Known to Kafka; it has no effect here.";
+pub const IGNORED_KEY_DOC: &str = "A Kafka key that has no effect in Millrace.";
 
 impl Key {
     /// The documentation that DescribeConfigs gives: what the key is for, or that it does nothing.
@@ -222,7 +222,7 @@ fn rows(table: &'static str) -> impl Iterator<Item = Vec<&'static str>> {
 fn load_tables() -> Catalogue {
     let mut by_scope: [BTreeMap<&'static str, Key>; 4] = Default::default();
     for row in TABLES.into_iter().flat_map(rows).filter(|row| row[0] != "scope") {
-        let key = parse_key(&row).unwrap_or_else(|| panic!("the tables are part of the build: {row:?}"));
+        let key = parse_key(&row).unwrap_or_else(|| panic!("invalid row in a built-in key table: {row:?}"));
         by_scope[key.scope as usize].insert(key.name, key);
     }
     for row in rows(STATES) {
@@ -236,13 +236,13 @@ fn load_tables() -> Catalogue {
             ref default_override @ ..,
         ] = row[..]
         else {
-            panic!("the states are part of the build: {row:?}")
+            panic!("invalid row in the built-in states.tsv: {row:?}")
         };
-        let scope = parse_scope(scope).expect("states name a scope of the tables");
+        let scope = parse_scope(scope).expect("states.tsv names only known scopes");
         let state = match state {
             "served" => KeyState::Supported,
             "protection" => KeyState::Rejected,
-            other => panic!("the states are part of the build: {other}"),
+            other => panic!("unknown state in the built-in states.tsv: {other}"),
         };
         let mut found = false;
         let keys = &mut by_scope[scope as usize];
@@ -256,7 +256,7 @@ fn load_tables() -> Catalogue {
                 key.default = parse_default(default, key.value_type);
             }
         }
-        assert!(found, "a state names keys of the tables: {pattern}");
+        assert!(found, "states.tsv names a key that is in no table: {pattern}");
     }
     Catalogue(by_scope)
 }

@@ -85,8 +85,11 @@ fn check_unknown_security_key(key: &str) -> Option<ConfigError> {
         false => catalogue().nearest(Scope::Node, key),
     };
     let allowed = suggestion.map_or_else(
-        || "Kafka's clients know no such key; those for certificates begin with ssl.keystore. and ssl.truststore.".to_owned(),
-        |suggestion| format!("perhaps {suggestion} is meant"),
+        || {
+            "Kafka clients have no such key; certificate keys start with ssl.keystore. or ssl.truststore."
+                .to_owned()
+        },
+        |suggestion| format!("did you mean {suggestion}?"),
     );
     Some(ConfigError::new(key, None, ConfigErrorKind::UnknownKey, allowed))
 }
@@ -115,7 +118,7 @@ fn parse_bootstrap(
                 BOOTSTRAP,
                 Some(entry),
                 ConfigErrorKind::WrongType,
-                "HOST:PORT, separated by commas; ports go up to 65535",
+                "must be HOST:PORT entries separated by commas, with ports up to 65535",
             )),
         }
     }
@@ -132,7 +135,7 @@ fn parse_protocol(properties: &BTreeMap<String, String>, errors: &mut Vec<Config
             PROTOCOL,
             Some(text),
             ConfigErrorKind::OutOfRange,
-            format!("one of {allowed}"),
+            format!("must be one of {allowed}"),
         ));
         SecurityProtocol::Plaintext
     })
@@ -154,8 +157,8 @@ fn parse_sasl(
             },
             None if name == MECHANISM => {}
             None => {
-                let allowed = "Kafka's clients know no such key; sasl.mechanism says how to log in, and sasl.jaas.config with \
-                               what";
+                let allowed = "Kafka clients have no such key; set the mechanism in sasl.mechanism and the \
+                 credentials in sasl.jaas.config";
                 errors.push(ConfigError::new(name, None, ConfigErrorKind::UnknownKey, allowed));
             }
         }

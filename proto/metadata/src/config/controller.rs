@@ -152,7 +152,9 @@ impl ControllerSettings {
             idle_interval: nonzero(config.millis("metadata.max.idle.interval.ms")),
             rebalance_interval: config.boolean("auto.leader.rebalance.enable").then(|| {
                 let seconds = config.integer("leader.imbalance.check.interval.seconds");
-                Duration::from_secs(u64::try_from(seconds).expect("the tables keep it positive"))
+                Duration::from_secs(
+                    u64::try_from(seconds).expect("the catalogue allows only positive values"),
+                )
             }),
             mutation_window: mutation_window(config),
             snapshots: SnapshotSettings::from_config(config),
@@ -182,7 +184,7 @@ impl SnapshotSettings {
     fn from_config(config: &NodeConfig) -> Self {
         let bytes = config.integer("metadata.log.max.record.bytes.between.snapshots");
         Self {
-            bytes_between: u64::try_from(bytes).expect("the tables keep it from being negative"),
+            bytes_between: u64::try_from(bytes).expect("the catalogue rejects negative values"),
             age_max: nonzero(config.millis("metadata.log.max.snapshot.interval.ms")),
         }
     }
@@ -216,7 +218,7 @@ impl ElectionTimeout {
             } else {
                 LOWER_LIMIT * 2
             };
-            let allowed = format!("a whole number of {} or more", lower_limit.as_millis());
+            let allowed = format!("must be an integer of {} or more", lower_limit.as_millis());
             errors.push(ConfigError::new(
                 key,
                 Some(display_value),
@@ -227,7 +229,7 @@ impl ElectionTimeout {
             errors.push(ConfigError::conflict(
                 key,
                 display_value,
-                format!("less than {MAX_KEY}, which is {}", longest.as_millis()),
+                format!("must be less than {MAX_KEY}, which is {}", longest.as_millis()),
             ));
         }
         Self {
@@ -244,13 +246,13 @@ fn validated_voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<V
         return voters;
     }
     if voters.is_empty() {
-        let allowed = "all controllers, this one included, must be given as id@host:port, separated by commas, or be found at \
-             controller.quorum.bootstrap.servers";
+        let allowed = "list all controllers, including this one, as id@host:port separated by commas, or set \
+         controller.quorum.bootstrap.servers";
         errors.push(ConfigError::missing(VOTERS, allowed));
     } else if !voters.iter().any(|voter| voter.id.0 == config.node_id().0) {
         let provided = config.raw_value(VOTERS).unwrap_or_default();
         let allowed = format!(
-            "this controller must be among the voters; its node.id is {}",
+            "must include this controller, whose node.id is {}",
             config.node_id()
         );
         errors.push(ConfigError::conflict(VOTERS, provided, allowed));
@@ -263,11 +265,11 @@ fn initial_levels(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<(St
     let mut levels: Vec<(String, i16)> = Vec::new();
     for item in config.list(KEY) {
         let read = match item.split_once('=').map(|(name, level)| (name.trim(), level)) {
-            None => {
-                Err("a list of FEATURE=LEVEL, such as metadata.version=4.1,millrace.version=0".to_owned())
-            }
+            None => Err(
+                "must be a list of FEATURE=LEVEL, such as metadata.version=4.1,millrace.version=0".to_owned(),
+            ),
             Some((name, _)) if levels.iter().any(|(provided, _)| provided == name) => {
-                Err(format!("{name} once only"))
+                Err(format!("{name} is listed more than once"))
             }
             Some((name, level)) => parse_level(name, level).map(|level| (name.to_owned(), level)),
         };
@@ -285,7 +287,7 @@ fn initial_levels(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<(St
 }
 
 fn mutation_window(config: &NodeConfig) -> Duration {
-    let read = |key| u64::try_from(config.integer(key)).expect("the tables keep it positive");
+    let read = |key| u64::try_from(config.integer(key)).expect("the catalogue allows only positive values");
     let windows = read("controller.quota.window.num");
     Duration::from_secs(windows.saturating_mul(read("controller.quota.window.size.seconds")))
 }

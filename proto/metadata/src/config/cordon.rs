@@ -19,7 +19,10 @@ pub fn cordoned_indexes(text: &str, log_dirs: &[PathBuf]) -> Result<Vec<usize>, 
             .position(|dir| dir == Path::new(name))
             .ok_or_else(|| {
                 let dirs: Vec<String> = log_dirs.iter().map(|dir| dir.display().to_string()).collect();
-                let allowed = format!("* alone, or some of log.dirs, which are {}", dirs.join(","));
+                let allowed = format!(
+                    "must be * alone, or directories from log.dirs, which is {}",
+                    dirs.join(",")
+                );
                 ConfigError::new(
                     CORDONED_LOG_DIRS,
                     Some(text),

@@ -88,7 +88,7 @@ impl Decimal {
                 format!("{sign}{}.{}", &padded[..whole], part(&padded[whole..]))
             }
             _ if (-2..=0).contains(&self.exponent) => {
-                let zeros = usize::try_from(-self.exponent).expect("not above zero");
+                let zeros = usize::try_from(-self.exponent).expect("the exponent is not positive");
                 format!("{sign}0.{}{}", "0".repeat(zeros), self.digits)
             }
             _ => format!(

@@ -281,7 +281,7 @@ pub fn broker_value(
     cluster: &dyn ConfigLayer,
 ) -> Value {
     let key = catalogue().find(Scope::Node, name);
-    let key = key.unwrap_or_else(|| panic!("only keys of the catalogue are asked for: {name}"));
+    let key = key.unwrap_or_else(|| panic!("the key is not in the catalogue: {name}"));
     let layers = ConfigLayers {
         topic: &(),
         node_dynamic,

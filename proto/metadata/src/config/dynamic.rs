@@ -32,13 +32,15 @@ pub fn validate_override(resource: &ConfigResource, name: &str, text: &str) -> R
         return Ok(());
     };
     if key.name.starts_with("ssl.") && key.state == KeyState::Supported {
-        let allowed = "it is read when a broker starts, and a file that it names is taken by itself when it is replaced";
+        let allowed = "this key is read only at broker startup; a file that it names is reloaded automatically when \
+         replaced";
         return Err(ConfigError {
             key: name.to_owned(),
             ..key.error(text, ConfigErrorKind::OutOfRange, allowed)
         });
     }
-    const RESTART_REQUIRED: &str = "it is read when a broker starts: set it in the file and restart";
+    const RESTART_REQUIRED: &str =
+        "this key is read only at broker startup: set it in the configuration file and restart the broker";
     let is_reconfigurable = key.name == "max.connection.creation.rate";
     if is_listener_scoped(key, mechanism) && !is_reconfigurable {
         return Err(ConfigError {
@@ -61,7 +63,7 @@ pub fn validate_override(resource: &ConfigResource, name: &str, text: &str) -> R
         return reject(RESTART_REQUIRED);
     }
     if key.update == UpdateMode::PerBroker && *resource == ConfigResource::ClusterDefault {
-        return reject("it can be set for one broker at a time only");
+        return reject("this key can be set only for a single broker, not as a cluster-wide default");
     }
     validate_value(key, text)
 }
@@ -83,7 +85,7 @@ fn validate_value(key: &Key, text: &str) -> Result<(), ConfigError> {
         return Err(unsupported_error(key, text));
     }
     if AT_LEAST_ONE.contains(&key.name) && value.integer().is_some_and(|number| number < 1) {
-        let allowed = "a whole number of 1 or more";
+        let allowed = "must be an integer of 1 or more";
         return Err(key.error(text, ConfigErrorKind::OutOfRange, allowed));
     }
     match key.name {

@@ -102,7 +102,7 @@ impl fmt::Display for ConfigWarning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.hint {
             Some(hint) => write!(f, "{}: {hint}", self.key),
-            None => write!(f, "{} is known to Kafka but has no effect here", self.key),
+            None => write!(f, "{} is a Kafka key that has no effect in Millrace", self.key),
         }
     }
 }

@@ -29,10 +29,9 @@ pub enum SubscriptionRefusal {
 fn find_key(scope: Scope, name: &str) -> Result<&'static Key, ConfigError> {
     catalogue().find(scope, name).ok_or_else(|| {
         let suggestion = catalogue().nearest(scope, name);
-        let allowed = suggestion.map_or(
-            "`millrace keys` lists those that there are".to_owned(),
-            |suggestion| format!("perhaps {suggestion} is meant"),
-        );
+        let allowed = suggestion.map_or("`millrace keys` lists the valid keys".to_owned(), |suggestion| {
+            format!("did you mean {suggestion}?")
+        });
         ConfigError::new(name, None, ConfigErrorKind::UnknownKey, allowed)
     })
 }
@@ -63,7 +62,7 @@ pub fn validate_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Result<
             return Err(key.error(
                 text,
                 ConfigErrorKind::OutOfRange,
-                format!("at {side} {bound}, by {name}"),
+                format!("must be at {side} {bound}, the limit set by {name}"),
             ));
         }
     }
@@ -77,7 +76,7 @@ pub fn validate_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Result<
                 .unwrap_or_else(|| node.integer(&format!("group.{name}")))
         };
         if millis(&session) <= millis(&heartbeat) {
-            let allowed = format!("less than {session}, which is {}", millis(&session));
+            let allowed = format!("must be less than {session}, which is {}", millis(&session));
             return Err(ConfigError::conflict(
                 &heartbeat,
                 &millis(&heartbeat).to_string(),
@@ -103,11 +102,13 @@ pub fn validate_subscription(overrides: &dyn ConfigLayer) -> Result<(), Subscrip
         };
         match key.parse(text).map_err(Config)? {
             Value::Integer(interval) if !(100..=3_600_000).contains(&interval) => {
-                return Err(Request(reject("a whole number from 100 to 3600000".to_owned())));
+                return Err(Request(reject(
+                    "must be an integer from 100 to 3600000".to_owned(),
+                )));
             }
             Value::List(items) if name == "match" && !items.iter().all(is_pair) => {
                 return Err(Config(reject(format!(
-                    "a list of NAME=PATTERN, each name one of {}",
+                    "must be a list of NAME=PATTERN, where NAME is one of {}",
                     MATCH_SELECTORS.join(", ")
                 ))));
             }

@@ -17,7 +17,7 @@ use crate::security::scram::{ITERATIONS_MAX, ITERATIONS_MIN};
 const KEY: &str = "initial.scram.credentials";
 /// Together they must fit into one batch of the metadata log.
 const TEXT_BYTES_MAX: usize = 100_000;
-const EXAMPLE: &str = "SCRAM-SHA-512=[name=alice,password=secret], several of them separated by semicolons";
+const EXAMPLE: &str = "SCRAM-SHA-512=[name=alice,password=secret], with semicolons between entries";
 
 /// A user that a cluster begins with.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,20 +73,21 @@ pub(super) fn initial_credentials(
 fn parse_credentials(text: &str) -> Result<Vec<InitialCredential>, String> {
     if TEXT_BYTES_MAX < text.len() {
         return Err(format!(
-            "it is longer than {TEXT_BYTES_MAX} bytes: name those who make the others, with kafka-configs"
+            "the value is longer than {TEXT_BYTES_MAX} bytes: list only the administrators here, and \
+             create the other users with kafka-configs"
         ));
     }
     let mut found: Vec<InitialCredential> = Vec::new();
     let mut rest = text.trim();
     while !rest.is_empty() {
         let number = found.len() + 1;
-        let error_at = |reason: &str| format!("number {number} {reason}; it is written as {EXAMPLE}");
+        let error_at = |reason: &str| format!("entry {number} {reason}; the format is {EXAMPLE}");
         let (credential, after) = parse_credential(rest).map_err(|reason| error_at(&reason))?;
         let is_same = |existing: &InitialCredential| {
             (&existing.user, existing.mechanism) == (&credential.user, credential.mechanism)
         };
         if found.iter().any(is_same) {
-            return Err(error_at("has the name and the mechanism of one before it"));
+            return Err(error_at("repeats the name and mechanism of an earlier entry"));
         }
         found.push(credential);
         rest = after;
@@ -96,13 +97,13 @@ fn parse_credentials(text: &str) -> Result<Vec<InitialCredential>, String> {
 
 /// The first credential, and what stands behind it.
 fn parse_credential(text: &str) -> Result<(InitialCredential, &str), String> {
-    let (mechanism, mut rest) = text.split_once("=[").ok_or("has no [ behind its mechanism")?;
+    let (mechanism, mut rest) = text.split_once("=[").ok_or("has no [ after its mechanism")?;
     let mut mechanisms = ScramMechanism::ALL.into_iter();
     let mechanism = mechanisms.find(|known| known.name() == mechanism.trim());
-    let mechanism = mechanism.ok_or("has another mechanism than SCRAM-SHA-256 and SCRAM-SHA-512")?;
+    let mechanism = mechanism.ok_or("has a mechanism other than SCRAM-SHA-256 or SCRAM-SHA-512")?;
     let mut parts = CredentialFields::default();
     loop {
-        let (key, value) = rest.split_once('=').ok_or("has a part without =")?;
+        let (key, value) = rest.split_once('=').ok_or("has a field without =")?;
         let (value, remainder) = split_value(value).ok_or("does not end with ]")?;
         parts.put(key.trim(), value)?;
         match remainder {
@@ -167,8 +168,8 @@ impl<'a> CredentialFields<'a> {
             // Not shown: it may be the rest of a password with a comma.
             _ => {
                 return Err(
-                    "has a part that is none of name, password, salt, saltedpassword and iterations (a password with a comma \
-                     needs quotes)"
+                    "has a field other than name, password, salt, saltedpassword or iterations (a \
+                     password with a comma needs quotes)"
                         .to_owned(),
                 );
             }

@@ -40,17 +40,17 @@ impl JaasConfig {
             position: 0,
         };
         let Token::Word(module) = tokens.next()? else {
-            return Err(tokens.error("a login module is expected"));
+            return Err(tokens.error("expected a login module"));
         };
         match tokens.next()? {
             Token::Word(flag) if FLAGS.iter().any(|known| known.eq_ignore_ascii_case(&flag)) => {}
-            _ => return Err(tokens.error("the word required is expected after the login module")),
+            _ => return Err(tokens.error("expected the word required after the login module")),
         }
         let mut options = BTreeMap::new();
         loop {
             let name = match tokens.next()? {
                 Token::Symbol(';') => break,
-                Token::End => return Err(tokens.error("a semicolon must end it")),
+                Token::End => return Err(tokens.error("expected a semicolon at the end")),
                 Token::Word(name) => name,
                 Token::Symbol(_) => return Err(tokens.error(OPTION_EXPECTED)),
             };
@@ -61,7 +61,7 @@ impl JaasConfig {
         }
         match tokens.next()? {
             Token::End => Ok(JaasConfig { module, options }),
-            _ => Err(tokens.error("there can be only one login module")),
+            _ => Err(tokens.error("only one login module is allowed")),
         }
     }
 
@@ -74,7 +74,8 @@ impl JaasConfig {
     }
 }
 
-const OPTION_EXPECTED: &str = "an option is expected, as name=\"value\" with the value in quotation marks";
+const OPTION_EXPECTED: &str =
+    "expected an option of the form name=\"value\", with the value in quotation marks";
 
 #[derive(Debug, PartialEq, Eq)]
 enum Token {
@@ -92,7 +93,7 @@ struct Tokenizer<'a> {
 
 impl Tokenizer<'_> {
     fn error(&self, what: &str) -> String {
-        format!("{what} (at letter {} of it)", self.position.max(1))
+        format!("{what} (at character {})", self.position.max(1))
     }
 
     fn next_char(&mut self) -> Option<char> {
@@ -250,21 +251,24 @@ mod tests {
     #[test]
     fn what_is_wrong_is_told_without_the_text() {
         for (text, properties) in [
-            ("", "a login module is expected"),
-            ("hunter2", "the word required is expected"),
-            ("hunter2 hunter2 hunter2;", "the word required is expected"),
-            ("a required hunter2=\"hunter2\"", "a semicolon must end it"),
+            ("", "expected a login module"),
+            ("hunter2", "expected the word required"),
+            ("hunter2 hunter2 hunter2;", "expected the word required"),
+            (
+                "a required hunter2=\"hunter2\"",
+                "expected a semicolon at the end",
+            ),
             ("a required password=\"hunter2;", "a quotation mark is not closed"),
             (
                 "a required password=\"hun\nter2\";",
                 "a quotation mark is not closed",
             ),
-            ("a required password=2hunter2;", "an option is expected"),
-            ("a required password hunter2;", "an option is expected"),
-            ("a required hunter2@x=\"b\";", "an option is expected"),
+            ("a required password=2hunter2;", "expected an option"),
+            ("a required password hunter2;", "expected an option"),
+            ("a required hunter2@x=\"b\";", "expected an option"),
             (
                 "a required; hunter2 required;",
-                "there can be only one login module",
+                "only one login module is allowed",
             ),
         ] {
             let error = JaasConfig::parse(text).unwrap_err();

@@ -66,7 +66,7 @@ const INTER_BROKER_PROTOCOL: &str = "security.inter.broker.protocol";
 const INTER_BROKER_MECHANISM: &str = "sasl.mechanism.inter.broker.protocol";
 const CONTROLLER_MECHANISM: &str = "sasl.mechanism.controller.protocol";
 const CLIENT_AUTH: &str = "ssl.client.auth";
-const EXPECTED_FORMAT: &str = "NAME://host:port, separated by commas; ports go up to 65535";
+const EXPECTED_FORMAT: &str = "must be NAME://host:port entries separated by commas, with ports up to 65535";
 
 /// The listeners of a broker and the name of the one that brokers use.
 pub(super) fn broker_listeners(
@@ -81,7 +81,7 @@ pub(super) fn broker_listeners(
         .iter()
         .filter(|endpoint| controller_listener_names.contains(&endpoint.name))
     {
-        let allowed = "names that are not in listeners, since this node is a broker";
+        let allowed = "a controller listener must not appear in listeners, because this node is a broker";
         errors.push(ConfigError::conflict(CONTROLLER_NAMES, &endpoint.name, allowed));
     }
     let mut listeners = advertise(config, bound, errors);
@@ -99,7 +99,7 @@ pub(super) fn broker_listeners(
     let advertised_entry =
         |listener: &BrokerListener| listener.advertised.is_some() && listener.bind.name == inter_broker;
     if !listeners.is_empty() && !listeners.iter().any(advertised_entry) {
-        let allowed = "the name of one of the advertised listeners";
+        let allowed = "must be the name of an advertised listener";
         errors.push(ConfigError::conflict(INTER_BROKER, &inter_broker, allowed));
     }
     (listeners, inter_broker)
@@ -112,14 +112,14 @@ pub(super) fn controller_listeners(
 ) -> Vec<ControllerListener> {
     let names = controller_names(config);
     if names.is_empty() {
-        let allowed = "the names of the controller's listeners must be given";
+        let allowed = "set it to the names of the controller's listeners";
         errors.push(ConfigError::missing(CONTROLLER_NAMES, allowed));
         return Vec::new();
     }
     if config.raw_value(LISTENERS).is_none() {
         errors.push(ConfigError::missing(
             LISTENERS,
-            format!("{}://host:port must be given", names[0]),
+            format!("set it to {}://host:port", names[0]),
         ));
         return Vec::new();
     }
@@ -127,7 +127,7 @@ pub(super) fn controller_listeners(
     check_ports(&bound, errors);
     let protocols = protocols_in_use(config, &bound, errors);
     for endpoint in bound.iter().filter(|endpoint| !names.contains(&endpoint.name)) {
-        let allowed = "only names of controller.listener.names, since this node is a controller";
+        let allowed = "must be named in controller.listener.names, because this node is a controller";
         errors.push(ConfigError::conflict(LISTENERS, &endpoint.name, allowed));
     }
     let listener = |bind: ListenerAddress| {
@@ -254,7 +254,7 @@ fn tls_with_key_store(config: &NodeConfig, name: &str, errors: &mut Vec<ConfigEr
     let (tls, mut found) = parse_tls(config, name);
     if found.is_empty() && tls.key_store.is_none() {
         let key = format!("{}ssl.keystore.location", tls.prefix);
-        let allowed = format!("the listener {name} speaks TLS, and needs a key and a certificate");
+        let allowed = format!("listener {name} uses TLS and needs a private key and a certificate");
         found.push(ConfigError::missing(&key, allowed));
     }
     found.into_iter().for_each(|error| push_once(errors, error));
@@ -291,7 +291,8 @@ pub(super) fn controller_advertised_endpoint(
     let found = all.find(|endpoint| endpoint.name == name);
     let found = found.filter(|found| found.port != 0 && !found.host.as_deref().is_some_and(is_unspecified));
     if found.is_none() && !listeners.is_empty() {
-        let allowed = format!("{name}://host:port must say where the other nodes reach this controller");
+        let allowed =
+            format!("set {name}://host:port to the address at which the other nodes reach this controller");
         errors.push(ConfigError::missing(ADVERTISED, allowed));
     }
     found
@@ -309,7 +310,11 @@ fn endpoints(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> V
                 EXPECTED_FORMAT,
             )),
             Some(endpoint) if found.iter().any(|known| known.name == endpoint.name) => {
-                errors.push(ConfigError::conflict(key, &entry, "each name only once"));
+                errors.push(ConfigError::conflict(
+                    key,
+                    &entry,
+                    "each listener name may appear only once",
+                ));
             }
             Some(endpoint) => found.push(endpoint),
         }
@@ -351,7 +356,7 @@ fn check_ports(bound: &[ListenerAddress], errors: &mut Vec<ConfigError>) {
             errors.push(ConfigError::conflict(
                 LISTENERS,
                 &display_value,
-                "a port of its own for each listener",
+                "each listener needs its own port",
             ));
         }
     }
@@ -375,7 +380,10 @@ fn protocols_in_use(
     let protocols = protocols(config, errors);
     for endpoint in bound {
         if !protocols.contains_key(&endpoint.name) {
-            let allowed = format!("{PROTOCOLS} must say which protocol {} speaks", endpoint.name);
+            let allowed = format!(
+                "{PROTOCOLS} must define a protocol for listener {}",
+                endpoint.name
+            );
             errors.push(ConfigError::conflict(LISTENERS, &endpoint.name, allowed));
         }
     }
@@ -396,7 +404,9 @@ fn protocols(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> BTreeMap<Str
             }
             _ => {
                 let names = SecurityProtocol::ALL.map(SecurityProtocol::name).join(", ");
-                let allowed = format!("NAME:PROTOCOL, separated by commas; protocols are {names}");
+                let allowed = format!(
+                    "must be NAME:PROTOCOL entries separated by commas, where PROTOCOL is one of {names}"
+                );
                 errors.push(ConfigError::new(
                     PROTOCOLS,
                     Some(entry),
@@ -437,14 +447,14 @@ fn advertise(
             errors.push(ConfigError::conflict(
                 ADVERTISED,
                 &display_value,
-                "an address that clients can reach, for each listener",
+                "each listener must advertise an address that clients can reach",
             ));
         }
         if !bound.iter().any(|listener| listener.name == endpoint.name) {
             errors.push(ConfigError::conflict(
                 ADVERTISED,
                 &endpoint.name,
-                "only names that are in listeners",
+                "every advertised listener must also appear in listeners",
             ));
         }
     }
@@ -471,7 +481,7 @@ fn advertise(
 fn inter_broker_name(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> String {
     let named = config.text(INTER_BROKER);
     if let (Some(name), Some(_)) = (&named, config.raw_value(INTER_BROKER_PROTOCOL)) {
-        let allowed = format!("only one of this and {INTER_BROKER_PROTOCOL}");
+        let allowed = format!("set either this key or {INTER_BROKER_PROTOCOL}, not both");
         errors.push(ConfigError::conflict(INTER_BROKER, name, allowed));
     }
     // As in Kafka, the protocol's own name is then that of the listener.

@@ -24,7 +24,7 @@ pub(super) fn metrics_listener(
     let provided = config.text(KEY)?;
     let parsed = parse_listener(&provided);
     if parsed.is_none() {
-        let allowed = "host:port, such as 127.0.0.1:9404; ports go up to 65535";
+        let allowed = "must be host:port, such as 127.0.0.1:9404, with a port up to 65535";
         errors.push(ConfigError::new(
             KEY,
             Some(&provided),
@@ -92,7 +92,8 @@ mod tests {
         for wrong in ["9404", "127.0.0.1", ":9404", "127.0.0.1:70000"] {
             let errors = BrokerSettings::from_config(&config("broker", Some(wrong))).unwrap_err();
             let expected = format!(
-                "metrics.listener={wrong}: wrong type; host:port, such as 127.0.0.1:9404; ports go up to 65535"
+                "metrics.listener={wrong}: wrong type; must be host:port, such as 127.0.0.1:9404, with \
+                 a port up to 65535"
             );
             assert_eq!(
                 errors.iter().map(ToString::to_string).collect::<Vec<_>>(),

@@ -217,8 +217,8 @@ impl NodeConfig {
             return Ok(());
         }
         let allowed = catalogue().nearest(Scope::Node, name).map_or_else(
-            || "neither Kafka nor Millrace knows it; `millrace keys` lists the keys".to_owned(),
-            |suggestion| format!("perhaps {suggestion} is meant"),
+            || "neither Kafka nor Millrace has this key; `millrace keys` lists the valid keys".to_owned(),
+            |suggestion| format!("did you mean {suggestion}?"),
         );
         let display_value = (!may_be_secret(name)).then_some(text);
         Err(ConfigError::new(
@@ -244,17 +244,16 @@ impl NodeConfig {
                 let about = errors.iter_mut().filter(|error| error.key == "process.roles");
                 for error in about {
                     let hint = error.value.as_deref().and_then(typo_hints::quote_or_comment_hint);
-                    error.allowed = typo_hints::append_hint("broker or controller", hint);
+                    error.allowed = typo_hints::append_hint("must be broker or controller", hint);
                 }
             }
             [] => errors.push(ConfigError::missing(
                 "process.roles",
-                "broker or controller must be given",
+                "set it to broker or controller",
             )),
             _ => {
                 let provided = self.raw_value("process.roles").unwrap_or_default();
-                let one =
-                    "one role: broker and controller are separate programs and run as separate processes";
+                let one = "set only one role: broker and controller are separate programs and run as separate processes";
                 errors.push(ConfigError::conflict("process.roles", provided, one));
             }
         }
@@ -269,7 +268,7 @@ impl NodeConfig {
                 errors.push(ConfigError::conflict(
                     "broker.id",
                     text,
-                    "the same number as node.id, or nothing",
+                    "must equal node.id, or be unset",
                 ));
             }
             (Some(id), _) | (None, Some(id)) => self.set_node_id(id),
@@ -277,7 +276,7 @@ impl NodeConfig {
             (None, None) => {
                 errors.push(ConfigError::missing(
                     "node.id",
-                    "a whole number of 0 or more must be given",
+                    "set it to an integer of 0 or more",
                 ));
             }
         }
@@ -285,7 +284,7 @@ impl NodeConfig {
 
     /// As in Kafka, either of the two keys also gives the other, so that a description shows both.
     fn set_node_id(&mut self, id: i64) {
-        self.node_id = NodeId(i32::try_from(id).expect("the key is of 32 bits"));
+        self.node_id = NodeId(i32::try_from(id).expect("the key is a 32-bit integer"));
         let known = ["node.id", "broker.id"]
             .iter()
             .find_map(|key| self.provided.get(key))
@@ -390,8 +389,7 @@ impl NodeConfig {
     /// The value of a key, or its default. Asking for a key that is not in the catalogue is a bug.
     pub fn value(&self, key: &str) -> Value {
         let definition = catalogue().find(Scope::Node, key);
-        let definition =
-            definition.unwrap_or_else(|| panic!("only keys of the catalogue are asked for: {key}"));
+        let definition = definition.unwrap_or_else(|| panic!("the key is not in the catalogue: {key}"));
         self.provided_value(key)
             .cloned()
             .unwrap_or_else(|| definition.default_value())
@@ -401,14 +399,14 @@ impl NodeConfig {
     pub fn integer(&self, key: &str) -> i64 {
         self.value(key)
             .integer()
-            .unwrap_or_else(|| panic!("the key is a whole number: {key}"))
+            .unwrap_or_else(|| panic!("the key has no integer value: {key}"))
     }
 
     /// Whether a key is true. Asking for a key of another type is a bug.
     pub fn boolean(&self, key: &str) -> bool {
         match self.value(key) {
             Value::Boolean(flag) => flag,
-            other => panic!("the key is true or false: {key} is {other:?}"),
+            other => panic!("the key is not a boolean: {key} is {other:?}"),
         }
     }
 
@@ -467,12 +465,15 @@ fn misplaced_key_error(name: &str, key: Option<&Key>) -> ConfigError {
     let (problem, allowed) = match key {
         Some(key) => (
             ConfigErrorKind::Conflict,
-            format!("it is not for one place alone: give it as {}", key.name),
+            format!(
+                "this key cannot be set per listener or mechanism: set it as {}",
+                key.name
+            ),
         ),
         None if name.contains(".gssapi.") => (ConfigErrorKind::Unsupported, KERBEROS_UNSUPPORTED.to_owned()),
         None => (
             ConfigErrorKind::UnknownKey,
-            format!("keys about logins are given as {LISTENER_PREFIX}NAME.MECHANISM.{JAAS}"),
+            format!("per-listener SASL keys have the form {LISTENER_PREFIX}NAME.MECHANISM.{JAAS}"),
         ),
     };
     ConfigError::new(name, None, problem, allowed)
@@ -527,19 +528,21 @@ fn may_be_secret(name: &str) -> bool {
     nearest_key.is_some_and(|key| key.sensitive) || WORDS.iter().any(|word| name.contains(word))
 }
 
-const KERBEROS_UNSUPPORTED: &str = "GSSAPI (Kerberos) is not spoken; take it out, and let users log in by SCRAM-SHA-512, OAUTHBEARER or PLAIN";
+const KERBEROS_UNSUPPORTED: &str = "GSSAPI (Kerberos) is not supported; remove the key, and authenticate users with SCRAM-SHA-512, \
+ OAUTHBEARER or PLAIN";
 
 /// Why a protection is refused, and what to do instead.
 fn unsupported_hint(key: &str) -> &'static str {
     match key {
         "delegation.token.secret.key" => {
-            "delegation tokens are not given; take it out, and let each client log in as a user of its own, by SCRAM"
+            "delegation tokens are not supported; remove the key, and give each client its own SCRAM user"
         }
         _ if key.starts_with("sasl.kerberos.") => KERBEROS_UNSUPPORTED,
         _ if key.starts_with("sasl.oauthbearer.assertion.") => {
-            "tokens are not asked for with an assertion; take it out, and give sasl.oauthbearer.client.credentials.client.id"
+            "requesting tokens with an assertion is not supported; remove the key, and set \
+             sasl.oauthbearer.client.credentials.client.id"
         }
-        _ => "it promises something that Millrace does not give yet; take it out",
+        _ => "Millrace does not support this feature yet and cannot safely ignore it; remove the key",
     }
 }
 
@@ -563,7 +566,7 @@ pub(super) fn unsupported_error(key: &Key, text: &str) -> ConfigError {
         || unsupported_hint(key.name).to_owned(),
         |safe_value| {
             format!(
-                "it promises something that Millrace does not give yet; only {} is allowed",
+                "Millrace does not support this feature yet and cannot safely ignore it; the value must be {}",
                 or_empty(safe_value)
             )
         },

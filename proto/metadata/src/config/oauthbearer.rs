@@ -27,12 +27,7 @@ pub(super) fn parse_jwt_settings(
     jaas: Option<&JaasConfig>,
     errors: &mut Vec<ConfigError>,
 ) -> Option<JwtSettings> {
-    let jwks_url = parse_url(
-        scope,
-        JWKS_URL,
-        "where the keys are of whoever signs the tokens",
-        errors,
-    );
+    let jwks_url = parse_url(scope, JWKS_URL, "the URL of the token issuer's JWKS", errors);
     let audiences = match value(scope, AUDIENCE) {
         Value::List(names) => names,
         _ => Vec::new(),
@@ -43,17 +38,12 @@ pub(super) fn parse_jwt_settings(
             !audiences.is_empty(),
             AUDIENCE,
             ANY_AUDIENCE,
-            "the audience for which tokens are made",
+            "the expected token audience",
         ),
-        (
-            issuer.is_some(),
-            ISSUER,
-            ANY_ISSUER,
-            "the issuer who makes the tokens",
-        ),
+        (issuer.is_some(), ISSUER, ANY_ISSUER, "the expected token issuer"),
     ] {
         if !is_given && value(scope, any) != Value::Boolean(true) {
-            let allowed = format!("{what} must be given, or {any}=true");
+            let allowed = format!("set it to {what}, or set {any}=true");
             push_once(errors, scope.error(key, ConfigErrorKind::Missing, allowed));
         }
     }
@@ -88,19 +78,20 @@ pub(super) fn parse_token_endpoint(
     let is_unsigned =
         |jaas: &JaasConfig| (jaas.options.keys()).any(|name| name.starts_with("unsecuredLogin"));
     if jaas.is_some_and(is_unsigned) {
-        let allowed =
-            format!("tokens without a signature are refused; let {TOKEN_URL} say where signed ones are");
+        let allowed = format!(
+            "unsigned tokens are not accepted; set {TOKEN_URL} to an endpoint that issues signed tokens"
+        );
         errors.push(scope.error(JAAS, ConfigErrorKind::Unsupported, allowed));
         return None;
     }
-    let url = parse_url(scope, TOKEN_URL, "where tokens are to be had", errors)?;
+    let url = parse_url(scope, TOKEN_URL, "the URL of the token endpoint", errors)?;
     let either = |key: &str, option: &str| {
         let in_jaas = || jaas.and_then(|jaas| jaas.option(option)).map(str::to_owned);
         scope.text(key).or_else(in_jaas)
     };
     let client = either(CLIENT, "clientId").zip(either(CLIENT_SECRET, "clientSecret"));
     if client.is_none() && !url.starts_with("file:") {
-        let allowed = format!("this and {CLIENT_SECRET} must be given, with which a token is asked for");
+        let allowed = format!("set this key and {CLIENT_SECRET}; both are needed to request a token");
         errors.push(scope.error(CLIENT, ConfigErrorKind::Missing, allowed));
     }
     Some(TokenEndpoint {
@@ -114,20 +105,20 @@ pub(super) fn parse_token_endpoint(
 fn value(scope: &SaslScope<'_>, key: &str) -> Value {
     let default = || {
         let key = catalogue().find(Scope::Node, key);
-        key.expect("only keys of the catalogue are read").default_value()
+        key.expect("the key is in the catalogue").default_value()
     };
     (scope.lookup)(key).map_or_else(default, |(_, value)| value)
 }
 
 fn parse_url(scope: &SaslScope<'_>, key: &str, what: &str, errors: &mut Vec<ConfigError>) -> Option<String> {
-    const EXPECTED_FORMAT: &str = "as file:///…, https://… or http://…";
+    const EXPECTED_FORMAT: &str = "starting with file:///, https:// or http://";
     let Some(url) = scope.text(key) else {
         push_once(
             errors,
             scope.error(
                 key,
                 ConfigErrorKind::Missing,
-                format!("{what} must be given, {EXPECTED_FORMAT}"),
+                format!("set it to {what}, {EXPECTED_FORMAT}"),
             ),
         );
         return None;
@@ -143,7 +134,7 @@ fn parse_url(scope: &SaslScope<'_>, key: &str, what: &str, errors: &mut Vec<Conf
             scope.error(
                 key,
                 ConfigErrorKind::WrongType,
-                format!("{what}, {EXPECTED_FORMAT}"),
+                format!("must be {what}, {EXPECTED_FORMAT}"),
             ),
         );
     }
@@ -156,7 +147,7 @@ fn claim_name(scope: &SaslScope<'_>, key: &str, errors: &mut Vec<ConfigError>) -
     if name.is_empty() {
         push_once(
             errors,
-            scope.error(key, ConfigErrorKind::OutOfRange, "the name of a claim"),
+            scope.error(key, ConfigErrorKind::OutOfRange, "must be the name of a claim"),
         );
     }
     name
@@ -172,7 +163,7 @@ fn number(scope: &SaslScope<'_>, key: &str, min: u64, errors: &mut Vec<ConfigErr
     let number = value(scope, key).integer().unwrap_or_default();
     let valid = u64::try_from(number).ok().filter(|number| min <= *number);
     valid.unwrap_or_else(|| {
-        let allowed = format!("a whole number of {min} or more");
+        let allowed = format!("must be an integer of {min} or more");
         push_once(errors, scope.error(key, ConfigErrorKind::OutOfRange, allowed));
         min
     })
@@ -204,7 +195,7 @@ fn tls(
     };
     let settings = reader.settings(&mut found);
     for error in found {
-        let allowed = format!("{} in it: {}", error.key, error.allowed);
+        let allowed = format!("option {}: {}", error.key, error.allowed);
         push_once(errors, scope.error(JAAS, error.kind, allowed));
     }
     Some(settings)

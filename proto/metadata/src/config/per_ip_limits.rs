@@ -26,8 +26,8 @@ pub fn parse_per_ip_limits(text: &str) -> Result<BTreeMap<IpAddr, u32>, ConfigEr
         })
         .collect::<Option<_>>()
         .ok_or_else(|| {
-            let allowed = "addresses, each with a number of connections up to 2147483647, such as 10.0.0.7:100,10.0.0.8:50; \
-                           names of hosts are not looked up";
+            let allowed = "must be ADDRESS:COUNT entries with counts up to 2147483647, such as \
+             10.0.0.7:100,10.0.0.8:50; host names are not resolved";
             ConfigError::new(KEY, Some(text), ConfigErrorKind::OutOfRange, allowed)
         })
 }

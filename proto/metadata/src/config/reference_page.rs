@@ -5,26 +5,26 @@ use std::fmt::Write as _;
 use super::catalogue::{Key, KeyState, Scope, catalogue};
 use super::value::Value;
 
-const HEAD: &str = "# Configuration keys
-
-`millrace keys` prints this page from the catalogue that the binaries carry; a test keeps the two equal.
-
-A node reads `--config server.properties` in Kafka's format, then variables of the environment, then `--set key=value`;
-the later wins. The variable of a key is `MILLRACE_CONF_` and the key in capitals, with `_` for each dot:
-`MILLRACE_CONF_NODE_ID` is `node.id`. No key has `_` or `-` in it, so the name is never ambiguous; keys of a single
-listener (`listener.name.…`) have no variable.
-
-An empty variable is no value. The one exception is that of `ssl.endpoint.identification.algorithm`, which only an
-empty value switches off.
-
-The file may be saved as UTF-8, UTF-16 or Latin-1 (Windows-1252), with a byte order mark or without, with any line ends.
-As in Java, quotes and a `#` behind a value belong to the value; that is refused or warned of.
-
-An unknown key, a value of a wrong type or out of range, and a protection that is not given yet end the start with exit
-code 2 and one line: key, value, what is allowed. A key without effect earns one warning.
-
-The role says which nodes act on a key; given to the others, it does nothing.
-";
+const HEAD: &str = "# Configuration keys\n\n`millrace keys` prints this page from the catalogue built into the binaries. A \
+ test keeps the page up to date.\n\nA node reads its configuration from three sources, and a later \
+ source overrides an earlier one: the file given with\n`--config server.properties`, in Kafka's format; \
+ environment variables; and `--set key=value` options.\n\nThe environment variable of a key is \
+ `MILLRACE_CONF_` followed by the key in upper case, with `_` for each dot:\n`MILLRACE_CONF_NODE_ID` \
+ sets `node.id`. No key in the tables contains `_` or `-`, so the mapping is \
+ unambiguous.\n\nPer-listener keys (`listener.name.…`) have variables too. An `_` in the listener name \
+ stays as it is, and each `-` in a\nSASL mechanism becomes `_`:\n\n- \
+ `MILLRACE_CONF_LISTENER_NAME_SASL_SSL_SSL_KEYSTORE_PASSWORD` sets \
+ `listener.name.sasl_ssl.ssl.keystore.password`.\n- \
+ `MILLRACE_CONF_LISTENER_NAME_INTERNAL_SCRAM_SHA_512_SASL_JAAS_CONFIG` sets\n  \
+ `listener.name.internal.scram-sha-512.sasl.jaas.config`.\n\nAn empty variable counts as unset. The \
+ exception is the variable for `ssl.endpoint.identification.algorithm`, because\nonly an empty value \
+ disables host name verification.\n\nThe file may be encoded as UTF-8, UTF-16 or Latin-1 (Windows-1252), \
+ with or without a byte order mark, and with any line\nendings. As in Java, quotes and a trailing `#` \
+ comment are part of the value; the node rejects such a value or logs a\nwarning.\n\nThe node exits at \
+ startup with code 2 if a key is unknown, if a value has the wrong type or is out of range, or if a \
+ key\nenables a feature that Millrace does not support yet and cannot safely ignore. Each error is one \
+ line with the key, the\nvalue and what is allowed. A key that has no effect causes one warning.\n\nThe \
+ Role column shows which nodes use a key. Other nodes accept the key and ignore it.\n";
 
 /// The page, in Markdown.
 pub fn render_reference_page() -> String {
@@ -37,7 +37,7 @@ pub fn render_reference_page() -> String {
     }
     for (scope, scope_name) in [
         (Scope::Group, "groups"),
-        (Scope::ClientMetrics, "subscriptions of client metrics"),
+        (Scope::ClientMetrics, "client metrics subscriptions"),
     ] {
         write_ignored(
             &mut page,
@@ -52,18 +52,19 @@ fn write_supported(page: &mut String, scope_name: &str, keys: &[&Key]) {
     let rows = keys.iter().filter(|key| key.state == KeyState::Supported);
     // A topic belongs to no node.
     let (role, separator) = match scope_name {
-        "nodes" => (" role |", " --- |"),
+        "nodes" => (" Role |", " --- |"),
         _ => ("", ""),
     };
     write_line(
         page,
         &format!(
-            "\n## Served, of {scope_name}\n\n| key |{role} default | allowed | what it is for |\n| --- |{separator} --- | --- | --- |"
+            "\n## Supported keys for {scope_name}\n\n| Key |{role} Default | Value | Description |\n| \
+             --- |{separator} --- | --- | --- |"
         ),
     );
     for key in rows {
         let default = match &key.default {
-            None => "must be given".to_owned(),
+            None => "required".to_owned(),
             Some(Value::Null) => "none".to_owned(),
             Some(value) => format_value(value),
         };
@@ -86,12 +87,13 @@ fn write_rejected(page: &mut String, scope_name: &str, keys: &[&Key]) {
     write_line(
         page,
         &format!(
-            "\n## Refused, of {scope_name}: what they promise is not given yet\n\n| key | allowed only as |\n| --- | --- |"
+            "\n## Rejected keys for {scope_name}: features that are not supported yet\n\n| Key | Only \
+             accepted value |\n| --- | --- |"
         ),
     );
     for key in rows {
         let allowed = match key.safe_value {
-            None => "not at all".to_owned(),
+            None => "none; leave it unset".to_owned(),
             Some("") => "empty".to_owned(),
             Some(text) => format!("`{text}`"),
         };
@@ -105,7 +107,10 @@ fn write_ignored(page: &mut String, scope_name: &str, keys: &[&Key]) {
         .filter(|key| key.state == KeyState::Ignored && !key.internal);
     write_line(
         page,
-        &format!("\n## Accepted without effect, of {scope_name}\n\n| key | Kafka's default |\n| --- | --- |"),
+        &format!(
+            "\n## Ignored keys for {scope_name}: accepted, but without effect\n\n| Key | Kafka's default \
+         |\n| --- | --- |"
+        ),
     );
     for key in rows {
         let default = key.default.as_ref().map_or_else(String::new, format_value);

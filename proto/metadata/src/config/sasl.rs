@@ -103,7 +103,7 @@ pub struct SaslClientSettings {
 
 /// What somebody logs in with.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[allow(clippy::large_enum_variant, reason = "a node has one or two of them")]
+#[allow(clippy::large_enum_variant, reason = "a node holds only one or two of these")]
 pub enum SaslCredentials {
     /// `username` and `password` of a `sasl.jaas.config`.
     Password {

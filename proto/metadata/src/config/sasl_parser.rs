@@ -70,10 +70,7 @@ fn enabled_mechanisms(
     errors: &mut Vec<ConfigError>,
 ) -> Vec<SaslMechanism> {
     let Some((name, Value::List(names))) = config.scoped_value(listener, None, ENABLED_MECHANISMS) else {
-        let allowed = format!(
-            "the listener {listener} speaks SASL; {}",
-            supported_mechanisms_hint()
-        );
+        let allowed = format!("listener {listener} uses SASL; {}", supported_mechanisms_hint());
         push_once(errors, ConfigError::missing(ENABLED_MECHANISMS, allowed));
         return Vec::new();
     };
@@ -100,7 +97,7 @@ fn enabled_mechanisms(
 
 fn supported_mechanisms_hint() -> String {
     let names = SaslMechanism::ALL.map(SaslMechanism::name).join(", ");
-    format!("give one of {names}; GSSAPI (Kerberos), Kafka's default, is not spoken")
+    format!("use one of {names}; Kafka's default, GSSAPI (Kerberos), is not supported")
 }
 
 fn max_receive_size(config: &NodeConfig, listener: &str, errors: &mut Vec<ConfigError>) -> u32 {
@@ -112,7 +109,7 @@ fn max_receive_size(config: &NodeConfig, listener: &str, errors: &mut Vec<Config
         Ok(bytes) if 0 < bytes => bytes,
         _ => {
             let display_value = number.to_string();
-            let allowed = "a whole number of 1 or more";
+            let allowed = "must be an integer of 1 or more";
             push_once(
                 errors,
                 ConfigError::new(&name, Some(&display_value), ConfigErrorKind::OutOfRange, allowed),
@@ -129,7 +126,7 @@ fn failure_delay(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Duration
         config.integer("connections.max.idle.ms"),
     );
     if 0 <= idle && idle <= delay {
-        let allowed = format!("less than connections.max.idle.ms, which is {idle}");
+        let allowed = format!("must be less than connections.max.idle.ms, which is {idle}");
         push_once(
             errors,
             ConfigError::conflict(FAILURE_DELAY, &delay.to_string(), allowed),
@@ -155,7 +152,7 @@ fn plain_users(
     };
     let users: BTreeMap<String, Secret> = jaas.options.iter().filter_map(user).collect();
     if users.is_empty() {
-        let allowed = format!("nobody could log in: it must have {USER_OPTION} for each user");
+        let allowed = format!("no user could authenticate: add {USER_OPTION} for each user");
         errors.push(scope.error(JAAS, ConfigErrorKind::Missing, allowed));
     }
     if users.values().any(|password| password.reveal().is_empty()) {
@@ -177,7 +174,7 @@ pub(super) fn parse_node_sasl(
 ) -> Option<SaslClientSettings> {
     let Some(name) = config.raw_value(key) else {
         let allowed = format!(
-            "nodes log in at the listener {listener}; {}",
+            "nodes authenticate with SASL on listener {listener}; {}",
             supported_mechanisms_hint()
         );
         errors.push(ConfigError::missing(key, allowed));
@@ -217,7 +214,7 @@ pub(super) fn check_mechanism_enabled(
     };
     if !server.mechanisms.is_empty() && !server.mechanisms.contains(&sasl_client.mechanism) {
         let allowed = format!(
-            "one of {}{ENABLED_MECHANISMS}, or no node could log in",
+            "must be one of {}{ENABLED_MECHANISMS}, otherwise no node could authenticate",
             server.prefix
         );
         errors.push(ConfigError::conflict(key, sasl_client.mechanism.name(), allowed));
@@ -273,7 +270,9 @@ fn parse_sasl_credentials(
                 return None;
             };
             let (Some(user), Some(password)) = (jaas.option("username"), jaas.option("password")) else {
-                let allowed = format!("it must have {CREDENTIAL_OPTIONS}, with which this end logs in");
+                let allowed = format!(
+                    "add {CREDENTIAL_OPTIONS}, the credentials with which this process authenticates"
+                );
                 errors.push(scope.error(JAAS, ConfigErrorKind::Missing, allowed));
                 return None;
             };
@@ -347,13 +346,11 @@ fn check_builtin_classes(scope: &SaslScope<'_>, errors: &mut Vec<ConfigError>) {
             continue;
         }
         let allowed = match class.contains("Unsecured") {
-            true => {
-                "tokens without a signature are refused, for anybody can write one; take it out, and let \
-                     sasl.oauthbearer.jwks.endpoint.url say who signs them"
-                    .to_owned()
-            }
+            true => "unsigned tokens are not accepted, because anyone can forge them; remove the key, and \
+                 set sasl.oauthbearer.jwks.endpoint.url to the issuer's JWKS"
+                .to_owned(),
             false => format!(
-                "classes of others cannot run here; take it out, or name {PACKAGE}{}",
+                "custom Java classes are not supported; remove the key, or set it to {PACKAGE}{}",
                 names[0]
             ),
         };

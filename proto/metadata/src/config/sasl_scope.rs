@@ -38,7 +38,7 @@ impl SaslScope<'_> {
         match JaasConfig::parse(&text) {
             Err(error) => errors.push(reject(ConfigErrorKind::Syntax, error)),
             Ok(jaas) if jaas.module != module => {
-                let allowed = format!("the login module of {} is {module}", self.mechanism.name());
+                let allowed = format!("the login module for {} must be {module}", self.mechanism.name());
                 errors.push(reject(ConfigErrorKind::OutOfRange, allowed));
             }
             Ok(jaas)
@@ -46,7 +46,8 @@ impl SaslScope<'_> {
                     .option("tokenauth")
                     .is_some_and(|text| text.eq_ignore_ascii_case("true")) =>
             {
-                let allowed = "tokenauth is for delegation tokens, which are not given: log in as a user";
+                let allowed =
+                    "tokenauth is for delegation tokens, which are not supported: authenticate as a user";
                 errors.push(reject(ConfigErrorKind::Unsupported, allowed.to_owned()));
             }
             Ok(jaas) => return Some(jaas),
@@ -57,7 +58,7 @@ impl SaslScope<'_> {
     /// An error that shows how the text would look.
     pub fn jaas_missing(&self, options: &str) -> ConfigError {
         let line = format!("{} required {options};", login_module(self.mechanism));
-        ConfigError::missing(&format!("{}{JAAS}", self.prefix), format!("such as: {line}"))
+        ConfigError::missing(&format!("{}{JAAS}", self.prefix), format!("for example: {line}"))
     }
 }
 

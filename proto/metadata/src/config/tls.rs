@@ -157,7 +157,7 @@ impl TlsConfigReader<'_> {
     fn value(&self, key: &str) -> Value {
         let default = || {
             let key = catalogue().find(Scope::Node, key);
-            key.expect("only keys of the catalogue are read").default_value()
+            key.expect("the key is in the catalogue").default_value()
         };
         (self.lookup)(key).unwrap_or_else(default)
     }
@@ -185,7 +185,7 @@ impl TlsConfigReader<'_> {
                     errors,
                     CHAIN_TEXT,
                     None,
-                    "the certificate of ssl.keystore.key must be given",
+                    "set it to the certificate that belongs to ssl.keystore.key",
                 );
                 None
             }
@@ -194,7 +194,7 @@ impl TlsConfigReader<'_> {
                     errors,
                     KEY_TEXT,
                     None,
-                    "the key of ssl.keystore.certificate.chain must be given",
+                    "set it to the private key that belongs to ssl.keystore.certificate.chain",
                 );
                 None
             }
@@ -219,12 +219,12 @@ impl TlsConfigReader<'_> {
         let Some(inline) = inline else { return file };
         if self.store_type(kind, errors) != StoreType::Pem {
             let provided = self.text(kind);
-            let allowed = "PEM, since the store is written in the configuration";
+            let allowed = "must be PEM, because the store is given inline in the configuration";
             self.push_error(errors, kind, provided.as_deref(), allowed);
         }
         if file.is_some() {
             let provided = self.text(location);
-            let allowed = "either this, or the store in the configuration";
+            let allowed = "set either this file location or an inline store, not both";
             self.push_error(errors, location, provided.as_deref(), allowed);
         }
         Some(inline)
@@ -254,7 +254,7 @@ impl TlsConfigReader<'_> {
             _ => {
                 let is_reported = errors.iter().any(|error| error.key.ends_with(key));
                 if !is_reported {
-                    self.push_error(errors, key, Some(&provided), "PEM, PKCS12 or JKS");
+                    self.push_error(errors, key, Some(&provided), "must be PEM, PKCS12 or JKS");
                 }
                 StoreType::Pem
             }
@@ -274,7 +274,7 @@ impl TlsConfigReader<'_> {
         let mut versions: Vec<TlsVersion> = provided.iter().filter_map(known).collect();
         versions.sort_unstable();
         if versions.is_empty() {
-            let allowed = "TLSv1.3, TLSv1.2 or both";
+            let allowed = "must include TLSv1.3, TLSv1.2 or both";
             self.push_error(errors, VERSIONS, Some(&provided.join(",")), allowed);
         }
         versions
@@ -289,7 +289,7 @@ impl TlsConfigReader<'_> {
                     errors,
                     ENDPOINT_IDENTIFICATION,
                     Some(&name),
-                    "https, or nothing for no check",
+                    "must be https, or empty to disable host name verification",
                 );
                 true
             }

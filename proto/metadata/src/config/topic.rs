@@ -98,10 +98,8 @@ fn check_at_most(
     let value = |name| {
         let key = catalogue()
             .find(Scope::Topic, name)
-            .expect("the key is in the tables");
-        topic_value(key, layers)
-            .integer()
-            .expect("the key is a whole number")
+            .expect("the key is in the catalogue");
+        topic_value(key, layers).integer().expect("the key is an integer")
     };
     let (min_value, max_value) = (value(min_key), value(max_key));
     if min_value <= max_value {

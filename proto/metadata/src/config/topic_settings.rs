@@ -147,19 +147,19 @@ struct TopicConfigReader<'a> {
 impl TopicConfigReader<'_> {
     fn value(&self, name: &str) -> Value {
         let key = catalogue().find(Scope::Topic, name);
-        let key = key.unwrap_or_else(|| panic!("only keys of the catalogue are asked for: {name}"));
+        let key = key.unwrap_or_else(|| panic!("the key is not in the catalogue: {name}"));
         topic_value(key, self.layers)
     }
 
     fn integer(&self, name: &str) -> i64 {
         self.value(name)
             .integer()
-            .unwrap_or_else(|| panic!("the key is a whole number: {name}"))
+            .unwrap_or_else(|| panic!("the key has no integer value: {name}"))
     }
 
     fn non_negative(&self, name: &str) -> u32 {
         u32::try_from(self.integer(name))
-            .unwrap_or_else(|_| panic!("the tables keep {name} from being negative"))
+            .unwrap_or_else(|_| panic!("the catalogue rejects negative values of {name}"))
     }
 
     fn millis(&self, name: &str) -> Duration {
@@ -174,7 +174,7 @@ impl TopicConfigReader<'_> {
 
     fn ppm(&self, name: &str) -> u32 {
         let Value::Double(ratio) = self.value(name) else {
-            panic!("the key is a number: {name}")
+            panic!("the key has no decimal value: {name}")
         };
         u32::try_from(ratio.scaled(6)).unwrap_or(u32::MAX)
     }
@@ -197,7 +197,7 @@ impl TopicConfigReader<'_> {
 
     fn cleanup(&self) -> CleanupPolicy {
         let Value::List(items) = self.value("cleanup.policy") else {
-            panic!("the key is a list: cleanup.policy")
+            panic!("cleanup.policy is not a list")
         };
         let has = |word: &str| items.iter().any(|item| item == word);
         CleanupPolicy {
@@ -207,7 +207,7 @@ impl TopicConfigReader<'_> {
     }
 
     fn compression(&self) -> Compression {
-        let level = |name| i32::try_from(self.integer(name)).expect("the key is of 32 bits");
+        let level = |name| i32::try_from(self.integer(name)).expect("the key is a 32-bit integer");
         match self.text("compression.type").as_str() {
             "uncompressed" => Compression::Uncompressed,
             "gzip" => Compression::Gzip {

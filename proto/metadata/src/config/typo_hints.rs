@@ -16,7 +16,7 @@ pub(super) fn quote_or_comment_hint(text: &str) -> Option<&'static str> {
         return Some("quotes count as part of the value");
     }
     let has_comment = text.contains(" #") || text.contains("\t#");
-    has_comment.then_some("a comment needs a line of its own, or counts as part of the value")
+    has_comment.then_some("put a comment on a line of its own, otherwise it counts as part of the value")
 }
 
 /// How it is written, where a text is meant as a number and is none of its type.
@@ -25,10 +25,10 @@ pub(super) fn number_format_hint(text: &str, value_type: ValueType) -> Option<&'
         return None;
     }
     match value_type {
-        ValueType::Double => Some("write it as in 0.5"),
+        ValueType::Double => Some("use a decimal point, as in 0.5"),
         _ => value_type
             .bounds()
-            .map(|_| "write the digits 0 to 9 only, without separators, point, exponent or unit"),
+            .map(|_| "use the digits 0 to 9 only, without separators, decimal point, exponent or unit"),
     }
 }
 

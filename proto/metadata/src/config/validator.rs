@@ -171,13 +171,15 @@ impl Validator {
             Self::Any => value_type.describe().to_owned(),
             Self::IntegerRange { low, high, extra } => {
                 let range = match high {
-                    Some(high) => format!("a whole number from {low} to {high}"),
-                    None => format!("a whole number of {low} or more"),
+                    Some(high) => format!("must be an integer from {low} to {high}"),
+                    None => format!("must be an integer of {low} or more"),
                 };
                 extra.map_or(range.clone(), |extra| format!("{range}, or {extra}"))
             }
-            Self::DoubleRange { low, high } => format!("a number from {} to {}", low.text(), high.text()),
-            Self::OneOf { words, .. } => format!("one of {}", words.join(", ")),
+            Self::DoubleRange { low, high } => {
+                format!("must be a number from {} to {}", low.text(), high.text())
+            }
+            Self::OneOf { words, .. } => format!("must be one of {}", words.join(", ")),
             Self::List { words, min_len } => {
                 let of = if words.is_empty() {
                     String::new()
@@ -185,15 +187,17 @@ impl Validator {
                     format!(" of {}", words.join(", "))
                 };
                 let many = if *min_len == 0 {
-                    "a list"
+                    "must be a list"
                 } else {
-                    "a list of at least one"
+                    "must be a non-empty list"
                 };
                 format!("{many}{of}, without empty entries")
             }
-            Self::OffsetReset => "earliest, latest, or a span such as by_duration:PT1H".to_owned(),
-            Self::NonEmpty => "a text that is not empty".to_owned(),
-            Self::ThrottledReplicas => "* or a list of partition:broker".to_owned(),
+            Self::OffsetReset => {
+                "must be earliest, latest, or a duration such as by_duration:PT1H".to_owned()
+            }
+            Self::NonEmpty => "must be a non-empty string".to_owned(),
+            Self::ThrottledReplicas => "must be * or a list of partition:broker".to_owned(),
         }
     }
 }

@@ -71,14 +71,14 @@ impl ValueType {
     /// What a text must be to be of this type, as the end of a sentence.
     pub(super) const fn describe(self) -> &'static str {
         match self {
-            Self::Boolean => "true or false",
-            Self::Text => "a text",
-            Self::Int => "a whole number up to 2147483647",
-            Self::Short => "a whole number up to 32767",
-            Self::Long => "a whole number up to 9223372036854775807",
-            Self::Double => "a number",
-            Self::List => "a list separated by commas",
-            Self::Class => "the name of a class",
+            Self::Boolean => "must be true or false",
+            Self::Text => "any string",
+            Self::Int => "must be an integer up to 2147483647",
+            Self::Short => "must be an integer up to 32767",
+            Self::Long => "must be an integer up to 9223372036854775807",
+            Self::Double => "must be a number",
+            Self::List => "a comma-separated list",
+            Self::Class => "a class name",
             Self::Password => "a secret",
         }
     }

@@ -39,7 +39,7 @@ pub(super) fn voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<
                 VOTERS,
                 Some(&entry),
                 ConfigErrorKind::WrongType,
-                "id@host:port, separated by commas; ids go up to 2147483647, ports to 65535",
+                "must be id@host:port entries separated by commas, with IDs up to 2147483647 and ports up to 65535",
             ));
             continue;
         };
@@ -47,16 +47,24 @@ pub(super) fn voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<
             errors.push(ConfigError::conflict(
                 VOTERS,
                 &entry,
-                "an address that the other nodes can reach",
+                "must be an address that the other nodes can reach",
             ));
         }
         if found.iter().any(|known| known.id == voter.id) {
-            errors.push(ConfigError::conflict(VOTERS, &entry, "each number only once"));
+            errors.push(ConfigError::conflict(
+                VOTERS,
+                &entry,
+                "each voter ID may appear only once",
+            ));
         } else if found
             .iter()
             .any(|known| known.host == voter.host && known.port == voter.port)
         {
-            errors.push(ConfigError::conflict(VOTERS, &entry, "each address only once"));
+            errors.push(ConfigError::conflict(
+                VOTERS,
+                &entry,
+                "each address may appear only once",
+            ));
         }
         found.push(voter);
     }
@@ -72,7 +80,7 @@ pub(super) fn controllers(config: &NodeConfig, errors: &mut Vec<ConfigError>) ->
         errors.push(ConfigError::conflict(
             VOTERS,
             provided,
-            "voters other than this node, which is a broker",
+            "must not include this node's ID, because this node is a broker",
         ));
     }
     if !voters.is_empty() {
@@ -91,7 +99,7 @@ pub(super) fn controllers(config: &NodeConfig, errors: &mut Vec<ConfigError>) ->
     {
         errors.push(ConfigError::missing(
             VOTERS,
-            "the controllers must be given as id@host:port, separated by commas",
+            "list the controllers as id@host:port, separated by commas",
         ));
     }
     found
@@ -110,7 +118,7 @@ pub(super) fn parse_bootstrap_servers(
                 BOOTSTRAP_SERVERS,
                 Some(&entry),
                 ConfigErrorKind::WrongType,
-                "host:port, separated by commas; ports go up to 65535",
+                "must be host:port entries separated by commas, with ports up to 65535",
             )),
         }
     }

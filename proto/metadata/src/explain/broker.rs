@@ -17,7 +17,7 @@ pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
             let origin = events.last_origin(&Event::BrokerState(id));
             Explanation::new(
                 Health::Healthy,
-                Finding::new(format!("broker {id} serves"), origin),
+                Finding::new(format!("broker {id} is serving"), origin),
             )
         }
         Some(state) => Explanation {
@@ -37,7 +37,7 @@ pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
         lookup.led_by(id).count(),
     );
     let text = format!(
-        "it has {}, is in sync with {isr_count} and leads {led}",
+        "the broker hosts {}, is in the ISR of {isr_count} and leads {led}",
         pluralize(count, "replica")
     );
     explanation.causes.push(Finding::new(text, None));
@@ -46,7 +46,7 @@ pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
     if let waiting @ 1.. = waiting.count() {
         explanation.causes.push(Finding::new(
             format!(
-                "it could lead {} without a leader",
+                "the broker could lead {} currently without a leader",
                 pluralize(waiting, "partition")
             ),
             None,
@@ -61,12 +61,12 @@ pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
     {
         explanation
             .causes
-            .push(Finding::with_reason("it registered", Some(origin)));
+            .push(Finding::with_reason("the broker registered", Some(origin)));
     }
     if let lost @ 1.. = replicas().filter(|it| !image.is_replica_online(it, id)).count() {
         let text = format!("a log directory with {} has failed", pluralize(lost, "replica"));
         explanation.merge(Explanation {
-            next_step: Some("see to the disk, and restart the broker".to_owned()),
+            next_step: Some("repair or replace the disk, then restart the broker".to_owned()),
             ..Explanation::new(
                 Health::Degraded,
                 Finding::new(text, events.last_origin(&Event::DirectoryFailed(id))),
@@ -84,24 +84,28 @@ fn recovery_hint(events: &EventIndex, id: BrokerId, registered: Option<&Broker>)
         .last_origin(&Event::Registered(id))
         .is_some_and(|it| Some(it) == events.last_origin(&Event::BrokerState(id)));
     match registered {
-        None => "start it: it registers by itself".to_owned(),
-        Some(broker) if !broker.fenced => "wait: it hands over what it leads".to_owned(),
+        None => "start the broker; it registers automatically".to_owned(),
+        Some(broker) if !broker.fenced => {
+            "wait: the broker is transferring its partition leaderships".to_owned()
+        }
         Some(_) if has_just_registered => {
-            "wait while it recovers its logs; `millrace ready` at its metrics.listener says how far it is"
+            "wait while the broker recovers its logs; `millrace ready` against its metrics.listener \
+             shows the progress"
                 .to_owned()
         }
         Some(_) => format!(
-            "start it, or let it reach the controllers; if it is gone for good, `millrace broker drain {id}`"
+            "start the broker, or restore its connection to the controllers; if it is permanently lost, \
+             run `millrace broker drain {id}`"
         ),
     }
 }
 
 fn cordon_finding(image: &Image, events: &EventIndex, id: BrokerId, broker: &Broker) -> Option<Finding> {
     let text = match image.is_cordoned(id) {
-        true => format!("it gets no new replicas ({CORDONED_LOG_DIRS})"),
+        true => format!("the broker is cordoned and gets no new replicas ({CORDONED_LOG_DIRS})"),
         false if broker.cordoned.is_empty() => return None,
         false => format!(
-            "log directories {} get no new replicas ({CORDONED_LOG_DIRS})",
+            "log directories {} are cordoned and get no new replicas ({CORDONED_LOG_DIRS})",
             format_list(&broker.cordoned)
         ),
     };

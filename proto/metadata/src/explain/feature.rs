@@ -17,7 +17,7 @@ pub fn feature(
     let (levels, level) = (supported_range(name)?, image.feature_level(name));
     let text = match level < levels.max {
         true => format!(
-            "{name} is at {}, and this release runs up to {}",
+            "{name} is at {}, and this release supports up to {}",
             format_level(name, level),
             format_level(name, levels.max)
         ),
@@ -30,7 +30,7 @@ pub fn feature(
     blockers.iter().for_each(|blocker| add_cause(blocker.to_string()));
     for loss in downgrade_losses(image, name, levels.min) {
         add_cause(format!(
-            "it cannot go below {} without giving up {loss}",
+            "a downgrade below {} would delete {loss}",
             format_level(name, loss.requirement.level)
         ));
     }
@@ -39,17 +39,19 @@ pub fn feature(
         .filter(|_| name == METADATA_VERSION)
     {
         add_cause(format!(
-            "it cannot go below {}, with which the format of metadata changed",
+            "a downgrade below {} is not possible, because the metadata format changed at that level",
             format_level(name, changed)
         ));
     }
     explanation.next_step = (level < levels.max).then(|| match blockers.first() {
         Some(first) => format!(
-            "see to {} first; then `millrace features upgrade --what-if`",
+            "resolve the problem with {} first, then run `millrace features upgrade --what-if`",
             first.node
         ),
-        None => "nobody is against it; `millrace features upgrade --what-if` shows what finalising does"
-            .to_owned(),
+        None => {
+            "no node blocks the upgrade; `millrace features upgrade --what-if` shows what it would change"
+                .to_owned()
+        }
     });
     Some(explanation)
 }

@@ -99,9 +99,11 @@ impl PartitionExplainer<'_> {
             ids.iter().filter(is_unavailable).collect::<Vec<_>>().as_slice(),
             ids,
         ) {
-            ([one], _) => format!("start broker {one}, or let it reach the controllers"),
-            ([], [first, ..]) => format!("see to the failed disk of broker {first}, and restart it"),
-            (several, _) => format!("start one of the brokers {}", format_list(several)),
+            ([one], _) => format!("start broker {one}, or restore its connection to the controllers"),
+            ([], [first, ..]) => {
+                format!("repair or replace the failed disk of broker {first}, then restart the broker")
+            }
+            (several, _) => format!("start one of brokers {}", format_list(several)),
         }
     }
 
@@ -121,7 +123,8 @@ impl PartitionExplainer<'_> {
         for id in &state.replicas {
             explanation.causes.extend(self.replica_unavailability(*id));
             if !state.is_in_isr_or_elr(*id) {
-                let text = format!("broker {id} is not eligible, it may lack committed records");
+                let text =
+                    format!("broker {id} is not eligible to lead, because it may lack committed records");
                 explanation.causes.push(Finding::with_reason(
                     text,
                     events.last_origin(&Event::LostEligibility(self.id, *id)),
@@ -137,27 +140,28 @@ impl PartitionExplainer<'_> {
         let last = state
             .last_known_leader
             .filter(|id| self.replica_unavailability(*id).is_some());
-        let preview =
-            format!("`millrace partition recover {name} --preview` shows what an unclean election gives up");
+        let preview = format!(
+            "`millrace partition recover {name} --preview` shows what an unclean election would lose"
+        );
         let any_available = state
             .replicas
             .iter()
             .any(|id| self.replica_unavailability(*id).is_none());
         let fallback = match any_available {
-            true => format!("; if it is gone for good, {preview}"),
+            true => format!("; if that broker is permanently lost, {preview}"),
             false => String::new(),
         };
         explanation.next_step = Some(match (complete.as_slice(), last) {
             ([_, ..], _) => format!(
-                "{}: it has all that is committed, and leads at once{fallback}",
+                "{}: it has all committed records and becomes leader immediately{fallback}",
                 self.recovery_hint(&complete)
             ),
             ([], Some(last)) => format!(
-                "{}: it led last, and leads again with what it has{fallback}",
+                "{}: it was the last leader and leads again with the records it has{fallback}",
                 self.recovery_hint(&[last])
             ),
             ([], None) if any_available => {
-                format!("nobody is known to have all that is committed; {preview}")
+                format!("no replica is known to have all committed records; {preview}")
             }
             ([], None) => format!("{}; then {preview}", self.recovery_hint(&state.replicas)),
         });
@@ -176,10 +180,10 @@ impl PartitionExplainer<'_> {
             format_list(&state.replicas)
         );
         let (status, event) = match health {
-            Health::ReadOnly => ("refuses writes with acks=all", Event::Isr(self.id)),
+            Health::ReadOnly => ("rejects writes with acks=all", Event::Isr(self.id)),
             _ if state.is_reassigning() => ("is being reassigned", Event::Reassignment(self.id)),
             Health::Degraded => ("is under-replicated", Event::Isr(self.id)),
-            _ => ("is well", Event::Leader(self.id)),
+            _ => ("is healthy", Event::Leader(self.id)),
         };
         let mut explanation = Explanation::new(
             health,
@@ -201,9 +205,10 @@ impl PartitionExplainer<'_> {
             .causes
             .extend(missing.iter().map(|id| self.explain_out_of_isr(*id)));
         if let Some(origin) = events.last_origin(&Event::UncleanElection(self.id)) {
-            explanation
-                .causes
-                .push(Finding::with_reason("it had an unclean election", Some(origin)));
+            explanation.causes.push(Finding::with_reason(
+                "the partition had an unclean leader election",
+                Some(origin),
+            ));
         }
         let (unavailable, running): (Vec<BrokerId>, Vec<BrokerId>) = missing
             .iter()
@@ -213,15 +218,20 @@ impl PartitionExplainer<'_> {
             Some(self.recovery_hint(&unavailable))
         } else if let Some(first) = running.first() {
             Some(format!(
-                "wait until broker {first} has caught up; if it does not, look at its disk, at its way to broker {leader} and at throttles"
+                "wait until broker {first} has caught up; if it does not, check its disk, its \
+                 connection to broker {leader} and replication throttles"
             ))
         } else if leader != preferred {
-            let text = format!("broker {leader} leads in place of the preferred broker {preferred}");
+            let text = format!("broker {leader} is the leader instead of the preferred broker {preferred}");
             explanation.causes.push(Finding::with_reason(
                 text,
                 events.last_origin(&Event::Leader(self.id)),
             ));
-            Some("with auto.leader.rebalance.enable leadership goes back by itself; `kafka-leader-election --election-type preferred` does it now".to_owned())
+            Some(
+                "with auto.leader.rebalance.enable, leadership moves back automatically; \
+             `kafka-leader-election --election-type preferred` moves it now"
+                    .to_owned(),
+            )
         } else {
             None
         };
@@ -232,11 +242,11 @@ impl PartitionExplainer<'_> {
         self.replica_unavailability(id)
             .unwrap_or_else(|| match self.state.adding_replicas.contains(&id) {
                 true => Finding::new(
-                    format!("broker {id} is a new replica, and still copies"),
+                    format!("broker {id} is a new replica and is still catching up"),
                     self.events.last_origin(&Event::Reassignment(self.id)),
                 ),
                 false => Finding::with_reason(
-                    format!("broker {id} runs, and has left the ISR"),
+                    format!("broker {id} is up but has left the ISR"),
                     self.events.last_origin(&Event::LeftIsr(self.id, id)),
                 ),
             })

@@ -18,13 +18,16 @@ pub fn topic(image: &Image, events: &EventIndex, name: &str) -> Explanation {
             Some(at) => (
                 format!("topic {name} was deleted"),
                 format!(
-                    "`millrace metadata log /topics/{name} --from {}` shows how it was made; its records are gone",
+                    "`millrace metadata log /topics/{name} --from {}` shows how the topic was set up; \
+                     its records are deleted",
                     at.offset
                 ),
             ),
             None => (
-                format!("there is no topic {name}, and none was deleted as far as the history goes"),
-                "`millrace topic list` shows those that there are".to_owned(),
+                format!(
+                    "topic {name} does not exist, and the retained metadata history shows no deletion of it"
+                ),
+                "`millrace topic list` lists the existing topics".to_owned(),
             ),
         };
         let next = Some(next);
@@ -41,7 +44,7 @@ pub fn topic(image: &Image, events: &EventIndex, name: &str) -> Explanation {
     worst.into_iter().for_each(|one| explanation.merge(one));
     explanation
         .causes
-        .extend(origin.map(|origin| Finding::new("it was created", Some(origin))));
+        .extend(origin.map(|origin| Finding::new("the topic was created", Some(origin))));
     explanation
 }
 
@@ -95,7 +98,7 @@ pub fn group(
     let text = match (offsets.partitions.get(&index)?.leader, part.health) {
         (None, _) => format!("group {name} has no coordinator"),
         (Some(leader), Health::ReadOnly) => {
-            format!("group {name} can neither commit nor rebalance at its coordinator, broker {leader}")
+            format!("group {name} cannot commit offsets or rebalance at its coordinator, broker {leader}")
         }
         (Some(leader), _) => format!("group {name} is coordinated by broker {leader}"),
     };

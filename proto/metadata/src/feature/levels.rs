@@ -138,7 +138,7 @@ pub fn parse_level(name: &str, text: &str) -> Result<i16, String> {
     let Some(levels) = supported_range(name) else {
         let names: Vec<&str> = SUPPORTED.iter().map(|(name, _)| *name).collect();
         return Err(format!(
-            "{name:?} is no feature that is served; these are {}",
+            "{name:?} is not a supported feature; the supported features are {}",
             names.join(", ")
         ));
     };
@@ -154,7 +154,7 @@ pub fn parse_level(name: &str, text: &str) -> Result<i16, String> {
     let level = by_release.map(|(level, ..)| *level).or_else(|| text.parse().ok());
     level.filter(|level| levels.contains(*level)).ok_or_else(|| {
         format!(
-            "this release runs {name} {} to {}, not {text:?}",
+            "this release supports {name} {} to {}, not {text:?}",
             format_level(name, levels.min),
             format_level(name, levels.max)
         )

@@ -27,12 +27,15 @@ const fn required_level(description: &'static str, feature: &'static str, level:
 const ACLS: RequiredLevel = required_level("ACLs", MILLRACE_VERSION, 1);
 const QUOTAS: RequiredLevel = required_level("client quotas", MILLRACE_VERSION, 1);
 const CREDENTIALS: RequiredLevel = required_level("SCRAM credentials", MILLRACE_VERSION, 1);
-const INITIAL_CREDENTIALS: RequiredLevel =
-    required_level("marks of initial.scram.credentials", MILLRACE_VERSION, 1);
+const INITIAL_CREDENTIALS: RequiredLevel = required_level(
+    "bootstrap markers for initial.scram.credentials",
+    MILLRACE_VERSION,
+    1,
+);
 const DIRECTORY_CORDONS: RequiredLevel =
-    required_level("cordons of single log directories", MILLRACE_VERSION, 2);
+    required_level("cordons of individual log directories", MILLRACE_VERSION, 2);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
-const CIDR_ACLS: RequiredLevel = required_level("ACLs with a range of addresses", METADATA_VERSION, 32);
+const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All of them.

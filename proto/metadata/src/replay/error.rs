@@ -5,7 +5,7 @@ use ids::{BrokerEpoch, BrokerId, MetadataOffset, PartitionId, PartitionIndex, Pr
 
 /// A record that cannot follow from the state before it: the log is damaged, or from another release.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("record at offset {offset} cannot be replayed: {kind}: {record:?}")]
+#[error("cannot replay the record at offset {offset}: {kind}: {record:?}")]
 pub struct ReplayError {
     /// The record's offset.
     pub offset: MetadataOffset,
@@ -31,7 +31,7 @@ pub enum ReplayErrorKind {
         given: BrokerEpoch,
     },
     /// A new incarnation must have a higher epoch, and none above its own offset (R1.4).
-    #[error("broker {broker} cannot go from epoch {current:?} to {given}")]
+    #[error("the epoch of broker {broker} cannot change from {current:?} to {given}")]
     BrokerEpochOutOfOrder {
         broker: BrokerId,
         /// Registered, if any.
@@ -40,25 +40,25 @@ pub enum ReplayErrorKind {
         given: BrokerEpoch,
     },
     /// A rule that is there already.
-    #[error("the rule exists")]
+    #[error("the ACL already exists")]
     AclExists,
     /// No such rule.
-    #[error("there is no such rule")]
+    #[error("the ACL does not exist")]
     UnknownAcl,
     /// No such topic.
-    #[error("there is no topic {0}")]
+    #[error("topic {0} does not exist")]
     UnknownTopic(TopicId),
     /// Configuration of a topic that does not exist.
-    #[error("there is no topic named {0}")]
+    #[error("no topic is named {0}")]
     UnknownTopicName(String),
     /// The id or the name is taken.
-    #[error("topic {0} exists")]
+    #[error("topic {0} already exists")]
     TopicExists(String),
     /// No such partition.
-    #[error("there is no partition {0}")]
+    #[error("partition {0} does not exist")]
     UnknownPartition(PartitionId),
     /// Indexes are dense.
-    #[error("the next partition is {expected}, not {given}")]
+    #[error("expected partition index {expected}, got {given}")]
     PartitionOutOfOrder {
         /// The next index.
         expected: PartitionIndex,
@@ -66,14 +66,14 @@ pub enum ReplayErrorKind {
         given: PartitionIndex,
     },
     /// The partition would break a law of partitions.
-    #[error("partition {partition}: {invariant}")]
+    #[error("partition {partition} would violate an invariant: {invariant}")]
     InvalidPartition {
         partition: PartitionId,
         /// The law that it would break.
         invariant: &'static str,
     },
     /// Blocks of producer ids only go up (R4.70).
-    #[error("producer ids below {current} are given away, so {given} cannot be next")]
+    #[error("producer IDs below {current} are already allocated, so the next ID cannot be {given}")]
     ProducerIdsOutOfOrder {
         /// First that was never given away.
         current: ProducerId,
@@ -81,7 +81,7 @@ pub enum ReplayErrorKind {
         given: ProducerId,
     },
     /// A feature level that this build cannot run with (R4.89).
-    #[error("feature {name} at level {level} is not supported here, where {}; {}", describe_supported_range(.name), crate::codec::NEWER_RELEASE_HINT)]
+    #[error("this release does not support feature {name} at level {level} ({}); {}", describe_supported_range(.name), crate::codec::NEWER_RELEASE_HINT)]
     UnsupportedFeature {
         /// The feature.
         name: String,
@@ -91,7 +91,7 @@ pub enum ReplayErrorKind {
 }
 
 fn describe_supported_range(name: &str) -> String {
-    crate::feature::supported_range(name).map_or("it is not known".to_owned(), |levels| {
-        format!("it goes from {} to {}", levels.min, levels.max)
+    crate::feature::supported_range(name).map_or("unknown feature".to_owned(), |levels| {
+        format!("supported levels: {} to {}", levels.min, levels.max)
     })
 }

@@ -177,26 +177,26 @@ fn validate_partition(id: PartitionId, state: &Partition) -> Result<(), ReplayEr
     let distinct = |ids: &[BrokerId]| ids.iter().enumerate().all(|(at, id)| !ids[..at].contains(id));
     let within = |ids: &[BrokerId]| ids.iter().all(|id| state.replicas.contains(id));
     let invariants = [
-        (!state.replicas.is_empty(), "it has at least one replica"),
+        (!state.replicas.is_empty(), "a partition has at least one replica"),
         (distinct(&state.replicas), "replicas are distinct"),
-        (distinct(&state.isr), "in-sync replicas are distinct"),
-        (distinct(&state.elr), "eligible replicas are distinct"),
+        (distinct(&state.isr), "ISR members are distinct"),
+        (distinct(&state.elr), "ELR members are distinct"),
         (
             state.directories.len() == state.replicas.len(),
             "there is one directory per replica",
         ),
-        (within(&state.isr), "in-sync replicas are replicas"),
+        (within(&state.isr), "every ISR member is a replica"),
         (
             within(&state.adding_replicas) && within(&state.removing_replicas),
-            "what is added or removed is a replica",
+            "adding and removing replicas are in the replica list",
         ),
         (
             !state.isr.iter().any(|id| state.elr.contains(id)),
-            "no replica is in sync and merely eligible",
+            "the ISR and the ELR do not overlap",
         ),
         (
             state.leader.is_none_or(|leader| state.isr.contains(&leader)),
-            "the leader is in sync",
+            "the leader is in the ISR",
         ),
     ];
     match invariants.iter().find(|(holds, _)| !holds) {

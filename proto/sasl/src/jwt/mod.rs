@@ -51,7 +51,7 @@ pub(crate) fn validate(
     let header = jsonwebtoken::decode_header(token);
     let header = header.map_err(|error| {
         TokenError::new(format!(
-            "the token is no signed JSON by an algorithm that is taken: {error}"
+            "the token is not a JWT signed with a supported algorithm: {error}"
         ))
     })?;
     let claims = verify_signature(token, &header, keys)?;
@@ -66,7 +66,7 @@ pub(crate) fn validate(
             expires_at,
         }),
         (Ok(_), None) => Err(TokenError::new(format!(
-            "the token has no text in its claim {}",
+            "the token's {} claim is missing, empty or not a string",
             settings.subject_claim
         ))),
         (Err(reason), user) => Err(TokenError {
@@ -86,14 +86,15 @@ pub(crate) fn unverified_expiry(token: &str) -> Option<WallMs> {
 fn verify_signature(token: &str, header: &Header, keys: &Jwks) -> Result<Claims, TokenError> {
     if header.alg.family() == AlgorithmFamily::Hmac {
         let reason = format!(
-            "the token is signed with a shared secret ({:?}), which anybody who checks it could do",
+            "the token is signed with a shared secret ({:?}), which is not accepted because any \
+             verifier could forge it",
             header.alg
         );
         return Err(TokenError::new(reason));
     }
     if header.crit.is_some() {
         return Err(TokenError::new(
-            "the token has a critical header, and none is known",
+            "the token has a critical header (crit), which is not supported",
         ));
     }
     // What is claimed is judged here, by the time that is handed in.
@@ -106,26 +107,26 @@ fn verify_signature(token: &str, header: &Header, keys: &Jwks) -> Result<Claims,
         let id = header.kid.as_deref().unwrap_or_default().escape_debug();
         return Err(TokenError {
             unknown_key: true,
-            ..TokenError::new(format!("no key {id:.80} for {:?} is known", header.alg))
+            ..TokenError::new(format!("the JWKS has no key {id:.80} for {:?}", header.alg))
         });
     }
     let mut verified = candidates.filter_map(|key| jsonwebtoken::decode(token, key, &validation).ok());
     let verified = verified.next().map(|token| token.claims);
-    verified.ok_or_else(|| TokenError::new("the signature of the token is wrong"))
+    verified.ok_or_else(|| TokenError::new("the token's signature is invalid"))
 }
 
 /// Whether it is the token's time; gives when that ends.
 fn check_validity_period(claims: &Claims, settings: &JwtSettings, now: WallMs) -> Result<WallMs, String> {
     let skew = i64::try_from(settings.clock_skew.as_millis()).unwrap_or(i64::MAX);
-    let expires_at = time_claim(claims, "exp").ok_or("the token does not say when it ends (exp)")?;
+    let expires_at = time_claim(claims, "exp").ok_or("the token has no expiry time (exp)")?;
     if expires_at.0.saturating_add(skew) <= now.0 {
         let since = now.0.saturating_sub(expires_at.0) / 1_000;
-        return Err(format!("the token has ended {since} seconds ago"));
+        return Err(format!("the token expired {since} seconds ago"));
     }
-    time_claim(claims, "iat").ok_or("the token does not say when it was made (iat)")?;
+    time_claim(claims, "iat").ok_or("the token has no issue time (iat)")?;
     match time_claim(claims, "nbf") {
         Some(not_before) if now.0.saturating_add(skew) < not_before.0 => {
-            Err("the token is not good yet (nbf)".to_owned())
+            Err("the token is not valid yet (nbf)".to_owned())
         }
         _ => Ok(expires_at),
     }
@@ -136,8 +137,8 @@ fn check_claims(claims: &Claims, settings: &JwtSettings) -> Result<(), String> {
     if let Some(issuer) = &settings.issuer
         && string_claim(claims, "iss") != Some(issuer)
     {
-        let actual = string_claim(claims, "iss").unwrap_or("nobody").escape_debug();
-        return Err(format!("the token is of {actual:.80}, not of {issuer}"));
+        let actual = string_claim(claims, "iss").unwrap_or("(none)").escape_debug();
+        return Err(format!("the token's issuer is {actual:.80}, expected {issuer}"));
     }
     let audiences = string_list_claim(claims, "aud");
     if !settings.audiences.is_empty()
@@ -147,7 +148,7 @@ fn check_claims(claims: &Claims, settings: &JwtSettings) -> Result<(), String> {
             .any(|one| audiences.contains(&one.as_str()))
     {
         return Err(format!(
-            "the token is for another audience than {}",
+            "the token's audience matches none of {}",
             settings.audiences.join(", ")
         ));
     }

@@ -35,7 +35,7 @@ fn es256_as_published() {
     let changed = token.replace("DtEh", "DtEi");
     assert_eq!(
         check(&key, &changed).unwrap_err(),
-        "the signature of the token is wrong"
+        "the token's signature is invalid"
     );
 }
 
@@ -60,8 +60,12 @@ fn a_set_keeps_what_can_check_signatures() {
     assert!(read(&format!("{others},{good}")).is_ok());
     for bad in [others, "", &good.replace("{", r#"{"use":"enc","#)] {
         let error = read(bad).unwrap_err();
-        assert_eq!(error, "none of the keys that came can check a signature");
+        assert_eq!(error, "the JWKS has no key that can verify a signature");
     }
-    assert!(Jwks::parse(b"<html>").unwrap_err().starts_with("no JSON came"));
-    assert_eq!(Jwks::parse(b"{}").unwrap_err(), "what came has no list of keys");
+    assert!(
+        Jwks::parse(b"<html>")
+            .unwrap_err()
+            .starts_with("the JWKS is not valid JSON")
+    );
+    assert_eq!(Jwks::parse(b"{}").unwrap_err(), "the JWKS has no list of keys");
 }

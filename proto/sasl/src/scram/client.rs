@@ -44,14 +44,18 @@ impl ScramClient {
     pub(crate) fn evaluate_challenge(&mut self, token: &[u8]) -> Result<Option<Vec<u8>>, String> {
         let text = parse_utf8(token)?;
         if let Some(reason) = text.strip_prefix("e=") {
-            return Err(format!("the server refuses the login: {}", reason.escape_debug()));
+            return Err(format!(
+                "the server rejected authentication: {}",
+                reason.escape_debug()
+            ));
         }
         match self.server_signature.take() {
             None => self.client_final(text).map(Some),
             Some(expected) => {
                 let is_server =
                     constant_time_eq(attribute_value(Some(text), "v=")?.as_bytes(), expected.as_bytes());
-                let mismatch = "the server does not know this user: it may be another one than it says";
+                let mismatch = "the server's SCRAM signature is invalid: the server does not have this user's \
+                 credential and may be an impostor";
                 is_server.then_some(None).ok_or_else(|| mismatch.to_owned())
             }
         }
@@ -60,12 +64,12 @@ impl ScramClient {
     fn client_final(&mut self, text: &str) -> Result<Vec<u8>, String> {
         let server_first = parse_server_first(text)?;
         if !server_first.nonce.starts_with(&self.nonce) || server_first.nonce.len() == self.nonce.len() {
-            return Err("the server does not answer this login".to_owned());
+            return Err("the server's nonce does not extend the client's nonce".to_owned());
         }
         // Fewer would make the password easy to guess for whoever listens, more would only keep this end busy.
         if !(ITERATIONS_MIN..=ITERATIONS_MAX).contains(&server_first.iterations) {
             return Err(format!(
-                "the server asks for {} iterations; {ITERATIONS_MIN} to {ITERATIONS_MAX} are taken",
+                "the server asks for {} iterations, but only {ITERATIONS_MIN} to {ITERATIONS_MAX} are accepted",
                 server_first.iterations
             ));
         }

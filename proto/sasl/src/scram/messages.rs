@@ -46,11 +46,11 @@ pub(super) struct ServerFirst<'a> {
 pub(crate) fn parse_client_first(token: &[u8]) -> Result<ClientFirst, &'static str> {
     let text = parse_utf8(token)?;
     let split_at = text.match_indices(',').nth(1).map(|(at, _)| at + 1);
-    let (header, bare) = text.split_at(split_at.ok_or("the first message has no header")?);
+    let (header, bare) = text.split_at(split_at.ok_or("the client-first message has no GS2 header")?);
     let mut parts = header.split(',');
     // `y` is a client that could bind the channel and knows that no server of Kafka does.
     if !matches!(parts.next(), Some("n" | "y")) {
-        return Err("channel binding was asked for, which Kafka does not have");
+        return Err("the client requested channel binding, which Kafka does not support");
     }
     let authzid = match parts.next().unwrap_or_default() {
         "" => String::new(),
@@ -59,7 +59,7 @@ pub(crate) fn parse_client_first(token: &[u8]) -> Result<ClientFirst, &'static s
     let mut parts = bare.split(',');
     let first = parts.next();
     if first.is_some_and(|part| part.starts_with("m=")) {
-        return Err("a mandatory extension was asked for, and there is none");
+        return Err("the client requested a mandatory extension, but none is supported");
     }
     let user = unescape_name(attribute_value(first, "n=")?)?;
     let nonce = attribute_value(parts.next(), "r=")?.to_owned();
@@ -79,7 +79,9 @@ pub(crate) fn parse_client_first(token: &[u8]) -> Result<ClientFirst, &'static s
 
 pub(super) fn parse_client_final(token: &[u8]) -> Result<ClientFinal<'_>, &'static str> {
     let text = parse_utf8(token)?;
-    let (without_proof, proof) = text.rsplit_once(",p=").ok_or("the second message has no proof")?;
+    let (without_proof, proof) = text
+        .rsplit_once(",p=")
+        .ok_or("the client-final message has no proof")?;
     let mut parts = without_proof.split(',');
     Ok(ClientFinal {
         gs2_header: base64_decode(attribute_value(parts.next(), "c=")?)?,
@@ -96,17 +98,17 @@ pub(super) fn parse_server_first(text: &str) -> Result<ServerFirst<'_>, &'static
         salt: base64_decode(attribute_value(parts.next(), "s=")?)?,
         iterations: attribute_value(parts.next(), "i=")?
             .parse()
-            .map_err(|_| "the number of iterations is none")?,
+            .map_err(|_| "the number of iterations is not an integer")?,
     })
 }
 
 pub(super) fn parse_utf8(token: &[u8]) -> Result<&str, &'static str> {
-    std::str::from_utf8(token).map_err(|_| "the message is no UTF-8")
+    std::str::from_utf8(token).map_err(|_| "the message is not valid UTF-8")
 }
 
 pub(super) fn attribute_value<'a>(part: Option<&'a str>, key: &str) -> Result<&'a str, &'static str> {
     let value = part.and_then(|part| part.strip_prefix(key));
-    value.ok_or("the message does not have the parts of SCRAM")
+    value.ok_or("the message lacks a required SCRAM attribute")
 }
 
 pub(super) fn base64_encode(bytes: &[u8]) -> String {
@@ -116,7 +118,7 @@ pub(super) fn base64_encode(bytes: &[u8]) -> String {
 pub(super) fn base64_decode(text: &str) -> Result<Vec<u8>, &'static str> {
     BASE64_STANDARD
         .decode(text)
-        .map_err(|_| "the message has bad Base64")
+        .map_err(|_| "the message contains invalid Base64")
 }
 
 /// A name as the message has it: without commas and equal signs.

@@ -55,11 +55,13 @@ impl ScramServer {
     pub(crate) fn verify_client_final(&self, token: &[u8]) -> Result<String, &'static str> {
         let final_message = parse_client_final(token)?;
         if final_message.gs2_header != self.client_first.gs2_header.as_bytes() {
-            return Err("the second message does not repeat the header of the first");
+            return Err(
+                "the client-final message does not repeat the GS2 header of the client-first message",
+            );
         }
         // librdkafka before 2.6.1 repeats its own nonce in front, and Apache Kafka lets it: what this end chose is there in full.
         if !final_message.nonce.ends_with(&self.nonce) {
-            return Err("the nonce is not that of this login");
+            return Err("the nonce does not match this exchange");
         }
         let auth_message = format!(
             "{},{},{}",
@@ -71,7 +73,7 @@ impl ScramServer {
             auth_message.as_bytes(),
         );
         if final_message.proof.len() != signature.len() {
-            return Err("the proof does not have the length of this mechanism");
+            return Err("the proof has the wrong length for this mechanism");
         }
         let client_key = xor(&final_message.proof, &signature);
         if !constant_time_eq(&hash(self.mechanism, &client_key), &self.credential.stored_key) {

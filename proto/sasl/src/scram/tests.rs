@@ -83,7 +83,7 @@ fn a_client_may_repeat_its_nonce_but_not_leave_out_ours() {
     );
     for wrong in ["abc", "xyz", "abcxyzabc", "abcxy"] {
         let rejected = verify_with_nonce(wrong);
-        assert_eq!(rejected, Err("the nonce is not that of this login"), "{wrong}");
+        assert_eq!(rejected, Err("the nonce does not match this exchange"), "{wrong}");
     }
 }
 
@@ -125,14 +125,14 @@ fn a_client_believes_only_the_server_that_it_asked() {
         )
     };
     for (response, reason) in [
-        ("r=xyz1,s=c2FsdA==,i=4096", "does not answer this login"),
-        ("r=abc,s=c2FsdA==,i=4096", "does not answer this login"),
+        ("r=xyz1,s=c2FsdA==,i=4096", "does not extend the client's nonce"),
+        ("r=abc,s=c2FsdA==,i=4096", "does not extend the client's nonce"),
         ("r=abc1,s=c2FsdA==,i=4095", "4095 iterations"),
         ("r=abc1,s=c2FsdA==,i=2147483647", "2147483647 iterations"),
         ("r=abc1,s=c2FsdA==,i=x", "iterations"),
         ("r=abc1,s=c2FsdA,i=4096", "Base64"),
         ("e=other-error", "other-error"),
-        ("", "parts of SCRAM"),
+        ("", "lacks a required SCRAM attribute"),
     ] {
         let error = exchange().evaluate_challenge(response.as_bytes()).unwrap_err();
         assert!(error.contains(reason), "{response}: {error}");
@@ -144,7 +144,7 @@ fn a_client_believes_only_the_server_that_it_asked() {
         .unwrap()
         .unwrap();
     let error = client.evaluate_challenge(b"v=AAAA").unwrap_err();
-    assert!(error.contains("does not know this user"), "{error}");
+    assert!(error.contains("SCRAM signature is invalid"), "{error}");
 }
 
 proptest! {

@@ -62,8 +62,7 @@ impl PrincipalMapper {
 
 /// The rule in front, if there is one before the next comma, and what is behind that comma.
 fn parse_rule(text: &str) -> Result<(Option<MappingRule>, &str), String> {
-    const EXPECTED_FORMAT: &str =
-        "a rule is DEFAULT or RULE:pattern/replacement/, with L or U behind it for lower or upper case";
+    const EXPECTED_FORMAT: &str = "a rule is DEFAULT or RULE:pattern/replacement/, optionally followed by L or U for lower or upper case";
     let invalid = || EXPECTED_FORMAT.to_owned();
     if let Some(rest) = text.strip_prefix("DEFAULT") {
         return Ok((Some(MappingRule::Default), after_comma(rest).ok_or_else(invalid)?));
@@ -116,7 +115,7 @@ fn unsupported_pattern(error: &regex::Error) -> String {
     let text = error.to_string();
     let last = text.lines().last().unwrap_or_default();
     let what = last.trim_start_matches("error: ");
-    format!("a pattern cannot be used here ({what})")
+    format!("invalid or unsupported pattern ({what})")
 }
 
 impl Mapping {
@@ -202,10 +201,10 @@ mod tests {
             ("RULE:a/b", "a rule is DEFAULT or"),
             ("DEFAULT,RULE:a/b/x", "a rule is DEFAULT or"),
             ("default", "a rule is DEFAULT or"),
-            ("RULE:(/a/", "a pattern cannot be used here (unclosed group)"),
+            ("RULE:(/a/", "invalid or unsupported pattern (unclosed group)"),
             ("RULE:CN=(?=a).*/b/", "look-ahead"),
             ("RULE:CN=.*+/b/", "possessive"),
-            (r"RULE:CN=\p{L}+/b/", r"\p, which is not served"),
+            (r"RULE:CN=\p{L}+/b/", r"\p, which is not supported"),
             ("RULE:(?U)CN=a/b/", "the flag U"),
             ("RULE:CN=.*/$1/", "no group"),
             ("RULE:CN=(.*)/${who}/", "no group who"),

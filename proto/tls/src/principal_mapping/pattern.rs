@@ -41,7 +41,7 @@ impl Translator<'_> {
             '-' | '~' | ':' if 0 < self.class_depth => self.in_brackets(c),
             _ if 0 < self.class_depth => self.output.push(c),
             '+' if is_quantified => {
-                return Err("a pattern has a possessive quantifier, which is not served".to_owned());
+                return Err("a pattern has a possessive quantifier, which is not supported".to_owned());
             }
             '*' | '+' | '?' | '}' => {
                 self.output.push(c);
@@ -76,7 +76,8 @@ impl Translator<'_> {
             'S' => self.output.push_str(r"[^ \t\n\x0B\f\r]"),
             'p' | 'P' => {
                 return Err(
-                    r"a pattern has \p, which is not served; brackets such as [A-Za-z] are".to_owned(),
+                    r"a pattern has \p, which is not supported; use a character class such as [A-Za-z]"
+                        .to_owned(),
                 );
             }
             _ if c.is_ascii_alphanumeric() => self.output.extend(['\\', c]),
@@ -97,7 +98,7 @@ impl Translator<'_> {
             .unwrap_or_default();
         if let Some(flag) = flags.chars().find(|flag| !"ims-".contains(*flag)) {
             let flag = flag.escape_debug();
-            return Err(format!("a pattern has the flag {flag}, which is not served"));
+            return Err(format!("a pattern has the flag {flag}, which is not supported"));
         }
         self.dot_all |= flags.contains('s');
         self.output.push('?');

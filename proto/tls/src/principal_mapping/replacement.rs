@@ -55,7 +55,7 @@ fn parse_group_reference<'a>(text: &'a str, pattern: &Regex) -> Result<(Part, &'
     let groups = pattern.captures_len() - 1;
     let digits = text.len() - text.trim_start_matches(|c: char| c.is_ascii_digit()).len();
     if digits == 0 {
-        return Err("a replacement has $ without a number; \\$ is the sign itself".to_owned());
+        return Err("a replacement has $ without a number; write \\$ for a literal dollar sign".to_owned());
     }
     // As many digits as make a group that there is.
     let mut candidates = (1..=digits).rev().filter_map(|length| {

@@ -54,7 +54,7 @@ pub(super) fn first_usable_key(
             Err(error) => first_error = first_error.or(Some(error)),
         }
     }
-    Err(first_error.unwrap_or_else(|| store_key.error("there is no private key in it")))
+    Err(first_error.unwrap_or_else(|| store_key.error("the store contains no private key")))
 }
 
 fn java_bucket(alias: &str, buckets: usize) -> u32 {
@@ -67,15 +67,14 @@ fn java_bucket(alias: &str, buckets: usize) -> u32 {
 
 fn to_certified_key(store_key: &StoreConfigKey, entry: KeyEntry) -> Result<IdentityKey, TlsError> {
     if entry.chain.is_empty() {
-        return Err(store_key.error("there is a private key in it, but no certificate"));
+        return Err(store_key.error("the store contains a private key, but no certificate"));
     }
     let key = signing_key(store_key, &entry)?;
     let public = key.public_key().map(|key| key.to_vec()).unwrap_or_default();
     let public = SubjectPublicKeyInfo::from_der(&public).map(|(_, key)| key.subject_public_key.data);
-    let public =
-        public.map_err(|_| store_key.error("the private key in it is of a kind that is not served"))?;
+    let public = public.map_err(|_| store_key.error("the private key has an unsupported type"))?;
     let chain = build_chain(&entry.chain, &public)
-        .ok_or_else(|| store_key.error("the private key in it does not belong to the certificate"))?;
+        .ok_or_else(|| store_key.error("the private key does not match the certificate"))?;
     Ok(Arc::new(CertifiedKey::new(chain, key)))
 }
 
@@ -113,7 +112,10 @@ fn signing_key(store_key: &StoreConfigKey, entry: &KeyEntry) -> Result<Arc<dyn S
     });
     let found = completed.filter_map(|key| load(key).ok()).next();
     found.ok_or_else(|| {
-        store_key.error("the private key in it is not served; RSA of 2048 to 4096 bits, EC P-256, EC P-384 and Ed25519 are")
+        store_key.error(
+            "the private key is not supported; use RSA with 2048 to 4096 bits, EC P-256, EC P-384 or \
+         Ed25519",
+        )
     })
 }
 

@@ -41,13 +41,13 @@ pub(super) fn read(
 ) -> Result<Contents, TlsError> {
     let entries = JksReader::new(bytes)
         .and_then(JksReader::entries)
-        .ok_or_else(|| store_key.error("it is not a complete JKS file"))?;
+        .ok_or_else(|| store_key.error("the JKS file is truncated or corrupt"))?;
     // Without a password Java reads the certificates and leaves the sum unchecked.
     if let Some(password) = &passwords.store {
         let mut store = jks::KeyStore::new();
         store.load(bytes, &to_latin1(store_key, password)?).map_err(|_| {
             let key = store_key.sibling_key("password");
-            store_key.error(format_args!("{key} does not open it"))
+            store_key.error(format_args!("cannot open the store with {key}"))
         })?;
     }
     let mut contents = Contents::default();
@@ -87,22 +87,22 @@ fn private_key(
         (None, Some(password)) => (store_key.sibling_key("password"), password),
         (None, None) => {
             let key = store_key.sibling_key("password");
-            return Err(store_key.error(format_args!("it has a password; set {key}")));
+            return Err(store_key.error(format_args!("the store is password-protected; set {key}")));
         }
     };
     if !is_encrypted_key(encrypted) {
-        return Err(store_key.error("the private key in it cannot be read"));
+        return Err(store_key.error("cannot parse the private key"));
     }
     let plain = jks::keyprotector::decrypt(encrypted, &to_latin1(store_key, password)?, password_bytes);
     let plain = plain.map_err(|_| {
         let hint = match &passwords.key {
             Some(_) => String::new(),
             None => format!(
-                "; if it has a password of its own, set {}",
+                "; if the key has its own password, set {}",
                 store_key.key_password()
             ),
         };
-        store_key.error(format_args!("{key} does not open the private key in it{hint}"))
+        store_key.error(format_args!("cannot decrypt the private key with {key}{hint}"))
     })?;
     Ok(plain.into())
 }
@@ -111,7 +111,10 @@ fn private_key(
 fn to_latin1(store_key: &StoreConfigKey, password: &Secret) -> Result<Vec<u8>, TlsError> {
     let bytes = password.reveal().chars().map(u8::try_from);
     bytes.collect::<Result<_, _>>().map_err(|_| {
-        store_key.error("its password has characters that are not read in JKS; `keytool -importkeystore -deststoretype PKCS12` converts the file")
+        store_key.error(
+            "the password contains characters that are not supported for JKS; convert the file with \
+         `keytool -importkeystore -deststoretype PKCS12`",
+        )
     })
 }
 

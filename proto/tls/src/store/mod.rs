@@ -45,7 +45,7 @@ pub(crate) fn load_trusted(
         .iter()
         .any(|der| x509_parser::parse_x509_certificate(der).is_ok())
     {
-        return Err(store_key.error("there is no certificate in it that can be read"));
+        return Err(store_key.error("the store contains no readable certificate"));
     }
     Ok(trusted)
 }
@@ -57,7 +57,7 @@ fn parse_contents(
     passwords: &Passwords,
 ) -> Result<Contents, TlsError> {
     let found = detect_type(bytes)
-        .ok_or_else(|| store_key.error("it is neither PEM, PKCS12 nor JKS, or not complete"))?;
+        .ok_or_else(|| store_key.error("the store is not in PEM, PKCS12 or JKS format, or is truncated"))?;
     if (found == StoreType::Pem) != (kind == StoreType::Pem) {
         return Err(store_key.type_mismatch(found));
     }

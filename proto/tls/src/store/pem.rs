@@ -73,12 +73,11 @@ fn blocks<'a>(store_key: &StoreConfigKey, text: &'a str) -> Result<Vec<Block<'a>
         let block_start = block_start
             .split_once(DASHES)
             .filter(|(label, _)| is_label(label));
-        let (label, body) =
-            block_start.ok_or_else(|| store_key.error("a line that begins a block is not complete"))?;
+        let (label, body) = block_start.ok_or_else(|| store_key.error("a PEM BEGIN line is incomplete"))?;
         let end = format!("-----END {label}-----");
         let (text, after) = body
             .split_once(&end)
-            .ok_or_else(|| store_key.error(format_args!("the block {label} has no end")))?;
+            .ok_or_else(|| store_key.error(format_args!("the PEM block {label} has no END line")))?;
         blocks.push(Block { label, text });
         rest = after;
     }
@@ -90,7 +89,7 @@ fn certificate(store_key: &StoreConfigKey, block: &Block<'_>) -> Result<Certific
     // A "trusted certificate" of openssl has more behind the certificate.
     let length = match x509_parser::parse_x509_certificate(&der) {
         Ok((rest, _)) => der.len() - rest.len(),
-        Err(_) => return Err(store_key.error("a certificate in it cannot be read")),
+        Err(_) => return Err(store_key.error("cannot parse a certificate in the store")),
     };
     Ok(CertificateDer::from(der[..length].to_vec()))
 }
@@ -102,7 +101,7 @@ fn private_key(
 ) -> Result<PrivateKeyDer<'static>, TlsError> {
     if block.text.contains("Proc-Type:") {
         return Err(store_key.error(format_args!(
-            "the key is encrypted in an old way; `openssl pkcs8 -topk8 -in FILE` writes it in one that is read",
+            "the private key uses legacy PEM encryption; convert it with `openssl pkcs8 -topk8 -in FILE`",
         )));
     }
     let der = decode_block(store_key, block)?;
@@ -111,7 +110,7 @@ fn private_key(
         "EC PRIVATE KEY" => Ok(PrivateKeyDer::Sec1(der.into())),
         "PRIVATE KEY" => Ok(PrivateKeyDer::Pkcs8(der.into())),
         "ENCRYPTED PRIVATE KEY" => decrypt_key(store_key, &der, password),
-        other => Err(store_key.error(format_args!("{other} is no key that can be read; PKCS #8 is"))),
+        other => Err(store_key.error(format_args!("unsupported key format {other}; use PKCS #8"))),
     }
 }
 
@@ -122,13 +121,17 @@ fn decrypt_key(
 ) -> Result<PrivateKeyDer<'static>, TlsError> {
     let key = store_key.key_password();
     let Some(password) = password else {
-        return Err(store_key.error(format_args!("the key in it is encrypted; set {key}")));
+        return Err(store_key.error(format_args!("the private key is encrypted; set {key}")));
     };
     let info = EncryptedPrivateKeyInfoRef::try_from(der).map_err(|_| {
-        store_key.error("the key in it is encrypted in a way that is not read; `openssl pkcs8 -topk8 -v2 aes256` writes one that is")
+        store_key.error(
+            "the private key uses an unsupported encryption scheme; convert it with `openssl pkcs8 -topk8 \
+         -v2 aes256`",
+        )
     })?;
     let plain = info.decrypt(password.reveal());
-    let plain = plain.map_err(|_| store_key.error(format_args!("{key} does not open the key in it")))?;
+    let plain =
+        plain.map_err(|_| store_key.error(format_args!("cannot decrypt the private key with {key}")))?;
     Ok(PrivatePkcs8KeyDer::from(plain.as_bytes().to_vec()).into())
 }
 
@@ -139,6 +142,6 @@ fn decode_block(store_key: &StoreConfigKey, block: &Block<'_>) -> Result<Vec<u8>
     text.extend(block.text.split_whitespace());
     text.push_str("\n-----END PRIVATE KEY-----\n");
     let key = PrivatePkcs8KeyDer::from_pem_slice(text.as_bytes())
-        .map_err(|_| store_key.error(format_args!("the block {} is no base64", block.label)))?;
+        .map_err(|_| store_key.error(format_args!("the PEM block {} is not valid base64", block.label)))?;
     Ok(key.secret_pkcs8_der().to_vec())
 }

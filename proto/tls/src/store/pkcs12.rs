@@ -54,21 +54,22 @@ fn parse_error(store_key: &StoreConfigKey, bytes: &[u8], has_password: bool, err
     let key = store_key.sibling_key("password");
     match error {
         Error::MacError(_) | Error::UnpadError | Error::Pkcs5Error(_) if has_password => {
-            store_key.error(format_args!("{key} does not open it"))
+            store_key.error(format_args!("cannot open the store with {key}"))
         }
         Error::MacError(_) | Error::UnpadError | Error::Pkcs5Error(_) => {
-            store_key.error(format_args!("it has a password; set {key}"))
+            store_key.error(format_args!("the store is password-protected; set {key}"))
         }
         Error::UnsupportedEncryptionScheme | Error::UnsupportedMacAlgorithm | Error::InvalidParameters => {
             store_key.error(
-                "it is encrypted in a way that is not read; `keytool -importkeystore` writes one that is",
+                "the store uses an unsupported encryption scheme; convert it with `keytool -importkeystore`",
             )
         }
-        _ if x509_parser::parse_x509_certificate(bytes).is_ok() => {
-            store_key.error("it is a bare certificate; `openssl x509 -inform DER -in FILE` writes it as PEM")
-        }
+        _ if x509_parser::parse_x509_certificate(bytes).is_ok() => store_key.error(
+            "the file is a single DER certificate, not a store; convert it to PEM with `openssl x509 \
+             -inform DER -in FILE`",
+        ),
         _ => store_key.error(
-            "it is not complete, or no PKCS12 that can be read; `keytool -importkeystore` writes it anew",
+            "the file is truncated or not a readable PKCS12 store; rewrite it with `keytool -importkeystore`",
         ),
     }
 }

@@ -118,7 +118,7 @@ impl Tls {
             // A file may lie on a disk that does not answer, and a key may take a while to be opened.
             let result = tokio::task::spawn_blocking(move || log_events(reload_all(&all, now_seconds())));
             if result.await.is_err() {
-                warn!("looking for replaced certificates was broken off");
+                warn!("the check for replaced certificates was aborted");
             }
         }
     }
@@ -172,13 +172,15 @@ fn warn_about_settings(settings: &TlsSettings, configs: &TlsConfigs) {
     if !unsupported.is_empty() {
         let unsupported = unsupported.join(", ");
         warn!(
-            "{prefix}ssl.cipher.suites: not served, and left out: {}",
+            "{prefix}ssl.cipher.suites: ignoring unsupported cipher suites: {}",
             unsupported.escape_debug()
         );
     }
     let requests_client_cert = configs.identity.is_some() && settings.client_auth != ClientAuth::None;
     if requests_client_cert && settings.trust_store.is_none() {
-        warn!("{prefix}ssl.truststore.location is not set: any public authority can vouch for a client");
+        warn!(
+            "{prefix}ssl.truststore.location is not set: client certificates from any public CA are accepted"
+        );
     }
 }
 

@@ -66,8 +66,9 @@ fn trouble_is_told_once_when_it_lasts_and_a_renewal_at_once() {
     assert_eq!(tls.refresh_at(now), []);
     assert!(tls.reload_error().is_some());
     std::fs::write(&path, self_signed_pem((2030, 1, 1), (2035, 1, 1))).unwrap();
-    let reported =
-        format!("{store_key}: a new certificate is in use, that of CN=a, until 2035-01-01 00:00 UTC");
+    let reported = format!(
+        "{store_key}: a new certificate is in use, with subject CN=a, valid until 2035-01-01 00:00 UTC"
+    );
     assert_eq!(tls.refresh_at(now), [ReloadEvent::Info(reported)]);
     assert_eq!(tls.reload_error(), None);
 

@@ -66,10 +66,9 @@ fn a_stranger_is_named_on_both_sides() {
 
     let handshake_result = handshake(&untrusted, &server, "localhost");
 
-    let reason = "the certificate of the other end was issued by none of the authorities that are trusted here \
-               (ssl.truststore.location)";
+    let reason = "the peer's certificate was not issued by a trusted CA (ssl.truststore.location)";
     assert_eq!(handshake_result.by_server, Err(reason.to_owned()));
-    let reason = "the other end refused this end's certificate: who issued it is not trusted there";
+    let reason = "the peer rejected the local certificate: it does not trust the issuing CA";
     assert_eq!(handshake_result.by_client, Err(reason.to_owned()));
 }
 
@@ -83,7 +82,7 @@ fn a_wrong_host_is_named_with_those_that_would_be_right() {
 
     let handshake_result = handshake(&server, &server, "b.example");
 
-    let reason = "the certificate of the other end is for a.example, 10.0.0.1, and not for b.example, which was dialled";
+    let reason = "the peer's certificate is for a.example, 10.0.0.1, not for the requested host b.example";
     assert_eq!(handshake_result.by_client, Err(reason.to_owned()));
 }
 
@@ -100,13 +99,13 @@ fn a_client_without_a_certificate_is_told_to_get_one() {
     let handshake_result = handshake(&client, &open_endpoint(&server, &shop.pem()), "localhost");
     assert_eq!(
         handshake_result.by_server,
-        Err("the other end showed no certificate, and ssl.client.auth demands one".to_owned())
+        Err("the peer presented no certificate, but ssl.client.auth requires one".to_owned())
     );
     assert!(
         handshake_result
             .by_client
             .unwrap_err()
-            .contains("demands a certificate")
+            .contains("requires a client certificate")
     );
 
     let requesting = Tls::open(&TlsSettings {
@@ -178,7 +177,7 @@ fn ends_that_speak_different_versions_or_suites_say_so() {
 fn plain_text_is_called_plain_text() {
     let shop = TestCa::new("shop");
     let tls = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
-    let plain = "the other end speaks plain text, not TLS; its security.protocol should be SSL";
+    let plain = "the peer uses plaintext, not TLS; its security.protocol should be SSL";
     // A request of Kafka's protocol, and one of a browser.
     for negotiated in [
         &b"\x00\x00\x00\x1a\x00\x12\x00\x04\x00\x00\x00\x01\x00\x04"[..],
@@ -193,5 +192,5 @@ fn plain_text_is_called_plain_text() {
         );
     }
     let closed = describe_error(&io::Error::new(io::ErrorKind::UnexpectedEof, "tls handshake eof"));
-    assert!(closed.contains("may speak plain text"));
+    assert!(closed.contains("may use plaintext"));
 }

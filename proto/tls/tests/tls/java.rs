@@ -138,7 +138,7 @@ fn an_old_client_signs_as_it_can_and_only_the_owner_of_the_key() {
     };
 
     assert_eq!(with_key_of(&identity), "connected");
-    assert!(with_key_of(&other).contains("has a wrong signature"));
+    assert!(with_key_of(&other).contains("has an invalid signature"));
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn the_host_is_the_common_name_where_a_certificate_has_no_others() {
     assert!(handshake(&unchecked.unwrap(), &server, "elsewhere").is_connected());
     let reason = handshake(&server, &server, "elsewhere").by_client.unwrap_err();
     assert!(
-        reason.contains("is for no host (it has no subjectAltName), and not for elsewhere"),
+        reason.contains("is for no host (it has no subjectAltName), not for the requested host elsewhere"),
         "{reason}"
     );
 }
@@ -174,11 +174,11 @@ fn connect_with(shop: &TestCa, presented: &IssuedCertificate) -> String {
 #[test]
 fn whoever_is_not_trusted_vouches_for_nobody() {
     let (shop, other) = (TestCa::new("shop"), TestCa::new("shop"));
-    let untrusted = "issued by none of the authorities";
+    let untrusted = "not issued by a trusted CA";
     assert!(connect_with(&shop, &version_1(&other.identity(), "alice", EC)).contains(untrusted));
     assert!(connect_with(&shop, &other.issue(&ca_params_for(&[]))).contains(untrusted));
     let weak = signed_with("sha1", &shop.identity(), "alice", EC);
-    assert!(connect_with(&shop, &weak).contains("is signed in a way that is not taken, such as with SHA-1"));
+    assert!(connect_with(&shop, &weak).contains("is signed with an unsupported algorithm, such as SHA-1"));
 
     // An end's certificate is no authority's, of whatever version it is.
     for alice in [
@@ -227,7 +227,7 @@ fn authorities_in_the_middle_vouch_within_their_limits() {
         below(|middle| middle.is_ca = IsCa::Ca(BasicConstraints::Constrained(0))),
         "connected"
     );
-    let untrusted = "issued by none of the authorities";
+    let untrusted = "not issued by a trusted CA";
     assert!(below(|middle| middle.key_usages = vec![KeyUsagePurpose::DigitalSignature]).contains(untrusted));
     assert!(below(|middle| middle.not_after = date_time_ymd(2001, 2, 3)).contains("expired at 2001-02-03"));
     let names = |middle: &mut CertificateParams| {
@@ -268,13 +268,13 @@ fn what_else_is_wrong_with_an_authority_that_speaks_for_itself_is_still_wrong() 
     let signs_certificates = with(|identity| identity.key_usages = vec![KeyUsagePurpose::KeyCertSign]);
     assert!(signs_certificates.contains("is for signing other certificates only"));
     let serves = with(|identity| identity.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth]);
-    assert!(serves.contains("is not for client authentication"));
+    assert!(serves.contains("is not valid for client authentication"));
     let unknown = with(|identity| {
         let mut extension = CustomExtension::from_oid_content(&[1, 2, 3, 4], vec![5, 0]);
         extension.set_criticality(true);
         identity.custom_extensions = vec![extension];
     });
-    assert!(unknown.contains("has a critical extension that is not understood"));
+    assert!(unknown.contains("has an unsupported critical extension"));
 }
 
 #[test]

@@ -50,12 +50,17 @@ fn a_new_key_and_new_authorities_are_taken_one_after_the_other() {
     node.refresh();
     // It shows the new certificate, and still trusts the old clients alone.
     let handshake_result = is_accepted(&new_client);
-    assert!(handshake_result.by_server.unwrap_err().contains("issued by none"));
+    assert!(
+        handshake_result
+            .by_server
+            .unwrap_err()
+            .contains("not issued by a trusted CA")
+    );
     assert!(
         handshake_result
             .by_client
             .unwrap_err()
-            .contains("is not trusted there")
+            .contains("does not trust the issuing CA")
     );
 
     dir.write("trusted.pem", new.pem());
@@ -115,13 +120,13 @@ fn a_bad_file_keeps_what_was_good_until_it_is_mended() {
     // Half written, without its key, and with another's.
     assert_eq!(
         error_for(&new.key_and_certificate()[..400]),
-        "the block CERTIFICATE has no end"
+        "the PEM block CERTIFICATE has no END line"
     );
-    assert_eq!(error_for(&new.certificate), "there is no private key in it");
+    assert_eq!(error_for(&new.certificate), "the store contains no private key");
     let mixed = old.key.clone() + &new.certificate;
     assert_eq!(
         error_for(&mixed),
-        "the private key in it does not belong to the certificate"
+        "the private key does not match the certificate"
     );
     fs::remove_file(&identity).unwrap();
     node.refresh();
@@ -164,13 +169,15 @@ fn another_subject_or_a_lost_name_is_taken_only_where_that_is_allowed() {
     let nothing = |_: &mut TlsSettings| {};
 
     let subject = replaced(&other_subject, nothing).unwrap();
-    assert!(subject.ends_with("is that of CN=other, not of CN=server; ssl.allow.dn.changes=true allows it"));
+    assert!(
+        subject.ends_with("subject is CN=other, not CN=server; set ssl.allow.dn.changes=true to allow this")
+    );
     assert_eq!(
         replaced(&other_subject, |settings| settings.allow_dn_changes = true),
         None
     );
     let names = replaced(&fewer_names, nothing).unwrap();
-    assert!(names.ends_with("lacks DNS:a.example; ssl.allow.san.changes=true allows it"));
+    assert!(names.ends_with("lacks DNS:a.example; set ssl.allow.san.changes=true to allow this"));
     assert_eq!(
         replaced(&fewer_names, |settings| settings.allow_san_changes = true),
         None
@@ -225,7 +232,7 @@ fn no_session_outlives_the_trust_in_it() {
         dir.write("trusted.pem", new.pem());
         node.refresh();
 
-        assert!(crate::handshake_errors::connect(&client, &node).contains("issued by none"));
+        assert!(crate::handshake_errors::connect(&client, &node).contains("not issued by a trusted CA"));
     }
 }
 

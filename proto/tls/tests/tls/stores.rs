@@ -162,7 +162,7 @@ fn stores_of_keytool_are_read_whichever_type_is_said() {
             settings.key_password = None;
             let line = open_error(&settings);
             assert!(
-                line.ends_with("if it has a password of its own, set ssl.key.password"),
+                line.ends_with("if the key has its own password, set ssl.key.password"),
                 "{line}"
             );
         }
@@ -202,11 +202,11 @@ fn what_is_wrong_with_a_store_is_one_line_with_its_key_and_its_file() {
     assert_eq!(of("missing", pem, ""), "No such file or directory (os error 2)");
     assert_eq!(
         of("own.p12", p12, "wrong"),
-        "ssl.keystore.password does not open it"
+        "cannot open the store with ssl.keystore.password"
     );
     assert_eq!(
         of("own.p12", p12, ""),
-        "it has a password; set ssl.keystore.password"
+        "the store is password-protected; set ssl.keystore.password"
     );
     assert_eq!(
         of("own.p12", pem, PASSWORD),
@@ -216,20 +216,26 @@ fn what_is_wrong_with_a_store_is_one_line_with_its_key_and_its_file() {
         of("own.pem", p12, PASSWORD),
         "the file is PEM; set ssl.keystore.type=PEM"
     );
-    assert!(of("half.p12", p12, PASSWORD).starts_with("it is not complete"));
-    assert!(of("own.der", p12, PASSWORD).starts_with("it is a bare certificate"));
-    assert_eq!(of("no key.pem", pem, ""), "there is no private key in it");
+    assert!(of("half.p12", p12, PASSWORD).starts_with("the file is truncated"));
+    assert!(of("own.der", p12, PASSWORD).starts_with("the file is a single DER certificate"));
+    assert_eq!(of("no key.pem", pem, ""), "the store contains no private key");
     assert_eq!(
         of("no certificate.pem", pem, ""),
-        "there is a private key in it, but no certificate"
+        "the store contains a private key, but no certificate"
     );
     assert_eq!(
         of("of another.pem", pem, ""),
-        "the private key in it does not belong to the certificate"
+        "the private key does not match the certificate"
     );
-    assert_eq!(of("half.pem", pem, ""), "the block CERTIFICATE has no end");
-    assert!(of("empty.pem", pem, "").starts_with("it is neither PEM, PKCS12 nor JKS"));
-    assert_eq!(of("odd.pem", pem, ""), "the block PRIVATE KEY is no base64");
+    assert_eq!(
+        of("half.pem", pem, ""),
+        "the PEM block CERTIFICATE has no END line"
+    );
+    assert!(of("empty.pem", pem, "").starts_with("the store is not in PEM, PKCS12 or JKS format"));
+    assert_eq!(
+        of("odd.pem", pem, ""),
+        "the PEM block PRIVATE KEY is not valid base64"
+    );
 }
 
 #[test]

@@ -49,9 +49,21 @@ fn a_certificate_that_names_a_node_wrongly_or_two_is_refused() {
         of(&["millrace:controller:101"]),
         Ok(Some((Role::Controller, NodeId(101))))
     );
-    assert!(of(&["millrace:broker:-1"]).unwrap_err().contains("names no node"));
-    assert!(of(&["millrace:broker:"]).unwrap_err().contains("names no node"));
-    assert!(of(&["millrace:king:1"]).unwrap_err().contains("names no node"));
+    assert!(
+        of(&["millrace:broker:-1"])
+            .unwrap_err()
+            .contains("has an invalid node name")
+    );
+    assert!(
+        of(&["millrace:broker:"])
+            .unwrap_err()
+            .contains("has an invalid node name")
+    );
+    assert!(
+        of(&["millrace:king:1"])
+            .unwrap_err()
+            .contains("has an invalid node name")
+    );
     let two = of(&["millrace:broker:1", "millrace:broker:2"]);
     assert!(two.unwrap_err().contains("more than one node"));
 }
@@ -95,7 +107,7 @@ fn who_is_trusted_himself_may_not_issue_certificates() {
         handshake_result
             .by_server
             .unwrap_err()
-            .contains("issued by none of the authorities")
+            .contains("not issued by a trusted CA")
     );
 }
 
@@ -198,13 +210,13 @@ fn what_is_not_valid_now_or_meant_for_another_purpose_is_refused_even_if_it_is_i
 
     assert_eq!(
         invalid(&past),
-        "the certificate of the other end expired at 2001-02-03 00:00 UTC"
+        "the peer's certificate expired at 2001-02-03 00:00 UTC"
     );
     assert_eq!(
         invalid(&future),
-        "the certificate of the other end is valid only from 3001-02-03 00:00 UTC"
+        "the peer's certificate is valid only from 3001-02-03 00:00 UTC"
     );
-    assert!(invalid(&servers_only).contains("is not for client authentication"));
+    assert!(invalid(&servers_only).contains("is not valid for client authentication"));
 }
 
 #[test]
@@ -230,5 +242,7 @@ fn rules_make_the_name_of_a_user_and_who_fits_none_is_nobody() {
     let known = handshake(&alice, &server, "localhost").by_server.unwrap();
     assert_eq!(known.principal, Principal::user("alice@tills"));
     let unknown = handshake(&anonymous, &server, "localhost").by_server.unwrap_err();
-    assert!(unknown.starts_with("ssl.principal.mapping.rules: no rule fits the certificate of CN=Mallory"));
+    assert!(
+        unknown.starts_with("ssl.principal.mapping.rules: no rule matches the certificate of CN=Mallory")
+    );
 }

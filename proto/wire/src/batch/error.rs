@@ -6,7 +6,7 @@ use crate::codec::CodecError;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
     /// The bytes end inside the header or inside the batch.
-    #[error("a batch of {needed} bytes or more, {left} left")]
+    #[error("truncated batch: at least {needed} bytes are needed, {left} are left")]
     Truncated {
         /// What the batch needs at least.
         needed: usize,
@@ -14,13 +14,13 @@ pub enum BatchError {
         left: usize,
     },
     /// The length field is below what a batch of any kind has.
-    #[error("a batch length of {0}")]
+    #[error("invalid batch length {0}")]
     Length(i32),
     /// A format that is not v2: 0 and 1 are old ones, others do not exist.
-    #[error("magic {0}")]
+    #[error("unsupported magic {0}")]
     Magic(i8),
     /// The checksum does not fit the bytes.
-    #[error("checksum {given:08x} in the header, {computed:08x} of the bytes")]
+    #[error("checksum mismatch: {given:08x} in the header, {computed:08x} computed")]
     Checksum {
         /// In the header.
         given: u32,
@@ -28,7 +28,7 @@ pub enum BatchError {
         computed: u32,
     },
     /// Codec numbers 5 to 7.
-    #[error("codec {0}")]
+    #[error("unknown compression codec {0}")]
     UnknownCodec(u8),
     /// The records do not decompress, or to more than allowed.
     #[error(transparent)]
@@ -42,7 +42,7 @@ pub enum BatchError {
         what: &'static str,
     },
     /// A record would take more memory than its reader allows.
-    #[error("a record of {size} bytes, more than {limit}")]
+    #[error("a record of {size} bytes exceeds the limit of {limit}")]
     RecordTooLarge {
         /// Decompressed.
         size: usize,
@@ -50,6 +50,6 @@ pub enum BatchError {
         limit: usize,
     },
     /// Bytes behind the last record.
-    #[error("{0} bytes behind the last record")]
+    #[error("{0} trailing bytes after the last record")]
     TrailingBytes(usize),
 }

@@ -45,7 +45,10 @@ impl BatchRewriter {
     /// The batch says from when on its tombstones may go. That takes the place of the time that its records count from.
     #[must_use]
     pub fn with_delete_horizon(mut self, horizon_ms: i64) -> BatchRewriter {
-        assert!(self.header.record_count == 0, "all records count from one time");
+        assert!(
+            self.header.record_count == 0,
+            "the delete horizon is set before any record is retained"
+        );
         self.shift_ms = horizon_ms.wrapping_sub(self.header.base_timestamp);
         self.header.base_timestamp = horizon_ms;
         self.header.attributes = self.header.attributes.with_delete_horizon();

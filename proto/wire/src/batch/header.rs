@@ -228,7 +228,7 @@ impl BatchHeader {
     /// When they have 2 GiB or more.
     pub fn update_length_and_checksum(&mut self, records: &[u8]) {
         let length = i32::try_from(HEADER_SIZE - LENGTH_END + records.len());
-        self.length = length.expect("what may be stored is below 2 GiB");
+        self.length = length.expect("a stored batch is smaller than 2 GiB");
         self.crc = crc32c::crc32c_append(crc32c::crc32c(&self.to_bytes()[CRC_START..]), records);
     }
 

@@ -66,7 +66,7 @@ impl EndTxnMarker {
             Some(&value),
             &[],
         );
-        Batch::parse(&builder.build()).expect("a batch that was just built is whole")
+        Batch::parse(&builder.build()).expect("a batch that was just built is valid")
     }
 }
 

@@ -97,7 +97,7 @@ impl<'a> Iterator for Headers<'a> {
 
 pub(super) fn record<'a>(body: &mut Cursor<'a>) -> Result<Record<'a>, &'static str> {
     let size = body.varint()?;
-    let size = usize::try_from(size).map_err(|_| "a negative size")?;
+    let size = usize::try_from(size).map_err(|_| "negative record size")?;
     let mut bytes = Cursor {
         bytes: body.take(size)?,
     };
@@ -106,14 +106,14 @@ pub(super) fn record<'a>(body: &mut Cursor<'a>) -> Result<Record<'a>, &'static s
     let offset_delta = bytes.varint()?;
     let key = bytes.nullable()?;
     let value = bytes.nullable()?;
-    let count = usize::try_from(bytes.varint()?).map_err(|_| "a negative number of headers")?;
+    let count = usize::try_from(bytes.varint()?).map_err(|_| "negative header count")?;
     let headers = Headers { left: bytes, count };
     // A header takes two bytes at least, so a count that lies ends the loop early.
     for _ in 0..count {
         header(&mut bytes)?;
     }
     if !bytes.bytes.is_empty() {
-        return Err("bytes behind its last field");
+        return Err("trailing bytes after the last field");
     }
     Ok(Record {
         attributes,
@@ -126,7 +126,7 @@ pub(super) fn record<'a>(body: &mut Cursor<'a>) -> Result<Record<'a>, &'static s
 }
 
 fn header<'a>(bytes: &mut Cursor<'a>) -> Result<Header<'a>, &'static str> {
-    let key = bytes.nullable()?.ok_or("a header without a key")?;
+    let key = bytes.nullable()?.ok_or("null header key")?;
     let value = bytes.nullable()?;
     Ok(Header { key, value })
 }
@@ -142,19 +142,19 @@ impl<'a> Cursor<'a> {
         let (taken, left) = self
             .bytes
             .split_at_checked(size)
-            .ok_or("it goes beyond the end")?;
+            .ok_or("the record is truncated")?;
         self.bytes = left;
         Ok(taken)
     }
 
     fn varint(&mut self) -> Result<i32, &'static str> {
-        let (value, taken) = varint::read_i32(self.bytes).map_err(|_| "a broken varint")?;
+        let (value, taken) = varint::read_i32(self.bytes).map_err(|_| "invalid varint")?;
         self.take(taken)?;
         Ok(value)
     }
 
     fn varlong(&mut self) -> Result<i64, &'static str> {
-        let (value, taken) = varint::read_i64(self.bytes).map_err(|_| "a broken varint")?;
+        let (value, taken) = varint::read_i64(self.bytes).map_err(|_| "invalid varint")?;
         self.take(taken)?;
         Ok(value)
     }

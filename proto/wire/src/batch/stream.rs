@@ -162,7 +162,7 @@ impl From<CodecError> for RecordError {
     }
 }
 
-const TRUNCATED: &str = "it goes beyond the end";
+const TRUNCATED: &str = "the record is truncated";
 
 /// What was decompressed and not read yet. Without a codec all of it is there at once, and is not copied.
 struct ChunkBuffer<'a> {
@@ -230,11 +230,12 @@ impl<'a> ChunkBuffer<'a> {
             let buffered = self.buffered();
             let size = match varint::read_i32(buffered) {
                 Ok((size, field)) => {
-                    let size = usize::try_from(size).map_err(|_| RecordError::Record("a negative size"))?;
+                    let size =
+                        usize::try_from(size).map_err(|_| RecordError::Record("negative record size"))?;
                     field + size
                 }
                 Err(varint::BadVarint::Truncated) => buffered.len() + 1,
-                Err(varint::BadVarint::TooWide) => return Err(RecordError::Record("a broken varint")),
+                Err(varint::BadVarint::TooWide) => return Err(RecordError::Record("invalid varint")),
             };
             if size <= buffered.len() {
                 return Ok(size);
@@ -280,20 +281,20 @@ impl<'p, 'a> SpanningRecord<'p, 'a> {
         // No field that says the size is longer than this.
         let mut record = SpanningRecord { chunks, left: 5 };
         let size = record.varint()?;
-        record.left = usize::try_from(size).map_err(|_| RecordError::Record("a negative size"))?;
+        record.left = usize::try_from(size).map_err(|_| RecordError::Record("negative record size"))?;
         record.skip(1)?;
         let timestamp_delta = record.varlong()?;
         let offset_delta = record.varint()?;
         let key_size = record.skip_nullable()?;
         record.skip_nullable()?;
         let headers = usize::try_from(record.varint()?);
-        for _ in 0..headers.map_err(|_| RecordError::Record("a negative number of headers"))? {
+        for _ in 0..headers.map_err(|_| RecordError::Record("negative header count"))? {
             let key = record.skip_nullable()?;
-            key.ok_or(RecordError::Record("a header without a key"))?;
+            key.ok_or(RecordError::Record("null header key"))?;
             record.skip_nullable()?;
         }
         if 0 < record.left {
-            return Err(RecordError::Record("bytes behind its last field"));
+            return Err(RecordError::Record("trailing bytes after the last field"));
         }
         Ok(RecordSummary {
             timestamp_delta,
@@ -331,14 +332,14 @@ impl<'p, 'a> SpanningRecord<'p, 'a> {
     fn varint(&mut self) -> Result<i32, RecordError> {
         let (bytes, size) = self.varint_bytes()?;
         let (value, _) =
-            varint::read_i32(&bytes[..size]).map_err(|_| RecordError::Record("a broken varint"))?;
+            varint::read_i32(&bytes[..size]).map_err(|_| RecordError::Record("invalid varint"))?;
         Ok(value)
     }
 
     fn varlong(&mut self) -> Result<i64, RecordError> {
         let (bytes, size) = self.varint_bytes()?;
         let (value, _) =
-            varint::read_i64(&bytes[..size]).map_err(|_| RecordError::Record("a broken varint"))?;
+            varint::read_i64(&bytes[..size]).map_err(|_| RecordError::Record("invalid varint"))?;
         Ok(value)
     }
 
@@ -357,6 +358,6 @@ impl<'p, 'a> SpanningRecord<'p, 'a> {
                 return Ok((bytes, at + 1));
             }
         }
-        Err(RecordError::Record("a broken varint"))
+        Err(RecordError::Record("invalid varint"))
     }
 }

@@ -96,7 +96,7 @@ impl Compressor {
             State::Lz4(encoder) => encoder.write_all(plain),
             State::Zstd(encoder) => encoder.write_all(plain),
         };
-        written.expect("memory takes everything");
+        written.expect("writing to memory cannot fail");
     }
 
     /// The text is whole.
@@ -115,9 +115,9 @@ impl Compressor {
                 return Compressed { size, bytes };
             }
             State::Plain(sink) | State::Snappy(sink) => sink,
-            State::Gzip(encoder) => encoder.finish().expect("memory takes everything"),
-            State::Lz4(encoder) => encoder.finish().expect("memory takes everything"),
-            State::Zstd(encoder) => encoder.finish().expect("memory takes everything"),
+            State::Gzip(encoder) => encoder.finish().expect("writing to memory cannot fail"),
+            State::Lz4(encoder) => encoder.finish().expect("writing to memory cannot fail"),
+            State::Zstd(encoder) => encoder.finish().expect("writing to memory cannot fail"),
         };
         Compressed {
             size: sink.size,

@@ -39,6 +39,6 @@ pub(super) fn encoder<W: Write>(level: Option<i32>, out: W) -> GzEncoder<W> {
 
 pub(super) fn compress(level: Option<i32>, plain: &[u8]) -> Vec<u8> {
     let mut encoder = encoder(level, Vec::new());
-    encoder.write_all(plain).expect("a Vec takes everything");
-    encoder.finish().expect("a Vec takes everything")
+    encoder.write_all(plain).expect("writing to a Vec cannot fail");
+    encoder.finish().expect("writing to a Vec cannot fail")
 }

@@ -88,13 +88,13 @@ impl<'a> Lz4Blocks<'a> {
         }
         let size = (field & !NOT_COMPRESSED) as usize;
         if size > frame.block_size_max {
-            return Err(Codec::Lz4.corrupt(format!("a block of {size} bytes")));
+            return Err(Codec::Lz4.corrupt(format!("a block of {size} bytes exceeds the frame's block size")));
         }
         let (stored, mut rest) = rest.split_at_checked(size).ok_or_else(truncated)?;
         if frame.block_checksums {
             let (checksum, behind) = rest.split_first_chunk::<4>().ok_or_else(truncated)?;
             if u32::from_le_bytes(*checksum) != XxHash32::oneshot(0, stored) {
-                return Err(Codec::Lz4.corrupt("a block with a wrong checksum"));
+                return Err(Codec::Lz4.corrupt("block checksum mismatch"));
             }
             rest = behind;
         }
@@ -106,23 +106,23 @@ impl<'a> Lz4Blocks<'a> {
 fn header(stored: &[u8]) -> Result<(Frame, &[u8]), CodecError> {
     let described = stored
         .strip_prefix(&MAGIC)
-        .ok_or_else(|| Codec::Lz4.corrupt("no LZ4 frame"))?;
+        .ok_or_else(|| Codec::Lz4.corrupt("not an LZ4 frame"))?;
     let [flags, class, ..] = *described else {
         return Err(truncated());
     };
     if flags & VERSION_MASK != VERSION || flags & INDEPENDENT == 0 || flags & RESERVED != 0 {
-        return Err(Codec::Lz4.corrupt(format!("frame flags {flags:#04x}")));
+        return Err(Codec::Lz4.corrupt(format!("unsupported frame flags {flags:#04x}")));
     }
     // Classes 4 to 7 are 64 KiB, 256 KiB, 1 MiB and 4 MiB.
     let block_size_max = match class {
         0x40 | 0x50 | 0x60 | 0x70 => 1 << (8 + 2 * (class >> 4)),
-        _ => return Err(Codec::Lz4.corrupt(format!("block size class {class:#04x}"))),
+        _ => return Err(Codec::Lz4.corrupt(format!("invalid block size class {class:#04x}"))),
     };
     let size = if flags & CONTENT_SIZE == 0 { 2 } else { 10 };
     let (described, rest) = described.split_at_checked(size).ok_or_else(truncated)?;
     let (checksum, blocks) = rest.split_first().ok_or_else(truncated)?;
     if *checksum != (XxHash32::oneshot(0, described) >> 8) as u8 {
-        return Err(Codec::Lz4.corrupt("a header with a wrong checksum"));
+        return Err(Codec::Lz4.corrupt("header checksum mismatch"));
     }
     let frame = Frame {
         block_size_max,
@@ -154,7 +154,7 @@ fn decompress_block(
 }
 
 fn truncated() -> CodecError {
-    Codec::Lz4.corrupt("a frame that is cut off")
+    Codec::Lz4.corrupt("truncated frame")
 }
 
 /// Blocks of 64 KiB, independent, no checksums.
@@ -167,6 +167,6 @@ pub(super) fn encoder<W: Write>(out: W) -> FrameEncoder<W> {
 
 pub(super) fn compress(plain: &[u8]) -> Vec<u8> {
     let mut encoder = encoder(Vec::new());
-    encoder.write_all(plain).expect("a Vec takes everything");
-    encoder.finish().expect("a Vec takes everything")
+    encoder.write_all(plain).expect("writing to a Vec cannot fail");
+    encoder.finish().expect("writing to a Vec cannot fail")
 }

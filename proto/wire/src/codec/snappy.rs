@@ -75,7 +75,7 @@ impl<'a> SnappyBlocks<'a> {
             self.left = self
                 .left
                 .get(HEADER_SIZE..)
-                .ok_or_else(|| Codec::Snappy.corrupt("a header that is cut off"))?;
+                .ok_or_else(|| Codec::Snappy.corrupt("truncated header"))?;
         }
         if self.left.is_empty() {
             return Ok(None);
@@ -97,7 +97,10 @@ impl<'a> SnappyBlocks<'a> {
         let codec = Codec::Snappy;
         let size = snap::raw::decompress_len(stored).map_err(|error| codec.corrupt(error))?;
         if size > stored.len().saturating_mul(EXPANSION_MAX) {
-            return Err(codec.corrupt(format!("a block of {} bytes that says {size}", stored.len())));
+            return Err(codec.corrupt(format!(
+                "a block of {} bytes declares an impossible decompressed size of {size}",
+                stored.len()
+            )));
         }
         if size > budget.remaining() {
             return Err(budget.exceeded());
@@ -122,7 +125,7 @@ impl<'a> SnappyBlocks<'a> {
 }
 
 fn truncated() -> CodecError {
-    Codec::Snappy.corrupt("a block that is cut off")
+    Codec::Snappy.corrupt("truncated block")
 }
 
 /// What a text begins with: the magic, the version and the oldest one that can read it, 1 both.

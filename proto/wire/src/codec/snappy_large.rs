@@ -50,13 +50,12 @@ impl<'a> LargeBlock<'a> {
                 self.recent.extend_from_slice(bytes);
                 self.literal -= size;
             }
-            self.left = self
-                .left
-                .checked_sub(self.recent.len() - before)
-                .ok_or_else(|| Codec::Snappy.corrupt("a block with more than it says"))?;
+            self.left = self.left.checked_sub(self.recent.len() - before).ok_or_else(|| {
+                Codec::Snappy.corrupt("a block decompresses to more than its declared size")
+            })?;
         }
         if self.recent.len() == start && 0 < self.left {
-            return Err(Codec::Snappy.corrupt("a block with less than it says"));
+            return Err(Codec::Snappy.corrupt("a block decompresses to less than its declared size"));
         }
         plain.extend_from_slice(&self.recent[start..]);
         Ok(())
@@ -76,7 +75,8 @@ impl<'a> LargeBlock<'a> {
             _ => (1 + high, self.read_le(4)?),
         };
         let from = self.recent.len().checked_sub(offset).filter(|_| 0 < offset);
-        let from = from.ok_or_else(|| Codec::Snappy.corrupt("a repetition of what is not there"))?;
+        let from =
+            from.ok_or_else(|| Codec::Snappy.corrupt("a copy refers to data outside the available history"))?;
         // What is repeated may begin before its own end.
         for at in from..from + size {
             self.recent.push(self.recent[at]);
@@ -96,7 +96,7 @@ impl<'a> LargeBlock<'a> {
         let (taken, rest) = self
             .stored
             .split_at_checked(size)
-            .ok_or_else(|| Codec::Snappy.corrupt("a block that is cut off"))?;
+            .ok_or_else(|| Codec::Snappy.corrupt("truncated block"))?;
         self.stored = rest;
         Ok(taken)
     }

@@ -105,7 +105,7 @@ impl<'a> Frames<'a> {
                 self.frame = None;
                 decoder.reinit().map_err(corrupt)?;
             } else if (read, given) == (0, 0) {
-                return Err(Codec::Zstd.corrupt("a frame that is cut off"));
+                return Err(Codec::Zstd.corrupt("truncated frame"));
             }
             if given > 0 {
                 return Ok(());
@@ -135,7 +135,8 @@ impl Frame {
         let window = window(stored).unwrap_or(0);
         if WINDOW_MAX < window {
             return Err(Codec::Zstd.corrupt(format!(
-                "a window of {window} bytes, and at most {WINDOW_MAX} are taken; level 19 and those below have smaller ones"
+                "a window of {window} bytes exceeds the limit of {WINDOW_MAX}; compression level 19 and \
+                 below use smaller windows"
             )));
         }
         Ok(Frame {
@@ -148,8 +149,8 @@ impl Frame {
         self.decompressed += size as u64;
         if WINDOW_UNRESTRICTED_MAX < self.window && LARGE_WINDOW_CONTENT_MAX < self.decompressed {
             return Err(Codec::Zstd.corrupt(format!(
-                "a window of {} bytes, and more than {LARGE_WINDOW_CONTENT_MAX} bytes when decompressed; level 19 and \
-                 those below have smaller windows",
+                "a frame with a window of {} bytes decompresses to more than {LARGE_WINDOW_CONTENT_MAX} \
+                 bytes; compression level 19 and below use smaller windows",
                 self.window
             )));
         }
@@ -177,10 +178,10 @@ fn window(frame: &[u8]) -> Option<u64> {
 /// Writes one frame whose length is not known before.
 pub(super) fn encoder<W: Write>(level: Option<i32>, out: W) -> Encoder<'static, W> {
     let level = level.unwrap_or(DEFAULT_COMPRESSION_LEVEL);
-    Encoder::new(out, level).expect("a context without a dictionary can always be made")
+    Encoder::new(out, level).expect("creating a context without a dictionary cannot fail")
 }
 
 pub(super) fn compress(level: Option<i32>, plain: &[u8]) -> Vec<u8> {
     let level = level.unwrap_or(DEFAULT_COMPRESSION_LEVEL);
-    bulk::compress(plain, level).expect("the output has room for the worst case")
+    bulk::compress(plain, level).expect("the output buffer is sized for the worst case")
 }

@@ -265,7 +265,7 @@ fn records_that_do_not_fit_their_batch_are_refused() {
     assert!(matches!(
         read("01", 1),
         Err(BatchError::Record {
-            what: "a negative size",
+            what: "negative record size",
             ..
         })
     ));

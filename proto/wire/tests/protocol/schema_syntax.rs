@@ -32,12 +32,12 @@ fn a_struct_is_defined_where_it_is_used_first() {
     let twice = with("  a Inner\n    x int8\n  b Inner\n    x int8").unwrap_err();
     assert_eq!(
         twice,
-        "line 5: Inner must be defined exactly once, where it is used first"
+        "line 5: Inner must be defined exactly once, at its first use"
     );
     let never = with("  a Inner").unwrap_err();
     assert_eq!(
         never,
-        "line 3: Inner must be defined exactly once, where it is used first"
+        "line 3: Inner must be defined exactly once, at its first use"
     );
 }
 
@@ -45,16 +45,16 @@ fn a_struct_is_defined_where_it_is_used_first() {
 fn a_mistake_is_named_with_its_line() {
     assert_eq!(
         with("  a").unwrap_err(),
-        "line 3: a field is `name type [versions] [tag N] [= default]`"
+        "line 3: expected a field of the form `name type [versions] [tag N] [= default]`"
     );
-    assert_eq!(with("  a int33").unwrap_err(), "line 3: `int33` is no type");
+    assert_eq!(with("  a int33").unwrap_err(), "line 3: unknown type `int33`");
     assert_eq!(
         with("  a int32 3+ always").unwrap_err(),
-        "line 3: what is `always`?"
+        "line 3: unexpected `always`"
     );
     assert_eq!(
         with("  a int32 3+5").unwrap_err(),
-        "line 3: `3+5` is not a number that fits"
+        "line 3: `3+5` is not a number in the allowed range"
     );
     assert_eq!(
         with("  a int32\n    b int8").unwrap_err(),
@@ -62,9 +62,9 @@ fn a_mistake_is_named_with_its_line() {
     );
     assert_eq!(
         parse("api X").unwrap_err(),
-        "line 1: the first line is `api NAME NUMBER`"
+        "line 1: the first line must be `api NAME NUMBER`"
     );
-    assert_eq!(parse("api X 1").unwrap_err(), "no request");
+    assert_eq!(parse("api X 1").unwrap_err(), "the request is missing");
     let head = parse("api X 1\nanswer 0").unwrap_err();
     assert_eq!(head, "line 2: expected `request VERSIONS [flexible VERSION]`");
     let more = parse("api X 1\nrequest 0\nresponse 0\nmore 0").unwrap_err();

@@ -23,7 +23,7 @@ const MUTANTS: &[Mutant] = &[
         checker: Checker::Test {
             package: "controller",
             program: "power_loss",
-            test: "what_was_acknowledged_survives_a_power_loss",
+            test: "acknowledged_entry_survives_a_power_loss",
             message: "an acknowledged entry was lost with the power",
         },
     },

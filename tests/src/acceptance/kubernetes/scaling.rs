@@ -85,7 +85,7 @@ pub fn too_few(release: &Release) -> Result<String> {
         let output = until("it says why", || {
             let log = release.namespace.kubectl("logs millrace-broker-2 -c scale")?;
             log.lines()
-                .find(|line| line.contains("refused"))
+                .find(|line| line.contains("cannot drain"))
                 .map(str::to_owned)
                 .context(log)
         })?;

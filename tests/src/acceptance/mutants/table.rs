@@ -210,19 +210,19 @@ pub const ALL: &[Mutant] = &[
     by_test(
         "two_changes_at_once",
         QUORUM,
-        "seeds_keep_every_law",
+        "seeds_keep_every_invariant",
         "several at once",
     ),
     by_test(
         "silent_newcomer_counted",
         QUORUM,
-        "seeds_keep_every_law",
+        "seeds_keep_every_invariant",
         "a vote without the log",
     ),
     by_test(
         "old_incarnation_votes",
         QUORUM,
-        "seeds_keep_every_law",
+        "seeds_keep_every_invariant",
         "committed is durable",
     ),
     by_sim_with(
@@ -244,7 +244,7 @@ pub const ALL: &[Mutant] = &[
     by_test(
         "refused_batch_proposed_again",
         DRIVER,
-        "driver::a_refused_proposal_is_never_proposed_again",
+        "driver::rejected_proposal_is_never_proposed_again",
         "a batch is never proposed twice",
     ),
     by_test(
@@ -256,13 +256,13 @@ pub const ALL: &[Mutant] = &[
     by_test(
         "commit_before_sync",
         STORE,
-        "what_was_acknowledged_survives_a_power_loss",
+        "acknowledged_entry_survives_a_power_loss",
         "an acknowledged entry was lost with the power",
     ),
     by_test(
         "vote_not_synced",
         STORE,
-        "a_vote_that_was_given_survives_a_power_loss",
+        "granted_vote_survives_a_power_loss",
         "a vote that was given was lost with the power",
     ),
 ];

@@ -58,7 +58,7 @@ pub fn aborts_on_policy_change() -> Result<String> {
         &bootstrap,
         "config set brokers log.cleaner.io.max.bytes.per.second=100",
     )?;
-    wait_for_log_line(&cluster, broker(1), &["other settings", "Some(100)"])?;
+    wait_for_log_line(&cluster, broker(1), &["settings changed", "Some(100)"])?;
     millrace(&bootstrap, &format!("config set topic:users {COMPACT}"))?;
     wait::until("a cleaning is under way", TIMEOUT, || {
         ensure!(0.0 < metric(&cluster, broker(1), CLEANER_IO_METRIC)?);
@@ -66,7 +66,7 @@ pub fn aborts_on_policy_change() -> Result<String> {
     })?;
 
     millrace(&bootstrap, "config set topic:users cleanup.policy=delete")?;
-    wait_for_log_line(&cluster, broker(1), &["called off", "users-0"])?;
+    wait_for_log_line(&cluster, broker(1), &["cleaning cancelled", "users-0"])?;
     millrace(
         &bootstrap,
         "config set brokers log.cleaner.io.max.bytes.per.second=1e12",
@@ -144,7 +144,7 @@ pub fn reports_uncleanable_log() -> Result<String> {
     ensure!(before == after, "{before} bytes have become {after}");
 
     flip()?;
-    wait_for_log_line(&cluster, broker(1), &["not uncleanable any more", "damaged-0"])?;
+    wait_for_log_line(&cluster, broker(1), &["no longer uncleanable", "damaged-0"])?;
     wait_for_records(&bootstrap, ("damaged", 1), &latest_per_key(&damaged))?;
     wait::until_equal("the metric", TIMEOUT, false, marked)?;
     millrace(&bootstrap, "status --check")?;

@@ -56,7 +56,7 @@ pub fn node_loss_on_up() -> Result<String> {
     has_every_phase(&report)?;
     let events = report["steps"][0]["events"].to_string();
     ensure!(
-        events.contains("is active") && events.contains("find its port closed"),
+        events.contains("is active") && events.contains("report that its port is closed"),
         "{events}"
     );
     ensure!(
@@ -66,9 +66,9 @@ pub fn node_loss_on_up() -> Result<String> {
     report["summary"]["gap"]["median_ms"] = 100.into();
     std::fs::write(up.dir().join("before.json"), report.to_string())?;
     let again = up.run(&format!("drill node-loss {LIGHT_LOAD} --baseline before.json"))?;
-    again.expect_exit(1, "regression: longest gap")?;
+    again.expect_exit(1, "regression: the median of \"longest gap\"")?;
     ensure!(
-        again.stdout.contains("all are there, once and in order"),
+        again.stdout.contains("all are present exactly once and in order"),
         "{again:#?}"
     );
     up.stop()?;
@@ -82,12 +82,12 @@ pub fn preconditions_and_limit() -> Result<String> {
     cli.expect_exit(
         "drill broker-kill",
         2,
-        &["no process of a `millrace up`", "--hook"],
+        &["does not belong to a `millrace up`", "--hook"],
     )?;
     cli.run("topic create single --partitions 3 --replication-factor 1")?;
     let untouched = |_: &mut Cluster, action: &str, _| anyhow::bail!("{action} was asked for");
     run_with_hook(&mut cluster, "broker-kill", untouched)?
-        .expect_exit(1, "single cannot be written while a broker is away")?;
+        .expect_exit(1, "single would reject writes while a broker is down")?;
     cluster.terminate(broker(3))?;
     run_with_hook(&mut cluster, "controller-kill", untouched)?.expect_exit(1, "not healthy")?;
     cluster.start_all()?;
@@ -96,8 +96,8 @@ pub fn preconditions_and_limit() -> Result<String> {
         "silence --only broker --partitions 3 --limit 2 --allow-unavailable",
         signal_hook,
     )?;
-    stopped.expect_exit(1, "no acknowledgement for the --limit of 2 s")?;
-    ensure!(stopped.stdout.contains("all are there"), "{stopped:#?}");
+    stopped.expect_exit(1, "no acknowledgement within the --limit of 2 s")?;
+    ensure!(stopped.stdout.contains("all are present"), "{stopped:#?}");
     cli.run("status --check")?;
     let topics = cli.run("topic list")?;
     ensure!(!topics.contains("drill"), "{topics}");
@@ -124,7 +124,7 @@ pub fn partition_roll_and_kill() -> Result<String> {
         .collect::<Result<String>>()?;
     let line = logs
         .lines()
-        .find(|line| line.contains("broker given up") && line.contains("no answer to brokers"));
+        .find(|line| line.contains("broker given up") && line.contains("no response to brokers"));
     let line = line.context("no log names the evidence")?.to_owned();
     has_every_phase(
         &run_with_hook(

@@ -35,7 +35,7 @@ pub fn effects() -> Result<String> {
     cli.expect_exit(
         "config set topic:orders retention.ms=86400000 --dry-run",
         0,
-        &["nothing more"],
+        &["no additional data"],
     )?;
     cli.expect_exit(
         "config set topic:orders retention.ms=soon --dry-run",
@@ -45,7 +45,7 @@ pub fn effects() -> Result<String> {
     cli.expect_exit("topic delete orders --dry-run", 0, &["orders"])?;
     cluster.terminate(broker(2))?;
     let line = "config set topic:orders min.insync.replicas=2 --dry-run";
-    let output = cli.wait_for_output(line, "1 partition would be under min.insync.replicas")?;
+    let output = cli.wait_for_output(line, "1 partition would fall below min.insync.replicas")?;
     write(&cluster, "orders", -1, 1)?;
     ensure!(bytes < segment.metadata()?.len(), "a dry run has deleted");
     cli.run("config set topic:orders retention.ms=1")?;

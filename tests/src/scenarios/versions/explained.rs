@@ -91,12 +91,12 @@ impl Transcript {
         self.explain(
             "A level is not finalised.",
             "feature millrace.version",
-            "nobody is against it",
+            "no node blocks the upgrade",
         )?;
         self.explain(
             "A level has no way back.",
             "feature metadata.version",
-            "cannot go below",
+            "a downgrade below",
         )?;
         self.cli.run("config set broker:2 cordoned.log.dirs=*")?;
         self.explain("A broker was cordoned.", "broker 2", "no new replicas")?;
@@ -137,12 +137,12 @@ impl Transcript {
         self.explain(
             "Too few replicas are left.",
             "partition orders-0",
-            "refuses writes",
+            "rejects writes",
         )?;
         self.explain(
             "So it is with the offsets of groups.",
             "group billing",
-            "can neither commit",
+            "cannot commit offsets",
         )?;
         self.cluster.kill(broker(1))?;
         self.explain("The last broker was killed.", "", "without a leader")
@@ -163,7 +163,7 @@ impl Transcript {
         self.explain(
             "It was made the leader, and the others returned.",
             "partition orders-0",
-            "is well",
+            "is healthy",
         )?;
         self.cluster.kill_all(&[controller(1), controller(2)])?;
         self.explain(
@@ -178,8 +178,8 @@ impl Transcript {
 /// still say what it had committed.
 fn normalize(line: &str) -> String {
     let verdicts = [
-        "whether committed records are given up is not known",
-        "at least 5 committed records are given up",
+        "it is unknown whether committed records are lost",
+        "at least 5 committed records are lost",
     ];
     let line = verdicts
         .iter()

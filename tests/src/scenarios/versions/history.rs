@@ -51,8 +51,12 @@ pub fn changes_are_attributed() -> Result<String> {
         0,
         &["retention.ms = 5\n"],
     )?;
-    cli.expect_exit(&format!("metadata show {KEY}"), 1, &["there is nothing at"])?;
-    cli.expect_exit("metadata show --at 2001-01-01", 1, &["the cluster began at"])?;
+    cli.expect_exit(&format!("metadata show {KEY}"), 1, &["nothing found at"])?;
+    cli.expect_exit(
+        "metadata show --at 2001-01-01",
+        1,
+        &["the cluster was created at"],
+    )?;
     cli.expect_exit(
         &format!("metadata diff {first} {second} /topics"),
         0,

@@ -52,7 +52,7 @@ pub fn last_replica_standing() -> Result<String> {
     cluster.start(broker(1))?;
     cluster.wait_until_serving()?;
     // A preview waits for all that an election would.
-    cli.wait_for_output("partition recover orders-0", "which ends at 50")?;
+    cli.wait_for_output("partition recover orders-0", "with log end offset 50")?;
     cli.expect_exit(EXPLAIN, 0, &["has no leader; ISR none, ELR 3,2"])?;
     cluster.start(broker(2))?;
     cli.wait_for_output(EXPLAIN, "leader 2")?;
@@ -76,7 +76,8 @@ pub fn best_log() -> Result<String> {
     cluster.start(broker(1))?;
     cluster.start(broker(2))?;
     cluster.wait_until_serving()?;
-    let verdict = "the log of broker 2, which ends at 30: at least 7 committed records are given up";
+    let verdict =
+        "broker 2 becomes leader of orders-0, with log end offset 30: at least 7 committed records are lost";
     let output = cli.wait_for_output("partition recover orders-0 --preview", verdict)?;
     cli.expect_exit(EXPLAIN, 0, &["has no leader"])?;
     cli.expect_exit("partition recover orders-0 --execute", 0, &[verdict])?;
@@ -100,7 +101,11 @@ pub fn best_log() -> Result<String> {
         cluster.log(controller(1))?.contains(verdict),
         "it is not in the log"
     );
-    cli.expect_exit(EXPLAIN, 0, &["it had an unclean election", verdict])?;
+    cli.expect_exit(
+        EXPLAIN,
+        0,
+        &["the partition had an unclean leader election", verdict],
+    )?;
     Ok(output)
 }
 

@@ -50,18 +50,18 @@ pub fn upgrade_and_downgrade() -> Result<String> {
 
     cli.wait_for_output("features upgrade --dry-run", "would go")?;
     cluster.kill(controller(3))?;
-    cli.wait_for_output(WHAT_IF, "undone by")?;
+    cli.wait_for_output(WHAT_IF, "can be undone with")?;
     // Now nobody remembers what it runs.
     cluster.kill_all(&[controller(1), controller(2)])?;
     cluster.start(controller(1))?;
     cluster.start(controller(2))?;
     crate::quorum::active(&cluster)?;
-    cli.expect_exit(WHAT_IF, 3, &["blocked: controller 103 does not answer"])?;
-    cli.expect_exit("features upgrade", 1, &["controller 103 does not answer"])?;
+    cli.expect_exit(WHAT_IF, 3, &["blocked: controller 103 does not respond"])?;
+    cli.expect_exit("features upgrade", 1, &["controller 103 does not respond"])?;
     cluster.start(controller(3))?;
     cli.wait_for_output(
         WHAT_IF,
-        "undone by `millrace features downgrade --feature millrace.version=0`",
+        "can be undone with `millrace features downgrade --feature millrace.version=0`",
     )?;
     cli.wait_for_output(
         "features upgrade --dry-run",
@@ -77,13 +77,13 @@ pub fn upgrade_and_downgrade() -> Result<String> {
     wait::until_equal("the level", TIMEOUT, "2".into(), level)?;
     ensure!(quota(&cluster, false)? == 0, "a quota was refused at its level");
     let down = "features downgrade --feature millrace.version=0";
-    cli.expect_exit(down, 1, &["lost would be: client quotas (1)"])?;
+    cli.expect_exit(down, 1, &["the downgrade would delete client quotas (1)"])?;
     cli.expect_exit(&format!("{down} --unsafe"), 0, &["went from 2 to 0"])?;
     cli.expect_exit("metadata blame /quotas", 0, &["alice", "(removed)"])?;
     cli.expect_exit(
         "features downgrade --feature metadata.version=4.2 --unsafe",
         1,
-        &["no downgrade crosses"],
+        &["a downgrade below that level is not possible"],
     )?;
     Ok("blocked, tried, finalised, used, and lowered only by force".to_owned())
 }
@@ -121,7 +121,11 @@ pub fn drill(older: &Path) -> Result<String> {
     let verdict = under_load::run(&client_config, TOPIC, 6, || {
         let before = kept()?;
         roll(&mut cluster, &all[..5], None)?;
-        output.push(cli.expect_exit(WHAT_IF, 3, &["blocked: broker 3 does not know millrace.version"])?);
+        output.push(cli.expect_exit(
+            WHAT_IF,
+            3,
+            &["blocked: broker 3 does not support millrace.version"],
+        )?);
         roll(&mut cluster, &all[5..], None)?;
         cli.run(&format!("config set topic:{TOPIC} retention.ms=123456789"))?;
         ensure!(

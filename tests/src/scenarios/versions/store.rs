@@ -62,7 +62,7 @@ fn expect_start_failure(cluster: &mut Cluster, id: NodeId, message: &str) -> Res
 
 /// BC-026: without the snapshots that took the place of its log, a controller does not start with what is left.
 pub fn snapshots_deleted(changes: u32) -> Result<String> {
-    const HOLE: &str = "the log begins behind the newest snapshot";
+    const HOLE: &str = "gap between the newest readable snapshot and the start of the log";
     let mut cluster = with_snapshots_every(2_000)
         .set("metadata.max.retention.bytes", 4_096)
         .start()?;
@@ -207,19 +207,19 @@ pub fn written_by_a_newer_release() -> Result<String> {
             broker(1),
             "meta.properties",
             properties,
-            "version 99 where 1 is known",
+            "version 99, expected version 1",
         ),
         (
             controller(1),
             "meta.properties",
             properties,
-            "version 99 where 1 is known",
+            "version 99, expected version 1",
         ),
         (
             controller(1),
             "metadata.floor",
             floor,
-            "format MFL9 where MFL1 is known",
+            "format MFL9, but this release reads only MFL1",
         ),
     ] {
         let file = cluster.data_dir(id)?.join(file);

@@ -27,15 +27,15 @@ impl LeaderState {
         }
         assert!(
             ignores_min || !self.is_under_min_isr(),
-            "no watermark moves below min.insync.replicas"
+            "the high watermark never advances below min.insync.replicas"
         );
         assert!(
             candidate <= self.log.end.0,
-            "only what is written can be committed"
+            "the high watermark never exceeds the log end offset"
         );
         assert!(
             self.is_replicated_to_isr(candidate),
-            "no watermark passes an in-sync replica"
+            "the high watermark never passes an ISR member"
         );
         self.log.high_watermark = HighWatermark(candidate);
         let outcome = self.replicated_outcome();

@@ -366,7 +366,7 @@ impl LeaderState {
     pub(super) fn await_replication(&mut self, waiter: WaiterId, required: Offset) -> Vec<Effect> {
         assert!(
             required <= self.log.end.0,
-            "only what is appended can be waited for"
+            "a waiter waits only for appended offsets"
         );
         let waits = !mutants::is_selected(Mutant::AcknowledgedBeforeReplicated);
         if required <= self.log.high_watermark.0 || !waits {

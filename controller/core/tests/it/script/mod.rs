@@ -778,7 +778,7 @@ fn format_effect(effect: &Effect) -> String {
                 expired.cause,
                 expired.unresponsive_for.as_millis(),
             );
-            format!("broker {broker} is given up: {cause:?} after {silent} ms")
+            format!("broker {broker} is fenced: {cause:?} after {silent} ms")
         }
         Effect::UncleanElectionCommitted(election) => format!("unclean: {election}"),
         other => format!("{other:?}"),

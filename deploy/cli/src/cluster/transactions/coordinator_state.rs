@@ -151,8 +151,12 @@ pub async fn describe(cluster: &mut Cluster, id: &str) -> Result<(TxnDescription
     };
     let reply = coordinator::call(cluster, CoordinatorKey::Transaction(id), 0, &request, code).await?;
     let state = reply.response.transaction_states.into_iter().next();
-    let state =
-        state.ok_or_else(|| CliError::Failed(format!("{}: the answer is empty", escape_control(id))))?;
+    let state = state.ok_or_else(|| {
+        CliError::Failed(format!(
+            "{}: the broker returned an empty response",
+            escape_control(id)
+        ))
+    })?;
     Ok((parse_description(state)?, reply.coordinator.to_string()))
 }
 
@@ -163,8 +167,9 @@ pub async fn describe(cluster: &mut Cluster, id: &str) -> Result<(TxnDescription
 pub fn check_coordinator_error(code: ErrorCode, what: &str) -> Result<(), CliError> {
     match coordinator::is_unavailable(code) {
         true => Err(CliError::Failed(format!(
-            "{what}: {code}: a coordinator of transactions is moving or missing; try again, and if it stays so \
-             `millrace status` shows whether partitions of {TXN_STATE_TOPIC} lack brokers"
+            "{what}: {code}: a transaction coordinator is moving or unavailable; retry, and if the \
+             error persists, run `millrace status` to check for unavailable partitions of \
+             {TXN_STATE_TOPIC}"
         ))),
         false => check_error(code, None, what),
     }

@@ -145,7 +145,11 @@ async fn query_leaders(
     for (tp, leader) in partitions {
         match leader {
             Some(leader) => by_leader.entry(leader).or_default().push(tp),
-            None => all.record_failure(tp, "no leader; `millrace status` shows more".to_owned(), None),
+            None => all.record_failure(
+                tp,
+                "the partition has no leader; run `millrace status` for details".to_owned(),
+                None,
+            ),
         }
     }
     let send =

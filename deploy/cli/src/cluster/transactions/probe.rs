@@ -22,8 +22,8 @@ use crate::error::CliError;
 /// How the ids begin that are asked about; operators meet them in the log of refusals.
 const PROBE_ID_PREFIX: &str = "~millrace-probe-";
 
-const HIDDEN_IDS_MESSAGE: &str = "whoever asks may not describe every transactional id; `millrace acl explain` says to an \
-    operator which rule is missing";
+const HIDDEN_IDS_MESSAGE: &str = "the caller is not authorized to describe every transactional id; an operator can run `millrace acl \
+ explain` to find the missing ACL";
 
 /// What coordinators said.
 #[derive(Debug, Default)]
@@ -74,7 +74,8 @@ pub async fn probe_coordinators(brokers: &mut BrokerFanOut, producers: &[i64]) -
     }
     if let Some(missing) = (0..count).find(|partition| !covered.contains(partition)) {
         probe.incomplete_reason.get_or_insert(format!(
-            "no coordinator answers for {TXN_STATE_TOPIC}-{missing}; `millrace status` shows whether it has a leader"
+            "no transaction coordinator responds for {TXN_STATE_TOPIC}-{missing}; run `millrace status` \
+             to check that the partition has a leader"
         ));
     }
     if probe.incomplete_reason.is_none() && 0 < count {
@@ -95,7 +96,11 @@ async fn list_for_producers(client: &mut Client, producers: &[i64]) -> Result<Ve
 /// How many partitions `__transaction_state` has; none before the first transactional id.
 async fn txn_partition_count(brokers: &mut BrokerFanOut) -> Result<i32, CliError> {
     let response = brokers.cluster.metadata(&[TXN_STATE_TOPIC]).await?;
-    let empty = || CliError::Failed(format!("{TXN_STATE_TOPIC}: the answer is empty"));
+    let empty = || {
+        CliError::Failed(format!(
+            "{TXN_STATE_TOPIC}: the broker returned an empty response"
+        ))
+    };
     let topic = response.topics.first().ok_or_else(empty)?;
     if topic.error_code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION {
         check_error(topic.error_code, None, TXN_STATE_TOPIC)?;

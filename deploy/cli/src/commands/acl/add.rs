@@ -50,7 +50,7 @@ pub async fn run(cluster: &mut Cluster, added: Vec<Acl>, style: Style) -> Result
         .filter(|pattern| done.iter().any(|acl| ResourcePattern::from_acl(acl) == **pattern))
     {
         eprint(&format!(
-            "{pattern} was open to everybody while no rule named it; from now on only those whom a rule allows may use it"
+            "{pattern} had no ACL and was open to all principals; now only principals that an ACL allows can use it"
         ));
     }
     match rejected.is_empty() {

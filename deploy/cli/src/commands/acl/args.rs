@@ -84,13 +84,14 @@ impl AclArgs {
     /// With exit code 2, where nothing is said of whom or what the rules are about.
     pub fn to_filters(&self) -> Result<Vec<AclFilter>, CliError> {
         if self.producer || self.consumer {
-            let line = "--all takes rules whatever they allow; leave --producer and --consumer out";
+            let line = "--all removes ACLs regardless of their operations; omit --producer and --consumer";
             return Err(CliError::Usage(vec![line.to_owned()]));
         }
         let patterns = self.on.patterns();
         let principals = self.principals();
         if patterns.is_empty() && principals.is_empty() {
-            let line = "--all needs somebody (--allow, --deny) or a resource, such as --topic: it does not remove every rule";
+            let line = "--all requires a principal (--allow, --deny) or a resource (such as --topic); it cannot \
+             remove every ACL";
             return Err(CliError::Usage(vec![line.to_owned()]));
         }
         let mut filters = vec![AclFilter::default()];
@@ -127,27 +128,30 @@ impl AclArgs {
         let is_shorthand = self.producer || self.consumer;
         expect(
             !self.principals().is_empty(),
-            "who? --allow User:NAME, or --deny User:NAME",
+            "missing principal: use --allow User:NAME or --deny User:NAME",
         );
         expect(
             !self.to.is_empty() || is_shorthand,
-            "what? --to read,write for instance, --producer or --consumer",
+            "missing operations: use --to (such as --to read,write), --producer or --consumer",
         );
         let on = &self.on;
         if is_shorthand {
             expect(!on.topics.is_empty(), "--producer and --consumer need a --topic");
             let is_valid = self.consumer != on.groups.is_empty();
-            expect(is_valid, "--consumer needs a --group, and --producer has none");
+            expect(
+                is_valid,
+                "--consumer needs a --group, and --producer does not take one",
+            );
             let is_valid = self.producer || on.transactional_ids.is_empty();
-            expect(is_valid, "--transactional-id is for a --producer");
+            expect(is_valid, "--transactional-id requires --producer");
             expect(
                 !on.cluster,
-                "--producer and --consumer need nothing of the --cluster",
+                "--cluster cannot be combined with --producer or --consumer",
             );
         } else {
             expect(
                 !on.patterns().is_empty(),
-                "on what? --topic, --group, --transactional-id or --cluster",
+                "missing resource: use --topic, --group, --transactional-id or --cluster",
             );
         }
         lines
@@ -233,7 +237,7 @@ pub fn unsupported_operation(operation: Operation, on: &ResourcePattern) -> Opti
     let is_supported = operation == Operation::All || supported.contains(&operation);
     (!is_supported).then(|| {
         format!(
-            "{} means nothing for {on}; what does: {}",
+            "operation {} does not apply to {on}; valid operations: {}",
             operation_name(operation),
             format_operations(supported)
         )
@@ -263,9 +267,12 @@ pub fn parse_operation(text: &str) -> Result<Operation, String> {
     let found = Operation::ALL
         .iter()
         .find(|item| normalize(item.name()) == normalize(text));
-    found
-        .copied()
-        .ok_or_else(|| format!("{text:?} is none of {}", format_operations(Operation::ALL)))
+    found.copied().ok_or_else(|| {
+        format!(
+            "unknown operation {text:?}; expected one of {}",
+            format_operations(Operation::ALL)
+        )
+    })
 }
 
 /// Reads who somebody is.
@@ -274,20 +281,20 @@ pub fn parse_operation(text: &str) -> Result<Operation, String> {
 /// With how it is written.
 pub fn parse_principal(text: &str) -> Result<Principal, String> {
     text.parse()
-        .map_err(|()| format!("{text:?} does not say who; is {USER_TYPE}:{text} meant?"))
+        .map_err(|()| format!("{text:?} is not a valid principal; did you mean {USER_TYPE}:{text}?"))
 }
 
 /// Why nobody is ever called so.
 fn principal_error(principal: &Principal) -> Option<String> {
     if principal.kind != USER_TYPE {
         return Some(format!(
-            "{principal}: whoever connects is a {USER_TYPE}; use {USER_TYPE}:{}",
+            "{principal}: the only principal type is {USER_TYPE}; use {USER_TYPE}:{}",
             principal.name
         ));
     }
     let is_pattern = principal.name != WILDCARD && principal.name.ends_with(WILDCARD);
     is_pattern.then(|| {
-        format!("{principal}: rules know users by their whole names, or all of them as {USER_TYPE}:*")
+        format!("{principal}: ACLs match users only by their full name; use {USER_TYPE}:* for all users")
     })
 }
 
@@ -304,7 +311,8 @@ fn host_error(text: &str) -> Option<String> {
     let is_known = text == WILDCARD || text.parse::<IpAddr>().is_ok() || is_range().is_some();
     (!is_known).then(|| {
         format!(
-            "--from {text}: rules know addresses and ranges, such as 10.1.2.3 and 10.0.0.0/8, and no names"
+            "--from {text}: expected an IP address or range, such as 10.1.2.3 or 10.0.0.0/8; host names \
+             are not supported"
         )
     })
 }
@@ -364,20 +372,20 @@ mod tests {
     #[test]
     fn what_is_missing_or_does_not_fit_is_named() {
         for (line, part) in [
-            ("--to read --topic t", "who?"),
-            ("--allow User:a --topic t", "what?"),
-            ("--allow User:a --to read", "on what?"),
+            ("--to read --topic t", "missing principal"),
+            ("--allow User:a --topic t", "missing operations"),
+            ("--allow User:a --to read", "missing resource"),
             (
                 "--allow User:a --consumer --topic t",
                 "--consumer needs a --group",
             ),
             (
                 "--allow User:a --producer --topic t --group g",
-                "--producer has none",
+                "--producer does not take one",
             ),
             (
                 "--allow User:a --to write --topic t --group g",
-                "write means nothing for group g",
+                "operation write does not apply to group g",
             ),
         ] {
             let rejected = parse_args(line).to_acls().unwrap_err();
@@ -397,19 +405,16 @@ mod tests {
         );
         for (line, part) in [
             ("--allow user:a --to read --topic t", "use User:a"),
-            ("--allow User:a* --to read --topic t", "whole names"),
+            ("--allow User:a* --to read --topic t", "only by their full name"),
             (
                 "--allow User:a --to read --topic t --from shop.example",
-                "no names",
+                "host names are not supported",
             ),
             (
                 "--allow User:a --to read --topic t --from 10.0.0.0/33",
-                "no names",
+                "host names are not supported",
             ),
-            (
-                "--allow User:a --to read --topic a*b",
-                "no topic can be called so",
-            ),
+            ("--allow User:a --to read --topic a*b", "invalid topic name"),
         ] {
             assert!(errors(line).contains(part), "{line}: {}", errors(line));
         }

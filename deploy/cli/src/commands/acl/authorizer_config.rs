@@ -27,7 +27,7 @@ pub async fn fetch(cluster: &mut Cluster) -> AuthorizerConfig {
         Ok(values) => parse_entries(&values),
         Err(error) => AuthorizerConfig {
             unknown_reason: Some(format!(
-                "{SUPER_USERS} and {ALLOW_EVERYONE} cannot be seen ({error})"
+                "cannot read {SUPER_USERS} and {ALLOW_EVERYONE} ({error})"
             )),
             ..AuthorizerConfig::default()
         },
@@ -40,7 +40,7 @@ type ConfigEntry = (String, Option<String>);
 async fn config_entries(cluster: &mut Cluster) -> Result<Vec<ConfigEntry>, CliError> {
     cluster.metadata(&[]).await?;
     let id = cluster.brokers().keys().next().copied();
-    let id = id.ok_or_else(|| CliError::Failed("no broker is known".to_owned()))?;
+    let id = id.ok_or_else(|| CliError::Failed("the cluster reports no brokers".to_owned()))?;
     let target = ConfigTarget::Broker(id);
     let (resource_type, resource_name) = wire_resource(&target);
     let request = DescribeConfigsRequest {
@@ -85,7 +85,7 @@ fn parse_entries(entries: &[ConfigEntry]) -> AuthorizerConfig {
         },
         unknown_reason: (!hidden.is_empty()).then(|| {
             format!(
-                "{} cannot be seen: the cluster keeps it secret",
+                "cannot read {}: the cluster hides sensitive values",
                 hidden.join(" and ")
             )
         }),
@@ -129,7 +129,7 @@ mod tests {
         assert!(
             hidden
                 .unknown_reason
-                .is_some_and(|line| line.starts_with("super.users cannot be seen"))
+                .is_some_and(|line| line.starts_with("cannot read super.users:"))
         );
     }
 }

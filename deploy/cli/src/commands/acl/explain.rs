@@ -47,11 +47,13 @@ impl ExplainAclArgs {
         let patterns = self.on.patterns();
         let [resource] = patterns.as_slice() else {
             return invalid(
-                "name one resource: --topic, --group, --transactional-id or --cluster".to_owned(),
+                "specify exactly one resource: --topic, --group, --transactional-id or --cluster".to_owned(),
             );
         };
         if !resource.is_single() {
-            return invalid(format!("{resource}: name one resource, not several by a star"));
+            return invalid(format!(
+                "{resource}: specify a single resource, not a wildcard pattern"
+            ));
         }
         if let Some(line) = resource
             .validation_error()
@@ -60,10 +62,10 @@ impl ExplainAclArgs {
             return invalid(line);
         }
         if self.operation == Operation::All {
-            return invalid("all: ask about one operation".to_owned());
+            return invalid("all: specify a single operation".to_owned());
         }
         if self.principal.name == WILDCARD {
-            return invalid(format!("{}: ask about one user", self.principal));
+            return invalid(format!("{}: specify a single user", self.principal));
         }
         Ok(AuthorizationQuery {
             principal: self.principal.clone(),
@@ -104,7 +106,7 @@ pub async fn run(cluster: &mut Cluster, query: &AuthorizationQuery, style: Style
     let view = match fetch_acls(cluster, query).await? {
         None => AuthorizationView {
             allowed: true,
-            because: "the cluster has no authorizer, and everybody may do everything".to_owned(),
+            because: "the cluster has no authorizer, so all operations are allowed".to_owned(),
             rule: None,
             command: None,
             unseen: None,
@@ -174,22 +176,25 @@ fn evaluate(
         resource.resource_type,
         &resource.name,
     );
-    let describe = |acl: &Acl| format!("by the rule \"{}\"", format::summaries([acl]).concat());
+    let describe = |acl: &Acl| format!("matched by the ACL \"{}\"", format::summaries([acl]).concat());
     let (because, deciding_acl, command) = match result {
-        AuthorizationResult::SuperUser => ("he is one of super.users".to_owned(), None, None),
+        AuthorizationResult::SuperUser => ("the principal is listed in super.users".to_owned(), None, None),
         AuthorizationResult::AllowedBy(acl) => (describe(acl), Some(acl), None),
         AuthorizationResult::NoAclFound => (
-            "no rule names it, and allow.everyone.if.no.acl.found is on".to_owned(),
+            "the resource has no ACL, and allow.everyone.if.no.acl.found is true".to_owned(),
             None,
             None,
         ),
         AuthorizationResult::DeniedBy(acl) => (
-            format!("{}; this removes it, for whomever it is about:", describe(acl)),
+            format!(
+                "{}; to remove this ACL for every principal it covers, run:",
+                describe(acl)
+            ),
             Some(acl),
             Some(format!("millrace acl remove {}", format::cli_args(acl))),
         ),
         AuthorizationResult::DefaultDeny => (
-            "no rule allows it; this adds one:".to_owned(),
+            "no ACL allows the operation; to add one, run:".to_owned(),
             None,
             Some(format!(
                 "millrace acl add {}",
@@ -225,7 +230,7 @@ impl AuthorizationQuery {
         match acls.iter().find(applies) {
             None => Ok(IpAddr::V4(Ipv4Addr::LOCALHOST)),
             Some(acl) => Err(CliError::Usage(vec![format!(
-                "it depends on where he comes from, by the rule \"{}\": give --from ADDRESS",
+                "the result depends on the client address because of the ACL \"{}\"; specify --from ADDRESS",
                 format::summaries([acl]).concat()
             )])),
         }

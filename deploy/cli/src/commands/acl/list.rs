@@ -39,13 +39,13 @@ pub async fn run(cluster: &mut Cluster, list_filter: &ListFilter, style: Style) 
     }
     if 0 < unrecognized {
         eprint(&format!(
-            "{} not shown: this command does not know their words",
+            "{} not shown: this version of the command does not recognize their fields",
             pluralize(unrecognized, "rule")
         ));
     }
     match style {
         Style::Json => print_json(&format::views(&found)),
-        Style::Text if found.is_empty() => print("no rules"),
+        Style::Text if found.is_empty() => print("no ACLs"),
         Style::Text => format::table_lines(&found).iter().for_each(|line| print(line)),
     }
     Ok(())

@@ -104,22 +104,22 @@ impl ResourcePattern {
     pub fn validation_error(&self) -> Option<String> {
         let name = &self.name;
         if name.is_empty() {
-            return Some(format!("--{} \"\": a name is missing", self.flag_name()));
+            return Some(format!("--{} \"\": the name must not be empty", self.flag_name()));
         }
         let is_plain = |ch: char| ch.is_ascii_alphanumeric() || "._-".contains(ch);
         let is_all = self.pattern_type == PatternType::Literal && name == WILDCARD;
         let is_topic = self.resource_type == ResourceType::Topic;
         if is_topic && !is_all && (!name.chars().all(is_plain) || TOPIC_BYTES_MAX < name.len()) {
             return Some(format!(
-                "{self}: no topic can be called so; names have up to {TOPIC_BYTES_MAX} letters, digits, '.', '_' and '-', and a \
-                 star may stand only at the end, for how they begin"
+                "{self}: invalid topic name; use up to {TOPIC_BYTES_MAX} letters, digits, '.', '_' and \
+                 '-'; '*' is allowed only at the end, to match a prefix"
             ));
         }
         // Groups and transactional ids may be called anything, so that it can only be asked.
         let is_ambiguous = self.pattern_type == PatternType::Prefixed && name.contains(WILDCARD);
         is_ambiguous.then(|| {
             format!(
-                "{self}: a star stands for something only at the end; if it is part of the name, add --literal"
+                "{self}: '*' is a wildcard only at the end of a name; if it is part of the name, add --literal"
             )
         })
     }
@@ -233,10 +233,10 @@ mod tests {
             assert_eq!(good.validation_error(), None, "{good}");
         }
         for (bad, part) in [
-            (topic("", false), "a name is missing"),
-            (topic("a,b", false), "no topic can be called so"),
+            (topic("", false), "the name must not be empty"),
+            (topic("a,b", false), "invalid topic name"),
             (topic("*-orders", false), "only at the end"),
-            (topic("orders-*", true), "no topic can be called so"),
+            (topic("orders-*", true), "invalid topic name"),
             (topic(&"x".repeat(250), false), "up to 249"),
             (group("a*b*"), "--literal"),
         ] {

@@ -77,9 +77,9 @@ impl AclRemoval {
             return Ok(());
         }
         let lines = format::summaries(missing);
-        let lines = lines.iter().map(|line| format!("there is no such rule: {line}"));
+        let lines = lines.iter().map(|line| format!("ACL not found: {line}"));
         let mut lines: Vec<String> = lines.collect();
-        lines.push("`millrace acl list` shows what there is".to_owned());
+        lines.push("run `millrace acl list` to list the existing ACLs".to_owned());
         Err(CliError::Failed(lines.join("\n")))
     }
 }
@@ -87,7 +87,7 @@ impl AclRemoval {
 fn print_acls(what: &str, acls: &BTreeSet<Acl>, style: Style) {
     match style {
         Style::Json => print_json(&format::views(acls)),
-        Style::Text if acls.is_empty() => print(&format!("{what}: no rule")),
+        Style::Text if acls.is_empty() => print(&format!("{what}: no ACLs")),
         Style::Text => {
             let lines = format::summaries(acls);
             lines.iter().for_each(|line| print(&format!("{what}: {line}")));

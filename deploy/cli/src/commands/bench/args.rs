@@ -131,7 +131,7 @@ fn parse_linger(text: &str) -> Result<f64, String> {
         .parse()
         .ok()
         .filter(|millis| (0.0..=3_600_000.0).contains(millis));
-    millis.ok_or_else(|| "a number from 0 to 3600000".to_owned())
+    millis.ok_or_else(|| "expected a number from 0 to 3600000".to_owned())
 }
 
 /// Options of `bench compare`.

@@ -34,7 +34,10 @@ pub struct BatchTemplate {
 impl BatchTemplate {
     /// Batches of at most `batch_size` bytes with values of `record_size` bytes; at least one record fits.
     pub fn new(record_size: usize, batch_size: usize) -> Self {
-        assert!(VALUE_BYTES_MIN <= record_size, "a value has room for the stamp");
+        assert!(
+            VALUE_BYTES_MIN <= record_size,
+            "the value is large enough for the stamp"
+        );
         let mut value = random_letters(record_size);
         value[..STAMP_MAGIC.len()].copy_from_slice(&STAMP_MAGIC);
         let mut builder = BatchBuilder::new(Codec::None);
@@ -54,7 +57,7 @@ impl BatchTemplate {
         let stamp_at = bytes
             .windows(STAMP_MAGIC.len())
             .position(|part| part == STAMP_MAGIC);
-        let stamp_at = stamp_at.expect("the first value begins with the mark") + STAMP_MAGIC.len();
+        let stamp_at = stamp_at.expect("the first value starts with the stamp magic") + STAMP_MAGIC.len();
         Self {
             bytes,
             sizes,
@@ -83,8 +86,8 @@ impl BatchTemplate {
         let size = self.sizes[count];
         let mut bytes = self.bytes[..size].to_vec();
         let mut put = |at: usize, field: &[u8]| bytes[at..at + field.len()].copy_from_slice(field);
-        let count = i32::try_from(count).expect("a batch has few records");
-        let length = i32::try_from(size - 12).expect("a batch is small");
+        let count = i32::try_from(count).expect("the record count fits in an i32");
+        let length = i32::try_from(size - 12).expect("the batch length fits in an i32");
         put(8, &length.to_be_bytes());
         put(23, &(count - 1).to_be_bytes());
         put(27, &time_ms.to_be_bytes());

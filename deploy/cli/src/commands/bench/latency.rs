@@ -13,7 +13,7 @@ pub struct LatencyHistogram(Histogram<u64>);
 impl LatencyHistogram {
     /// None yet.
     pub fn new() -> Self {
-        Self(Histogram::new_with_bounds(1_000, LATENCY_MAX_NS, 3).expect("the bounds are in order"))
+        Self(Histogram::new_with_bounds(1_000, LATENCY_MAX_NS, 3).expect("the histogram bounds are valid"))
     }
 
     /// Takes a time in ns; one beyond the longest counts as the longest.
@@ -23,7 +23,7 @@ impl LatencyHistogram {
 
     /// Takes over the times of another.
     pub fn merge(&mut self, other: &Self) {
-        self.0.add(&other.0).expect("all have the same bounds");
+        self.0.add(&other.0).expect("all histograms have the same bounds");
     }
 
     /// The usual figures; none where nothing was recorded.

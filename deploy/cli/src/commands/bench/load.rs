@@ -149,7 +149,7 @@ pub async fn run(
 /// # Errors
 /// Where nothing is acknowledged.
 pub fn require_acks(load: &LoadSpec) -> Result<(), CliError> {
-    let line = "--acks 0: there is no time to an acknowledgement that never comes";
+    let line = "--acks 0 cannot be benchmarked: without acknowledgements there is no latency to measure";
     match load.shape.acks {
         Acks::None => Err(CliError::Usage(vec![line.to_owned()])),
         _ => Ok(()),
@@ -198,14 +198,14 @@ async fn resolve_target(
     }
     let addresses = cluster.brokers().clone();
     let leaders = by_leader.into_iter().map(|(broker, partitions)| {
-        let unknown = || CliError::Failed(format!("broker {broker} is not known"));
+        let unknown = || CliError::Failed(format!("broker {broker} is not in the cluster metadata"));
         let address = addresses.get(&broker).cloned().ok_or_else(unknown)?;
         Ok(LeaderPartitions { address, partitions })
     });
     let leaders: Result<Vec<LeaderPartitions>, CliError> = leaders.collect();
     let leaders = leaders?;
     let version_for = |cluster: &mut Cluster, api: ApiKey, max_version: i16| {
-        let missing = || CliError::Failed(format!("the brokers do not serve {api}"));
+        let missing = || CliError::Failed(format!("the brokers do not support {api}"));
         cluster.any().usable_version(api, max_version).ok_or_else(missing)
     };
     Ok(LoadTarget {

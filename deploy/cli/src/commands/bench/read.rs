@@ -172,7 +172,7 @@ impl<'a> Reader<'a> {
                 }
                 if *position < batch.header.base_offset {
                     return fail(format!(
-                        "partition {partition}: offsets from {position} on are missing"
+                        "partition {partition}: records are missing from offset {position}"
                     ));
                 }
                 records += count;

@@ -117,13 +117,13 @@ pub fn describe_load(load: &LoadSpec) -> Vec<String> {
     let rate = load.rate.map_or_else(
         || {
             format!(
-                "as many records as it takes, {} requests in flight to each broker",
+                "maximum rate, {} requests in flight to each broker",
                 shape.in_flight
             )
         },
         |rate| {
             format!(
-                "{rate} records/s, due evenly, linger {} ms, at most {} requests in flight",
+                "{rate} records/s, evenly spaced, linger {} ms, at most {} requests in flight",
                 shape.linger_ms, shape.in_flight
             )
         },
@@ -138,9 +138,9 @@ pub fn describe_load(load: &LoadSpec) -> Vec<String> {
             load.record_size, shape.batch_size
         ),
         format!(
-            "acks={}, {idempotent}{}; {} s measured after {} s of the same",
+            "acks={}, {idempotent}{}; {} s measured after {} s of warm-up",
             shape.acks.wire_value(),
-            if load.reads { "" } else { ", nothing is read" },
+            if load.reads { "" } else { ", write only" },
             shape.seconds,
             shape.warm_up
         ),
@@ -158,7 +158,8 @@ pub fn lines(load: &LoadSpec, result: &LoadResult) -> Vec<String> {
     lines.extend(result.stages.iter().flat_map(ProduceStages::lines));
     if result.cost.brokers_cpu.is_none() {
         lines.push(
-            "the brokers' CPU is unknown: name their processes with --pid, or their pages with --metrics"
+            "broker CPU usage is unknown: specify the broker processes with --pid, or their metrics \
+             endpoints with --metrics"
                 .into(),
         );
     }

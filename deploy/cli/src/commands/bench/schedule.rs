@@ -18,7 +18,7 @@ pub struct Schedule {
 impl Schedule {
     /// `rate` records a second from `began` on, in ns on the generator's clock.
     pub fn new(started: u64, rate: f64, linger: u64, batch_records: usize) -> Self {
-        assert!(0.0 < rate, "a rate is more than nothing");
+        assert!(0.0 < rate, "the rate is positive");
         Self {
             started,
             step: 1e9 / rate,

@@ -130,7 +130,7 @@ impl ProduceStages {
         };
         let rows: Vec<Vec<String>> = STAGES.into_iter().zip(&self.0).map(row).collect();
         let mut lines = vec![format!(
-            "{:.0} requests at the brokers; each slow one is counted in the stage that took longest:",
+            "{:.0} produce requests at the brokers; each slow request is counted in its longest stage:",
             self.0[0].requests
         )];
         lines.extend(table(

@@ -153,7 +153,7 @@ impl LoadWriter<'_> {
                 let producer = self.target.producer.map(|(id, epoch)| {
                     let base_sequence = sequences[index];
                     let after = (i64::from(base_sequence) + *count as i64) % (1 << 31);
-                    sequences[index] = i32::try_from(after).expect("the remainder of 2³¹ fits");
+                    sequences[index] = i32::try_from(after).expect("a value modulo 2³¹ fits in an i32");
                     ProducerState {
                         id,
                         epoch,
@@ -211,7 +211,7 @@ impl LoadWriter<'_> {
                     Err(error) => {
                         if !in_flight.state.lock().1 {
                             self.run_state
-                                .fail(format!("{} did not answer: {error}", self.leader.address));
+                                .fail(format!("{} did not respond: {error}", self.leader.address));
                             in_flight.close();
                         }
                         return stats;

@@ -128,7 +128,9 @@ fn parse_client(text: &str) -> Result<Subject, String> {
     let subject: Subject = text.parse()?;
     match subject.role() {
         None => Ok(subject),
-        Some(_) => Err(format!("{text} is a node: give it as {text}=NAME,ADDRESS,…")),
+        Some(_) => Err(format!(
+            "{text} is a node, not a client: specify it as {text}=NAME,ADDRESS,…"
+        )),
     }
 }
 

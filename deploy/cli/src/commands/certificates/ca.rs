@@ -50,7 +50,7 @@ impl CertificateAuthority {
     /// What is wrong with the text.
     pub fn from_pem(pem: &str) -> Result<Self, String> {
         let (certificate, der) = CertificateInfo::parse_pem(pem)?;
-        let key = KeyPair::from_pem(pem).map_err(|error| format!("its key cannot be read: {error}"))?;
+        let key = KeyPair::from_pem(pem).map_err(|error| format!("cannot parse the private key: {error}"))?;
         let issuer = Issuer::from_ca_cert_der(&der.into(), key).map_err(|error| error.to_string())?;
         let begin = pem.find("-----BEGIN CERTIFICATE-----").unwrap_or_default();
         Ok(Self {
@@ -129,5 +129,6 @@ fn base_params(name: &str, now: WallMs, not_after: WallMs) -> CertificateParams 
 }
 
 fn generate_key() -> Result<KeyPair, String> {
-    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(|error| format!("no key can be made: {error}"))
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
+        .map_err(|error| format!("cannot generate a private key: {error}"))
 }

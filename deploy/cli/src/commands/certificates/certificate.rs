@@ -37,10 +37,10 @@ impl CertificateInfo {
         let found = blocks
             .filter_map(Result::ok)
             .find(|block| block.label == "CERTIFICATE");
-        let block = found.ok_or("there is no certificate in it")?;
+        let block = found.ok_or("no certificate found")?;
         let parsed = block
             .parse_x509()
-            .map_err(|error| format!("its certificate cannot be read: {error}"))?;
+            .map_err(|error| format!("cannot parse the certificate: {error}"))?;
         Ok((Self::from_x509(&parsed), block.contents.clone()))
     }
 

@@ -31,7 +31,7 @@ pub fn run(args: &CreateCertificatesArgs, style: Style) -> Result<(), CliError> 
             output.record_kept(subject);
         } else {
             pki.issue(subject, sans, now, args.valid)?;
-            output.record_created(pki.find(subject).expect("it was just made"));
+            output.record_created(pki.find(subject).expect("the certificate was just issued"));
             created.push(subject.clone());
         }
     }
@@ -61,8 +61,8 @@ fn requested_subjects(
         {
             // What a shell makes of `broker-{1..3}=broker-{1..3}.example` is nine words.
             let line = format!(
-                "{0} is given more than once: give all its names in one word, and a pattern in quotes, as in \
-                 '{0}=…' or 'broker-{{1..3}}=…'",
+                "{0} is given more than once: list all its names in one argument, and put a pattern in \
+                 quotes, as in '{0}=…' or 'broker-{{1..3}}=…'",
                 node.subject
             );
             return Err(CliError::Usage(vec![line]));
@@ -90,7 +90,8 @@ fn check_sans_unchanged(
         if sorted(&issued.certificate.sans) != sorted(sans) {
             let present: Vec<String> = issued.certificate.sans.iter().map(ToString::to_string).collect();
             lines.push(format!(
-                "{subject} has a certificate for {}; --replace makes a new key and a certificate for the names given",
+                "{subject} already has a certificate for {}; use --replace to create a new key and a \
+                 certificate for the given names",
                 present.join(",")
             ));
         }
@@ -110,33 +111,34 @@ fn add_next_steps(pki: &PkiDir, created: &[Subject], changed: &SyncChanges, outp
     let others: Vec<&Subject> = changed.properties.iter().filter(is_existing_node).collect();
     if !others.is_empty() {
         output.add_next_step(format!(
-            "Before new nodes start, put the new super.users of {} into their server.properties and restart them one \
-             by one.",
+            "Before you start the new nodes, copy the new super.users of {} into their \
+             server.properties and restart them one at a time.",
             join_names(others)
         ));
     }
     if !nodes.is_empty() {
         output.add_next_step(format!(
-            "Copy the folder of each node to its machine, where only the node can read it: {}.",
+            "Copy each node's folder to its host, and make it readable only by that node: {}.",
             join_names(nodes.iter().copied())
         ));
         let listeners = match nodes.iter().any(|node| node.role() == Some(Role::Broker)) {
-            true => ", whose listeners begin with SSL://",
+            true => ", and use SSL:// for the broker listeners",
             false => "",
         };
         output.add_next_step(format!(
-            "Put the lines of its tls.properties at the end of its server.properties{listeners}."
+            "Append each node's tls.properties to its server.properties{listeners}."
         ));
     }
     if !clients.is_empty() {
         output.add_next_step(format!(
-            "Give each client its folder, and client.properties to its tools as --command-config: {}.",
+            "Give each client its folder, and pass client.properties to its tools with --command-config: {}.",
             join_names(clients)
         ));
     }
     if !created.is_empty() {
         output.add_next_step(format!(
-            "Keep {} here and safe: whoever has it can be anybody, and no node needs it.",
+            "Keep {} here and protect it: it holds the CA key, which can issue a certificate for any \
+             identity. No node needs it.",
             pki.dir().join(super::subject::CA_DIR).display()
         ));
     }

@@ -59,11 +59,13 @@ impl RotationStage {
     /// Why a step cannot be taken yet, if so.
     const fn rejection_reason(self, step: RotationStep) -> Option<&'static str> {
         match (step, self) {
-            (RotationStep::UseNew, Self::Idle) => {
-                Some("nobody would trust a new authority yet, and there is none: begin with trust-both")
-            }
+            (RotationStep::UseNew, Self::Idle) => Some(
+                "there is no new CA yet, so its certificates would not be trusted; run the trust-both \
+                 step first",
+            ),
             (RotationStep::ForgetOld, Self::BothTrusted | Self::Reissuing) => Some(
-                "there are certificates of the old authority, and nobody would trust them: use-new comes first",
+                "some certificates are still signed by the old CA and would no longer be trusted; run \
+                 the use-new step first",
             ),
             _ => None,
         }
@@ -95,7 +97,10 @@ pub fn run(args: &ExchangeArgs, style: Style) -> Result<(), CliError> {
         Some(RotationStep::UseNew) => {
             for issued in issued_by_old_ca(&pki) {
                 pki.issue_by_next_ca(&issued, now, args.valid)?;
-                output.record_created(pki.find(&issued.subject).expect("it was just made"));
+                output.record_created(
+                    pki.find(&issued.subject)
+                        .expect("the certificate was just issued"),
+                );
             }
         }
         Some(RotationStep::ForgetOld) => pki.promote_next_ca()?,
@@ -114,9 +119,15 @@ fn add_next_steps(args: &ExchangeArgs, pki: &PkiDir, output: &mut CommandOutput)
     }
     let (when, step) = match (stage, stage.next_step()) {
         (RotationStage::Idle, _) if args.step == Some(RotationStep::ForgetOld) => return,
-        (RotationStage::Idle, _) => ("To begin", "trust-both"),
-        (_, RotationStep::UseNew) => ("When everybody has the files, and not before", "use-new"),
-        (..) => ("When everybody has the files, and not before", "forget-old"),
+        (RotationStage::Idle, _) => ("To start the CA rotation, run", "trust-both"),
+        (_, RotationStep::UseNew) => (
+            "Only after every node and client has the new files, run",
+            "use-new",
+        ),
+        (..) => (
+            "Only after every node and client has the new files, run",
+            "forget-old",
+        ),
     };
     output.add_next_step(format!(
         "{when}: `millrace certificates exchange {} {step}`.",

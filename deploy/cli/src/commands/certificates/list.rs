@@ -62,7 +62,7 @@ pub fn run(args: &ListCertificatesArgs, style: Style) -> Result<(), CliError> {
             false => "renew",
         };
         return Err(CliError::Failed(format!(
-            "ends soon: {}; `millrace certificates {command} {}` is next",
+            "certificates expire soon: {}; run `millrace certificates {command} {}`",
             expiring.join(", "),
             args.dir.display()
         )));

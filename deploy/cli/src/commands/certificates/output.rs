@@ -67,10 +67,10 @@ impl CommandOutput {
         }
         for item in &self.made {
             let day = item.ends.split('T').next().unwrap_or_default();
-            print(&format!("{}: made, ends {day}", item.name));
+            print(&format!("{}: created, expires {day}", item.name));
         }
         for name in &self.kept {
-            print(&format!("{name}: kept as it is"));
+            print(&format!("{name}: already exists, unchanged"));
         }
         let others: Vec<&str> = (self.changed.iter())
             .filter(|name| !self.made.iter().any(|created| created.name == **name))

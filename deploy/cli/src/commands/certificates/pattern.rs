@@ -23,7 +23,10 @@ pub struct NodeSpec {
 /// A sentence that says what is wrong with it.
 pub fn parse_nodes(word: &str) -> Result<Vec<NodeSpec>, String> {
     let (node_pattern, sans) = word.split_once('=').ok_or_else(|| {
-        format!("{word:?}: names and addresses must follow, as in broker-1=broker-1.example,10.0.0.5")
+        format!(
+            "{word:?}: host names or addresses must follow the node name, as in \
+         broker-1=broker-1.example,10.0.0.5"
+        )
     })?;
     let subjects = expand_braces(node_pattern)?;
     let mut nodes = Vec::new();
@@ -31,7 +34,7 @@ pub fn parse_nodes(word: &str) -> Result<Vec<NodeSpec>, String> {
         let subject: Subject = name.parse()?;
         if subject.role().is_none() {
             return Err(format!(
-                "{name:?} is no node: nodes are called broker-ID and controller-ID; for a client use --client {name}"
+                "{name:?} is not a node name: expected broker-ID or controller-ID; for a client use --client {name}"
             ));
         }
         let sans = Vec::new();
@@ -41,7 +44,7 @@ pub fn parse_nodes(word: &str) -> Result<Vec<NodeSpec>, String> {
         let each = expand_braces(san.trim())?;
         if each.len() != 1 && each.len() != nodes.len() {
             return Err(format!(
-                "{san:?} stands for {} names, and {node_pattern} for {}",
+                "{san:?} expands to {} names, but {node_pattern} expands to {}",
                 each.len(),
                 nodes.len()
             ));
@@ -62,7 +65,7 @@ fn expand_braces(text: &str) -> Result<Vec<String>, String> {
     let Some((before, rest)) = text.split_once('{') else {
         return Ok(vec![text.to_owned()]);
     };
-    let invalid = || format!("{text:?}: one pair of braces may hold numbers, as in broker-{{1..3}}");
+    let invalid = || format!("{text:?}: expected a single numeric range in braces, as in broker-{{1..3}}");
     let (range, after) = rest.split_once('}').ok_or_else(invalid)?;
     let (first, last) = range.split_once("..").ok_or_else(invalid)?;
     let number = |digits: &str| digits.parse::<u32>().map_err(|_| invalid());
@@ -71,7 +74,9 @@ fn expand_braces(text: &str) -> Result<Vec<String>, String> {
         return Err(invalid());
     }
     if NODES_MAX <= high - low {
-        return Err(format!("{text:?}: at most {NODES_MAX} at a time"));
+        return Err(format!(
+            "{text:?}: a range can contain at most {NODES_MAX} numbers"
+        ));
     }
     // `{01..10}` keeps its zeros, as in a shell.
     let width = if first.starts_with('0') { first.len() } else { 1 };
@@ -114,13 +119,13 @@ mod tests {
     #[test]
     fn what_is_wrong_is_said_with_an_example() {
         for (word, text) in [
-            ("broker-1", "must follow, as in"),
-            ("broker-1=", "is no host name"),
+            ("broker-1", "must follow the node name, as in"),
+            ("broker-1=", "is not a valid host name"),
             ("orders=a", "use --client orders"),
-            ("broker-x=a", "the node.id must stand behind broker-"),
+            ("broker-x=a", "expected a node.id after broker-"),
             (
                 "broker-{1..3}=a{1..2}",
-                "stands for 2 names, and broker-{1..3} for 3",
+                "expands to 2 names, but broker-{1..3} expands to 3",
             ),
             ("broker-{3..1}=a", "as in broker-{1..3}"),
             ("broker-{1,2}=a", "as in broker-{1..3}"),

@@ -82,7 +82,7 @@ impl PkiDir {
         };
         let Some(ca) = read(CA_FILE)? else {
             let line = format!(
-                "{}: no certificates are kept there; `millrace certificates create` begins",
+                "{}: no CA found in this directory; create one with `millrace certificates create`",
                 dir.display()
             );
             return Err(CliError::Usage(vec![line]));
@@ -190,8 +190,8 @@ impl PkiDir {
         let not_after = signer.certificate.not_after;
         if not_after <= now {
             return Err(CliError::Failed(format!(
-                "the authority ended on {}, and no certificate outlives it; `millrace certificates exchange {}` shows the \
-                 way to another one",
+                "the CA expired on {} and cannot issue certificates; run `millrace certificates \
+                 exchange {}` for the steps to replace it",
                 format_date(not_after),
                 self.dir.display()
             )));
@@ -210,7 +210,7 @@ impl PkiDir {
         now: WallMs,
         validity: Duration,
     ) -> Result<(), CliError> {
-        let next = self.next_ca.as_ref().ok_or("no authority follows".to_owned());
+        let next = self.next_ca.as_ref().ok_or("there is no next CA".to_owned());
         let pem = next.and_then(|next| next.issue(&issued.subject, &issued.certificate.sans, now, validity));
         self.store(&issued.subject, &pem)
     }
@@ -325,7 +325,7 @@ fn lock_dir(dir: &Path) -> Result<LockGuard, CliError> {
     let path = dir.join(CA_DIR).join("lock");
     OsDisk.lock(&path).map_err(|error| match error.kind() {
         ErrorKind::WouldBlock => CliError::Failed(format!(
-            "{}: another command changes certificates there; try again when it has ended",
+            "{}: another command is changing the certificates in this directory; retry when it has finished",
             dir.display()
         )),
         _ => io_error(&path, &error),
@@ -359,7 +359,8 @@ fn read_optional(path: &Path) -> Result<Option<String>, CliError> {
 }
 
 fn absolute(dir: &Path) -> Result<PathBuf, CliError> {
-    let here = std::env::current_dir().map_err(|error| CliError::io("the current directory", &error))?;
+    let here = std::env::current_dir()
+        .map_err(|error| CliError::io("cannot determine the current directory", &error))?;
     Ok(here.join(dir).components().collect())
 }
 
@@ -369,7 +370,7 @@ fn io_error(path: &Path, error: &io::Error) -> CliError {
 
 fn corrupt_file_error(path: &Path, reason: &str) -> CliError {
     CliError::Failed(format!(
-        "{}: {reason}; put a copy back, or move its folder away and create it again",
+        "{}: {reason}; restore the file from a backup, or move its folder away and create it again",
         path.display()
     ))
 }

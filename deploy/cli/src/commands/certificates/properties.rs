@@ -61,13 +61,14 @@ pub fn render_file(subject: &Subject, install_dir: &Path, nodes: &[Subject]) -> 
     let mut line = |line: &str| writeln!(text, "{line}").expect("writing to a string cannot fail");
     let Some(role) = subject.role() else {
         line(&format!(
-            "# {subject}, for --command-config of Kafka's tools and of `millrace`, and for any client in Java."
+            "# Client configuration of {subject}, for --command-config of the Kafka tools and \
+             `millrace`, and for any Java client."
         ));
         line("security.protocol=SSL");
         store_properties(install_dir)
             .iter()
             .for_each(|(key, value)| line(&render_property(key, value)));
-        line("# The same for kcat and whatever else uses librdkafka:");
+        line("# Equivalent settings for kcat and other librdkafka clients:");
         line("#   security.protocol=ssl");
         for (key, name) in [
             ("ssl.ca.location", TRUSTSTORE),
@@ -79,13 +80,14 @@ pub fn render_file(subject: &Subject, install_dir: &Path, nodes: &[Subject]) -> 
         return text;
     };
     line(&format!(
-        "# {subject}: these lines belong at the end of its server.properties. Written anew by `millrace certificates`."
+        "# TLS settings of {subject}: append these lines to its server.properties. `millrace \
+         certificates` overwrites this file."
     ));
     match role {
-        Role::Broker => {
-            line("# Its listeners are then called SSL, and PLAINTEXT where one stays open to everybody.")
-        }
-        Role::Controller => line("# Its listener is called CONTROLLER."),
+        Role::Broker => line(
+            "# Name the broker's listener SSL, or PLAINTEXT for a listener that stays open to all clients.",
+        ),
+        Role::Controller => line("# Name the controller's listener CONTROLLER."),
     }
     node_properties(subject, install_dir, nodes)
         .iter()

@@ -22,7 +22,10 @@ pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
     let mut output = CommandOutput::default();
     for issued in &chosen {
         pki.issue(&issued.subject, &issued.certificate.sans, now, args.valid)?;
-        output.record_created(pki.find(&issued.subject).expect("it was just made"));
+        output.record_created(
+            pki.find(&issued.subject)
+                .expect("the certificate was just issued"),
+        );
     }
     output.record_synced(&pki.sync_derived_files()?);
     if chosen.is_empty() && style == Style::Text {
@@ -32,12 +35,15 @@ pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
             .min_by_key(|issued| issued.certificate.not_after);
         let first = first.map(|issued| {
             format!(
-                "; the first is {}, {}",
+                "; the next to expire is {}, on {}",
                 issued.subject,
                 format_date(issued.certificate.not_after)
             )
         });
-        print(&format!("None ends so soon{}.", first.unwrap_or_default()));
+        print(&format!(
+            "No certificate expires soon{}.",
+            first.unwrap_or_default()
+        ));
     }
     if !chosen.is_empty() {
         output.add_next_step(copy_instructions(chosen.iter().map(|issued| &issued.subject)));
@@ -48,8 +54,8 @@ pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
         args.within.max(args.valid),
     ) {
         output.add_next_step(format!(
-            "The authority itself ends soon, and no certificate outlives it: `millrace certificates exchange {}` shows \
-             the way.",
+            "The CA expires soon, and certificates cannot outlive it. Run `millrace certificates \
+             exchange {}` for the steps to replace it.",
             args.dir.display()
         ));
     }
@@ -60,8 +66,8 @@ pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
 /// What to do with folders in which a key is new.
 pub fn copy_instructions<'a>(subjects: impl Iterator<Item = &'a Subject>) -> String {
     format!(
-        "Copy these folders again to where they are used: {}. Nodes take the files within seconds, without a restart; \
-         start clients in Java again, which read them only then.",
+        "Copy these folders to their hosts again: {}. Nodes reload the files within seconds, without a \
+         restart. Restart Java clients, which read the files only at startup.",
         join_names(subjects)
     )
 }
@@ -73,7 +79,7 @@ fn select_for_renewal(
 ) -> Result<Vec<IssuedCertificate>, CliError> {
     if let Some(unknown) = args.names.iter().find(|name| pki.find(name).is_none()) {
         return Err(CliError::Failed(format!(
-            "{unknown} has no certificate in {}; `millrace certificates create` makes one",
+            "{unknown} has no certificate in {}; create one with `millrace certificates create`",
             args.dir.display()
         )));
     }
@@ -85,8 +91,8 @@ fn select_for_renewal(
     match chosen.iter().find(|issued| !pki.has_signed(&issued.certificate)) {
         None => Ok(chosen),
         Some(foreign) => Err(CliError::Failed(format!(
-            "the certificate of {} was signed by {}, not by the authority kept here; renew it there, or make one with \
-             `millrace certificates create --replace`",
+            "the certificate of {} was signed by {}, not by the CA in this directory; renew it with \
+             that CA, or replace it with `millrace certificates create --replace`",
             foreign.subject, foreign.certificate.issuer
         ))),
     }

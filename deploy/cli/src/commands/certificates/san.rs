@@ -60,7 +60,8 @@ impl FromStr for SubjectAltName {
             return Ok(Self::Dns(name));
         }
         Err(format!(
-            "{text:?} is no host name and no address (without a port; other alphabets as xn--…)"
+            "{text:?} is not a valid host name or IP address (omit the port, and write international \
+             names as xn--…)"
         ))
     }
 }

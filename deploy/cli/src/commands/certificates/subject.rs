@@ -95,7 +95,7 @@ impl FromStr for Subject {
             if let Some(rest) = text.strip_prefix(word).and_then(|rest| rest.strip_prefix('-')) {
                 return match id(rest) {
                     Some(id) => Ok(Self::node(role, id)),
-                    None => Err(format!("{text:?}: the node.id must stand behind {word}-")),
+                    None => Err(format!("{text:?}: expected a node.id after {word}-")),
                 };
             }
         }
@@ -103,11 +103,12 @@ impl FromStr for Subject {
         let has_valid_start = text.starts_with(|ch: char| ch.is_ascii_alphanumeric());
         if !has_valid_start || !text.chars().all(plain) || NAME_LEN_MAX < text.len() {
             return Err(format!(
-                "{text:?}: up to {NAME_LEN_MAX} letters, digits, '-', '_' and '.' are allowed, and a letter or digit first"
+                "{text:?}: a name must start with a letter or digit and contain up to {NAME_LEN_MAX} \
+                 letters, digits, '-', '_' and '.'"
             ));
         }
         if text == CA_DIR {
-            return Err(format!("{text:?} is what signs; choose another name"));
+            return Err(format!("{text:?} is reserved for the CA; choose another name"));
         }
         Ok(Self {
             kind: SubjectKind::Client,

@@ -175,11 +175,11 @@ impl ConfigImpact {
         let mut lines = Vec::new();
         lines.extend(partitions(
             &self.under_min_in_sync,
-            "be under min.insync.replicas, and refuse writes with acks=all",
+            "fall below min.insync.replicas and reject writes with acks=all",
         ));
         lines.extend(partitions(
             &self.elected_uncleanly,
-            "get an unclean election, which `millrace partition recover` shows",
+            "have an unclean leader election (preview it with `millrace partition recover`)",
         ));
         if !self.deleted_bytes.is_empty() {
             let topics = self
@@ -188,7 +188,7 @@ impl ConfigImpact {
                 .map(|(topic, bytes)| format!("{topic} {}", format_bytes(*bytes)))
                 .collect();
             lines.push(format!(
-                "retention would delete {}, all replicas together: {}",
+                "retention would delete {} across all replicas: {}",
                 format_bytes(self.deleted_bytes.values().sum()),
                 join_first(topics)
             ));
@@ -196,13 +196,14 @@ impl ConfigImpact {
         if !self.uncounted_brokers.is_empty() {
             let ids: Vec<i32> = self.uncounted_brokers.iter().copied().collect();
             lines.push(format!(
-                "brokers {} do not say what retention would delete",
+                "brokers {} did not report how much retention would delete",
                 format_ids(&ids)
             ));
         }
         if lines.is_empty() {
             lines.push(
-                "no partition would fall under its minimum, and retention would delete nothing more now"
+                "no partition would fall below min.insync.replicas, and retention would delete no \
+                 additional data now"
                     .to_owned(),
             );
         }

@@ -59,13 +59,13 @@ pub async fn run(
     if let Some(unknown) = unknown {
         let suggestion = suggest::suggestion(target, unknown).unwrap_or_default();
         return Err(CliError::Failed(format!(
-            "{target} has no key {unknown}{suggestion}; `millrace config get {target} --all` shows what there is"
+            "{target} has no key {unknown}{suggestion} (`millrace config get {target} --all` lists all keys)"
         )));
     }
     if all && *target == ConfigTarget::AllBrokers {
         // Brokers name no defaults here, as Kafka's do not: each may have been started with other values.
         eprint(
-            "brokers: only what is set for all of them is listed; config get broker:ID --all lists every key",
+            "brokers: only cluster-wide settings are listed; use config get broker:ID --all to list every key",
         );
     }
     values.retain(|value| all || !keys.is_empty() || value.own);
@@ -86,15 +86,16 @@ pub async fn run(
 fn origin_note(target: &ConfigTarget, values: &[ConfigEntryView]) -> Option<&'static str> {
     let is_shown = values.iter().any(|value| value.key == MIN_ISR_CONFIG);
     (*target == ConfigTarget::AllBrokers && is_shown).then_some(
-        "min.insync.replicas is always set for all brokers while eligible leader replicas are on, for they are counted by it: \
-         the cluster writes it at its first start, with the value that its controllers have",
+        "min.insync.replicas is always set cluster-wide while eligible leader replicas (ELR) are \
+         enabled, because the ELR depends on it: the cluster sets it at its first start, to the value \
+         configured on the controllers",
     )
 }
 
 fn nothing_set_message(target: &ConfigTarget) -> String {
     match target {
-        ConfigTarget::AllBrokers => "nothing is set for all brokers".to_owned(),
-        _ => format!("{target} sets nothing itself; --all shows what holds"),
+        ConfigTarget::AllBrokers => "no cluster-wide broker settings".to_owned(),
+        _ => format!("{target} has no overrides; use --all to show the effective values"),
     }
 }
 

@@ -50,7 +50,7 @@ pub async fn run(
     let configs = alterable_configs(change);
     if configs.is_empty() {
         return Err(CliError::Usage(vec![
-            "nothing to change: give KEY=VALUE, --delete, --append or --subtract".into(),
+            "nothing to change: specify KEY=VALUE, --delete, --append or --subtract".into(),
         ]));
     }
     let (changes, validate_only) = (configs.len(), mode != ApplyMode::Apply);
@@ -94,7 +94,11 @@ pub async fn run(
             effect,
         }),
         Style::Text => {
-            let done = if validate_only { "would be taken" } else { "made" };
+            let done = if validate_only {
+                "would be accepted"
+            } else {
+                "made"
+            };
             print(&format!("{target}: {} {done}", pluralize(changes, "change")));
             effect
                 .iter()

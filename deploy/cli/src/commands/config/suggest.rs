@@ -20,7 +20,7 @@ pub(super) fn suggestion(target: &ConfigTarget, key: &str) -> Option<String> {
     let scope = scope(target);
     let unknown = catalogue().find(scope, key).is_none();
     let suggestion = catalogue().nearest(scope, key).filter(|_| unknown)?;
-    Some(format!("; perhaps {suggestion} is meant"))
+    Some(format!("; did you mean {suggestion}?"))
 }
 
 /// A refusal with the key that was perhaps meant, where one that was given does not exist.
@@ -48,11 +48,11 @@ mod tests {
     #[test]
     fn only_a_key_that_does_not_exist_is_taken_for_another() {
         let topic = ConfigTarget::Topic("orders".to_owned());
-        let selected = "; perhaps retention.ms is meant";
+        let selected = "; did you mean retention.ms?";
         assert_eq!(suggestion(&topic, "retention.mss").as_deref(), Some(selected));
         assert_eq!(suggestion(&topic, "retention.ms"), None);
         assert_eq!(suggestion(&topic, "nothing.like.it.at.all"), None);
         let hint = suggestion(&ConfigTarget::AllBrokers, "log.retention.mss");
-        assert_eq!(hint.as_deref(), Some("; perhaps log.retention.ms is meant"));
+        assert_eq!(hint.as_deref(), Some("; did you mean log.retention.ms?"));
     }
 }

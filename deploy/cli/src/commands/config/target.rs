@@ -26,8 +26,12 @@ impl std::str::FromStr for ConfigTarget {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let bad =
-            || format!("{text:?} is not topic:NAME, broker:ID, brokers, group:NAME or client-metrics:NAME");
+        let bad = || {
+            format!(
+                "invalid target {text:?}; expected topic:NAME, broker:ID, brokers, group:NAME or \
+             client-metrics:NAME"
+            )
+        };
         match text.split_once(':') {
             Some(("topic", name)) if !name.is_empty() => Ok(Self::Topic(name.to_owned())),
             Some(("group", name)) if !name.is_empty() => Ok(Self::Group(name.to_owned())),
@@ -69,7 +73,7 @@ pub fn wire_resource(target: &ConfigTarget) -> (i8, String) {
 /// The only result of an answer about one resource.
 pub fn single_result<'a, R>(target: &ConfigTarget, results: &'a [R]) -> Result<&'a R, CliError> {
     let first = results.first();
-    first.ok_or_else(|| CliError::Failed(format!("{target}: the answer is empty")))
+    first.ok_or_else(|| CliError::Failed(format!("{target}: the broker returned an empty response")))
 }
 
 /// The one to ask: a broker speaks for itself only, everybody for the rest.

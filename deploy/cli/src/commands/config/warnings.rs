@@ -41,11 +41,11 @@ impl fmt::Display for ConfigWarning {
         let key = &self.key;
         match self.kind {
             WarningKind::WithoutEffect => {
-                write!(f, "warning: {key} is kept, but has no effect in this cluster")
+                write!(f, "warning: {key} is stored, but has no effect in this cluster")
             }
             WarningKind::Unknown => write!(
                 f,
-                "warning: neither Kafka nor Millrace knows {key}; it is kept, and nothing reads it{}",
+                "warning: {key} is not a Kafka or Millrace configuration key; it is stored, but has no effect{}",
                 self.suggestion
             ),
         }

@@ -43,7 +43,7 @@ impl FromStr for RecordFormat {
                     Some('%') => Token::Text(vec![b'%']),
                     other => {
                         return Err(format!(
-                            "%{} stands for nothing",
+                            "unknown format specifier %{}",
                             other.map_or(String::new(), String::from)
                         ));
                     }
@@ -55,7 +55,7 @@ impl FromStr for RecordFormat {
                     Some('\\') => Token::Text(vec![b'\\']),
                     other => {
                         return Err(format!(
-                            "\\{} stands for nothing",
+                            "unknown escape sequence \\{}",
                             other.map_or(String::new(), String::from)
                         ));
                     }

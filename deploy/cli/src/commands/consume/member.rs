@@ -32,12 +32,12 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What a member asks its group for.
 const JOINING: &str = "joining";
-const HEARTBEATING: &str = "staying in";
-const COMMITTING: &str = "committing to";
+const HEARTBEATING: &str = "sending a heartbeat to";
+const COMMITTING: &str = "committing offsets for";
 
 /// What a member that joins usually waits for.
-const JOIN_WAIT_HINT: &str = "a new group gives others the time of group.initial.rebalance.delay.ms to come, 3 s unless set; one \
-    that others are in waits until they have joined again";
+const JOIN_WAIT_HINT: &str = "a new group waits group.initial.rebalance.delay.ms (3 s by default) for more members; an existing \
+ group waits until its members have rejoined";
 
 const PROTOCOL_TYPE: &str = "consumer";
 const ASSIGNOR: &str = "range";
@@ -136,7 +136,10 @@ impl GroupMember {
                 );
                 self.discovery_timeout = Duration::MAX;
             }
-            let client = self.coordinator.as_mut().expect("one was just found");
+            let client = self
+                .coordinator
+                .as_mut()
+                .expect("the coordinator was just connected");
             client.set_request_timeout(match R::KEY {
                 ApiKey::JoinGroup | ApiKey::SyncGroup => JOIN_TIMEOUT,
                 _ => REQUEST_TIMEOUT,
@@ -379,7 +382,7 @@ impl GroupMember {
                 self.on_coordinator_error(HEARTBEATING, code).await;
                 Ok(HeartbeatOutcome::Stable)
             }
-            code => check_error(code, None, &format!("member of {}", self.group))
+            code => check_error(code, None, &format!("heartbeat to group {}", self.group))
                 .map(|()| HeartbeatOutcome::Stable),
         }
     }

@@ -84,7 +84,7 @@ async fn connect(
     read_timeout: &Rc<ReadTimeout>,
 ) -> Result<(Fetcher, Option<GroupMember>), CliError> {
     let conn_config = args.at.conn_config()?;
-    read_timeout.set_wait_reason(Some("no broker has answered yet".to_owned()));
+    read_timeout.set_wait_reason(Some("no broker has responded yet".to_owned()));
     let mut cluster = Cluster::connect(&conn_config).await?;
     let topic = cluster.topic(&args.topic).await?;
     for partition in &args.partitions {
@@ -148,7 +148,7 @@ async fn commit_and_leave(
     close_timeout: Duration,
 ) -> Result<(), CliError> {
     let mut committed = Err(CliError::Failed(format!(
-        "what was read last may not be committed: the group did not answer within {} s",
+        "the last offsets may not be committed: the group coordinator did not respond within {} s",
         close_timeout.as_secs_f64()
     )));
     let close = async {

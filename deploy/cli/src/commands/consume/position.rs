@@ -74,7 +74,7 @@ impl PartitionPosition {
         if requested < start {
             let lost = pluralize(start - requested, "record");
             return Some(format!(
-                "{lost} skipped: offsets {requested} to {} are deleted; going on at {start}",
+                "{lost} skipped: offsets {requested} to {} have been deleted; continuing at offset {start}",
                 start - 1
             ));
         }
@@ -84,7 +84,7 @@ impl PartitionPosition {
         let fallback = at.clamp(start.min(end), end);
         self.position = Some(fallback);
         Some(format!(
-            "there is no offset {requested}, the partition ends at {end}; going on at {fallback}"
+            "offset {requested} is out of range (the log end offset is {end}); continuing at offset {fallback}"
         ))
     }
 
@@ -102,7 +102,7 @@ impl PartitionPosition {
             found.push(match batch {
                 Ok(batch) if data.high_watermark <= batch.header.base_offset => break,
                 Ok(batch) if batch.header.last_offset() < next => {
-                    Err("the offsets of a batch go back".to_owned())
+                    Err("the offsets of a batch go backwards".to_owned())
                 }
                 Ok(batch) => {
                     next = batch.header.last_offset().saturating_add(1);
@@ -119,7 +119,7 @@ impl PartitionPosition {
         };
         if STALLS_MAX <= self.stalls {
             found.push(Err(
-                "the length or the offset of a batch reaches past the end".to_owned()
+                "the length or offset of a batch extends past the end of the log".to_owned(),
             ));
         }
         found

@@ -172,7 +172,7 @@ impl Fetcher {
                 let is_unresponsive = UNRESPONSIVE_AFTER < self.in_flight.get(&leader)?.waited;
                 is_unresponsive.then(|| {
                     format!(
-                        "broker {leader}, which leads {}-{partition}, is silent",
+                        "broker {leader}, the leader of {}-{partition}, is not responding",
                         self.topic.name
                     )
                 })
@@ -211,7 +211,7 @@ impl Fetcher {
     fn update_metadata(&mut self, topic: TopicLeaders) {
         if topic.id != self.topic.id {
             eprint(&format!(
-                "{} was deleted and made anew; going on at its beginning",
+                "topic {} was deleted and recreated; continuing from its beginning",
                 topic.name
             ));
             let partitions: Vec<i32> = self
@@ -288,7 +288,7 @@ impl Fetcher {
                 return self.buffer_response(&fetched, &in_flight.fetch_offsets);
             }
             Ok((_, _, fetched)) => format!(
-                "{}: {}; `millrace status` shows more",
+                "{}: {}; run `millrace status` for details",
                 self.topic.name, fetched.error_code
             ),
             Err(error) if error.is_transient() => error.to_string(),
@@ -307,7 +307,7 @@ impl Fetcher {
     fn partition_mut(&mut self, partition: i32) -> &mut PartitionPosition {
         self.partitions
             .get_mut(&partition)
-            .expect("only what is read is asked for")
+            .expect("only assigned partitions are fetched")
     }
 
     fn reset_positions(&mut self, ranges: OffsetResults<PartitionOffsets>) -> Result<(), CliError> {
@@ -340,7 +340,8 @@ impl Fetcher {
                 .max()
                 .unwrap_or(0);
             return Err(CliError::Failed(format!(
-                "{name}: there is no offset {offset}, the end is at {end}; --offset end waits there, --offset -10 shows the last ten"
+                "{name}: offset {offset} is out of range (the end offset is {end}); use --offset end to \
+                 wait for new records, or --offset -10 to show the last ten"
             )));
         }
         warnings.iter().for_each(|line| eprint(line));
@@ -384,7 +385,7 @@ impl Fetcher {
                     self.buffered.push_back((partition, Err(code.to_string())))
                 }
                 code if code.is_retriable() => {
-                    state.back_off(format!("{}: {code}; `millrace status` shows more", what()))
+                    state.back_off(format!("{}: {code}; run `millrace status` for details", what()))
                 }
                 code => check_error(code, None, &what())?,
             }
@@ -421,10 +422,10 @@ impl Fetcher {
     }
 
     fn mark_corrupt(&mut self, partition: i32, position: i64, reason: &str) {
-        let what = format!("{}-{partition} is damaged at offset {position}", self.topic.name);
-        eprint(&format!("{what}, and is read no further: {reason}"));
+        let what = format!("{}-{partition} is corrupt at offset {position}", self.topic.name);
+        eprint(&format!("{what}; stopped reading this partition: {reason}"));
         self.corruption_errors.push(format!(
-            "{what}; `millrace log dump` shows where the next batch begins, --offset goes on there"
+            "{what}; find the next batch with `millrace log dump`, and continue there with --offset"
         ));
         self.partition_mut(partition).is_corrupt = true;
         self.buffered.retain(|(owner, _)| *owner != partition);
@@ -433,8 +434,8 @@ impl Fetcher {
 
 fn blocked_message(topic: &str, partition: i32, offset: i64) -> String {
     format!(
-        "{topic}-{partition}: an open transaction holds back offset {offset} and all behind it; `millrace transaction list` \
-         shows it, --isolation read_uncommitted reads on"
+        "{topic}-{partition}: an open transaction blocks reads from offset {offset}; run `millrace \
+         transaction list` to see it, or read past it with --isolation read_uncommitted"
     )
 }
 

@@ -82,10 +82,10 @@ impl ReadTimeout {
                 let wait_reason = self.wait_reason.borrow();
                 let reason = wait_reason
                     .as_ref()
-                    .map_or_else(String::new, |what| format!("; it waited: {what}"));
+                    .map_or_else(String::new, |what| format!("; last status: {what}"));
                 let (limit, read) = (limit.as_secs_f64(), pluralize(self.printed(), "record"));
                 Err(CliError::Failed(format!(
-                    "no record for {limit} s; {read} read{reason}"
+                    "no record received for {limit} s; {read} read{reason}"
                 )))
             }
             _ => Ok(()),

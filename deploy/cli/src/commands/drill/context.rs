@@ -93,8 +93,11 @@ impl DrillContext {
     /// A new connection to one broker.
     pub async fn connect(&self, broker: i32) -> Result<Client, CliError> {
         let address = self.brokers.get(&broker);
-        let address =
-            address.ok_or_else(|| CliError::Failed(format!("broker {broker} was not there at first")))?;
+        let address = address.ok_or_else(|| {
+            CliError::Failed(format!(
+                "broker {broker} was not in the cluster when the drill started"
+            ))
+        })?;
         let mut client = Client::connect(&self.conn_config.with_brokers(vec![address.clone()])).await?;
         client.set_request_timeout(REQUEST_TIMEOUT);
         Ok(client)

@@ -42,7 +42,8 @@ pub async fn wait_healthy(
     let mut since = None;
     loop {
         let observed = timeout(CHECK_TIMEOUT, check_health(conn_config, &mut since)).await;
-        match observed.unwrap_or_else(|_| Err(unhealthy("a broker or the active controller does not answer")))
+        match observed
+            .unwrap_or_else(|_| Err(unhealthy("a broker or the active controller is not responding")))
         {
             Ok(healthy) => return Ok(healthy),
             Err(error) if retry.is_exhausted() => return Err(error),
@@ -81,7 +82,7 @@ async fn check_health(
             partitions.find(|it| it.leader.is_none() || it.in_sync.len() < it.replicas.len())
         {
             return Err(unhealthy(format!(
-                "{}-{} lacks an in-sync replica",
+                "{}-{} is under-replicated",
                 topic.name, under_replicated.partition
             )));
         }

@@ -38,7 +38,7 @@ pub async fn write(
     producer: (i64, i16),
     records: u32,
 ) -> Result<Infallible, CliError> {
-    let index = i32::try_from(partition).expect("partitions are few");
+    let index = i32::try_from(partition).expect("the partition index fits in an i32");
     let mut leaders = ctx.leaders.subscribe();
     let mut ticker = interval(BATCH_INTERVAL);
     ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -90,7 +90,7 @@ async fn try_produce(
 }
 
 fn build_batch((id, epoch): (i64, i16), first: i64, records: u32, wall_ms: i64) -> Bytes {
-    let base_sequence = i32::try_from(first % (1 << 31)).expect("sequences wrap");
+    let base_sequence = i32::try_from(first % (1 << 31)).expect("a value modulo 2³¹ fits in an i32");
     let mut builder = BatchBuilder::new(Codec::None).producer(ProducerState {
         id,
         epoch,
@@ -147,10 +147,13 @@ pub async fn read_back(ctx: &DrillContext) -> Result<RecordAudit, CliError> {
 
 /// The number in each record.
 async fn read_partition(ctx: &DrillContext, index: i32) -> Result<Vec<Option<u64>>, CliError> {
-    let what = format!("{}-{index} cannot be read", ctx.topic);
+    let what = format!("cannot read {}-{index}", ctx.topic);
     let failed = |reason: &dyn std::fmt::Display| CliError::Failed(format!("{what}: {reason}"));
     let mut client = ctx
-        .connect(ctx.leader(index).ok_or_else(|| failed(&"it has no leader"))?)
+        .connect(
+            ctx.leader(index)
+                .ok_or_else(|| failed(&"the partition has no leader"))?,
+        )
         .await?;
     let (mut numbers, mut offset) = (Vec::new(), 0);
     loop {

@@ -81,18 +81,18 @@ pub async fn run(args: &DrillArgs, style: Style) -> Result<(), CliError> {
 impl<'a> PreparedDrill<'a> {
     /// Changes nothing.
     async fn check(args: &'a DrillArgs, drill: Drill) -> Result<Self, CliError> {
-        let reject = |reason: String| CliError::Failed(format!("nothing was done: {reason}"));
+        let reject = |reason: String| CliError::Failed(format!("the drill was not started: {reason}"));
         let conn_config = FaultInjector::conn_config(args)?;
         Cluster::connect(&conn_config).await?;
         let cluster = health::wait_healthy(&conn_config, INITIAL_HEALTH_TIMEOUT).await;
         let cluster = cluster.map_err(|reason| {
             reject(format!(
-                "the cluster is not healthy: {reason}; `millrace status` shows more"
+                "the cluster is not healthy: {reason}; run `millrace status` for details"
             ))
         })?;
         if cluster.brokers.len() < REPLICAS as usize {
             return Err(reject(format!(
-                "a drill needs {REPLICAS} brokers, and there are {}",
+                "a drill needs {REPLICAS} brokers, but the cluster has {}",
                 cluster.brokers.len()
             )));
         }
@@ -116,15 +116,18 @@ impl<'a> PreparedDrill<'a> {
                 format!(" and {} more", more.len())
             };
             return Err(reject(format!(
-                "{first}{more} cannot be written while a broker is away; give it more replicas than min.insync.replicas, \
-                 or say --allow-unavailable"
+                "topic {first}{more} would reject writes while a broker is down; raise the replication \
+                 factor above min.insync.replicas, or pass --allow-unavailable"
             )));
         }
         let controllers = args.at.quorum_with(&conn_config).await.map(|quorum| {
             conn_config.with_brokers(quorum.members.into_iter().map(|(address, _)| address).collect())
         });
         let controllers = controllers.inspect_err(|_| {
-            eprint("warning: the controllers cannot be asked themselves, so only what brokers and producers see is timed");
+            eprint(
+                "warning: cannot query the controllers directly, so only the phases visible to brokers and \
+             producers are timed",
+            );
         });
         Ok(Self {
             args,
@@ -166,12 +169,12 @@ impl<'a> PreparedDrill<'a> {
             results = self.run_rounds(&ctx, &mut steps) => results.err().map(|reason| reason.to_string()),
             reason = wait_limit_exceeded(&ctx, limit) => Some(reason),
             Some(ended) = writers.join_next() => Some(ended.map_or_else(|reason| reason.to_string(), |Err(reason)| reason.to_string())),
-            () = interrupt.recv() => Some("it was told to stop".to_owned()),
+            () = interrupt.recv() => Some("interrupted by a signal".to_owned()),
         };
         writers.shutdown().await;
         let end = async {
             if let Some(reason) = &mut stopped {
-                eprint(&format!("stopping: {reason}; every node is brought back"));
+                eprint(&format!("stopping: {reason}; restoring all nodes"));
                 self.injector.restore(|_| true).await?;
                 health::wait_healthy(&self.conn_config, run_step::RECOVERY_TIMEOUT).await?;
             }
@@ -179,19 +182,19 @@ impl<'a> PreparedDrill<'a> {
         };
         let records = tokio::select! {
             records = end => records,
-            () = interrupt.recv() => Err(CliError::Failed("it was told to stop again".to_owned())),
+            () = interrupt.recv() => Err(CliError::Failed("interrupted by a second signal".to_owned())),
         };
         let records = records.map_err(|reason| {
             CliError::Failed(format!(
-                "{reason}\n{}{name} is left",
+                "{reason}\n{}topic {name} was not deleted",
                 self.injector.unrestored_report()
             ))
         })?;
         match records.is_intact() {
             true => temp_topic::delete(&self.conn_config, &name)
                 .await
-                .unwrap_or_else(|reason| eprint(&format!("warning: {name} is left: {reason}"))),
-            false => eprint(&format!("{name} is kept, to be looked into")),
+                .unwrap_or_else(|reason| eprint(&format!("warning: cannot delete topic {name}: {reason}"))),
+            false => eprint(&format!("topic {name} is kept for investigation")),
         }
         let setting = DrillParams {
             drill: self.drill.to_string(),
@@ -247,7 +250,7 @@ async fn wait_limit_exceeded(ctx: &DrillContext, limit: Duration) -> String {
             .longest_gap(std::mem::replace(&mut checked_at, now), now);
         if limit < gap {
             return format!(
-                "{}-{partition} had no acknowledgement for the --limit of {} s",
+                "{}-{partition} had no acknowledgement within the --limit of {} s",
                 ctx.topic,
                 limit.as_secs_f64()
             );

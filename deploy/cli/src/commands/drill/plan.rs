@@ -85,13 +85,13 @@ impl Drill {
             && (self.kind == DrillKind::Roll || self.steps(topology, 0)[0].broker.is_none());
         let needs_successor = self.after_failover || self.only == Some(DrillRole::Controller);
         let reason = if self.after_failover && self.kind != DrillKind::BrokerKill {
-            "--after-failover belongs to broker-kill".to_owned()
+            "--after-failover applies only to broker-kill".to_owned()
         } else if self.only.is_some() && self.kind != DrillKind::Silence {
-            "--only belongs to silence".to_owned()
+            "--only applies only to silence".to_owned()
         } else if is_named {
-            format!("--broker: {self} does not choose a broker")
+            format!("--broker: {self} does not target a single broker")
         } else if let Some(id) = self.broker.filter(|id| !topology.brokers.contains_key(id)) {
-            format!("--broker: there is no broker {id}; `millrace status` shows them")
+            format!("--broker: there is no broker {id}; run `millrace status` to list the brokers")
         } else if needs_successor && topology.controllers.len() < QUORUM_MIN {
             format!("{self} needs {QUORUM_MIN} controllers, so that another can take over")
         } else {
@@ -224,7 +224,12 @@ impl fmt::Display for DrillNode {
 /// As on the command line.
 impl fmt::Display for Drill {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.kind.to_possible_value().expect("none is hidden").get_name())?;
+        f.write_str(
+            self.kind
+                .to_possible_value()
+                .expect("no drill kind is hidden")
+                .get_name(),
+        )?;
         if self.after_failover {
             f.write_str(" --after-failover")?;
         }
@@ -238,12 +243,12 @@ impl fmt::Display for DrillStep {
         let nodes: Vec<String> = self.nodes().iter().map(ToString::to_string).collect();
         let how = match self.fault {
             FaultKind::Kill => "killed",
-            FaultKind::Term => "stopped in order",
+            FaultKind::Term => "shut down gracefully",
             FaultKind::Pause => "silent",
         };
         write!(f, "{} {how}", nodes.join(" and "))?;
         self.replaced
-            .map_or(Ok(()), |id| write!(f, " just after controller {id}"))
+            .map_or(Ok(()), |id| write!(f, " right after killing controller {id}"))
     }
 }
 
@@ -340,21 +345,21 @@ mod tests {
                     after_failover: true,
                     ..drill(DrillKind::Roll)
                 },
-                "belongs to broker-kill",
+                "applies only to broker-kill",
             ),
             (
                 Drill {
                     only: Some(DrillRole::Broker),
                     ..drill(DrillKind::NodeLoss)
                 },
-                "belongs to silence",
+                "applies only to silence",
             ),
             (
                 Drill {
                     broker: Some(1),
                     ..drill(DrillKind::ControllerKill)
                 },
-                "does not choose",
+                "does not target a single broker",
             ),
             (
                 Drill {

@@ -71,8 +71,11 @@ pub async fn run(
         inject_and_recover(ctx, injector, step, quorum_needs_node, &observers),
     )
     .await;
-    let outcome =
-        outcome.map_err(|_| CliError::Failed(format!("the cluster does not get over it: {step}")))??;
+    let outcome = outcome.map_err(|_| {
+        CliError::Failed(format!(
+            "the cluster did not recover in time after this fault: {step}"
+        ))
+    })??;
     sleep(QUIET_PERIOD).await;
     let (observed, end) = (observers.observations.lock().clone(), ctx.now());
     drop(observers);
@@ -190,17 +193,19 @@ fn phases(
     let events = [
         observed
             .leader_missed
-            .map(|at| (at, "the active controller is missed".to_owned())),
+            .map(|at| (at, "loss of the active controller detected".to_owned())),
         observed
             .successor
             .map(|(at, id)| (at, format!("controller {id} is active"))),
         observed
             .suspected
-            .map(|at| (at, "the broker is missed".to_owned())),
-        observed
-            .decided
-            .as_ref()
-            .map(|(at, reason)| (*at, format!("its partitions go on without it: {reason}"))),
+            .map(|at| (at, "loss of the broker detected".to_owned())),
+        observed.decided.as_ref().map(|(at, reason)| {
+            (
+                *at,
+                format!("the broker is removed from its partitions' ISRs: {reason}"),
+            )
+        }),
     ];
     let mut events: Vec<TimelineEvent> = events
         .into_iter()
@@ -227,7 +232,7 @@ async fn connect(ctx: &DrillContext) -> Result<Client, CliError> {
 
 /// Gives the topic one more partition: something that only an active controller can do, and that every broker shows.
 async fn add_partition(ctx: &DrillContext, partitions: usize) -> Result<(), CliError> {
-    let count = i32::try_from(partitions).expect("partitions are few");
+    let count = i32::try_from(partitions).expect("the partition count fits in an i32");
     let topics = vec![CreatePartitionsTopic {
         name: ctx.topic.clone(),
         count,
@@ -265,7 +270,9 @@ async fn await_failover(ctx: &DrillContext, old: i32) -> Result<(), CliError> {
         .poll_while(poll, is_pending)
         .await;
     match is_pending(&active) {
-        true => Err(CliError::Failed(format!("no controller takes over from {old}"))),
+        true => Err(CliError::Failed(format!(
+            "no controller took over from controller {old}"
+        ))),
         false => Ok(()),
     }
 }

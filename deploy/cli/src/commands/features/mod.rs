@@ -122,7 +122,9 @@ fn dedup_levels(levels: &[(String, i16)]) -> Result<BTreeMap<&str, i16>, CliErro
             .insert(name.as_str(), *level)
             .is_some_and(|other| other != *level)
         {
-            return Err(CliError::Usage(vec![format!("{name} is given two levels")]));
+            return Err(CliError::Usage(vec![format!(
+                "{name} is specified twice with different levels"
+            )]));
         }
     }
     Ok(by_name)
@@ -135,7 +137,7 @@ async fn query_levels(client: &mut Client) -> Result<ApiVersionsResponse, CliErr
         ..Default::default()
     };
     let (_, response) = client.call(4, &request).await?;
-    check_error(response.error_code, None, "the feature levels").map(|()| response)
+    check_error(response.error_code, None, "cannot read the feature levels").map(|()| response)
 }
 
 fn finalized_level(response: &ApiVersionsResponse, name: &str) -> i16 {

@@ -23,7 +23,7 @@ pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) ->
     if let Some((name, _)) = levels.iter().find(|(name, to)| **to < image.feature_level(name)) {
         let now = format_level(name, image.feature_level(name));
         return Err(CliError::Failed(format!(
-            "{name} is at {now}; `millrace features downgrade --dry-run` tries a lower level"
+            "{name} is already at {now}; use `millrace features downgrade --dry-run` to test a lower level"
         )));
     }
     let (controllers, raised) = (
@@ -41,9 +41,13 @@ pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) ->
         Style::Text => {
             results.iter().flat_map(lines).for_each(|line| print(&line));
             print(match (results.is_empty(), is_blocked) {
-                (true, _) => "Everything is finalised already.",
-                (_, true) => "Nothing was changed, and nothing can be while somebody blocks it.",
-                (_, false) => "Nothing was changed; the same command without --what-if finalises it.",
+                (true, _) => "All features are already finalised at the requested levels.",
+                (_, true) => {
+                    "Nothing was changed. The upgrade is blocked until the problems above are resolved."
+                }
+                (_, false) => {
+                    "Nothing was changed; run the command without --what-if to finalise the upgrade."
+                }
             });
         }
     }
@@ -82,15 +86,15 @@ fn lines(it: &UpgradePreview) -> Vec<String> {
     lines.extend(
         it.irreversible_changes
             .iter()
-            .map(|change| format!("  stays after a downgrade: {change}")),
+            .map(|change| format!("  not reverted by a downgrade: {change}")),
     );
     if it.downgrade_blockers.is_empty() {
         let until = match it.enables.is_empty() {
             true => String::new(),
-            false => format!(", until there are {}", it.enables.join(", ")),
+            false => format!(", unless the cluster by then has {}", it.enables.join(", ")),
         };
         lines.push(format!(
-            "  undone by `millrace features downgrade --feature {name}={}`{until}",
+            "  can be undone with `millrace features downgrade --feature {name}={}`{until}",
             format_level(name, it.from)
         ));
     }

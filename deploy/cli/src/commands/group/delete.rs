@@ -52,7 +52,7 @@ pub async fn delete_groups(args: &DeleteArgs, style: Style) -> Result<(), CliErr
         results.push(result.map(|deleted| match (style, deleted) {
             (Style::Json, _) => gone.push(json!({ "group": group, "deleted": deleted })),
             (Style::Text, true) => print(&format!("deleted {group}")),
-            (Style::Text, false) => print(&format!("there is no {group}")),
+            (Style::Text, false) => print(&format!("no such group: {group}")),
         }));
     }
     if style == Style::Json {

@@ -83,7 +83,8 @@ pub async fn describe_group(
     };
     let reply = coordinator::call(cluster, CoordinatorKey::Group(group), 6, &request, code).await?;
     let described = reply.response.groups.into_iter().next();
-    let described = described.ok_or_else(|| CliError::Failed(format!("{group}: the answer is empty")))?;
+    let described = described
+        .ok_or_else(|| CliError::Failed(format!("{group}: the broker returned an empty response")))?;
     Ok((described, reply.coordinator))
 }
 
@@ -93,7 +94,7 @@ async fn view(cluster: &mut Cluster, group: &str) -> Result<GroupView, CliError>
     let committed_offsets = group_offsets::fetch_offsets(cluster, group).await?;
     if described.group_state == DEAD && committed_offsets.is_empty() {
         return Err(CliError::Failed(format!(
-            "{group}: there is no such group; `millrace group list` shows what there is"
+            "{group}: there is no such group; run `millrace group list` to list the groups"
         )));
     }
     let members = members(&described);
@@ -238,7 +239,7 @@ fn lines(view: &GroupView) -> Vec<String> {
         .members
         .iter()
         .filter(|member| member.partitions.values().all(Vec::is_empty));
-    lines.extend(idle.map(|member| format!("  {} at {} has no partition", member.id, member.host)));
+    lines.extend(idle.map(|member| format!("  {} at {} has no assigned partitions", member.id, member.host)));
     lines
 }
 
@@ -277,7 +278,7 @@ mod tests {
                 "g  Stable, assignor range, 2 members, coordinator 127.0.0.1:9092, lag 2",
                 "  topic   partition  committed  log end  lag  member  host",
                 "  orders  0          5          7        2    m1      /127.0.0.1",
-                "  m2 at /127.0.0.1 has no partition",
+                "  m2 at /127.0.0.1 has no assigned partitions",
             ]
         );
     }

@@ -34,7 +34,7 @@ pub async fn run(cluster: &mut Cluster, style: Style) -> Result<(), CliError> {
         check_error(
             response.error_code,
             None,
-            &format!("the groups of broker {broker}"),
+            &format!("cannot list the groups of broker {broker}"),
         )?;
         groups.extend(response.groups.into_iter().map(|group| GroupListing {
             group: group.group_id,

@@ -129,8 +129,8 @@ pub async fn run(args: &ResetArgs, style: Style) -> Result<(), CliError> {
     ];
     table(&heading, &rows).iter().for_each(|line| print(line));
     print(&match args.execute {
-        true => format!("{group} goes on there."),
-        false => "This was a dry run; --execute does it.".to_owned(),
+        true => format!("The offsets of group {group} were reset."),
+        false => "This was a dry run; add --execute to reset the offsets.".to_owned(),
     });
     Ok(())
 }
@@ -153,7 +153,8 @@ async fn plan(cluster: &mut Cluster, args: &ResetArgs) -> Result<Vec<OffsetReset
                 (Some(shift), Some(committed)) => committed.saturating_add(shift),
                 (Some(_), None) => {
                     return Err(CliError::Failed(format!(
-                        "{group} has no offset in {what} to shift; name partitions as in --topic {}:0,1",
+                        "{group} has no committed offset in {what} to shift; select partitions \
+                         explicitly, as in --topic {}:0,1",
                         topic.name
                     )));
                 }
@@ -161,7 +162,7 @@ async fn plan(cluster: &mut Cluster, args: &ResetArgs) -> Result<Vec<OffsetReset
             let new_offset = requested.min(range.end).max(range.start);
             if new_offset != requested {
                 eprint(&format!(
-                    "warning: {what} has no offset {requested}; the nearest is {new_offset}"
+                    "warning: offset {requested} is out of range for {what}; using the nearest offset, {new_offset}"
                 ));
             }
             resets.push(OffsetReset {
@@ -179,13 +180,13 @@ async fn plan(cluster: &mut Cluster, args: &ResetArgs) -> Result<Vec<OffsetReset
 
 fn scopes(args: &ResetArgs, committed_offsets: &[CommittedOffset]) -> Result<Vec<TopicSelector>, CliError> {
     let unknown = format!(
-        "{} has no offsets; `millrace group list` shows the groups",
+        "{} has no committed offsets; run `millrace group list` to list the groups",
         args.group
     );
     match (committed_offsets.is_empty(), args.scopes.is_empty()) {
         (true, true) => {
             return Err(CliError::Failed(format!(
-                "{unknown}, and --topic gives a new one its place"
+                "{unknown}, or use --topic to set the offsets of a new group"
             )));
         }
         (true, false) => eprint(&format!("warning: {unknown}")),
@@ -256,7 +257,7 @@ async fn commit(cluster: &mut Cluster, group: &str, resets: &[OffsetReset]) -> R
     let moved = results.iter().flatten().count();
     collect_errors(results).map_err(|rejected| {
         CliError::Failed(format!(
-            "{rejected}\n{moved} of {} moved",
+            "{rejected}\n{moved} of {} reset",
             pluralize(resets.len(), "offset")
         ))
     })

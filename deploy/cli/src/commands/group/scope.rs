@@ -23,7 +23,7 @@ impl FromStr for TopicSelector {
         let (topic, numbers) = text.split_once(':').unzip();
         let numbers = numbers.map(str::parse::<CommaList<i32>>).transpose();
         let numbers =
-            numbers.map_err(|_| "a topic, or some of its partitions as in orders:0,1".to_owned())?;
+            numbers.map_err(|_| "expected TOPIC or TOPIC:PARTITIONS, such as orders:0,1".to_owned())?;
         Ok(Self {
             topic: topic.unwrap_or(text).trim().to_owned(),
             partitions: numbers.map(|list| list.0),

@@ -33,7 +33,7 @@ pub fn parse_pod_name(pod: &str) -> Result<(&str, i32), String> {
     let parsed = pod
         .rsplit_once('-')
         .and_then(|(set, ordinal)| Some((set, ordinal.parse().ok()?)));
-    parsed.ok_or_else(|| format!("{pod} is no pod of a StatefulSet"))
+    parsed.ok_or_else(|| format!("{pod} is not the name of a StatefulSet pod"))
 }
 
 /// The Node that a pod runs on.

@@ -39,14 +39,14 @@ pub trait KubeApi {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ApiError {
     /// The server responded with an error status.
-    #[error("Kubernetes, {request}: {status} {message}")]
+    #[error("Kubernetes API request {request} failed: {status} {message}")]
     Status {
         request: String,
         status: StatusCode,
         message: String,
     },
     /// The request could not be sent, or no valid response arrived.
-    #[error("Kubernetes, {request}: {reason}")]
+    #[error("Kubernetes API request {request} failed: {reason}")]
     Transport { request: String, reason: String },
 }
 
@@ -99,7 +99,7 @@ impl InClusterClient {
     pub fn from_env() -> Result<Self, CliError> {
         Self::load().map_err(|reason| {
             CliError::Usage(vec![format!(
-                "this runs in a pod that has a service account: {reason}"
+                "this command must run in a pod that has a service account: {reason}"
             )])
         })
     }
@@ -120,9 +120,9 @@ impl InClusterClient {
             host,
             port: port
                 .parse()
-                .map_err(|_| format!("KUBERNETES_SERVICE_PORT is {port:?}"))?,
+                .map_err(|_| format!("KUBERNETES_SERVICE_PORT is not a valid port: {port:?}"))?,
             namespace: read_account_file("namespace")?,
-            tls: Tls::open(&settings.expect("the lines above ask for TLS"))
+            tls: Tls::open(&settings.expect("the properties above enable TLS"))
                 .map_err(|error| error.to_string())?,
         })
     }

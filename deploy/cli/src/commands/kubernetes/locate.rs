@@ -77,7 +77,9 @@ pub async fn property_lines(api: &impl KubeApi, args: &LocateArgs) -> Result<Vec
         let (set, ordinal) = parse_pod_name(&args.pod)?;
         let replicas = replicas_of(api, set).await?;
         if replicas <= ordinal {
-            return Err(format!("the StatefulSet {set} has no place for this pod"));
+            return Err(format!(
+                "the StatefulSet {set} has too few replicas to include this pod"
+            ));
         }
         let voters: Vec<String> = (0..replicas)
             .map(|ordinal| voter.replace("{ordinal}", &ordinal.to_string()))
@@ -94,11 +96,11 @@ pub async fn property_lines(api: &impl KubeApi, args: &LocateArgs) -> Result<Vec
     }
     if let Some(label) = &args.rack_label {
         let node = node_of(api, &args.pod).await?;
-        let node = node.ok_or_else(|| format!("Kubernetes knows no machine of the pod {}", args.pod))?;
+        let node = node.ok_or_else(|| format!("cannot find the Kubernetes node of the pod {}", args.pod))?;
         match node["metadata"]["labels"][label].as_str() {
             Some(rack) => lines.push(render_property("broker.rack", rack)),
             None => eprint(&format!(
-                "this machine has no label {label}, so the broker has no rack"
+                "this Kubernetes node has no label {label}, so the broker has no rack"
             )),
         }
     }
@@ -106,8 +108,9 @@ pub async fn property_lines(api: &impl KubeApi, args: &LocateArgs) -> Result<Vec
 }
 
 async fn external_address(api: &impl KubeApi, name: &str, args: &LocateArgs) -> Result<String, String> {
-    let missing =
-        || format!("the Service {name} has no address yet; `kubectl describe service {name}` says why");
+    let missing = || {
+        format!("the Service {name} has no address yet; run `kubectl describe service {name}` for the cause")
+    };
     let service = api.get("services", name).await?.ok_or_else(missing)?;
     let host = match &args.host {
         Some(host) => host.clone(),
@@ -118,7 +121,8 @@ async fn external_address(api: &impl KubeApi, name: &str, args: &LocateArgs) -> 
         let certificate = CertificateInfo::parse_pem(&secret_entry(&secret, "tls.crt").unwrap_or_default());
         if !certificate.is_ok_and(|(certificate, _)| certificate.sans.contains(&host)) {
             return Err(format!(
-                "the certificate in {name} does not name {host} yet; see the log of the pod that keeps the secrets"
+                "the certificate in the Secret {name} does not include {host} yet; see the log of the \
+                 pod that manages the Secrets"
             ));
         }
     }

@@ -67,7 +67,7 @@ pub async fn run(command: &KubernetesCommand) -> Result<(), CliError> {
             let api = InClusterClient::from_env()?;
             tokio::select! {
                 written = locate::run(&api, args) => written,
-                () = interrupt.recv() => Err(CliError::Failed("stopped before anything was written".into())),
+                () = interrupt.recv() => Err(CliError::Failed("interrupted before the file was written".into())),
             }
         }
         KubernetesCommand::Scale(args) => {
@@ -87,7 +87,10 @@ pub async fn run(command: &KubernetesCommand) -> Result<(), CliError> {
         KubernetesCommand::Own { volume, user } => {
             // Storage that refuses it may be writable all the same, and the node says so if it is not.
             if let Err(error) = host::set_owner(volume, *user) {
-                eprint(&format!("{} keeps its owner: {error}", volume.display()));
+                eprint(&format!(
+                    "cannot change the owner of {}: {error}",
+                    volume.display()
+                ));
             }
             Ok(())
         }

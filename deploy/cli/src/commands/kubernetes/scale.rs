@@ -68,7 +68,8 @@ pub async fn await_shutdown_approval() {
 pub async fn run(api: &impl KubeApi, args: &ScaleArgs, interrupt: &mut Interrupt) -> Result<(), CliError> {
     let (set, ordinal) = parse_pod_name(&args.pod).map_err(|reason| CliError::Usage(vec![reason]))?;
     let socket = TcpListener::bind(PRE_STOP_ADDRESS).await;
-    let socket = socket.map_err(|error| CliError::io(&format!("port {}", PRE_STOP_ADDRESS.1), &error))?;
+    let socket = socket
+        .map_err(|error| CliError::io(&format!("cannot listen on port {}", PRE_STOP_ADDRESS.1), &error))?;
     let pod = Pod { args, set, ordinal };
     loop {
         let rejoin = async {
@@ -128,7 +129,7 @@ impl Pod<'_> {
         while let Ok(Some(replicas)) = seen {
             if let Err(error) = replace_file(&OsDisk, &self.args.mark, &[]) {
                 eprint(&format!(
-                    "{}: {error}; if the pod returns, its node must be taken back by hand",
+                    "cannot write {}: {error}; if the pod returns, add its node back to the cluster manually",
                     self.args.mark.display()
                 ));
             }
@@ -136,12 +137,15 @@ impl Pod<'_> {
                 now.as_ref().ok().is_none_or(|now| *now == Some(replicas))
             };
             seen = tokio::select! {
-                () = retry_forever(async || self.leave(replicas).await) => return eprint("the node has left its cluster"),
+                () = retry_forever(async || self.leave(replicas).await) => return eprint("the node has left the cluster"),
                 changed = Retry::every(POLL_INTERVAL).poll_while(poll, is_unchanged) => changed,
             };
         }
         if let Err(reason) = seen {
-            eprint(&format!("the pod goes as it is: {reason}"));
+            eprint(&format!(
+                "cannot check for a scale-down, so the pod stops without removing its node from the \
+             cluster: {reason}"
+            ));
         }
     }
 
@@ -152,7 +156,7 @@ impl Pod<'_> {
         match leaving_brokers(&self.brokers().await?, self.set, replicas) {
             (all, _) if !all.contains(&self.ordinal) => Ok(()),
             (_, Some(other)) if other != self.ordinal => Err(CliError::Failed(format!(
-                "the pod {}-{other} drains this broker too, and its log says how far it is",
+                "the pod {}-{other} is draining this broker too; see its log for the progress",
                 self.set
             ))),
             (all, _) => drain::run(&self.args.bootstrap.conn_config()?, &all, self.args.pace)
@@ -176,7 +180,7 @@ impl Pod<'_> {
             .await;
         retry_forever(async || self.join().await).await;
         match OsDisk.remove_file(&self.args.mark) {
-            Ok(()) => eprint("the node is back in its cluster"),
+            Ok(()) => eprint("the node has rejoined the cluster"),
             Err(error) => eprint(&format!("{}: {error}", self.args.mark.display())),
         }
     }
@@ -194,7 +198,7 @@ impl Pod<'_> {
         {
             Some(own) if own.accepts_replicas => Ok(()),
             Some(_) => drain::cancel(&conn_config, &[self.ordinal]).await,
-            None => Err(CliError::Failed("the broker does not serve yet".to_owned())),
+            None => Err(CliError::Failed("the broker is not serving yet".to_owned())),
         }
     }
 

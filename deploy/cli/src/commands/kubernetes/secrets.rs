@@ -67,7 +67,7 @@ pub async fn reconcile_loop(api: &impl KubeApi, args: &SecretsArgs) -> Infallibl
                 outcome
                     .as_ref()
                     .err()
-                    .map_or("all is in order again", String::as_str),
+                    .map_or("the Secrets are up to date again", String::as_str),
             );
         }
         before = outcome;
@@ -127,7 +127,7 @@ impl<A: KubeApi> Secrets<'_, A> {
                 .map_err(|reason| format!("{name}: {reason}"))?;
             return match ca.certificate.not_after {
                 not_after if not_after <= self.now => Err(format!(
-                    "{name} ended on {}; delete it for a new one",
+                    "the CA in the Secret {name} expired on {}; delete the Secret to create a new CA",
                     format_date(not_after)
                 )),
                 _ => Ok(ca),
@@ -135,8 +135,8 @@ impl<A: KubeApi> Secrets<'_, A> {
         }
         if self.read("trust").await?.is_some() {
             return Err(format!(
-                "{name} is gone, so nothing is renewed. Put it back; or delete {} as well for a new authority, which every \
-                 client must then be given",
+                "the Secret {name} is missing, so certificates cannot be renewed. Restore it, or delete \
+                 {} as well to create a new CA, which must then be distributed to every client",
                 self.name("trust")
             ));
         }

@@ -44,11 +44,17 @@ pub async fn run(args: &SignalArgs, interrupt: &mut Interrupt) -> Result<(), Cli
         (is_node && has("NAMESPACE", &args.namespace) && has("POD", &args.pod)).then_some(handle)
     };
     let node = Process::all().into_iter().find_map(node_pidfd);
-    let node = node.ok_or_else(|| CliError::Failed(format!("no process of {} is seen here", args.pod)))?;
+    let node = node.ok_or_else(|| {
+        CliError::Failed(format!(
+            "no process of the pod {} is visible on this Kubernetes node",
+            args.pod
+        ))
+    })?;
     let send =
         |signal| pidfd_send_signal(&node, signal).map_err(|error| CliError::io(&args.pod, &error.into()));
     let left = u64::try_from(args.at.saturating_sub(OsClock::new().wall().0));
-    let left = left.map_err(|_| CliError::Failed("the time is past".to_owned()))?;
+    let left =
+        left.map_err(|_| CliError::Failed("the time given with --at has already passed".to_owned()))?;
     tokio::select! {
         () = sleep(Duration::from_millis(left)) => {}
         () = interrupt.recv() => return Ok(()),

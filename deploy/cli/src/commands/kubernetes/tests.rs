@@ -100,7 +100,7 @@ async fn everything_is_made_once_and_certificates_anew_when_a_third_is_left() {
         api.reconcile_on_day(SECRETS_ARGS, 3651)
             .await
             .unwrap_err()
-            .contains("r-authority ended")
+            .contains("r-authority expired")
     );
     let text = |name: &str, key| secret_entry(&api.0.borrow()[&format!("secrets/{name}")], key).unwrap();
     assert_eq!(
@@ -168,7 +168,7 @@ async fn a_broker_on_another_machine_waits_until_its_address_is_certified() {
     let line = "--service=s --advertised=A://a:1,B://b:2 --certified-by=r-broker-tls";
     for (address, dialled) in [("192.0.2.1", "192.0.2.1"), ("2001:db8::1", "[2001:db8::1]")] {
         api.schedule_pod(address);
-        assert!(api.locate(line).await.unwrap_err().contains("does not name"));
+        assert!(api.locate(line).await.unwrap_err().contains("does not include"));
         assert_eq!(
             api.reconcile_on_day(SECRETS_ARGS, 1).await.unwrap(),
             "r-broker-tls"

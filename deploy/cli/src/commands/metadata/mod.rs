@@ -93,7 +93,7 @@ fn parse_path(text: &str) -> Result<Path, String> {
     };
     match path.first_segment().is_none_or(|top| ROOT_DIRS.contains(&top)) {
         true => Ok(path),
-        false => Err(format!("a path begins with one of /{}", ROOT_DIRS.join(" /"))),
+        false => Err(format!("a path must start with one of /{}", ROOT_DIRS.join(" /"))),
     }
 }
 
@@ -176,7 +176,8 @@ fn show_step(step: &Step, path: &Path, style: Style) -> Result<(), CliError> {
     let last = step.after.next_offset.0 - 1;
     if step.origin.is_none() && step.before.is_empty() {
         eprint(&format!(
-            "the history begins behind offset {last}; `millrace metadata show --at {last}` shows what there was"
+            "the history starts after offset {last}; run `millrace metadata show --at {last}` to see \
+             the state at that offset"
         ));
         return Ok(());
     }
@@ -190,7 +191,7 @@ fn show_step(step: &Step, path: &Path, style: Style) -> Result<(), CliError> {
             print(&format!("{last}  {}  {}", origin.time, origin.actor_and_reason()))
         }
         (Style::Text, None) => print(&format!(
-            "{} to {last}  not kept one by one",
+            "{} to {last}  individual changes are not retained",
             step.before.next_offset
         )),
     }
@@ -211,7 +212,7 @@ fn to_json(changes: &[Change]) -> Vec<Value> {
 
 fn not_found_error(path: &Path, when: &str) -> CliError {
     CliError::Failed(format!(
-        "there is nothing at {path} ({when}); `millrace metadata show` lists what there is"
+        "nothing found at {path} ({when}); run `millrace metadata show` to list all paths"
     ))
 }
 
@@ -249,7 +250,7 @@ async fn diff(
     let changes = history::changes(&before, &after, &Delta::between(&before, &after), path);
     match style {
         Style::Json => print_json(&to_json(&changes)),
-        Style::Text if changes.is_empty() => eprint(&format!("nothing differs at {path}")),
+        Style::Text if changes.is_empty() => eprint(&format!("no differences at {path}")),
         Style::Text => changes
             .iter()
             .for_each(|change| print(&escape_control(&change.to_string()))),
@@ -285,7 +286,7 @@ async fn blame(history: MetadataHistory, path: &Path, style: Style) -> Result<()
         }
     };
     match style {
-        _ if blame.last.is_empty() => return Err(not_found_error(path, "in all of the history")),
+        _ if blame.last.is_empty() => return Err(not_found_error(path, "in the whole history")),
         Style::Json => print_json(
             &lines
                 .map(|(path, value, origin)| json!({ "path": path, "value": value, "origin": origin }))

@@ -29,7 +29,7 @@ impl std::str::FromStr for HistoryPoint {
             _ if text.trim().eq_ignore_ascii_case("now") => Ok(Self::Now),
             _ => parse_timestamp(text)
                 .map(Self::Time)
-                .map_err(|time| format!("an offset of the metadata log, `now`, or {time}")),
+                .map_err(|time| format!("not a metadata log offset or `now`; {time}")),
         }
     }
 }
@@ -87,13 +87,13 @@ impl HistorySeek {
                 (None, HistoryPoint::Offset(offset)) if offset < step.before.next_offset.0 => {
                     Ok(step.before.clone())
                 }
-                (None, _) => Err(format!("the history goes on at offset {last}")),
+                (None, _) => Err(format!("the history has a gap and resumes at offset {last}")),
                 (Some(origin), _) if self.is_undated => Err(format!(
-                    "the history goes on at {}",
+                    "the history has a gap and resumes at {}",
                     format_time(origin.provenance.wall_time_ms)
                 )),
                 (Some(origin), _) if step.before.is_empty() => Err(format!(
-                    "the cluster began at {}, with offset {last}",
+                    "the cluster was created at {}, with offset {last}",
                     format_time(origin.provenance.wall_time_ms)
                 )),
                 (Some(_), _) => Ok(step.before.clone()),
@@ -109,8 +109,10 @@ impl HistorySeek {
     pub fn finish(self, present: &Image) -> Result<Image, CliError> {
         let last = present.next_offset.0 - 1;
         let found = self.found.unwrap_or_else(|| match self.point {
-            HistoryPoint::Offset(offset) if last < offset => Err(format!("the log ends with offset {last}")),
-            HistoryPoint::Time(_) if self.is_undated => Err("the history has no times yet".to_owned()),
+            HistoryPoint::Offset(offset) if last < offset => {
+                Err(format!("the metadata log ends at offset {last}"))
+            }
+            HistoryPoint::Time(_) if self.is_undated => Err("the history has no timestamps yet".to_owned()),
             _ => Ok(present.clone()),
         });
         found.map_err(|reason| {
@@ -184,10 +186,10 @@ mod tests {
             ["10", "10", "20", "40", "40", "50", "10", "10", "50"]
         );
         for (unknown, reason) in [
-            ("9", "began"),
-            ("30", "goes on at offset 40"),
+            ("9", "was created"),
+            ("30", "resumes at offset 40"),
             ("51", "ends"),
-            ("1970-01-01T00:00:45Z", "goes on"),
+            ("1970-01-01T00:00:45Z", "resumes"),
         ] {
             assert!(at(unknown).contains(reason), "{}", at(unknown));
         }

@@ -40,7 +40,7 @@ pub async fn run(args: &BalanceArgs, style: Style) -> Result<(), CliError> {
         .filter(|(_, broker)| !broker.accepts_replicas)
     {
         eprint(&format!(
-            "broker {id} is cordoned or does not answer: what it holds stays as it is"
+            "broker {id} is cordoned or not responding, so its replicas are not moved"
         ));
     }
     let targets = plan::balance(&before);
@@ -66,7 +66,7 @@ pub async fn run(args: &BalanceArgs, style: Style) -> Result<(), CliError> {
             "{} moved.",
             pluralize(executor.moved.len(), "partition")
         )),
-        (Style::Text, false) => print("Nothing was changed; --execute carries it out."),
+        (Style::Text, false) => print("Nothing was changed; add --execute to apply this plan."),
     }
     Ok(())
 }
@@ -93,7 +93,7 @@ async fn elect_preferred(client: &mut Client) -> Result<(), CliError> {
         ..Default::default()
     };
     let (_, response) = client.call(2, &request).await?;
-    check_error(response.error_code, None, "leaders cannot be elected")?;
+    check_error(response.error_code, None, "cannot elect the preferred leaders")?;
     let results = response
         .replica_election_results
         .iter()
@@ -101,7 +101,7 @@ async fn elect_preferred(client: &mut Client) -> Result<(), CliError> {
     let left = results.filter(|item| item.error_code.is_error()).count();
     if 0 < left {
         eprint(&format!(
-            "the preferred leader of {} is not in sync, and does not lead yet",
+            "the preferred leader of {} is not in the ISR yet and was not elected",
             pluralize(left, "partition")
         ));
     }

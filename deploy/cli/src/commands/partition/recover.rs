@@ -51,7 +51,7 @@ pub async fn run(args: &RecoverPartitionArgs, style: Style) -> Result<(), CliErr
     let (topic, index) = &args.partition;
     if reply.chosen.is_none() {
         return Err(CliError::Failed(format!(
-            "{}; `millrace explain partition {topic}-{index}` says why",
+            "{}; run `millrace explain partition {topic}-{index}` for the cause",
             reply.verdict
         )));
     }
@@ -64,15 +64,21 @@ pub async fn run(args: &RecoverPartitionArgs, style: Style) -> Result<(), CliErr
             "leader": reply.chosen, "given_up_at_least": reply.given_up, "executed": executed,
         })),
         (Style::Text, true) => print(&format!("{}.", reply.verdict)),
-        (Style::Text, false) => print(&format!("Nothing was changed. With --execute {}.", reply.verdict)),
+        (Style::Text, false) => print(&format!(
+            "Nothing was changed. With --execute, {}.",
+            reply.verdict
+        )),
     }
     Ok(())
 }
 
 async fn preview(args: &RecoverPartitionArgs) -> Result<PreviewElectionReply, CliError> {
     let quorum = args.at.quorum().await?;
-    let no_active =
-        || CliError::Failed("no controller is active; `millrace status` shows which run".to_owned());
+    let no_active = || {
+        CliError::Failed(
+            "no controller is active; run `millrace status` to see which controllers are running".to_owned(),
+        )
+    };
     let (active, (topic, partition)) = (quorum.active().ok_or_else(no_active)?, args.partition.clone());
     let send = async |channel| {
         AdminClient::new(channel)
@@ -124,7 +130,7 @@ fn lines(reply: &PreviewElectionReply) -> Vec<String> {
         let status = match (it.can_lead, it.has_everything) {
             (true, _) if Some(it.broker) == reply.chosen => "the best log",
             (true, _) => "can lead",
-            (false, true) => "away, with all that is committed: if it comes back, nothing is lost",
+            (false, true) => "offline, has all committed records: nothing is lost if it returns",
             (false, false) => "away",
         };
         vec![

@@ -205,7 +205,7 @@ impl Accumulator {
             .position(|part| part == separator.as_slice());
         let at = at.ok_or_else(|| {
             CliError::Failed(format!(
-                "line {} has no key: the separator is not in it; what stands before it was sent, nothing after it",
+                "line {} has no key separator; all earlier lines were sent, and no later line was",
                 self.line_count + 1
             ))
         })?;
@@ -228,7 +228,7 @@ impl Accumulator {
 /// Sequences go from 0 to 2³¹−1 and begin again.
 fn increment_sequence(base: i32, records: usize) -> i32 {
     let next = (i64::from(base) + records as i64) % (1 << 31);
-    i32::try_from(next).expect("the remainder of 2³¹ fits")
+    i32::try_from(next).expect("a value modulo 2³¹ fits in an i32")
 }
 
 #[cfg(test)]
@@ -300,7 +300,7 @@ mod tests {
         let rejected = accumulator.drain(&mut waiting, 5).unwrap_err();
         assert_eq!(
             rejected.to_string(),
-            "line 2 has no key: the separator is not in it; what stands before it was sent, nothing after it"
+            "line 2 has no key separator; all earlier lines were sent, and no later line was"
         );
     }
 

@@ -64,7 +64,7 @@ fn parse_encoding(name: &str) -> Result<&'static Encoding, String> {
     let named = |name: &str| Encoding::for_label_no_replacement(name.as_bytes());
     let found = named(name).or_else(|| named(&name.replace('-', "")));
     found.ok_or_else(|| {
-        "an encoding such as utf-8, utf-16le, latin1, windows-1251, shift_jis or gbk".to_owned()
+        "expected an encoding such as utf-8, utf-16le, latin1, windows-1251, shift_jis or gbk".to_owned()
     })
 }
 
@@ -74,5 +74,5 @@ fn parse_encoding(name: &str) -> Result<&'static Encoding, String> {
 /// A sentence with the names that there are.
 pub fn parse_codec(name: &str) -> Result<Codec, String> {
     let found = Codec::ALL.into_iter().find(|codec| codec.name() == name);
-    found.ok_or_else(|| "one of none, gzip, snappy, lz4, zstd".to_owned())
+    found.ok_or_else(|| "expected one of none, gzip, snappy, lz4, zstd".to_owned())
 }

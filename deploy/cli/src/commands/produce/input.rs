@@ -11,7 +11,7 @@ use crate::terminal::eprint;
 /// The longest line: ten times what a broker takes in one request by default.
 const LINE_BYTES_MAX: u64 = 1 << 30;
 
-const RAW_HINT: &str = "--raw takes bytes as they are";
+const RAW_HINT: &str = "use --raw to send the bytes unchanged";
 
 /// How an input is to be taken.
 #[derive(Debug, Clone, Copy)]
@@ -42,7 +42,7 @@ pub fn for_each_line<'a>(
                 false => {
                     if first.contains(&b'\r') {
                         eprint(&format!(
-                            "the input has no line feed, so its lines end at carriage returns; {RAW_HINT}"
+                            "the input has no line feed, so it is split at carriage returns; {RAW_HINT}"
                         ));
                     }
                     (Box::new(Cursor::new(first)), b'\r')
@@ -68,7 +68,7 @@ pub fn for_each_line<'a>(
 fn read_until(end: u8, input: &mut impl BufRead) -> io::Result<Vec<u8>> {
     let mut line = Vec::new();
     match input.take(LINE_BYTES_MAX).read_until(end, &mut line)? as u64 {
-        LINE_BYTES_MAX => Err(io::Error::other("it is longer than 1 GiB")),
+        LINE_BYTES_MAX => Err(io::Error::other("the line is longer than 1 GiB")),
         _ => Ok(line),
     }
 }
@@ -84,7 +84,7 @@ fn decoding_reader<'a>(
     if let Some(detected) = detected.filter(|detected| *detected != UTF_8) {
         // Bytes that are no text may begin alike.
         eprint(&format!(
-            "the input is {}, and is written as UTF-8; {RAW_HINT}",
+            "the input is {} and is converted to UTF-8; {RAW_HINT}",
             detected.name()
         ));
     }
@@ -126,9 +126,9 @@ impl<R: BufRead> Read for DecodingReader<R> {
         }
         let name = self.decoder.encoding().name();
         match self.ended {
-            Some(DecoderResult::Malformed(..)) => {
-                Err(io::Error::other(format!("it is not {name}; {RAW_HINT}")))
-            }
+            Some(DecoderResult::Malformed(..)) => Err(io::Error::other(format!(
+                "the input is not valid {name}; {RAW_HINT}"
+            ))),
             _ => Ok(0),
         }
     }

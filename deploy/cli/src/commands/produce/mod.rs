@@ -50,7 +50,7 @@ struct ProduceSummary {
 pub async fn run(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
     let clock = OsClock::new();
     let started = clock.now();
-    let mut reason = "no broker answers";
+    let mut reason = "no broker responds";
     let begun = tokio::time::timeout(args.request_timeout(), connect(args, &mut reason)).await;
     let (cluster, topic, producer) = begun.map_err(|_| sender::timeout_error(args.timeout, reason))??;
     let (mut lines, reading) = spawn_stdin_reader(args);
@@ -83,7 +83,7 @@ pub async fn run(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
         sender.send(batches).await?;
         accumulator.limit_batch_size(sender.min_rejected_bytes);
     }
-    reading.join().expect("reading does not panic")?;
+    reading.join().expect("the reader thread does not panic")?;
     let seconds = clock.now().since(started).as_secs_f64();
     let topic = args.topic.clone();
     let partitions = sender.written.into_values().collect();
@@ -133,7 +133,7 @@ async fn connect(
     if args.acks != Acks::All || args.no_idempotence {
         return Ok((cluster, topic, None));
     }
-    *reason = "no producer id; `millrace status` shows whether the controllers have a quorum";
+    *reason = "cannot get a producer id; run `millrace status` to check that the controllers have a quorum";
     let (id, epoch) = producer_id::init(&mut cluster).await?;
     let next = BTreeMap::new();
     Ok((
@@ -157,9 +157,9 @@ fn spawn_stdin_reader(args: &ProduceArgs) -> (mpsc::Receiver<Vec<u8>>, JoinHandl
     };
     // Both may be meant, so they are written as they are, and the first of each is named.
     let mut blank = (!args.raw && !args.skip_empty && args.key_separator.is_none())
-        .then_some("is blank, and is a record like any other; --skip-empty leaves such lines out");
+        .then_some("is blank and is sent as a record; use --skip-empty to skip blank lines");
     let mut non_utf8 = (!args.raw).then_some(
-        "is not UTF-8 text, and is written as it is; --encoding latin1, or another, converts the input",
+        "is not UTF-8 text and is sent unchanged; use --encoding (such as --encoding latin1) to convert the input",
     );
     let reading = std::thread::spawn(move || {
         let mut number = 1_u64;
@@ -173,12 +173,7 @@ fn spawn_stdin_reader(args: &ProduceArgs) -> (mpsc::Receiver<Vec<u8>>, JoinHandl
             number += 1;
             sender.blocking_send(line).is_ok()
         });
-        ended.map_err(|error| {
-            CliError::io(
-                &format!("standard input cannot be read from line {number} on"),
-                &error,
-            )
-        })
+        ended.map_err(|error| CliError::io(&format!("cannot read standard input at line {number}"), &error))
     });
     (lines, reading)
 }

@@ -62,7 +62,10 @@ pub struct Sender {
 
 /// The time is over.
 pub fn timeout_error(limit: Duration, reason: &str) -> CliError {
-    CliError::Failed(format!("not written within {} s: {reason}", limit.as_secs_f64()))
+    CliError::Failed(format!(
+        "records were not written within {} s: {reason}",
+        limit.as_secs_f64()
+    ))
 }
 
 impl Sender {
@@ -128,7 +131,8 @@ impl Sender {
         );
         let Some(reason) = self.last_error.clone() else {
             return format!(
-                "the leader of {name}-{partition} has not answered, and may still write what it was sent; `millrace status` shows who is missing"
+                "the leader of {name}-{partition} has not responded and may still write the records it \
+                 was sent; run `millrace status` to see which brokers are down"
             );
         };
         match timeout(
@@ -168,7 +172,7 @@ impl Sender {
         while !by_leader.is_empty() {
             let (leader, task) = tokio::select! {
                 Some(task) = tasks.next() => task,
-                () = self.await_leader_change(&by_leader) => return Ok(Some("a leader was silent, and leads no more".to_owned())),
+                () = self.await_leader_change(&by_leader) => return Ok(Some("a leader stopped responding and has been replaced".to_owned())),
             };
             let led = by_leader.remove(&leader).unwrap_or_default();
             let problem = match task {
@@ -235,7 +239,7 @@ impl Sender {
                 .iter()
                 .flat_map(|topic| &topic.partition_responses);
             let Some(result) = results.find(|result| result.index == partition) else {
-                reason = Some(format!("{what}: the answer is empty"));
+                reason = Some(format!("{what}: the broker returned an empty response"));
                 continue;
             };
             match result.error_code {
@@ -274,7 +278,7 @@ impl Sender {
                 Err(self.too_large_error(partition, ErrorCode::MESSAGE_TOO_LARGE, Some(limit)))
             }
             _ => Ok(format!(
-                "{size} bytes may be more than socket.request.max.bytes: {error}"
+                "the batch of {size} bytes may exceed socket.request.max.bytes: {error}"
             )),
         }
     }
@@ -315,8 +319,9 @@ impl Sender {
         );
         let limit = limit.map_or_else(|| "less".to_owned(), |limit| limit.to_string());
         CliError::Failed(format!(
-            "{name}-{partition}: {code}: line {line} has {size}, {sent} as it is sent, and {key} is {limit}; compress it with \
-             --compression, or allow it with `millrace config set topic:{name} {key}={sent}`"
+            "{name}-{partition}: {code}: line {line} has {size} ({sent} bytes as a batch), but {key} is \
+             {limit}; compress it with --compression, or raise the limit with `millrace config set \
+             topic:{name} {key}={sent}`"
         ))
     }
 

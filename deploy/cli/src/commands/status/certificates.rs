@@ -40,11 +40,11 @@ impl CertificateView {
     /// When it ends, in words.
     pub fn expiry_text(&self) -> String {
         match self.days_left {
-            ..=-2 => format!("ended {} days ago", -self.days_left),
-            -1 => "has ended".to_owned(),
-            0 => "ends today".to_owned(),
-            1 => "ends in 1 day".to_owned(),
-            days => format!("ends in {days} days"),
+            ..=-2 => format!("expired {} days ago", -self.days_left),
+            -1 => "has expired".to_owned(),
+            0 => "expires today".to_owned(),
+            1 => "expires in 1 day".to_owned(),
+            days => format!("expires in {days} days"),
         }
     }
 
@@ -168,9 +168,9 @@ mod tests {
         assert_eq!(
             presented,
             [
-                (Some("CN=one"), "has ended".to_owned()),
-                (Some("CN=two"), "ends in 29 days".to_owned()),
-                (Some("CN=ca"), "ends in 89 days".to_owned()),
+                (Some("CN=one"), "has expired".to_owned()),
+                (Some("CN=two"), "expires in 29 days".to_owned()),
+                (Some("CN=ca"), "expires in 89 days".to_owned()),
             ]
         );
         assert_eq!(views[2].of, ["broker 1", "broker 2"]);
@@ -178,8 +178,8 @@ mod tests {
         assert_eq!(
             problems,
             [
-                "the certificate of CN=one (broker 1) has ended: replace it",
-                "the certificate of CN=two (broker 2) ends in 29 days: replace it",
+                "the certificate of CN=one (broker 1) has expired: replace it",
+                "the certificate of CN=two (broker 2) expires in 29 days: replace it",
             ]
         );
     }

@@ -92,7 +92,7 @@ impl LogDirView {
         let is_full = is_full(self.usable_bytes?, self.total_bytes?);
         is_full.then(|| {
             let space = self.space_text();
-            format!("broker {broker}: the disk of {path} is full: {space} can be written")
+            format!("broker {broker}: the disk of {path} is full: {space} free")
         })
     }
 }
@@ -136,12 +136,12 @@ pub async fn describe_all(brokers: &[BrokerView], conn_config: &ConnectionConfig
             Ok(Ok(Err(err))) => (broker_responded(&err), Some(err.to_string())),
             Ok(Err(_)) => (
                 false,
-                Some(format!("silent for {} s", DESCRIBE_TIMEOUT.as_secs())),
+                Some(format!("no response within {} s", DESCRIBE_TIMEOUT.as_secs())),
             ),
             Err(error) => std::panic::resume_unwind(error.into_panic()),
         };
         all.responded.insert(broker, responded);
-        let reason = reason.map(|reason| format!("the disks of broker {broker}: {reason}"));
+        let reason = reason.map(|reason| format!("the log directories of broker {broker}: {reason}"));
         all.unknown.extend(reason);
     }
     all
@@ -167,7 +167,7 @@ async fn describe_broker(
         ..Default::default()
     };
     let (_, response) = client.call(4, &request).await?;
-    check_error(response.error_code, None, "they cannot be described")?;
+    check_error(response.error_code, None, "DescribeLogDirs failed")?;
     Ok(response.results.iter().map(|dir| view(broker.id, dir)).collect())
 }
 
@@ -224,7 +224,7 @@ mod tests {
 
     #[test]
     fn what_is_wrong_is_said_with_broker_and_directory() {
-        let full = "broker 2: the disk of /data is full: 0 B of 20.0 MiB can be written";
+        let full = "broker 2: the disk of /data is full: 0 B of 20.0 MiB free";
         assert_eq!(dir(0, 20 << 20).problem().as_deref(), Some(full));
         assert_eq!(dir(10 << 20, 20 << 20).problem(), None);
         let offline = LogDirView {

@@ -71,7 +71,7 @@ async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusVie
         &mut unknown,
     );
     if cluster.as_ref().is_some_and(|cluster| !cluster.fenced_listed) {
-        unknown.push("fenced brokers are not listed: the broker is too old to be asked for them".to_owned());
+        unknown.push("fenced brokers are not listed: the broker is too old to report them".to_owned());
     }
     let brokers = cluster.as_ref().map_or(&[][..], |cluster| &cluster.brokers);
     let sequential = async {
@@ -191,7 +191,8 @@ async fn quorum(
         None => None,
     };
     if view.is_none() && rejected.is_empty() {
-        let line = "the quorum: brokers neither answer for it nor say where it is; name controllers with --controllers";
+        let line = "the quorum: the brokers neither describe it nor report the controller addresses; specify the \
+         controllers with --controllers";
         rejected.push(line.to_owned());
     }
     // Whoever leads now has told everything; why the broker could not is of no use any more.

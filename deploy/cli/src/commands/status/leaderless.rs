@@ -116,25 +116,30 @@ fn format_names(names: &[String]) -> String {
 fn describe_remedy(remedy: &Remedy) -> String {
     let brokers = |ids: &[i32]| match ids {
         [item] => format!("broker {item}"),
-        many => format!("one of the brokers {}", format_ids(many)),
+        many => format!("one of brokers {}", format_ids(many)),
     };
     match remedy {
-        Remedy::Wait(ids) => format!("{} may lead; look again in a moment", brokers(ids)),
+        Remedy::Wait(ids) => format!(
+            "{} is eligible to become the leader; check again in a moment",
+            brokers(ids)
+        ),
         Remedy::Restore(ids) => format!(
-            "bring back {} or its log directory: all that is committed is there",
+            "bring back {} or its log directory, which has all committed records",
             brokers(ids)
         ),
         Remedy::TryRestore(ids) => format!(
-            "bring back {} or its log directory: what is committed may be there",
+            "bring back {} or its log directory, which may have the committed records",
             brokers(ids)
         ),
-        Remedy::Unknown => "it is not known who may lead; look again in a moment".to_owned(),
+        Remedy::Unknown => "the eligible leaders are unknown; check again in a moment".to_owned(),
         Remedy::UncleanElection(topic) => format!(
-            "no broker is known to have all that is committed. Where a disk was replaced, put back the one with the data and \
-             restart its broker. Then `millrace partition recover {topic}-N --preview` shows which log would go on, and \
-             what is lost with it; --execute elects it. `millrace config set topic:{topic} \
-             unclean.leader.election.enable=true` does it to every partition of {topic} that has no leader: bring back \
-             first whoever has the others, and take it away with `--delete unclean.leader.election.enable`"
+            "no broker is known to have all committed records. If a disk was replaced, reinstall the \
+             original disk and restart its broker. Then run `millrace partition recover {topic}-N \
+             --preview` to see which replica would become the leader and what data is lost; --execute \
+             elects it. `millrace config set topic:{topic} unclean.leader.election.enable=true` does the \
+             same for every leaderless partition of {topic}: first bring back the brokers that hold the \
+             other partitions, and afterwards remove the setting with `--delete \
+             unclean.leader.election.enable`"
         ),
     }
 }
@@ -164,7 +169,7 @@ mod tests {
         ];
         assert_eq!(
             next_steps(&elr),
-            ["orders-0, orders-1: bring back broker 2 or its log directory: all that is committed is there"]
+            ["orders-0, orders-1: bring back broker 2 or its log directory, which has all committed records"]
         );
         // As in a cluster without eligible replicas.
         assert_eq!(
@@ -244,11 +249,12 @@ mod tests {
         assert_eq!(lines.len(), 1);
         for part in [
             "orders-3: no broker is known",
-            "put back the one with the data",
+            "reinstall the original disk",
             "`millrace partition recover orders-N --preview`",
             "is lost",
-            "`millrace config set topic:orders unclean.leader.election.enable=true` does it to every partition",
-            "take it away",
+            "`millrace config set topic:orders unclean.leader.election.enable=true` does the same for \
+             every leaderless partition",
+            "remove the setting",
         ] {
             assert!(lines[0].contains(part), "{part} in {}", lines[0]);
         }

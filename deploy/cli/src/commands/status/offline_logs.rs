@@ -38,7 +38,8 @@ impl OfflineLogs {
             rest => format!(" and {rest} more"),
         };
         format!(
-            "broker {}: leads {}{rest} and has no log there that works: nobody can read or write; what the broker logs says why",
+            "broker {}: leads {}{rest} but has no usable log, so reads and writes fail; see the \
+             broker's log for the cause",
             self.broker,
             named.join(", ")
         )
@@ -184,7 +185,7 @@ mod tests {
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let reported = offline_logs(1, &names).problem();
         assert!(
-            reported.starts_with("broker 1: leads t-0, t-1, t-2, t-3, t-4 and 3 more and has no log"),
+            reported.starts_with("broker 1: leads t-0, t-1, t-2, t-3, t-4 and 3 more but has no usable log"),
             "{reported}"
         );
     }

@@ -24,7 +24,7 @@ const RETRIES_MAX: usize = 8;
 const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 
 /// The state of a member of which its leader never heard.
-const NEVER_FETCHED: &str = "silent since its leader was elected";
+const NEVER_FETCHED: &str = "unresponsive since the leader was elected";
 
 /// What a controller calls itself that leads, or believes that it does.
 const LEADER: &str = "leader";
@@ -147,7 +147,7 @@ fn from_describe_quorum(log: &ResponsePartitionData, nodes: &[Node], cluster_id:
 fn unresponsive_state(ago_ms: Option<i64>) -> Option<String> {
     match ago_ms {
         None => Some(NEVER_FETCHED.to_owned()),
-        Some(ago) if UNRESPONSIVE_AFTER_MS <= ago => Some(format!("silent for {} s", ago / 1_000)),
+        Some(ago) if UNRESPONSIVE_AFTER_MS <= ago => Some(format!("unresponsive for {} s", ago / 1_000)),
         Some(_) => None,
     }
 }
@@ -268,7 +268,7 @@ impl<'a> LeaderStatus<'a> {
                     format!("{LEADER} (deposed or without a quorum)")
                 }
                 Ok(reply) => reply.role.clone(),
-                Err(reason) => format!("does not answer: {reason}"),
+                Err(reason) => format!("not responding: {reason}"),
             },
             log_end,
             lag: self.lag(log_end),
@@ -284,7 +284,7 @@ impl<'a> LeaderStatus<'a> {
             address: Some(voter.address.clone()),
             learns: self.is_learner(voter.id),
             answers: unresponsive.is_none(),
-            state: unresponsive.unwrap_or_else(|| "was not asked".to_owned()),
+            state: unresponsive.unwrap_or_else(|| "not queried".to_owned()),
             log_end: voter.log_end,
             lag: self.lag(voter.log_end),
             quarantine: None,
@@ -345,7 +345,7 @@ mod tests {
             [
                 (Some(1), "leader", Some(0)),
                 (Some(2), "follower", Some(3)),
-                (Some(3), "silent since its leader was elected", None)
+                (Some(3), "unresponsive since the leader was elected", None)
             ]
         );
     }
@@ -367,7 +367,7 @@ mod tests {
             (at(93), Err("refused".to_owned())),
         ]);
         let silent = view.controllers.iter().find(|item| item.id == Some(3)).unwrap();
-        assert_eq!(silent.state, "does not answer: refused");
+        assert_eq!(silent.state, "not responding: refused");
     }
 
     #[test]
@@ -415,13 +415,17 @@ mod tests {
     fn a_follower_that_its_leader_does_not_hear_is_silent() {
         assert_eq!(
             states(&view_with_fetch_times([90_000, 88_001, 43_000])),
-            [("leader", true), ("follower", true), ("silent for 47 s", false)]
+            [
+                ("leader", true),
+                ("follower", true),
+                ("unresponsive for 47 s", false)
+            ]
         );
         assert_eq!(
             states(&view_with_fetch_times([90_000, -1, 89_990])),
             [
                 ("leader", true),
-                ("silent since its leader was elected", false),
+                ("unresponsive since the leader was elected", false),
                 ("follower", true)
             ]
         );

@@ -14,7 +14,7 @@ use crate::terminal::table::{format_ids, table};
 
 /// The state of a cluster for people.
 pub fn lines(view: &StatusView) -> Vec<String> {
-    let id = view.cluster_id.as_deref().unwrap_or("of unknown id");
+    let id = view.cluster_id.as_deref().unwrap_or("(id unknown)");
     let mut lines = vec![format!("cluster {id}"), String::new()];
     lines.extend(quorum_lines(view.quorum.as_ref()));
     lines.push(String::new());
@@ -22,7 +22,7 @@ pub fn lines(view: &StatusView) -> Vec<String> {
     lines.push(String::new());
     lines.extend(partition_lines(view.partitions.as_ref()));
     if let Some(explained) = &view.explained {
-        lines.push("  how it came to that; `millrace explain` says more:".to_owned());
+        lines.push("  causes (run `millrace explain` for details):".to_owned());
         lines.extend(explained.cause_lines());
     }
     let mut log_problems: Vec<String> = view.unserved.iter().map(|item| item.problem()).collect();
@@ -48,7 +48,7 @@ fn broker_lines(brokers: Option<&[BrokerView]>, log_dirs: &[LogDirView]) -> Vec<
         // Who was killed stays unfenced until its session lapses.
         let state = match (item.fenced, item.answers) {
             (true, _) => "fenced",
-            (false, Some(false)) => "unfenced, does not answer",
+            (false, Some(false)) => "unfenced, not responding",
             (false, _) => "unfenced",
         };
         let rack = item.rack.clone().unwrap_or_else(|| "-".to_owned());
@@ -84,7 +84,7 @@ fn partition_lines(partitions: Option<&PartitionsView>) -> Vec<String> {
     };
     let under_min_isr = partitions.under_min_in_sync.as_deref();
     let mut lines = vec![format!(
-        "partitions: {}, without a leader {}, under {MIN_ISR_CONFIG} {}, not on all replicas {}",
+        "partitions: {}, without a leader {}, under {MIN_ISR_CONFIG} {}, under-replicated {}",
         partitions.count,
         partitions.leaderless.len(),
         under_min_isr.map_or_else(|| "unknown".to_owned(), |items| items.len().to_string()),
@@ -93,7 +93,7 @@ fn partition_lines(partitions: Option<&PartitionsView>) -> Vec<String> {
     lines.extend(problem_lines("without a leader", &partitions.leaderless));
     lines.extend(indented(&leaderless::next_steps(&partitions.leaderless)));
     lines.extend(problem_lines(
-        "too few in sync",
+        "too few in-sync replicas",
         under_min_isr.unwrap_or_default(),
     ));
     lines
@@ -132,14 +132,14 @@ fn quorum_lines(quorum: Option<&QuorumView>) -> Vec<String> {
     let row = |item: &ControllerView| {
         let state = item.quarantine.as_ref().map_or_else(
             || item.state.clone(),
-            |reason| format!("{}, reads only: {reason}", item.state),
+            |reason| format!("{}, read-only: {reason}", item.state),
         );
         vec![
             text(item.id.map(|id| id.to_string())),
             text(item.address.clone()),
             text(item.log_end.map(|end| end.to_string())),
             text(item.lag.map(|lag| lag.to_string())),
-            state + if item.learns { ", no vote yet" } else { "" },
+            state + if item.learns { ", not a voter yet" } else { "" },
         ]
     };
     let rows: Vec<_> = quorum.controllers.iter().map(row).collect();

@@ -142,10 +142,10 @@ fn a_silent_controller_is_trouble_and_named() {
         term: Some(3),
         controllers: vec![
             controller(101, "leader", true),
-            controller(102, "silent for 47 s", false),
+            controller(102, "unresponsive for 47 s", false),
         ],
     });
-    assert_eq!(view.problems(), ["controller 102: silent for 47 s"]);
+    assert_eq!(view.problems(), ["controller 102: unresponsive for 47 s"]);
     let text = lines(&view).join("\n");
     assert!(text.contains("127.0.0.1:102"), "{text}");
 }
@@ -192,7 +192,7 @@ fn of_several_directories_the_one_with_least_room_is_shown() {
     view.log_dirs = vec![dir("/a", 2 << 30), dir("/b", 0)];
     let text = lines(&view).join("\n");
     assert!(text.contains("127.0.0.1:9091  0 B of 4.0 GiB"), "{text}");
-    let full = "broker 1: the disk of /b is full: 0 B of 4.0 GiB can be written";
+    let full = "broker 1: the disk of /b is full: 0 B of 4.0 GiB free";
     assert!(
         view.problems().contains(&full.to_owned()),
         "{:?}",
@@ -209,7 +209,7 @@ fn a_broker_that_does_not_answer_is_shown_so_before_it_is_fenced() {
     }
     let text = lines(&view).join("\n");
     assert!(
-        text.contains("1   unfenced, does not answer  127.0.0.1:9091"),
+        text.contains("1   unfenced, not responding  127.0.0.1:9091"),
         "{text}"
     );
     assert!(text.contains("2   fenced  "), "{text}");
@@ -240,7 +240,7 @@ fn what_a_leader_cannot_serve_is_trouble_and_named() {
         broker: 1,
         partitions: ["orders-0".to_owned()].into(),
     }];
-    let reported = "broker 1: leads orders-0 and has no log there that works";
+    let reported = "broker 1: leads orders-0 but has no usable log";
     let text = lines(&view).join("\n");
     assert!(text.contains(reported), "{text}");
     assert!(

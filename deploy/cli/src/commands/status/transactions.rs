@@ -161,7 +161,7 @@ impl BlockingTransactionsView {
             .filter(|item| item.is_hanging())
             .map(|BlockingTransaction { hold: txn, .. }| {
                 format!(
-                    "{}: a transaction of producer {} hangs; `{}` ends it",
+                    "{}: a transaction of producer {} is hanging; abort it with `{}`",
                     txn.at,
                     txn.producer_id,
                     abort_command(txn)
@@ -203,7 +203,7 @@ impl BlockingTransactionsView {
                                start_offset,
                                why: reason,
                            }: &BlockedPartition| {
-            format!("{at} from offset {start_offset}, by whom is unknown: {reason}")
+            format!("{at} is blocked from offset {start_offset} by an unknown producer: {reason}")
         };
         lines.extend(self.unexplained.iter().take(SHOWN_MAX).map(unexplained));
         let rest =
@@ -215,7 +215,7 @@ impl BlockingTransactionsView {
         }
         let heading = [
             String::new(),
-            "transactions that read_committed waits for:".to_owned(),
+            "transactions blocking read_committed consumers:".to_owned(),
         ];
         (heading
             .into_iter()
@@ -256,7 +256,7 @@ mod tests {
             view.lines(),
             [
                 "",
-                "transactions that read_committed waits for:",
+                "transactions blocking read_committed consumers:",
                 "  partition  from offset  waiting  producer  transactional id  open for  ends",
                 "  orders-0   5            3        7         billing           5 s       by its producer, or by its \
                  timeout at 1970-01-01T00:01:01Z (in 55 s)",
@@ -289,8 +289,8 @@ mod tests {
         assert_eq!(
             Vec::from_iter(seen(vec![(open_txn(5), HangingStatus::Hanging(None))], 2000).problems()),
             [
-                "orders-0: a transaction of producer 7 hangs; `millrace transaction abort --topic orders --partition 0 \
-              --start-offset 5 --execute` ends it"
+                "orders-0: a transaction of producer 7 is hanging; abort it with `millrace transaction \
+                 abort --topic orders --partition 0 --start-offset 5 --execute`"
             ]
         );
     }

@@ -50,7 +50,7 @@ impl StatusView {
             let learners = quorum.controllers.iter().filter(|item| item.learns);
             found.extend(learners.map(|item| {
                 format!(
-                    "{} has no vote until it has caught up; stop no other before",
+                    "{} is not a voter until it has caught up; do not stop another controller before then",
                     controller_label(item)
                 )
             }));
@@ -100,7 +100,7 @@ impl StatusView {
 /// A controller by its number or, where that is not known, by its address.
 fn controller_label(item: &ControllerView) -> String {
     let name = item.id.map(|id| id.to_string()).or_else(|| item.address.clone());
-    format!("controller {}:", name.as_deref().unwrap_or("of unknown number"))
+    format!("controller {}:", name.as_deref().unwrap_or("(id unknown)"))
 }
 
 /// What no controller does, where none leads: nobody knows who leads when nobody answers.

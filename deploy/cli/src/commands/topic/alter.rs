@@ -37,7 +37,7 @@ pub async fn run(args: &AlterArgs, style: Style) -> Result<(), CliError> {
     let (name, count, validate_only) = (&args.name, args.partitions, args.validate_only);
     if COORDINATOR_TOPICS.contains(&name.as_str()) {
         return Err(CliError::Failed(format!(
-            "{name} keeps its number of partitions: with another, coordinators would not find what they wrote"
+            "cannot change the partition count of {name}: the coordinators would no longer find their stored state"
         )));
     }
     let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
@@ -56,10 +56,10 @@ pub async fn run(args: &AlterArgs, style: Style) -> Result<(), CliError> {
     let result = response
         .results
         .first()
-        .ok_or_else(|| CliError::Failed(format!("{name}: the answer is empty")))?;
+        .ok_or_else(|| CliError::Failed(format!("{name}: the broker returned an empty response")))?;
     check_write_error(result.error_code, result.error_message.as_deref(), name)?;
     eprint(
-        "warning: with more partitions a key may go to another one than before; what is written stays where it is",
+        "warning: adding partitions can change which partition a key maps to; existing records are not moved",
     );
     let has = if validate_only { "would have" } else { "has" };
     match style {

@@ -75,7 +75,7 @@ pub async fn run(args: &CreateTopicArgs, style: Style) -> Result<(), CliError> {
     let result = response
         .topics
         .first()
-        .ok_or_else(|| CliError::Failed(format!("{name}: the answer is empty")))?;
+        .ok_or_else(|| CliError::Failed(format!("{name}: the broker returned an empty response")))?;
     let exists = result.error_code == ErrorCode::TOPIC_ALREADY_EXISTS && args.if_not_exists;
     if !exists {
         let rejected = check_write_error(result.error_code, result.error_message.as_deref(), name);
@@ -100,7 +100,7 @@ pub async fn run(args: &CreateTopicArgs, style: Style) -> Result<(), CliError> {
     }
     match style {
         Style::Json => print_json(&created),
-        Style::Text if exists => print(&format!("{name} exists already")),
+        Style::Text if exists => print(&format!("{name} already exists")),
         Style::Text => print(&created_line(&created)),
     }
     Ok(())

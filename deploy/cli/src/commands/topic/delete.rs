@@ -69,7 +69,7 @@ pub async fn run(
         Style::Text => deleted.iter().for_each(|item| {
             print(&format!(
                 "{} {}",
-                if item.deleted { "deleted" } else { "there is no" },
+                if item.deleted { "deleted" } else { "no such topic:" },
                 item.topic
             ));
         }),
@@ -100,7 +100,7 @@ pub async fn dry_run(
     let sizes = sizes::query(cluster, &topics, None, None).await;
     if !sizes.unreported_brokers.is_empty() {
         eprint(&format!(
-            "what brokers {} hold is not counted: they do not say it",
+            "replicas on brokers {} are not counted: these brokers did not report their sizes",
             format_ids(&sizes.unreported_brokers)
         ));
     }
@@ -114,7 +114,7 @@ pub async fn dry_run(
     match style {
         Style::Json => print_json(&each.map(|(topic, partitions, bytes)| serde_json::json!({ "topic": topic, "deleted": false, "partitions": partitions, "bytes": bytes })).collect::<Vec<_>>()),
         Style::Text => each.for_each(|(topic, partitions, bytes)| {
-            print(&format!("would delete {topic}: {}, {} on all replicas together", pluralize(partitions, "partition"), format_bytes(bytes)));
+            print(&format!("would delete {topic}: {}, {} across all replicas", pluralize(partitions, "partition"), format_bytes(bytes)));
         }),
     }
     Ok(())

@@ -78,8 +78,8 @@ pub async fn run(client: &mut Client, names: &[String], style: Style) -> Result<
 fn description_lines(described: &TopicDescription<'_>) -> Vec<String> {
     let topic = described.topic;
     let configs = match &described.overrides {
-        None => "configurations cannot be asked".to_owned(),
-        Some(overridden) if overridden.is_empty() => "no configuration of its own".to_owned(),
+        None => "configuration unavailable".to_owned(),
+        Some(overridden) if overridden.is_empty() => "no configuration overrides".to_owned(),
         Some(overridden) => overridden
             .iter()
             .map(|(key, value)| format!("{key}={value}"))

@@ -17,7 +17,7 @@ use crate::terminal::table::pluralize;
 use crate::terminal::times::format_time;
 use crate::terminal::{Style, eprint, escape_control, print, print_json};
 
-const DRY_RUN_MESSAGE: &str = "This was a dry run; --execute aborts it.";
+const DRY_RUN_MESSAGE: &str = "This was a dry run; add --execute to abort the transaction.";
 
 /// Options of `transaction abort`.
 #[derive(Debug, Args)]
@@ -62,7 +62,7 @@ pub async fn run(brokers: &mut BrokerFanOut, args: &AbortArgs, style: Style) -> 
         (args.start_offset.map(TxnSelector::StartOffset)).or(args.producer_id.map(TxnSelector::Producer));
     let ((topic, partition), selector) = at
         .zip(selector)
-        .expect("the command line has an id or a whole place");
+        .expect("clap requires an id, or a topic, partition and selector");
     let txn = abort_hanging::find(brokers, &TopicPartition::new(topic, partition), selector).await?;
     if args.execute {
         abort_hanging::write_marker(brokers, &txn).await?;
@@ -82,7 +82,7 @@ pub async fn run(brokers: &mut BrokerFanOut, args: &AbortArgs, style: Style) -> 
         pluralize(txn.waiting, "record")
     ));
     print(&match args.execute {
-        true => format!("aborted it with a marker in {}", txn.at),
+        true => format!("aborted the transaction by writing an abort marker to {}", txn.at),
         false => DRY_RUN_MESSAGE.to_owned(),
     });
     Ok(())
@@ -99,7 +99,8 @@ async fn abort_by_id(
     let next = format!("`millrace transaction describe {}`", quote_id(id));
     if phase == TxnPhase::Committing {
         return Err(CliError::Failed(format!(
-            "{name}: it is committed, and cannot be aborted; {next} shows which partitions still wait for their markers"
+            "{name}: the transaction is committed and cannot be aborted; {next} shows which partitions \
+             are still waiting for their markers"
         )));
     }
     if style == Style::Text {
@@ -107,7 +108,8 @@ async fn abort_by_id(
     }
     if phase == TxnPhase::Ongoing && description.is_two_phase() {
         eprint(
-            "warning: its external coordinator may have committed its other parts; an abort here does not undo them",
+            "warning: the external coordinator may have committed other parts of this transaction; \
+             aborting it here does not undo them",
         );
     }
     let executed = args.execute && phase == TxnPhase::Ongoing;
@@ -115,28 +117,32 @@ async fn abort_by_id(
         TxnPhase::Ongoing if !executed => DRY_RUN_MESSAGE.to_owned(),
         TxnPhase::Ongoing => match fence::run(&mut brokers.cluster, &description).await? {
             FenceOutcome::Aborted => format!(
-                "aborted it in {}; producer {} is fenced at epoch {}",
+                "aborted the transaction in {}; producer {} is fenced at epoch {}",
                 pluralize(description.partitions.len(), "partition"),
                 description.producer_id,
                 description.producer_epoch
             ),
             FenceOutcome::Aborting => {
-                format!("aborted it; its markers are not all written yet: {next} shows where")
+                format!(
+                    "aborted the transaction, but not all markers are written yet; {next} shows the \
+                 remaining partitions"
+                )
             }
             FenceOutcome::Committed => {
                 return Err(CliError::Failed(format!(
-                    "{name}: its producer has committed it meanwhile"
+                    "{name}: the producer committed the transaction before it could be aborted"
                 )));
             }
             FenceOutcome::Superseded => {
                 return Err(CliError::Failed(format!(
-                    "{name}: it has ended, and its producer has gone on before it could be seen how; {next} shows what is \
-                     open now"
+                    "{name}: the transaction ended with an unknown outcome, because its producer has \
+                     already moved on; {next} shows the current transaction"
                 )));
             }
         },
-        TxnPhase::Aborting => "Nothing was changed: it is being aborted already.".to_owned(),
-        _ => "Nothing was changed. `millrace transaction list --hanging` shows what no coordinator knows."
+        TxnPhase::Aborting => "Nothing was changed: the transaction is already being aborted.".to_owned(),
+        _ => "Nothing was changed. Run `millrace transaction list --hanging` to find transactions that no \
+         coordinator tracks."
             .to_owned(),
     };
     match style {

@@ -15,7 +15,7 @@ use crate::cluster::transactions::open::{self, OpenTransaction, TopicPartition};
 use crate::error::{CliError, MAY_STILL_APPLY};
 use crate::terminal::escape_control;
 
-const LIST_HINT: &str = "`millrace transaction list --hanging` shows what hangs";
+const LIST_HINT: &str = "run `millrace transaction list --hanging` to list the hanging transactions";
 
 /// Which of the transactions in a partition is meant.
 #[derive(Debug, Clone, Copy)]
@@ -51,19 +51,22 @@ pub async fn find(
     let reason = match (hanging::classify(brokers, open_txns.found).await.pop(), selector) {
         (Some((txn, HangingStatus::Hanging(_))), _) => return Ok(txn),
         (Some((_, HangingStatus::Tracked(description))), _) => format!(
-            "this transaction does not hang: the coordinator of {} will end it, and a marker in one partition would tear \
-             it; `millrace transaction abort {}` aborts all of it",
+            "this transaction is not hanging: the coordinator of {} will complete it, and a marker in \
+             only one partition would break its atomicity; use `millrace transaction abort {}` to abort \
+             it in all partitions",
             escape_control(&description.id),
             quote_id(&description.id)
         ),
         (Some((_, HangingStatus::Undetermined(reason))), _) => {
-            format!("this transaction is left alone, for a coordinator may still know it: {reason}")
+            format!(
+                "this transaction was not aborted, because a coordinator may still be tracking it: {reason}"
+            )
         }
         (None, TxnSelector::StartOffset(offset)) => {
             format!("no open transaction begins at offset {offset}; {LIST_HINT}")
         }
         (None, TxnSelector::Producer(id)) => {
-            format!("producer {id} has no open transaction there; {LIST_HINT}")
+            format!("producer {id} has no open transaction in this partition; {LIST_HINT}")
         }
     };
     Err(CliError::Failed(format!("{at}: {reason}")))
@@ -77,7 +80,7 @@ pub async fn write_marker(brokers: &mut BrokerFanOut, txn: &OpenTransaction) -> 
     let at = &txn.at;
     let invalid_epoch = |_| {
         CliError::Failed(format!(
-            "{at}: its leader tells of an epoch {}",
+            "{at}: the leader reported an invalid producer epoch, {}",
             txn.producer_epoch
         ))
     };
@@ -107,11 +110,15 @@ pub async fn write_marker(brokers: &mut BrokerFanOut, txn: &OpenTransaction) -> 
         .flat_map(|topic| &topic.partitions)
         .next()
         .map(|item| item.error_code);
-    match code.ok_or_else(|| CliError::Failed(format!("{at}: the answer is empty{MAY_STILL_APPLY}")))? {
+    match code.ok_or_else(|| {
+        CliError::Failed(format!(
+            "{at}: the broker returned an empty response{MAY_STILL_APPLY}"
+        ))
+    })? {
         code @ (ErrorCode::INVALID_PRODUCER_EPOCH
         | ErrorCode::TRANSACTION_COORDINATOR_FENCED
         | ErrorCode::NOT_LEADER_OR_FOLLOWER) => Err(CliError::Failed(format!(
-            "{at}: {code}: the partition has changed since it was looked at; {LIST_HINT} now"
+            "{at}: {code}: the partition's state changed after it was checked; {LIST_HINT} again"
         ))),
         code => check_write_error(code, None, &at.to_string()),
     }

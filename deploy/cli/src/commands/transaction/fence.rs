@@ -63,8 +63,8 @@ pub async fn run(cluster: &mut Cluster, open: &TxnDescription) -> Result<FenceOu
             (_, outcome) => outcome,
         };
         let reason = match seen {
-            None => format!("{name}: its coordinator is busy with it"),
-            Some(FenceOutcome::Aborting) => format!("{name}: its markers are being written"),
+            None => format!("{name}: the coordinator is still processing the transaction"),
+            Some(FenceOutcome::Aborting) => format!("{name}: the transaction markers are being written"),
             Some(done) => return Ok(done),
         };
         if retry.is_exhausted() {

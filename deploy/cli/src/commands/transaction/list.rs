@@ -137,7 +137,7 @@ pub async fn run(
     match style {
         Style::Json => print_json(&listed),
         Style::Text if listed.is_empty() && !missing.is_empty() => {}
-        Style::Text if listed.is_empty() && is_filtered => print("no such transactions"),
+        Style::Text if listed.is_empty() && is_filtered => print("no matching transactions"),
         Style::Text if listed.is_empty() => print("no transactions"),
         Style::Text => lines(&listed).iter().for_each(|line| print(line)),
     }
@@ -163,7 +163,7 @@ async fn list_from_coordinators(
     if !leaderless.is_empty() {
         let leaderless = format_partitions(&leaderless);
         missing.push(format!(
-            "ids may be missing: nobody leads {leaderless}; `millrace status` shows more"
+            "the list may be incomplete: no leader for {leaderless}; run `millrace status` for details"
         ));
     }
     let request = ListTransactionsRequest {
@@ -187,7 +187,7 @@ async fn list_from_coordinators(
                     .into_iter()
                     .map(|item| tracked_listing(item, broker, now_ms)),
             ),
-            Err(reason) => missing.push(format!("ids may be missing: {reason}")),
+            Err(reason) => missing.push(format!("the list may be incomplete: {reason}")),
         }
     }
     listed.sort_by(|item, other| item.transactional_id.cmp(&other.transactional_id));
@@ -215,7 +215,7 @@ async fn list_hanging(
     }
     let line = |(reason, at)| {
         format!(
-            "whether a transaction hangs in {} is unknown: {reason}",
+            "cannot check {} for hanging transactions: {reason}",
             format_partitions(at)
         )
     };
@@ -297,7 +297,7 @@ fn lines(listed: &[TransactionListing]) -> Vec<String> {
     if !commands.is_empty() {
         lines.extend([
             String::new(),
-            "No coordinator will end what hangs. To abort it:".to_owned(),
+            "No coordinator will complete a hanging transaction. To abort it, run:".to_owned(),
         ]);
     }
     lines.extend(commands);
@@ -359,7 +359,7 @@ mod tests {
                 "billing           Ongoing  7         2            8 s       orders-1, orders-2, orders-3 and 1 more",
                 "-                 Hanging  7         -            7 s       orders-0",
                 "",
-                "No coordinator will end what hangs. To abort it:",
+                "No coordinator will complete a hanging transaction. To abort it, run:",
                 "  millrace transaction abort --topic orders --partition 0 --start-offset 5 --execute",
             ]
         );

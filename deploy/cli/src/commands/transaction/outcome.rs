@@ -55,7 +55,7 @@ impl TransactionOutcome {
     pub fn describe(&self, now_ms: i64) -> String {
         match self {
             Self::Producer { timeout_at_ms } if *timeout_at_ms < now_ms => format!(
-                "by its timeout, which passed at {}: its coordinator is about to abort it",
+                "by its timeout, which expired at {}: the coordinator is about to abort it",
                 format_time(*timeout_at_ms)
             ),
             Self::Producer { timeout_at_ms } => format!(
@@ -70,8 +70,8 @@ impl TransactionOutcome {
                 "when its markers are written: it is {}",
                 if *committed { "committed" } else { "aborted" }
             ),
-            Self::Nobody { .. } => "never: it hangs".to_owned(),
-            Self::Unknown { why: reason } => format!("nobody can tell how: {reason}"),
+            Self::Nobody { .. } => "never: the transaction is hanging".to_owned(),
+            Self::Unknown { why: reason } => format!("in an unknown way: {reason}"),
         }
     }
 }
@@ -113,7 +113,7 @@ mod tests {
         assert_eq!(
             describe_outcome(&open, 62_000).as_deref(),
             Some(
-                "by its timeout, which passed at 1970-01-01T00:01:01Z: its coordinator is about to abort it"
+                "by its timeout, which expired at 1970-01-01T00:01:01Z: the coordinator is about to abort it"
             )
         );
     }

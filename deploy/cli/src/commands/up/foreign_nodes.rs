@@ -53,7 +53,7 @@ pub fn find_running(plan: &ClusterPlan) -> Vec<ForeignNode<'_>> {
 /// When there is no such process.
 pub fn open_pidfd(pid: u32) -> std::io::Result<OwnedFd> {
     let pid = i32::try_from(pid).ok().and_then(Pid::from_raw);
-    let pid = pid.ok_or_else(|| std::io::Error::other("no process id"))?;
+    let pid = pid.ok_or_else(|| std::io::Error::other("invalid process id"))?;
     Ok(pidfd_open(pid, PidfdFlags::empty())?)
 }
 

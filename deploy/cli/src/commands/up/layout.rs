@@ -58,7 +58,8 @@ pub struct Layout {
 pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
     let disk = OsDisk;
     let usage_error = |what: &str, error: &std::io::Error| CliError::Usage(vec![format!("{what}: {error}")]);
-    let here = std::env::current_dir().map_err(|error| usage_error("the current directory", &error))?;
+    let here = std::env::current_dir()
+        .map_err(|error| usage_error("cannot determine the current directory", &error))?;
     let dir: PathBuf = here.join(&args.dir).components().collect();
     let binaries = find_binaries(&disk)?;
     // Options are judged before the directory is made, so that a mistake leaves nothing behind.
@@ -78,7 +79,7 @@ pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
     // That another one runs there is said before that its ports are taken.
     let lock = disk.lock(&lock_path).map_err(|error| match error.kind() {
         ErrorKind::WouldBlock => CliError::Usage(vec![format!(
-            "{displayed}: another `millrace up` runs there; use another --dir"
+            "{displayed}: another `millrace up` is running in this directory; use another --dir"
         )]),
         _ => usage_error(&displayed, &error),
     })?;
@@ -169,8 +170,8 @@ fn check_no_broker_omitted(disk: &dyn Disk, draft: &ClusterPlan, args: &UpArgs) 
         return Ok(());
     };
     let line = format!(
-        "{} holds data of {}, and --brokers {} would leave {} out; use --brokers {last} or another --dir. \
-         `millrace broker drain` empties a broker",
+        "{} holds data of {}, and --brokers {} would leave out these brokers: {}; use --brokers {last} \
+         or another --dir. To remove a broker, empty it first with `millrace broker drain`",
         draft.dir.display(),
         pluralize(*last, "broker"),
         args.brokers,
@@ -199,8 +200,8 @@ fn check_no_node_running(draft: &ClusterPlan) -> Result<(), CliError> {
     let names: Vec<String> = found.iter().map(named).collect();
     let pids: Vec<String> = found.iter().map(|item| item.pid.to_string()).collect();
     let line = format!(
-        "{}: still running without a `millrace up`: {}; what a killed one left stops by itself within seconds, what was \
-         started by hand with `kill {}`",
+        "{}: nodes are still running without a `millrace up`: {}; nodes left by a killed `millrace up` \
+         exit within seconds; stop manually started nodes with `kill {}`",
         draft.dir.display(),
         names.join(", "),
         pids.join(" "),
@@ -210,7 +211,8 @@ fn check_no_node_running(draft: &ClusterPlan) -> Result<(), CliError> {
 
 /// The programs, which lie beside this one.
 fn find_binaries(disk: &OsDisk) -> Result<Binaries, CliError> {
-    let own = std::env::current_exe().map_err(|error| CliError::io("the path of this program", &error))?;
+    let own = std::env::current_exe()
+        .map_err(|error| CliError::io("cannot find the path of this program", &error))?;
     let sibling = |role: Role| own.with_file_name(role.program());
     let found = Binaries {
         controller: sibling(Role::Controller),
@@ -312,7 +314,7 @@ fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<ClusterFile>, CliE
             controllers,
             is_resizing: value("resizing").is_some(),
         })),
-        _ => Err(broken("it must give cluster.id and controllers".to_owned())),
+        _ => Err(broken("the file must set cluster.id and controllers".to_owned())),
     }
 }
 
@@ -336,7 +338,7 @@ fn cluster_for(existing: Option<ClusterFile>, dir: &Path, controllers: u8) -> Re
 
 fn write_cluster(dir: &Path, cluster: &ClusterFile) -> Result<(), CliError> {
     let text = format!(
-        "# Kept by `millrace up`; the data beside it belongs to this cluster.\n{}\n{}\n{}",
+        "# Managed by `millrace up`. The data in this directory belongs to this cluster.\n{}\n{}\n{}",
         render_property("cluster.id", &cluster.id),
         render_property("controllers", &cluster.controllers.to_string()),
         if cluster.is_resizing {
@@ -423,7 +425,9 @@ mod tests {
         let error = read_cluster(&OsDisk, dir.path()).unwrap_err();
         assert_eq!(error.exit_code(), 2);
         assert!(
-            error.to_string().contains("cluster.properties: it must give"),
+            error
+                .to_string()
+                .contains("cluster.properties: the file must set"),
             "{error}"
         );
     }

@@ -71,7 +71,7 @@ pub async fn run(args: &UpArgs, style: Style) -> Result<(), CliError> {
         StartupOutcome::Exited(exited) => {
             report_exit(&exited);
             let line = format!(
-                "{} ended before all nodes served; mend what its log says and start again",
+                "{} exited before the cluster was ready; fix the error shown in its log and start again",
                 exited.name
             );
             Err(CliError::Failed(line))
@@ -107,10 +107,11 @@ async fn supervise(layout: &Layout, nodes: &mut Supervisor, signals: &mut Interr
         report_exit(&exited);
         nodes.adopt(&layout.plan, &layout.binaries);
         if nodes.running().is_empty() {
-            return Err(CliError::Failed("no node is left".to_owned()));
+            return Err(CliError::Failed("all nodes have exited".to_owned()));
         }
         eprint(&format!(
-            "the others go on; this starts it again, and Ctrl-C here stops it with them: {}",
+            "the other nodes keep running, and Ctrl-C here also stops a restarted node; to restart this \
+             one, run: {}",
             exited.command
         ));
     }
@@ -120,10 +121,10 @@ fn report_exit(exited: &NodeExit) {
     let (name, status) = (&exited.name, &exited.status);
     match &exited.log {
         Some(log) => eprint(&format!(
-            "{name} ended by itself: {status}; the end of {}:",
+            "{name} exited unexpectedly: {status}; last lines of {}:",
             log.display()
         )),
-        None => eprint(&format!("{name} ended by itself: {status}")),
+        None => eprint(&format!("{name} exited unexpectedly: {status}")),
     }
     for line in &exited.last_lines {
         eprint(&format!("  | {line}"));
@@ -144,7 +145,10 @@ async fn announce(plan: &ClusterPlan, conn_config: &ConnectionConfig, nodes: &Su
                     Err(error) => auth_failure_lines(plan, &error),
                 });
             }
-            lines.extend([String::new(), "Ctrl-C stops everything in order.".to_owned()]);
+            lines.extend([
+                String::new(),
+                "Press Ctrl-C to shut down the cluster gracefully.".to_owned(),
+            ]);
             lines.iter().for_each(|line| print(line));
         }
     }
@@ -200,7 +204,8 @@ fn serving_lines(plan: &ClusterPlan, program: &str, topics: &[String]) -> Vec<St
     let mut lines = vec![String::new(), format!("Serving. Bootstrap address: {bootstrap}")];
     if let Some(path) = plan.client_properties() {
         lines.push(format!(
-            "Clients need a certificate; this has one, for Kafka's tools too: {}",
+            "Clients need a certificate. This configuration file provides one, and also works with the \
+             Kafka tools: {}",
             path.display()
         ));
     }
@@ -227,7 +232,10 @@ fn acl_example_lines(plan: &ClusterPlan, program: &str) -> Vec<String> {
     let (name, with) = (password::USER_NAME, plan.password_args());
     vec![
         String::new(),
-        format!("User:{name} logs in with a password instead. A rule lets {name} read, and no longer write:"),
+        format!(
+            "User:{name} authenticates with a password instead. This ACL lets {name} read the topic, but no \
+         longer write to it:"
+        ),
         format!("  {program} acl add --allow User:{name} --to read --topic {TOPIC}{at}"),
         format!("  echo hello | {program} produce {TOPIC}{with}"),
         format!("  {program} acl explain User:{name} write --topic {TOPIC}{at}"),
@@ -240,10 +248,14 @@ fn auth_failure_lines(plan: &ClusterPlan, error: &CliError) -> Vec<String> {
     let path = plan.user_properties().unwrap_or_default();
     vec![
         String::new(),
-        format!("User:{name} cannot log in as {} says: {error}", path.display()),
         format!(
-            "Put his password into that file, or give him the one that stands there: kafka-configs --alter --entity-type users \
-             --entity-name {name} --add-config '{mechanism}=[password=…]'"
+            "User:{name} cannot authenticate with the credentials in {}: {error}",
+            path.display()
+        ),
+        format!(
+            "Put the current password into that file, or set the user's password to the one in the \
+             file: kafka-configs --alter --entity-type users --entity-name {name} --add-config \
+             '{mechanism}=[password=…]'"
         ),
     ]
 }

@@ -83,13 +83,13 @@ impl Supervisor {
         for node in &plan.nodes {
             let program = binaries.for_role(node.role);
             let mut child = spawn_node(node, program)
-                .map_err(|error| CliError::io(&format!("{} cannot be begun", node.name()), &error))?;
+                .map_err(|error| CliError::io(&format!("cannot start {}", node.name()), &error))?;
             let pid = child
                 .id()
                 .ok_or_else(|| CliError::Failed(format!("{} has no process id", node.name())))?;
             // Before anything waits for it: its number is its own until then.
             let pidfd = foreign_nodes::open_pidfd(pid)
-                .map_err(|error| CliError::io(&format!("{} cannot be watched", node.name()), &error))?;
+                .map_err(|error| CliError::io(&format!("cannot monitor {}", node.name()), &error))?;
             let (name, exit_tx) = (node.name(), exit_tx.clone());
             eprint(&format!("started {name} at {} (process {pid})", node.address));
             running.insert(
@@ -121,7 +121,7 @@ impl Supervisor {
             }
             let pidfd = Arc::new(pidfd);
             eprint(&format!(
-                "{name} was begun by hand (process {pid}), and is stopped as well"
+                "{name} was started manually (process {pid}) and will be stopped with the cluster"
             ));
             let program = binaries.for_role(node.role);
             let mut running = NodeProcess::new(node, program, pid, Arc::clone(&pidfd));
@@ -131,7 +131,7 @@ impl Supervisor {
             // Detached: a node that stays does not hold this command up.
             std::thread::spawn(move || {
                 let status = match foreign_nodes::wait_exit(&pidfd) {
-                    Ok(_) => "begun by hand".to_owned(),
+                    Ok(_) => "started manually".to_owned(),
                     Err(error) => error.to_string(),
                 };
                 let _ = exit_tx.send((name, status));
@@ -142,7 +142,7 @@ impl Supervisor {
     /// The next node that ends. Waits for ever where none is left.
     pub async fn next_exit(&mut self) -> NodeExit {
         loop {
-            let (name, status) = self.exit_rx.recv().await.expect("this holds a sender of its own");
+            let (name, status) = self.exit_rx.recv().await.expect("the supervisor holds a sender");
             if let Some(node) = self.running.remove(&name) {
                 return NodeExit {
                     name,
@@ -173,10 +173,10 @@ impl Supervisor {
     pub fn no_quorum_reason(&self) -> Option<String> {
         let (running, started) = (self.running_with_role(Role::Controller).len(), self.controllers);
         match running {
-            0 => Some("no controller runs".to_owned()),
+            0 => Some("no controller is running".to_owned()),
             _ if started < 2 * running => None,
-            1 => Some(format!("only 1 of {started} controllers runs")),
-            _ => Some(format!("only {running} of {started} controllers run")),
+            1 => Some(format!("only 1 of {started} controllers is running")),
+            _ => Some(format!("only {running} of {started} controllers are running")),
         }
     }
 
@@ -195,7 +195,7 @@ impl Supervisor {
             if let Err(error) = pidfd_send_signal(&*node.pidfd, signal)
                 && error != rustix::io::Errno::SRCH
             {
-                eprint(&format!("{name} cannot be signalled: {error}"));
+                eprint(&format!("cannot send a signal to {name}: {error}"));
             }
         }
     }
@@ -222,7 +222,7 @@ fn spawn_node(node: &Node, program: &Path) -> std::io::Result<tokio::process::Ch
 pub fn append_stdio(file: &dyn File) -> std::io::Result<Stdio> {
     let descriptor = file
         .as_fd()
-        .ok_or_else(|| std::io::Error::other("a log needs a descriptor"))?;
+        .ok_or_else(|| std::io::Error::other("the log file has no file descriptor"))?;
     let flags = fcntl_getfl(descriptor)?;
     fcntl_setfl(descriptor, flags | OFlags::APPEND)?;
     Ok(Stdio::from(descriptor.try_clone_to_owned()?))
@@ -232,7 +232,7 @@ fn describe_exit(status: ExitStatus) -> String {
     match (status.code(), status.signal()) {
         (Some(code), _) => format!("exit code {code}"),
         (None, Some(signal)) => format!("killed by signal {signal}"),
-        (None, None) => "for no known reason".to_owned(),
+        (None, None) => "unknown exit status".to_owned(),
     }
 }
 
@@ -254,7 +254,7 @@ fn last_lines(log: &Path) -> Vec<String> {
                 .map(|line| (*line).to_owned())
                 .collect()
         }
-        Err(error) => vec![format!("(it cannot be read: {error})")],
+        Err(error) => vec![format!("(cannot read the log: {error})")],
     }
 }
 
@@ -301,7 +301,7 @@ mod tests {
             (lines.len(), lines[TAIL_LINES - 1].as_str()),
             (TAIL_LINES, "line 4999")
         );
-        assert!(last_lines(&dir.path().join("none"))[0].starts_with("(it cannot be read"));
+        assert!(last_lines(&dir.path().join("none"))[0].starts_with("(cannot read the log"));
     }
 
     #[tokio::test]

@@ -3,7 +3,7 @@
 //! let them go, and end in order within a few seconds.
 #![allow(
     unsafe_code,
-    reason = "what a child does before it becomes its program can only be said here"
+    reason = "running code between fork and exec requires the unsafe pre_exec"
 )]
 
 use rustix::process::{Signal, set_parent_process_death_signal};

@@ -159,7 +159,7 @@ impl ClusterPlan {
         let requested = 2 * nodes + sasl_ports;
         if args.port.checked_add(requested - 1).is_none() {
             return Err(vec![format!(
-                "--port {}: {requested} ports from there on are needed, up to 65535",
+                "--port {}: the cluster needs {requested} consecutive ports, and the highest port is 65535",
                 args.port
             )]);
         }
@@ -261,7 +261,8 @@ impl ClusterPlan {
     /// The `server.properties` of a node.
     pub fn properties(&self, node: &Node) -> String {
         let mut text = format!(
-            "# {}, as `millrace up` starts it. Written anew at every start; to change a key, use --set.\n",
+            "# Configuration of {}. `millrace up` overwrites this file at every start; to change a key, \
+             use --set.\n",
             node.name()
         );
         let voters = self.nodes.iter().filter(|node| node.role == Role::Controller);
@@ -341,8 +342,8 @@ impl ClusterPlan {
         let provided = |key: &&str| self.overrides.iter().rfind(|(set, _)| set == *key);
         let line = |(key, value): &(String, String)| {
             format!(
-                "--set {key}={value} has no effect: the cluster keeps the value of its first start; change it with \
-                 `millrace config set brokers {key}={value} --bootstrap {}{}`",
+                "--set {key}={value} has no effect: the cluster keeps the value from its first start; \
+                 change it with `millrace config set brokers {key}={value} --bootstrap {}{}`",
                 self.addresses(Role::Broker),
                 self.certificate_args()
             )
@@ -366,7 +367,7 @@ impl ClusterPlan {
             (available < requested).then(|| {
                 let with = pluralize(self.broker_count(), "broker");
                 format!(
-                    "{key}={requested}: with {with} {effect}; use --brokers {requested}, or {}",
+                    "{key}={requested}: with {with}, {effect}; use --brokers {requested}, or {}",
                     alternative()
                 )
             })
@@ -377,7 +378,7 @@ impl ClusterPlan {
             let (at, with) = (self.addresses(Role::Broker), self.certificate_args());
             format!("`millrace config set brokers {min_isr_key}={value} --bootstrap {at}{with}`")
         };
-        let every = "a write with acks=all needs every replica, and waits while one is away";
+        let every = "a write with acks=all needs every replica and waits while one is down";
         let [factor, groups] = ["default.replication.factor", "offsets.topic.replication.factor"];
         let transactions = "transaction.state.log.replication.factor";
         let fewer = |key: &'static str| move || format!("--set {key}={available}");
@@ -385,13 +386,17 @@ impl ClusterPlan {
             line(min_isr_key, every, &lower),
             line(
                 factor,
-                "a topic must be created with a factor of its own",
+                "topics must be created with an explicit replication factor",
                 &fewer(factor),
             ),
-            line(groups, "groups wait until there are as many", &fewer(groups)),
+            line(
+                groups,
+                "consumer groups are unavailable until there are enough brokers",
+                &fewer(groups),
+            ),
             line(
                 transactions,
-                "transactions wait until there are as many",
+                "transactions are unavailable until there are enough brokers",
                 &fewer(transactions),
             ),
         ]
@@ -414,7 +419,7 @@ impl ClusterPlan {
             .filter(|(key, _)| RESERVED_KEYS.contains(&key.as_str()))
         {
             errors.push(format!(
-                "--set {key}={value}: `millrace up` gives this key to each node itself"
+                "--set {key}={value}: this key cannot be overridden, because `millrace up` sets it for each node"
             ));
         }
         for name in RESERVED_KEYS.map(env_var_name) {
@@ -422,7 +427,9 @@ impl ClusterPlan {
                 .iter()
                 .any(|(provided, value)| *provided == name && is_env_var_set(provided, value))
             {
-                errors.push(format!("{name}: unset it, for it would reach every node"));
+                errors.push(format!(
+                    "{name}: unset this variable, because it would apply to every node"
+                ));
             }
         }
         let to_check: &[Node] = if errors.is_empty() { &self.nodes } else { &[] };
@@ -467,7 +474,7 @@ pub fn test_plan(dir: &std::path::Path, secure: bool) -> ClusterPlan {
         secure,
         sets: vec![],
     };
-    ClusterPlan::new(&args, dir.to_owned(), "c".to_owned()).expect("the plan holds together")
+    ClusterPlan::new(&args, dir.to_owned(), "c".to_owned()).expect("the test plan is valid")
 }
 
 #[cfg(test)]
@@ -509,8 +516,9 @@ mod tests {
         assert_eq!(
             lines,
             [
-                "--set min.insync.replicas=2 has no effect: the cluster keeps the value of its first start; change it \
-                 with `millrace config set brokers min.insync.replicas=2 --bootstrap 127.0.0.1:9092,127.0.0.1:9093`"
+                "--set min.insync.replicas=2 has no effect: the cluster keeps the value from its first \
+                 start; change it with `millrace config set brokers min.insync.replicas=2 --bootstrap \
+                 127.0.0.1:9092,127.0.0.1:9093`"
             ]
         );
         assert_eq!(
@@ -530,15 +538,17 @@ mod tests {
         assert_eq!(
             plan(&args(1, 3, 9092, &sets)).unsatisfiable_settings(&[]),
             [
-                "min.insync.replicas=5: with 3 brokers a write with acks=all needs every replica, and waits while one is \
-                 away; use --brokers 5, or `millrace config set brokers min.insync.replicas=2 --bootstrap \
-                 127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094`",
-                "default.replication.factor=4: with 3 brokers a topic must be created with a factor of its own; use \
-                 --brokers 4, or --set default.replication.factor=3",
-                "offsets.topic.replication.factor=4: with 3 brokers groups wait until there are as many; use --brokers \
-                 4, or --set offsets.topic.replication.factor=3",
-                "transaction.state.log.replication.factor=4: with 3 brokers transactions wait until there are as many; \
-                 use --brokers 4, or --set transaction.state.log.replication.factor=3",
+                "min.insync.replicas=5: with 3 brokers, a write with acks=all needs every replica and \
+                 waits while one is down; use --brokers 5, or `millrace config set brokers \
+                 min.insync.replicas=2 --bootstrap 127.0.0.1:9092,127.0.0.1:9093,127.0.0.1:9094`",
+                "default.replication.factor=4: with 3 brokers, topics must be created with an explicit \
+                 replication factor; use --brokers 4, or --set default.replication.factor=3",
+                "offsets.topic.replication.factor=4: with 3 brokers, consumer groups are unavailable \
+                 until there are enough brokers; use --brokers 4, or --set \
+                 offsets.topic.replication.factor=3",
+                "transaction.state.log.replication.factor=4: with 3 brokers, transactions are \
+                 unavailable until there are enough brokers; use --brokers 4, or --set \
+                 transaction.state.log.replication.factor=3",
             ]
         );
         let sets = [("min.insync.replicas", "3")];
@@ -550,7 +560,7 @@ mod tests {
         let lines = plan(&args(1, 1, 9092, &[])).unsatisfiable_settings(&environment);
         assert_eq!(lines.len(), 1, "{lines:?}");
         assert!(
-            lines[0].starts_with("min.insync.replicas=2: with 1 broker "),
+            lines[0].starts_with("min.insync.replicas=2: with 1 broker, "),
             "{lines:?}"
         );
     }
@@ -582,7 +592,7 @@ mod tests {
         let errors = ClusterPlan::new(&args(3, 3, 65525, &[]), PathBuf::new(), String::new()).unwrap_err();
         assert_eq!(
             errors,
-            ["--port 65525: 12 ports from there on are needed, up to 65535"]
+            ["--port 65525: the cluster needs 12 consecutive ports, and the highest port is 65535"]
         );
         assert!(ClusterPlan::new(&args(3, 3, 65524, &[]), PathBuf::new(), String::new()).is_ok());
     }
@@ -593,22 +603,11 @@ mod tests {
         let text = plan.properties(&plan.nodes[1]);
         assert_eq!(
             text,
-            "# broker-1, as `millrace up` starts it. Written anew at every start; to change a key, use --set.\n\
-             process.roles=broker\n\
-             node.id=1\n\
-             cluster.id=gOeqsRAGSZaV0SeZXRAmdA\n\
-             controller.quorum.voters=101@127.0.0.1:9093\n\
-             controller.listener.names=CONTROLLER\n\
-             listeners=PLAINTEXT://127.0.0.1:9092\n\
-             advertised.listeners=PLAINTEXT://127.0.0.1:9092\n\
-             metrics.listener=127.0.0.1:9094\n\
-             log.dirs=/tmp/a b/broker-1/data\n\
-             default.replication.factor=1\n\
-             offsets.topic.replication.factor=1\n\
-             transaction.state.log.replication.factor=1\n\
-             transaction.state.log.min.isr=1\n\
-             # Given with --set:\n\
-             log.segment.bytes=2000000\n"
+            "# Configuration of broker-1. `millrace up` overwrites this file at every start; to change \
+             a key, use \
+             --set.\nprocess.roles=broker\nnode.id=1\ncluster.id=gOeqsRAGSZaV0SeZXRAmdA\ncontroller.quorum.voters=101@127.0.0.1:9093\ncontroller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://127.0.0.1:9092\nadvertised.listeners=PLAINTEXT://127.0.0.1:9092\nmetrics.listener=127.0.0.1:9094\nlog.dirs=/tmp/a \
+             b/broker-1/data\ndefault.replication.factor=1\noffsets.topic.replication.factor=1\ntransaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n# \
+             Given with --set:\nlog.segment.bytes=2000000\n"
         );
     }
 
@@ -672,7 +671,7 @@ mod tests {
         let plan = plan(&args(3, 3, 9092, &[("num.partitions", "x")]));
         assert_eq!(
             plan.check(&[]).unwrap_err(),
-            ["num.partitions=x: wrong type; a whole number of 1 or more"]
+            ["num.partitions=x: wrong type; must be an integer of 1 or more"]
         );
     }
 
@@ -683,7 +682,7 @@ mod tests {
             .unwrap_err();
         assert_eq!(
             errors,
-            ["--set node.id=5: `millrace up` gives this key to each node itself"]
+            ["--set node.id=5: this key cannot be overridden, because `millrace up` sets it for each node"]
         );
         let environment = [("MILLRACE_CONF_NODE_ID".to_owned(), "5".to_owned())];
         let errors = plan(&args(1, 1, 9092, &[])).check(&environment).unwrap_err();

@@ -24,7 +24,7 @@ pub async fn wait_all_serving(plan: &ClusterPlan, conn_config: &ConnectionConfig
     let mut ticker = interval(PROGRESS_INTERVAL);
     ticker.tick().await;
     for broker in plan.nodes.iter().filter(|node| node.role == Role::Broker) {
-        let reason = RefCell::new("not asked yet".to_owned());
+        let reason = RefCell::new("not checked yet".to_owned());
         let poll = async || {
             check_serving(broker, conn_config)
                 .await
@@ -46,7 +46,7 @@ pub async fn wait_all_serving(plan: &ClusterPlan, conn_config: &ConnectionConfig
                 broker.log_path().display()
             ));
         }
-        eprint(&format!("{} serves at {}", broker.name(), broker.address));
+        eprint(&format!("{} is serving at {}", broker.name(), broker.address));
     }
 }
 
@@ -58,8 +58,8 @@ async fn check_serving(broker: &Node, conn_config: &ConnectionConfig) -> Result<
         .await
         .map_err(|err| text(&err))?;
     match cluster.brokers.iter().find(|known| known.id == broker.id) {
-        None => Err("it is not registered yet".to_owned()),
-        Some(known) if known.fenced => Err("it is fenced".to_owned()),
+        None => Err("the broker is not registered yet".to_owned()),
+        Some(known) if known.fenced => Err("the broker is fenced".to_owned()),
         Some(_) => Ok(()),
     }
 }

@@ -34,7 +34,7 @@ pub async fn resize_quorum(
     let done = tokio::select! {
         changed = change_voters(&plan, voter_count) => changed.map(|()| true),
         exited = nodes.next_exit() => Err(CliError::Failed(format!(
-            "{} ended while the quorum was changed; mend what its log says and start again:\n{}",
+            "{} exited during the quorum change; fix the error shown in its log and start again:\n{}",
             exited.name,
             exited.last_lines.join("\n")
         ))),

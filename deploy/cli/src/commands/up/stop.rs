@@ -39,7 +39,7 @@ pub async fn graceful_shutdown(nodes: &mut Supervisor, signals: &mut Interrupt) 
         return Ok(());
     }
     Err(CliError::Failed(format!(
-        "killed: {}; the next start recovers them",
+        "had to kill {}; these nodes recover their logs at the next start",
         killed.join(", ")
     )))
 }
@@ -60,7 +60,8 @@ async fn stop(nodes: &mut Supervisor, signals: &mut Interrupt, role: Role) -> Ve
     let no_quorum = nodes.no_quorum_reason().filter(|_| role == Role::Broker);
     if let Some(reason) = &no_quorum {
         eprint(&format!(
-            "{reason}: nobody can take over from them; after {} s they stop without that",
+            "{reason}, so the brokers cannot transfer leadership; they stop without a controlled \
+             shutdown after {} s",
             NO_QUORUM_TIMEOUT.as_secs()
         ));
     }
@@ -80,16 +81,16 @@ async fn stop(nodes: &mut Supervisor, signals: &mut Interrupt, role: Role) -> Ve
             () = &mut deadline, if escalation != Escalation::Killed => {
                 if escalation == Escalation::FirstTerm {
                     escalation = Escalation::SecondTerm;
-                    eprint(&format!("asking again: {}", nodes.running_with_role(role).join(", ")));
+                    eprint(&format!("sending SIGTERM again to {}", nodes.running_with_role(role).join(", ")));
                     nodes.signal(role, Signal::TERM);
                     deadline.set(sleep(SECOND_TERM_TIMEOUT));
                 } else {
                     escalation = Escalation::Killed;
-                    killed = kill(nodes, role, "takes too long");
+                    killed = kill(nodes, role, "shutdown timed out");
                 }
             }
             _ = progress.tick(), if escalation == Escalation::FirstTerm && no_quorum.is_none() => eprint(&format!(
-                "still waiting for {}; Ctrl-C again kills what is left",
+                "still waiting for {}; press Ctrl-C again to kill the remaining nodes",
                 nodes.running_with_role(role).join(", ")
             )),
             () = signals.recv(), if escalation != Escalation::Killed => {

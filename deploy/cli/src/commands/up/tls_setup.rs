@@ -33,8 +33,8 @@ const CONFIGURATION_BYTES_MAX: u64 = 1 << 20;
 pub fn prepare(plan: &ClusterPlan, clock: &impl Clock) -> Result<Vec<String>, CliError> {
     let was_tls = was_tls_enabled(plan);
     let Some(path) = plan.client_properties() else {
-        let line = "warning: the last start was with --secure; now everything is in plain text, and clients must not use \
-                    their certificates";
+        let line = "warning: the last start was with --secure; the cluster now uses plaintext, so clients must \
+         connect without TLS";
         return Ok((was_tls == Some(true))
             .then(|| line.to_owned())
             .into_iter()
@@ -46,7 +46,7 @@ pub fn prepare(plan: &ClusterPlan, clock: &impl Clock) -> Result<Vec<String>, Cl
     })?;
     if was_tls == Some(false) {
         lines.push(format!(
-            "warning: until now this cluster was in plain text; clients need a certificate from now on, as in {}",
+            "warning: this cluster used plaintext until now; clients now need a certificate, as configured in {}",
             path.display()
         ));
     }
@@ -78,7 +78,8 @@ fn ensure_certificates(plan: &ClusterPlan, now: WallMs) -> Result<Vec<String>, C
         }
         pki.promote_next_ca()?;
         lines.push(format!(
-            "the authority in {} would have ended soon and was exchanged; clients elsewhere need their folders again",
+            "the CA in {} was about to expire and has been replaced; copy the client folders to remote \
+             clients again",
             dir.display()
         ));
     }
@@ -96,7 +97,7 @@ fn ensure_certificates(plan: &ClusterPlan, now: WallMs) -> Result<Vec<String>, C
         }
     }
     if 0 < created {
-        lines.push(format!("made {created} certificates in {}", dir.display()));
+        lines.push(format!("created {created} certificates in {}", dir.display()));
     }
     let mut renewed = Vec::new();
     for issued in pki.issued.clone() {
@@ -109,7 +110,7 @@ fn ensure_certificates(plan: &ClusterPlan, now: WallMs) -> Result<Vec<String>, C
     }
     if !renewed.is_empty() {
         lines.push(format!(
-            "renewed the certificates of {}, which would have ended soon",
+            "renewed the certificates of {}, which were about to expire",
             renewed.join(", ")
         ));
     }
@@ -149,7 +150,7 @@ mod tests {
         let created = start(dir.path(), true, &clock);
         assert_eq!(
             created,
-            [format!("made 4 certificates in {}", certificates.display())]
+            [format!("created 4 certificates in {}", certificates.display())]
         );
         let authority = PkiDir::open_read_only(&certificates).unwrap().ca.certificate;
 
@@ -159,7 +160,8 @@ mod tests {
         assert_eq!(
             start(dir.path(), true, &clock),
             [
-                "renewed the certificates of broker-1, broker-2, controller-101, operator, which would have ended soon"
+                "renewed the certificates of broker-1, broker-2, controller-101, operator, which were \
+                 about to expire"
             ]
         );
         assert_eq!(
@@ -169,7 +171,7 @@ mod tests {
 
         clock.advance(CA_VALIDITY);
         let exchanged = start(dir.path(), true, &clock);
-        assert!(exchanged[0].starts_with("the authority in "), "{exchanged:?}");
+        assert!(exchanged[0].starts_with("the CA in "), "{exchanged:?}");
         let pki = PkiDir::open_read_only(&certificates).unwrap();
         assert_ne!(pki.ca.certificate, authority);
         assert!(
@@ -188,7 +190,7 @@ mod tests {
 
         let secure = start(dir.path(), true, &clock);
         assert!(
-            secure[1].starts_with("warning: until now this cluster was in plain text"),
+            secure[1].starts_with("warning: this cluster used plaintext until now"),
             "{secure:?}"
         );
         assert_eq!(start(dir.path(), true, &clock), [""; 0]);

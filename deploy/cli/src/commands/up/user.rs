@@ -37,7 +37,7 @@ pub fn prepare(plan: &mut ClusterPlan, entropy: &dyn Entropy) -> Result<(), CliE
     let file_exists = OsDisk.exists(&path).map_err(|error| failed(error.to_string()))?;
     let existing = match file_exists {
         true => Some(password_from_user_file(plan).ok_or_else(|| {
-            failed("it names no password of his; mend its sasl.jaas.config, or remove the file".to_owned())
+            failed("the file contains no password; fix its sasl.jaas.config, or remove the file".to_owned())
         })?),
         false => password_from_controller(plan),
     };
@@ -75,8 +75,9 @@ fn read_text(path: PathBuf) -> Option<String> {
 /// What he logs in with.
 fn render_properties(plan: &ClusterPlan) -> String {
     let mut text = format!(
-        "# User:{USER_NAME}, who logs in with a password: for --command-config of Kafka's tools and of `millrace`, and for any client\n\
-         # in Java. Whoever can read it can be {USER_NAME}.\n"
+        "# Password credentials of User:{USER_NAME}, for --command-config of the Kafka tools and \
+         `millrace`, and for any Java client.\n# Anyone who can read this file can authenticate as \
+         {USER_NAME}.\n"
     );
     let mut line = |line: String| writeln!(text, "{line}").expect("writing to a string cannot fail");
     let secret = plan.password.as_ref().map_or("", Secret::reveal);
@@ -98,7 +99,10 @@ fn render_properties(plan: &ClusterPlan) -> String {
     ] {
         line(render_property(key, &value));
     }
-    line("# The same for kcat and whatever else uses librdkafka, beside the first lines:".to_owned());
+    line(
+        "# For kcat and other librdkafka clients, use these settings in addition to the first lines:"
+            .to_owned(),
+    );
     line(format!("#   sasl.username={USER_NAME}"));
     line(format!("#   sasl.password={secret}"));
     line(format!("#   ssl.ca.location={trusted}"));

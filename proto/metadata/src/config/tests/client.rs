@@ -76,7 +76,9 @@ fn brokers_are_named_as_kafkas_clients_take_them() {
     assert_eq!(named, ["a 1", "::1 2", "::1 3", "b.example. 4", "fe80::1%eth0 5"]);
     assert_eq!(
         error_lines("bootstrap.servers=a:1,b"),
-        ["bootstrap.servers=b: wrong type; HOST:PORT, separated by commas; ports go up to 65535"]
+        [
+            "bootstrap.servers=b: wrong type; must be HOST:PORT entries separated by commas, with ports up to 65535"
+        ]
     );
 }
 
@@ -85,10 +87,10 @@ fn what_protects_and_is_misspelt_is_named_without_its_value() {
     assert_eq!(
         error_lines("ssl.truststore.pasword=geheim\nsecurity.protocoll=SSL\nssl.ca.location=/ca.pem\n"),
         [
-            "security.protocoll: unknown key; perhaps security.protocol is meant",
-            "ssl.ca.location: unknown key; Kafka's clients know no such key; those for certificates begin with \
-             ssl.keystore. and ssl.truststore.",
-            "ssl.truststore.pasword: unknown key; perhaps ssl.truststore.password is meant",
+            "security.protocoll: unknown key; did you mean security.protocol?",
+            "ssl.ca.location: unknown key; Kafka clients have no such key; certificate keys start with \
+             ssl.keystore. or ssl.truststore.",
+            "ssl.truststore.pasword: unknown key; did you mean ssl.truststore.password?",
         ]
     );
 }
@@ -98,7 +100,7 @@ fn what_is_not_spoken_is_refused_with_the_reason() {
     for (text, properties) in [
         (
             "security.protocol=TLS",
-            "security.protocol=TLS: not allowed; one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL",
+            "security.protocol=TLS: not allowed; must be one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL",
         ),
         (
             "security.protocol=SSL\nssl.truststore.location=x\nssl.truststore.type=BKS",
@@ -106,11 +108,13 @@ fn what_is_not_spoken_is_refused_with_the_reason() {
         ),
         (
             "security.protocol=SSL\nssl.engine.factory.class=a.b.C",
-            "ssl.engine.factory.class=a.b.C: refused; it promises something that Millrace does not give yet; take it out",
+            "ssl.engine.factory.class=a.b.C: refused; Millrace does not support this feature yet and \
+             cannot safely ignore it; remove the key",
         ),
         (
             "a=\\u12",
-            "line 1: unreadable; \\u needs four hexadecimal digits; a backslash, as in a path, is written twice",
+            "line 1: unreadable; \\u must be followed by four hexadecimal digits; write a literal \
+             backslash, as in a path, twice",
         ),
     ] {
         assert_eq!(error_lines(text), [properties], "{text}");

@@ -66,14 +66,14 @@ fn what_was_salted_elsewhere_is_taken_as_it_is() {
 #[test]
 fn what_cannot_be_read_is_refused_by_its_number_and_never_shown() {
     let reject = [
-        ("hidden", "number 1 has no ["),
+        ("hidden", "entry 1 has no ["),
         (
             "SCRAM-MD5=[name=a,password=hidden]",
-            "number 1 has another mechanism",
+            "entry 1 has a mechanism other than",
         ),
         (
             "SCRAM-SHA-256=[name=a,password=hidden",
-            "number 1 does not end with ]",
+            "entry 1 does not end with ]",
         ),
         ("SCRAM-SHA-256=[name=a,password=hi,dden=1]", "needs quotes"),
         ("SCRAM-SHA-256=[name=a,password=x,hidden]", "without ="),
@@ -97,13 +97,13 @@ fn what_cannot_be_read_is_refused_by_its_number_and_never_shown() {
         ),
         (
             "SCRAM-SHA-256=[name=a,password=b];SCRAM-SHA-256=[name=a,password=hidden]",
-            "number 2 has the name and the mechanism of one before it",
+            "entry 2 repeats the name and mechanism of an earlier entry",
         ),
     ];
     for (text, expected) in reject {
         let reason = read(text).unwrap_err();
         assert!(
-            reason.starts_with("initial.scram.credentials: wrong type; number "),
+            reason.starts_with("initial.scram.credentials: wrong type; entry "),
             "{reason}"
         );
         assert!(reason.contains(expected), "{text}: {reason}");

@@ -42,38 +42,39 @@ fn an_error_is_one_line_with_key_value_and_what_is_allowed() {
             "num.partitions",
             "0",
             ConfigErrorKind::OutOfRange,
-            "num.partitions=0: not allowed; a whole number of 1 or more",
+            "num.partitions=0: not allowed; must be an integer of 1 or more",
         ),
         (
             "num.partitions",
             "many",
             ConfigErrorKind::WrongType,
-            "num.partitions=many: wrong type; a whole number of 1 or more",
+            "num.partitions=many: wrong type; must be an integer of 1 or more",
         ),
         (
             "compression.type",
             "lz5",
             ConfigErrorKind::OutOfRange,
-            "compression.type=lz5: not allowed; one of uncompressed, zstd, lz4, snappy, gzip, producer",
+            "compression.type=lz5: not allowed; must be one of uncompressed, zstd, lz4, snappy, gzip, producer",
         ),
         (
             "num.partition",
             "1",
             ConfigErrorKind::UnknownKey,
-            "num.partition=1: unknown key; perhaps num.partitions is meant",
+            "num.partition=1: unknown key; did you mean num.partitions?",
         ),
         (
             "zookeeper.connect",
             "a\nb",
             ConfigErrorKind::UnknownKey,
-            "zookeeper.connect=a\\nb: unknown key; neither Kafka nor Millrace knows it; `millrace keys` lists the keys",
+            "zookeeper.connect=a\\nb: unknown key; neither Kafka nor Millrace has this key; `millrace \
+             keys` lists the valid keys",
         ),
         (
             "config.providers",
             "org.Any",
             ConfigErrorKind::Unsupported,
-            "config.providers=org.Any: refused; it promises something that Millrace does not give yet; \
-             only empty is allowed",
+            "config.providers=org.Any: refused; Millrace does not support this feature yet and cannot \
+             safely ignore it; the value must be empty",
         ),
         (
             "auto.create.topics.enable",
@@ -85,7 +86,7 @@ fn an_error_is_one_line_with_key_value_and_what_is_allowed() {
             "log.cleaner.min.cleanable.ratio",
             "1.01",
             ConfigErrorKind::OutOfRange,
-            "log.cleaner.min.cleanable.ratio=1.01: not allowed; a number from 0.0 to 1.0",
+            "log.cleaner.min.cleanable.ratio=1.01: not allowed; must be a number from 0.0 to 1.0",
         ),
     ];
     expect_lines(&cases);
@@ -98,20 +99,20 @@ fn keys_that_are_at_odds_are_refused_by_the_one_to_mend() {
             "process.roles",
             "broker,controller",
             ConfigErrorKind::Conflict,
-            "process.roles=broker,controller: conflict; one role: broker and controller are separate programs and \
-             run as separate processes",
+            "process.roles=broker,controller: conflict; set only one role: broker and controller are \
+             separate programs and run as separate processes",
         ),
         (
             "process.roles",
             "conductor",
             ConfigErrorKind::OutOfRange,
-            "process.roles=conductor: not allowed; broker or controller",
+            "process.roles=conductor: not allowed; must be broker or controller",
         ),
         (
             "broker.id",
             "8",
             ConfigErrorKind::Conflict,
-            "broker.id=8: conflict; the same number as node.id, or nothing",
+            "broker.id=8: conflict; must equal node.id, or be unset",
         ),
     ];
     expect_lines(&cases);
@@ -134,8 +135,8 @@ fn who_the_node_is_must_be_said() {
     assert_eq!(
         lines,
         [
-            "process.roles: missing; broker or controller must be given",
-            "node.id: missing; a whole number of 0 or more must be given",
+            "process.roles: missing; set it to broker or controller",
+            "node.id: missing; set it to an integer of 0 or more",
         ]
     );
 }
@@ -168,7 +169,8 @@ fn a_broken_escape_names_its_line() {
     let errors = NodeConfig::resolve(Some("process.roles=broker\nnode.id=\\u12\n"), &[], &[]).unwrap_err();
     assert_eq!(
         errors[0].to_string(),
-        "line 2: unreadable; \\u needs four hexadecimal digits; a backslash, as in a path, is written twice"
+        "line 2: unreadable; \\u must be followed by four hexadecimal digits; write a literal \
+         backslash, as in a path, twice"
     );
 }
 
@@ -214,7 +216,7 @@ fn every_key_without_effect_is_taken_with_one_warning() {
                 key: key.name.to_owned()
             }]
         );
-        let line = format!("{} is known to Kafka but has no effect here", key.name);
+        let line = format!("{} is a Kafka key that has no effect in Millrace", key.name);
         assert_eq!(node.warnings()[0].to_string(), line);
     }
 }

@@ -113,12 +113,12 @@ fn a_file_for_the_other_program_is_refused() {
     assert_eq!(errors.len(), 1, "nothing else in it can be right");
     assert_eq!(
         errors[0].to_string(),
-        "process.roles=broker: conflict; controller, since this is millrace-controller"
+        "process.roles=broker: conflict; must be controller, because this program is millrace-controller"
     );
     let errors = BrokerSettings::from_config(&controller(&[]).unwrap()).unwrap_err();
     assert_eq!(
         errors[0].to_string(),
-        "process.roles=controller: conflict; broker, since this is millrace-broker"
+        "process.roles=controller: conflict; must be broker, because this program is millrace-broker"
     );
 }
 

@@ -123,23 +123,30 @@ fn variables_of_the_environment_give_them_too() {
 
 #[test]
 fn what_is_missing_or_wrong_is_named_with_what_to_do() {
-    let ours = "give one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER; GSSAPI (Kerberos), Kafka's default, is not \
-                spoken";
+    let ours = "use one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER; Kafka's default, GSSAPI (Kerberos), \
+     is not supported";
     for (extra, line) in [
-        (("sasl.enabled.mechanisms", "GSSAPI,PLAIN"), format!("sasl.enabled.mechanisms=GSSAPI: refused; {ours}")),
-        (("sasl.enabled.mechanisms", ""), format!("sasl.enabled.mechanisms: missing; {ours}")),
+        (
+            ("sasl.enabled.mechanisms", "GSSAPI,PLAIN"),
+            format!("sasl.enabled.mechanisms=GSSAPI: refused; {ours}"),
+        ),
+        (
+            ("sasl.enabled.mechanisms", ""),
+            format!("sasl.enabled.mechanisms: missing; {ours}"),
+        ),
         (
             ("sasl.mechanism.inter.broker.protocol", "GSSAPI"),
             format!("sasl.mechanism.inter.broker.protocol=GSSAPI: refused; {ours}"),
         ),
         (
             ("connection.failed.authentication.delay.ms", "600000"),
-            "connection.failed.authentication.delay.ms=600000: conflict; less than connections.max.idle.ms, which is 600000"
+            "connection.failed.authentication.delay.ms=600000: conflict; must be less than \
+             connections.max.idle.ms, which is 600000"
                 .to_owned(),
         ),
         (
             ("sasl.server.max.receive.size", "0"),
-            "sasl.server.max.receive.size=0: not allowed; a whole number of 1 or more".to_owned(),
+            "sasl.server.max.receive.size=0: not allowed; must be an integer of 1 or more".to_owned(),
         ),
     ] {
         assert_eq!(lines(&[extra]), [line]);
@@ -149,9 +156,10 @@ fn what_is_missing_or_wrong_is_named_with_what_to_do() {
     assert_eq!(
         errors.iter().map(ToString::to_string).collect::<Vec<_>>(),
         [
-            format!("sasl.enabled.mechanisms: missing; the listener INSIDE speaks SASL; {ours}"),
+            format!("sasl.enabled.mechanisms: missing; listener INSIDE uses SASL; {ours}"),
             format!(
-                "sasl.mechanism.inter.broker.protocol: missing; nodes log in at the listener INSIDE; {ours}"
+                "sasl.mechanism.inter.broker.protocol: missing; nodes authenticate with SASL on \
+                 listener INSIDE; {ours}"
             ),
         ]
     );
@@ -163,20 +171,20 @@ fn a_wrong_jaas_line_is_refused_by_its_key_and_not_shown() {
     for (text, properties) in [
         (
             "",
-            "missing; such as: org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME=",
+            "missing; for example: org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME=",
         ),
-        ("geheim", "unreadable; the word required is expected"),
+        ("geheim", "unreadable; expected the word required"),
         (
             "a.Geheim required;",
-            "not allowed; the login module of PLAIN is org.apache",
+            "not allowed; the login module for PLAIN must be org.apache",
         ),
         (
             &format!("{MODULE} required username=\"node\" password=\"geheim\";"),
-            "missing; nobody could log in",
+            "missing; no user could authenticate",
         ),
         (
             &format!("{MODULE} required user_node=\"geheim\";"),
-            "missing; it must have username=",
+            "missing; add username=",
         ),
         (
             &format!("{MODULE} required username=\"geheim\" password=\"x\" user_a=\"\";"),
@@ -216,12 +224,12 @@ fn brokers_log_in_as_the_listener_between_them_allows() {
     assert_eq!(
         lines(&with_scram),
         [
-            "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512: conflict; one of listener.name.inside.sasl.enabled.mechanisms, or \
-          no node could log in"
+            "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512: conflict; must be one of \
+             listener.name.inside.sasl.enabled.mechanisms, otherwise no node could authenticate"
         ]
     );
     let token = [with_scram[0], (scram, &jaas.replace(';', " tokenauth=true;"))];
-    assert!(lines(&token)[0].contains("delegation tokens, which are not given"));
+    assert!(lines(&token)[0].contains("delegation tokens, which are not supported"));
 }
 
 #[test]
@@ -400,14 +408,14 @@ fn classes_are_only_those_of_kafka() {
     ] {
         let reject = lines(&[(key, "com.example.Own")]);
         assert!(
-            reject[0].starts_with(&format!("{key}: refused; classes of others cannot run here")),
+            reject[0].starts_with(&format!("{key}: refused; custom Java classes are not supported")),
             "{reject:?}"
         );
     }
     let unsecured = "org.apache.kafka.common.security.oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler";
     let reject = lines(&[("sasl.server.callback.handler.class", unsecured)]);
     assert!(
-        reject[0].contains("tokens without a signature are refused"),
+        reject[0].contains("unsigned tokens are not accepted"),
         "{reject:?}"
     );
 }
@@ -415,24 +423,30 @@ fn classes_are_only_those_of_kafka() {
 #[test]
 fn what_is_not_given_is_refused_with_the_reason() {
     for (key, reason) in [
-        ("sasl.kerberos.service.name", "GSSAPI (Kerberos) is not spoken"),
+        ("sasl.kerberos.service.name", "GSSAPI (Kerberos) is not supported"),
         (
             "listener.name.inside.gssapi.sasl.jaas.config",
-            "GSSAPI (Kerberos) is not spoken",
+            "GSSAPI (Kerberos) is not supported",
         ),
-        ("delegation.token.secret.key", "delegation tokens are not given"),
-        ("delegation.token.master.key", "delegation tokens are not given"),
+        (
+            "delegation.token.secret.key",
+            "delegation tokens are not supported",
+        ),
+        (
+            "delegation.token.master.key",
+            "delegation tokens are not supported",
+        ),
         (
             "sasl.oauthbearer.assertion.file",
-            "tokens are not asked for with an assertion",
+            "requesting tokens with an assertion is not supported",
         ),
         (
             "listener.name.inside.sasl.mechanism.controller.protocol",
-            "it is not for one place alone",
+            "this key cannot be set per listener or mechanism",
         ),
         (
             "listener.name.inside.plain.sasl.jaas.konfig",
-            "keys about logins are given as",
+            "per-listener SASL keys have the form",
         ),
     ] {
         let reject = lines(&[(key, "geheim")]);
@@ -490,14 +504,14 @@ fn a_client_logs_in_as_its_file_says() {
 fn what_a_client_lacks_is_named() {
     let sasl = "security.protocol=SASL_PLAINTEXT\n";
     for (text, properties) in [
-        ("", "sasl.mechanism: missing; give one of PLAIN"),
+        ("", "sasl.mechanism: missing; use one of PLAIN"),
         (
             "sasl.mechanism=GSSAPI",
-            "sasl.mechanism=GSSAPI: refused; give one of PLAIN",
+            "sasl.mechanism=GSSAPI: refused; use one of PLAIN",
         ),
         (
             "sasl.mechanism=SCRAM-SHA-256",
-            "sasl.jaas.config: missing; such as: org.apache.kafka.common.security.scram",
+            "sasl.jaas.config: missing; for example: org.apache.kafka.common.security.scram",
         ),
         (
             "sasl.mechanism=PLAIN\nsasl.password=geheim",

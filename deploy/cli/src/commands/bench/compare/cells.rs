@@ -95,7 +95,7 @@ pub fn by_prefix(text: &str) -> Result<&'static [Scenario], String> {
     let count = ALL.iter().filter(|scenario| matches_prefix(scenario)).count();
     first.map(|first| &ALL[first..first + count]).ok_or_else(|| {
         let names: Vec<&str> = ALL.iter().map(|scenario| scenario.name).collect();
-        format!("one of {}, or how several of them begin", names.join(", "))
+        format!("expected one of {}, or a prefix of these names", names.join(", "))
     })
 }
 

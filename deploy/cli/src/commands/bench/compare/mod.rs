@@ -42,7 +42,8 @@ const ORDER: [Contender; 3] = [
 /// # Errors
 /// With exit code 2 where Apache Kafka's jars are missing; else when a cluster does not serve or loses a record.
 pub async fn run(args: &CompareArgs, style: Style) -> Result<(), CliError> {
-    let here = std::env::current_dir().map_err(|error| CliError::io("the current directory", &error))?;
+    let here = std::env::current_dir()
+        .map_err(|error| CliError::io("cannot determine the current directory", &error))?;
     let env = BenchEnv {
         jars: find_kafka_jars(args)?,
         dir: here.join(&args.dir),
@@ -251,8 +252,9 @@ fn find_kafka_jars(args: &CompareArgs) -> Result<PathBuf, CliError> {
     let cached = || cache.map(|cache| cache.join(format!("millrace/kafka-{KAFKA_VERSION}")));
     let missing = |line: String| CliError::Usage(vec![line]);
     let folder = args.kafka_lib.clone().or_else(cached);
-    let folder =
-        folder.ok_or_else(|| missing("--kafka-lib: name the folder with Apache Kafka's jars".into()))?;
+    let folder = folder.ok_or_else(|| {
+        missing("--kafka-lib: specify the directory that contains the Apache Kafka jars".into())
+    })?;
     let requested = format!("kafka_2.13-{KAFKA_VERSION}.jar");
     let found = OsDisk
         .list(&folder)
@@ -261,8 +263,9 @@ fn find_kafka_jars(args: &CompareArgs) -> Result<PathBuf, CliError> {
         return Ok(folder);
     }
     Err(missing(format!(
-        "{requested} is not in {folder}; name its folder with --kafka-lib or KAFKA_LIB, or fetch it and what it needs, in \
-         Millrace's source: mvn -f tests/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory={folder}",
+        "{requested} is not in {folder}; specify its directory with --kafka-lib or KAFKA_LIB, or \
+         download it and its dependencies by running this in the Millrace source tree: mvn -f \
+         tests/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory={folder}",
         folder = folder.display()
     )))
 }

@@ -100,8 +100,9 @@ impl Comparison {
             lines.extend(configuration.iter().map(|line| format!("  {line}")));
         }
         lines.push(format!(
-            "{} in changing order, each system alone, on an empty disk and warmed by two loads; before each cell dirty pages are \
-             written back, then {} s of its load come before {} s that count",
+            "{} in rotating order; each system runs alone, starts with an empty data directory and is \
+             warmed up by two loads; before each cell dirty pages are flushed, then {} s of warm-up \
+             precede {} s of measurement",
             pluralize(self.rounds, "round"),
             self.shape.warm_up,
             self.shape.seconds

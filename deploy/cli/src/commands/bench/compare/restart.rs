@@ -29,8 +29,7 @@ const PARTITIONS: i32 = 1000;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// What is done, in words.
-pub const DESCRIPTION: &str =
-    "10 topics of 1,000 partitions with one record each; from the start of the broker until it has them all";
+pub const DESCRIPTION: &str = "10 topics of 1,000 partitions with one record each; timed from broker start until it serves every partition";
 /// The figure by which this cell is judged.
 pub const CLEAN_RESTART_METRIC: &str = "s to start after a stop";
 
@@ -154,7 +153,7 @@ async fn check_end_offsets(
     match topics.len() * (from..PARTITIONS).len() - matching.count() {
         0 => Ok(()),
         mismatched => Err(CliError::Failed(format!(
-            "{mismatched} partitions do not end at offset {end}"
+            "{mismatched} partitions do not have the expected log end offset {end}"
         ))),
     }
 }

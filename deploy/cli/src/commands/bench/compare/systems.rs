@@ -175,7 +175,7 @@ impl BenchEnv {
         let started = timeout(CLUSTER_TIMEOUT, self.start_nodes(system, setup));
         let timed_out = |_| {
             CliError::Failed(format!(
-                "{} does not serve after {} s",
+                "{} is still not serving after {} s",
                 system.name(),
                 CLUSTER_TIMEOUT.as_secs()
             ))
@@ -254,7 +254,7 @@ impl BenchEnv {
             false => {
                 let text = String::from_utf8_lossy(&output.stderr).into_owned();
                 Err(CliError::Failed(format!(
-                    "{} cannot be formatted: {text}",
+                    "cannot format the storage of {}: {text}",
                     node.name()
                 )))
             }
@@ -274,7 +274,8 @@ impl BenchEnv {
 
 /// The program of a node beside this one, up to where its configuration stands.
 fn node_command(node: &Node) -> Result<Command, CliError> {
-    let own = std::env::current_exe().map_err(|error| CliError::io("the path of this program", &error))?;
+    let own = std::env::current_exe()
+        .map_err(|error| CliError::io("cannot find the path of this program", &error))?;
     let mut program = Command::new(own.with_file_name(node.role.program()));
     program.env("NO_COLOR", "1").arg("--config");
     Ok(program)
@@ -303,7 +304,12 @@ impl RunningCluster {
         let pid = child.id().and_then(|pid| Pid::from_raw(pid.try_into().ok()?));
         // One that has ended cannot be told any more.
         let _ = pid.map(|pid| kill_process(pid, signal));
-        let timed_out = |_| CliError::Failed(format!("a broker of {} does not end", self.system.name()));
+        let timed_out = |_| {
+            CliError::Failed(format!(
+                "timed out waiting for a broker of {} to exit",
+                self.system.name()
+            ))
+        };
         timeout(CLUSTER_TIMEOUT, child.wait())
             .await
             .map(drop)

@@ -33,7 +33,7 @@ impl TlsKeys {
     pub fn generate(&self) -> Result<(), CliError> {
         let generated = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]);
         let generated =
-            generated.map_err(|error| CliError::Failed(format!("no certificate can be made: {error}")))?;
+            generated.map_err(|error| CliError::Failed(format!("cannot generate a certificate: {error}")))?;
         let certificate = generated.cert.pem();
         let both = format!("{}{certificate}", generated.signing_key.serialize_pem());
         let client = render_properties(&[("security.protocol", "SSL".to_owned())])

@@ -86,7 +86,8 @@ async fn measure(
 }
 
 async fn spawn_sink(dir: &Path, numbers: [usize; 3]) -> Result<(Child, Address), CliError> {
-    let own = std::env::current_exe().map_err(|error| CliError::io("the path of this program", &error))?;
+    let own = std::env::current_exe()
+        .map_err(|error| CliError::io("cannot find the path of this program", &error))?;
     let mut sink = Command::new(own);
     sink.args(["bench", "sink", "--"]).arg(dir);
     sink.args(numbers.map(|number| number.to_string()));
@@ -94,9 +95,11 @@ async fn spawn_sink(dir: &Path, numbers: [usize; 3]) -> Result<(Child, Address),
         .stdout(Stdio::piped())
         .kill_on_drop(true);
     let child = exit_with_parent(&mut sink).spawn();
-    let mut child = child.map_err(|error| CliError::io("the program of the floor", &error))?;
-    let out = child.stdout.take().expect("it was asked for");
+    let mut child =
+        child.map_err(|error| CliError::io("cannot start the benchmark floor process", &error))?;
+    let out = child.stdout.take().expect("stdout is piped");
     let line = BufReader::new(out).lines().next_line().await.ok().flatten();
-    let line = line.ok_or_else(|| CliError::Failed("the program of the floor did not begin".to_owned()))?;
+    let line =
+        line.ok_or_else(|| CliError::Failed("the benchmark floor process did not start".to_owned()))?;
     Ok((child, line.parse().map_err(CliError::Failed)?))
 }

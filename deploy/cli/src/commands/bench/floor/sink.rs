@@ -26,7 +26,7 @@ const BUFFER_BYTES: usize = 2 << 20;
 /// # Errors
 /// When it cannot listen.
 pub fn run(args: &SinkArgs) -> Result<(), CliError> {
-    let socket_error = |error| CliError::io("a port on loopback", &error);
+    let socket_error = |error| CliError::io("cannot listen on a loopback port", &error);
     let listener = TcpListener::bind("127.0.0.1:0").map_err(socket_error)?;
     print(&listener.local_addr().map_err(socket_error)?.to_string());
     terminal::check_stdout()?;
@@ -37,7 +37,10 @@ pub fn run(args: &SinkArgs) -> Result<(), CliError> {
                 if let Err(error) =
                     PartitionFiles::create(args, number).and_then(|files| serve(stream, files))
                 {
-                    eprint(&format!("the floor, in {}: {error}", args.dir.display()));
+                    eprint(&format!(
+                        "benchmark floor failed in {}: {error}",
+                        args.dir.display()
+                    ));
                 }
             });
         }

@@ -35,7 +35,7 @@ impl Hook {
             })
             .ok_or_else(|| {
                 let line = format!(
-                    "--hook {}: no such program; it is one file that may be run, without arguments",
+                    "--hook {}: no such program; expected a single executable file, without arguments",
                     program.display()
                 );
                 CliError::Usage(vec![line])

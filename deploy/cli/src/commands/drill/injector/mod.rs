@@ -117,7 +117,7 @@ impl FaultInjector {
     pub fn unrestored_report(&self) -> String {
         self.faulted
             .keys()
-            .map(|node| format!("{node} may still be away: bring it back by hand\n"))
+            .map(|node| format!("{node} may still be down: restore it manually\n"))
             .collect()
     }
 }

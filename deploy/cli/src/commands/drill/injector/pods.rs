@@ -39,7 +39,7 @@ impl Pods {
         let own_pod = host::env_var("POD");
         let own_pod = own_pod.ok_or_else(|| {
             CliError::Usage(vec![
-                "--pods runs in the pod that the chart has with drills=true".to_owned(),
+                "--pods works only inside the drill pod, which the chart creates with drills=true".to_owned(),
             ])
         })?;
         let name =
@@ -55,7 +55,7 @@ impl Pods {
 
     async fn pod(&self, name: &str) -> Result<Value, CliError> {
         let pod = self.api.get(PODS, name).await?;
-        pod.ok_or_else(|| CliError::Failed(format!("there is no pod {name} in this namespace")))
+        pod.ok_or_else(|| CliError::Failed(format!("pod {name} not found in this namespace")))
     }
 
     pub async fn worker_node(&self, node: DrillNode) -> Result<String, CliError> {
@@ -86,7 +86,7 @@ impl Pods {
                 if left() < 2 * RETRY_BACKOFF {
                     let state = self.pod(name).await?["status"]["containerStatuses"][0]["state"].to_string();
                     return Err(CliError::Failed(format!(
-                        "the pod {name}, which was to send the signal, does not run in time: {state}"
+                        "the pod {name}, which sends the signal, did not start in time: {state}"
                     )));
                 }
                 sleep(RETRY_BACKOFF).await;

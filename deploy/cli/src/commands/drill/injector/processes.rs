@@ -39,7 +39,10 @@ pub fn conn_config(dir: Option<&Path>, options: &BootstrapArgs) -> Result<Connec
     let home = dir.unwrap_or(Path::new(args::DEFAULT_DIR));
     let found = find_processes(Some(home));
     if found.is_empty() {
-        let line = format!("--dir {}: no `millrace up` runs there", home.display());
+        let line = format!(
+            "--dir {}: no `millrace up` is running in this directory",
+            home.display()
+        );
         return dir.map_or(Ok(conn_config), |_| Err(CliError::Usage(vec![line])));
     }
     let file = plan::client_properties_in(home);
@@ -118,12 +121,12 @@ impl Processes {
         let Some(missing) = requested.find(|node| !found.contains_key(node)) else {
             return Ok(Self(found));
         };
-        let location = dir.map_or("of this user on this machine".to_owned(), |dir| {
+        let location = dir.map_or("run by this user on this machine".to_owned(), |dir| {
             format!("in {}", dir.display())
         });
         Err(CliError::Usage(vec![format!(
-            "{missing} of cluster {cluster_id} is no process of a `millrace up` {location}; say how nodes are stopped and started, \
-             with --hook or --pods"
+            "{missing} of cluster {cluster_id} does not belong to a `millrace up` {location}; use \
+             --hook or --pods to specify how nodes are stopped and started"
         )]))
     }
 
@@ -136,24 +139,24 @@ impl Processes {
         for node in nodes {
             self.0[node]
                 .signal(signal)
-                .map_err(|error| CliError::io(&format!("{node} cannot be signalled"), &error))?;
+                .map_err(|error| CliError::io(&format!("cannot send a signal to {node}"), &error))?;
         }
         for node in nodes.iter().filter(|_| fault != FaultKind::Pause) {
             self.0[node]
                 .wait_exit()
                 .await
-                .map_err(|error| CliError::io(&format!("{node} cannot be watched"), &error))?;
+                .map_err(|error| CliError::io(&format!("cannot wait for {node} to exit"), &error))?;
         }
         Ok(())
     }
 
     pub async fn restore(&mut self, fault: FaultKind, node: DrillNode) -> Result<(), CliError> {
-        let running = self.0.get_mut(&node).expect("only who was found is hit");
+        let running = self.0.get_mut(&node).expect("only discovered nodes are faulted");
         let restored = match fault {
             FaultKind::Pause => running.signal(Signal::CONT),
             FaultKind::Kill | FaultKind::Term => running.restart().await,
         };
-        restored.map_err(|error| CliError::io(&format!("{node} cannot be brought back"), &error))
+        restored.map_err(|error| CliError::io(&format!("cannot restore {node}"), &error))
     }
 }
 
@@ -187,7 +190,7 @@ impl NodeProcess {
         self.pidfd = foreign_nodes::open_pidfd(
             child
                 .id()
-                .ok_or_else(|| io::Error::other("it has no process id"))?,
+                .ok_or_else(|| io::Error::other("the new process has no process id"))?,
         )?;
         Ok(())
     }

@@ -26,13 +26,16 @@ impl Baseline {
 
     pub(super) fn parse(text: &str, drill: &str) -> Result<Self, String> {
         let baseline: Self = serde_json::from_str(text).map_err(|error| {
-            format!("this is not what `millrace drill --json` prints on standard output: {error}")
+            format!("the file is not the standard output of `millrace drill --json`: {error}")
         })?;
         if baseline.drill != drill {
-            return Err(format!("it is of the drill {:?}, not of {drill}", baseline.drill));
+            return Err(format!(
+                "the baseline is from the drill {:?}, not from {drill}",
+                baseline.drill
+            ));
         }
         match baseline.summary.is_empty() {
-            true => Err("its drill was stopped before anything was measured".to_owned()),
+            true => Err("the baseline drill was stopped before it measured anything".to_owned()),
             false => Ok(baseline),
         }
     }
@@ -51,7 +54,7 @@ impl Report {
                 .filter(|now_ms| allowed < *now_ms)
             {
                 self.fail(format!(
-                    "regression: {} at {}, and {} in the baseline",
+                    "regression: the median of \"{}\" is {}, compared with {} in the baseline",
                     phase.label(),
                     format_seconds(now_ms),
                     format_seconds(before_ms)

@@ -118,7 +118,7 @@ fn section(number: usize, step: &StepResult) -> String {
         Axis::covering(0.0, highest, 1.0),
     );
     let mut plot = Plot::new(
-        (x, "seconds since the blow"),
+        (x, "seconds since the fault"),
         (y, "records acknowledged in a tenth of a second"),
     );
     let moments = || step.phases_ms.range(..Phase::Gap);

@@ -38,11 +38,11 @@ impl HtmlOutput {
             .filter(|it| *it != Path::new(""))
             .unwrap_or(Path::new("."));
         match (path == Path::new("-"), style) {
-            (true, Style::Json) => invalid("only one of the page and --json can be printed"),
+            (true, Style::Json) => invalid("the HTML report and --json cannot both go to standard output"),
             (true, Style::Text) => Ok(Self::Stdout),
-            _ if OsDisk.list(path).is_ok() => invalid("this is a directory; name a file"),
+            _ if OsDisk.list(path).is_ok() => invalid("this is a directory; specify a file"),
             _ if rustix::fs::access(folder, rustix::fs::Access::WRITE_OK).is_err() => {
-                invalid("its directory cannot be written")
+                invalid("the parent directory is not writable")
             }
             _ => Ok(Self::File(folder.join(path.file_name().unwrap_or_default()))),
         }

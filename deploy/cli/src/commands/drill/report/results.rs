@@ -169,7 +169,8 @@ impl Report {
             ..
         } = &self.setting;
         format!(
-            "{drill} on {controllers} + {brokers}: {records_per_second} records a second to {partitions} partitions with three replicas"
+            "{drill} drill (controllers: {controllers}, brokers: {brokers}): {records_per_second} \
+             records per second to {partitions} partitions with three replicas"
         )
     }
 
@@ -183,10 +184,12 @@ impl Report {
             foreign,
         } = self.records;
         match self.records.is_intact() {
-            true => format!("{acknowledged} records were acknowledged, and all are there, once and in order"),
+            true => format!(
+                "{acknowledged} records were acknowledged, and all are present exactly once and in order"
+            ),
             false => format!(
-                "of {acknowledged} acknowledged records {lost} are LOST, {doubled} doubled and {out_of_order} out of order; \
-                 {foreign} were never sent"
+                "of {acknowledged} acknowledged records, {lost} are LOST, {doubled} duplicated and \
+                 {out_of_order} out of order; {foreign} records were read but never sent"
             ),
         }
     }

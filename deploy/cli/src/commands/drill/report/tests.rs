@@ -107,7 +107,11 @@ fn a_baseline_is_read_as_shells_save_it_and_must_be_of_the_same_drill() {
         [read(windows.as_bytes(), "node-loss"), read(&utf16, "node-loss")],
         [Ok(()), Ok(())]
     );
-    assert!(read(json.as_bytes(), "roll").unwrap_err().contains("not of roll"));
+    assert!(
+        read(json.as_bytes(), "roll")
+            .unwrap_err()
+            .contains("not from roll")
+    );
     assert!(read(b"round 1 of 1", "roll").unwrap_err().contains("--json"));
 }
 
