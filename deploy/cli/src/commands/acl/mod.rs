@@ -36,7 +36,7 @@ Examples:
   millrace acl remove --all --allow User:alice --validate-only";
 
 const EXPLAIN_EXAMPLES: &str = "\
-The exit code is 0 where he may, and 3 where he may not.
+The exit code is 0 if access is allowed, and 3 if it is denied.
 
 Examples:
   millrace acl explain User:alice read --topic orders

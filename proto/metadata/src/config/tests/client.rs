@@ -104,7 +104,7 @@ fn what_is_not_spoken_is_refused_with_the_reason() {
         ),
         (
             "security.protocol=SSL\nssl.truststore.location=x\nssl.truststore.type=BKS",
-            "ssl.truststore.type=BKS: conflict; PEM, PKCS12 or JKS",
+            "ssl.truststore.type=BKS: conflict; must be PEM, PKCS12 or JKS",
         ),
         (
             "security.protocol=SSL\nssl.engine.factory.class=a.b.C",

@@ -80,7 +80,7 @@ fn an_error_is_one_line_with_key_value_and_what_is_allowed() {
             "auto.create.topics.enable",
             "yes",
             ConfigErrorKind::WrongType,
-            "auto.create.topics.enable=yes: wrong type; true or false",
+            "auto.create.topics.enable=yes: wrong type; must be true or false",
         ),
         (
             "log.cleaner.min.cleanable.ratio",
