@@ -4,5 +4,5 @@ description: Kafka-compatible event streaming; controllers and brokers as Statef
 type: application
 version: 0.1.0
 appVersion: 0.1.0
-# Pods know their ordinal since then.
+# The chart needs the pod-index label, which Kubernetes sets since 1.28.
 kubeVersion: ">= 1.28.0-0"

@@ -1,5 +1,5 @@
-# For trying it out on one machine: one controller, one broker, no replicas, and clients in plain text who may do everything.
-# After `kubectl port-forward millrace-broker-0 9094` programs on the laptop find it at localhost:9094.
+# Values for a trial on one machine: one controller, one broker, no replication, plaintext clients and no authorization.
+# After `kubectl port-forward millrace-broker-0 9094`, local clients connect to localhost:9094.
 config:
   default.replication.factor: 1
   offsets.topic.replication.factor: 1

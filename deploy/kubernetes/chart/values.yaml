@@ -1,26 +1,26 @@
-# The defaults are for production: three machines, three replicas, TLS, logins and rules. laptop.yaml is for trying it out.
+# The defaults are for production: three worker nodes, three replicas, TLS, SASL and ACLs. For a trial, use laptop.yaml.
 
 image:
   repository: localhost/millrace
-  # The chart's appVersion where it is empty.
+  # Defaults to the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
-  # Names of Secrets.
+  # Names of image pull Secrets.
   pullSecrets: []
 
 clusterDomain: cluster.local
 
-# Keys for every node, as `millrace keys` lists them. They win over what the chart sets. They can be read in the pods'
-# definitions: give secrets by `env`, as MILLRACE_CONF_….
+# Configuration keys for all brokers and controllers; `millrace keys` lists them. They override the chart's own settings.
+# The values are visible in the pod specs, so pass secrets through `env` as MILLRACE_CONF_… variables instead.
 config:
   default.replication.factor: 3
   offsets.topic.replication.factor: 3
-  # Taken when the cluster begins; later `millrace config set brokers` changes it.
+  # Applied only when the cluster is created. Change it later with `millrace config set brokers`.
   min.insync.replicas: 2
   auto.create.topics.enable: false
 
 controller:
-  # Pod N is node 9000 + N.
+  # Pod N has node.id 9000 + N.
   replicas: 3
   config: {}
   resources:
@@ -28,7 +28,7 @@ controller:
     limits: {cpu: 1, memory: 512Mi}
   volume:
     size: 2Gi
-    # The cluster's default where it is empty.
+    # Empty selects the default StorageClass.
     storageClass: ""
   env: []
   podLabels: {}
@@ -38,10 +38,10 @@ controller:
   priorityClassName: ""
 
 broker:
-  # Pod N is node N.
+  # Pod N has node.id N.
   replicas: 3
   config: {}
-  # The page cache counts against the limit: what does not fit is read from the disk.
+  # The page cache counts against the memory limit. Data that does not fit is read from disk.
   resources:
     requests: {cpu: 500m, memory: 4Gi}
     limits: {cpu: 4, memory: 4Gi}
@@ -55,35 +55,35 @@ broker:
   tolerations: []
   priorityClassName: ""
 
-# With fewer replicas, the brokers that go are drained first, and the controllers give up their votes.
+# When you lower `replicas`, departing brokers are drained first, and departing controllers are removed from the quorum.
 scaleDown:
-  # Bytes a second that each broker sends and fetches for it.
+  # Replication throttle for the drain, in bytes per second that each broker sends and fetches.
   throttle: 50000000
-  # After so long Kubernetes kills a broker, drained or not; its volume stays.
+  # Time allowed for the drain. Kubernetes then kills the broker even if it is not drained. Its volume is kept.
   drainSeconds: 7200
-  # Of the container `scale`, which waits beside every node.
+  # Resources of the `scale` sidecar, which runs in every broker and controller pod.
   resources:
     requests: {cpu: 10m, memory: 16Mi}
     limits: {cpu: 500m, memory: 512Mi}
 
-# A pod in which `millrace drill --pods` is run. It may create and delete pods of the namespace, also such that see the
-# processes of their machine: turn it off again afterwards.
+# Adds a pod for running `millrace drill --pods`. That pod can create and delete pods in the namespace, including pods with
+# hostPID, so disable it after the drill.
 drills: false
 
 placement:
-  # No two brokers on one machine, nor two controllers; with false that is only preferred.
+  # Allows at most one broker and one controller per worker node. With false, this is only a scheduling preference.
   onePerMachine: true
-  # The label of machines over whose values pods are spread.
+  # The node label that identifies zones. Pods are spread across its values.
   zoneLabel: topology.kubernetes.io/zone
-  # DoNotSchedule leaves a pod waiting rather than putting it into a zone that has more than another.
+  # DoNotSchedule leaves a pod Pending instead of placing it in a zone that already has more pods than another.
   whenZonesAreUneven: ScheduleAnyway
-  # broker.rack is the zone of the broker's machine. It takes a ClusterRole that reads Nodes.
+  # Sets broker.rack to the zone of the broker's worker node. This adds a ClusterRole that can read Nodes.
   rackFromZone: true
 
-# One broker and one controller may be evicted at a time, and the next only when that one is ready again.
+# Adds PodDisruptionBudgets that allow one broker and one controller to be evicted at a time, until the evicted pod is Ready again.
 disruptionBudgets: true
 
-# A rollout waits so long after a pod is ready: no less than the cluster's DNS remembers its old address.
+# The time that a rollout waits after a pod becomes Ready. Keep it at least as long as the cluster DNS caches the old address.
 minReadySeconds: 5
 
 podSecurityContext:
@@ -94,62 +94,64 @@ podSecurityContext:
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
 
-# Before a node starts, a container of root that may do nothing but chown gives it the top of its volume: folders of the machine
-# (hostPath) and NFS do not heed fsGroup. With false nothing runs as root, as the Pod Security Standard `restricted` demands.
+# Adds an init container that runs as root, with only the CHOWN capability, and changes the owner of the volume's root directory.
+# hostPath and NFS volumes need this because they ignore fsGroup. With false, nothing runs as root, as the Pod Security Standard
+# `restricted` requires.
 ownVolumes: true
 
 clients:
-  # At port 9092. SASL_SSL, SSL (with a client's certificate), SASL_PLAINTEXT or PLAINTEXT.
+  # The security protocol on port 9092: SASL_SSL, SSL (with client certificates), SASL_PLAINTEXT or PLAINTEXT.
   protocol: SASL_SSL
-  # Nobody may do what no rule (ACL) allows, except the admin and `superUsers`.
+  # Denies every request that no ACL allows, except those of the admin user and `superUsers`.
   authorization: true
   superUsers: []
 
-# The first user, who logs in by SCRAM-SHA-512 and may do everything.
+# The initial super user, which authenticates with SCRAM-SHA-512.
 admin:
-  # A Secret with `username` and `password`. Where it is empty, RELEASE-admin is made, with a drawn password.
+  # The name of a Secret with `username` and `password`. If empty, the Secret RELEASE-admin is created with a random password.
   existingSecret: ""
 
 tls:
-  # Where the nodes' certificates come from: generated, certManager or existing.
+  # The source of the broker and controller certificates: generated, certManager or existing.
   source: generated
-  # Of generated and certManager. Both renew when a third is left; `millrace status --check` complains when 30 days are.
+  # The certificate lifetime for generated and certManager. Both renew a certificate when a third of its lifetime remains.
+  # `millrace status --check` reports a certificate that expires within 30 days.
   validDays: 365
-  # More names and addresses at which brokers are dialled.
+  # Additional host names and IP addresses for the broker certificate.
   extraNames: []
   certManager:
-    # Its Secrets must carry ca.crt, as those of the CA and Vault issuers do.
+    # The issuer must put ca.crt into its Secrets, as the CA and Vault issuers do.
     issuerRef: {name: "", kind: Issuer, group: cert-manager.io}
   existing:
-    # Secrets with tls.key, tls.crt and ca.crt, and the subjects of their certificates (CN=RELEASE-ROLE where empty).
+    # Secrets with tls.key, tls.crt and ca.crt, and the subjects of their certificates (CN=RELEASE-ROLE if empty).
     broker: {secret: "", subject: ""}
     controller: {secret: "", subject: ""}
 
-# Clients outside of Kubernetes: a Service for each broker, and one to begin at.
+# Access from outside Kubernetes: one Service per broker, and a bootstrap Service.
 external:
-  # NodePort or LoadBalancer; ClusterIP for `kubectl port-forward`; none where it is empty.
+  # NodePort, LoadBalancer, or ClusterIP for `kubectl port-forward`. Empty disables external access.
   type: ""
   protocol: SASL_SSL
-  # What clients dial, with {id} for the broker's number. Where it is empty: the address of its load balancer, or of its machine.
+  # The advertised host name; {id} is replaced by the broker ID. If empty, a broker advertises its load balancer or worker node.
   host: ""
-  # Of NodePort: the port to begin at; broker N has the one N + 1 above it. Kubernetes chooses where it is 0.
+  # For NodePort: the bootstrap port. Broker N uses firstNodePort + N + 1. With 0, Kubernetes chooses the ports.
   firstNodePort: 0
-  # {id} in a value is the broker's number, or `bootstrap`.
+  # Service annotations. {id} in a value is replaced by the broker ID, or by `bootstrap`.
   annotations: {}
   loadBalancerSourceRanges: []
 
 networkPolicy:
-  # The ports of the quorum and of replication are open to this cluster's nodes alone.
+  # Restricts the controller and replication ports to the pods of this release.
   enabled: true
-  # Who may reach the other ports, as the `from` of a NetworkPolicy; everybody where it is empty.
+  # The sources allowed on the client, external and metrics ports, as the `from` of a NetworkPolicy. Empty allows all sources.
   clientsFrom: []
   externalFrom: []
   metricsFrom: []
 
 monitoring:
-  # A ServiceMonitor, a PrometheusRule, and a dashboard for Grafana's sidecar. Needs the Prometheus Operator.
+  # Adds a ServiceMonitor, a PrometheusRule and a dashboard for Grafana's sidecar. Requires the Prometheus Operator.
   enabled: false
   interval: 30s
-  # By which your Prometheus selects the first two.
+  # The labels by which your Prometheus selects the ServiceMonitor and the PrometheusRule.
   labels: {}
   dashboardLabels: {grafana_dashboard: "1"}

@@ -1,4 +1,4 @@
-# ../plain with `ownVolumes: false`: nothing runs as root. For storage that heeds fsGroup, as the disks of clouds do.
+# ../plain with `ownVolumes: false`: nothing runs as root. Use it with storage that honours fsGroup, such as cloud disks.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [../plain]

@@ -1,4 +1,4 @@
-# The panels of the dashboard: a row of six figures, then charts, three in a row. OURS selects this cluster's series.
+# Dashboard panels: one row of six stats, then graphs, three per row. OURS is the label selector of this cluster.
 stat:
   - title: Active controllers
     shows: sum(kafka_controller_kafkacontroller_activecontrollercount{OURS})
@@ -26,7 +26,7 @@ timeseries:
   - title: Bytes out
     shows: rate(kafka_server_brokertopicmetrics_bytesout_total{OURS,topic=""}[$__rate_interval])
     unit: Bps
-  - title: Produce, p99
+  - title: Produce latency, p99
     shows: kafka_network_requestmetrics_totaltimems{OURS,request="Produce",quantile="0.99"}
     unit: ms
   - title: Errors
@@ -39,17 +39,17 @@ timeseries:
     shows: kafka_server_replicamanager_leadercount{OURS}
   - title: Replicas out of sync
     shows: millrace_replicas_out_of_sync{OURS}
-  - title: Largest lag of a follower, records
+  - title: Maximum follower lag, records
     shows: kafka_server_replicafetchermanager_maxlag{OURS}
   - title: Quorum epoch
     shows: kafka_server_raftmetrics_current_epoch{OURS}
   - title: Metadata commit latency
     shows: kafka_server_raftmetrics_commit_latency_avg{OURS}
     unit: ms
-  - title: Time until a certificate ends
+  - title: Time until certificate expiry
     shows: min by (pod) (millrace_certificate_expiry_timestamp_seconds{OURS}) - time()
     unit: s
-  - title: Processors
+  - title: CPU usage, cores
     shows: rate(process_cpu_seconds_total{OURS}[$__rate_interval])
   - title: Memory
     shows: process_resident_memory_bytes{OURS}

@@ -1,4 +1,4 @@
-{{/* What nodes are told. It stands in their arguments, so that a change rolls them, by Helm and without. */}}
+{{/* Broker and controller configuration. It is passed as arguments, so a change triggers a rolling restart with or without Helm. */}}
 
 {{- define "millrace.advertised" -}}
 {{- $host := print "$(POD)." (include "millrace.domain" (list . "broker")) -}}
@@ -25,7 +25,7 @@ ssl.keystore.type: PEM
 ssl.keystore.location: /etc/millrace/tls
 ssl.truststore.type: PEM
 ssl.truststore.location: /etc/millrace/tls/ca.crt
-# Addresses for clients outside come and go.
+# External addresses in the certificate can change.
 ssl.allow.san.changes: "true"
 {{- if $values.clients.authorization }}
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
@@ -33,7 +33,7 @@ authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 {{- if eq (last .) "controller" }}
 node.id: 900$(ORDINAL)
 listeners: CONTROLLER://:9093
-# The voters come from `locate`. This is for a pod that returns on a new volume after a scale-down.
+# `locate` supplies the voters. Auto-join is for a pod that returns with a new volume after a scale-down.
 controller.quorum.auto.join.enable: "true"
 listener.security.protocol.map: CONTROLLER:SSL
 {{- else }}
@@ -43,7 +43,7 @@ controller.quorum.bootstrap.servers: {{ include "millrace.controllers" (list $ro
 inter.broker.listener.name: BROKERS
 ssl.client.auth: required
 sasl.enabled.mechanisms: SCRAM-SHA-512
-# A broker that gave up would wait for minutes in CrashLoopBackOff after the controllers are back.
+# Retry forever: a broker that exited would stay in CrashLoopBackOff for minutes after the controllers return.
 initial.broker.registration.timeout.ms: "2147483647"
 {{- if $values.external.type }}
 listeners: BROKERS://:9091,CLIENTS://:9092,EXTERNAL://:9094
@@ -56,8 +56,8 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
 {{- end }}
 {{- end }}
 
-{{/* Puts the keys of a user into a dict: (list DICT "PREFIX" VALUES). `--set config.a.b=1` makes maps in maps, which win over
-     the default `a.b`. Kubernetes would take $(…) in a text for a variable. */}}
+{{/* Flattens the user's keys into a dict: (list DICT "PREFIX" VALUES). `--set config.a.b=1` creates nested maps, which override
+     the default `a.b`. `$` is escaped because Kubernetes would expand $(…) as a variable. */}}
 {{- define "millrace.takeKeys" -}}
 {{- $keys := first . }}
 {{- $prefix := index . 1 }}
@@ -77,7 +77,7 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
 {{- include "millrace.takeKeys" (list $given "" $root.Values.config) }}
 {{- include "millrace.takeKeys" (list $given "" (get $root.Values (last .)).config) }}
 {{- include "millrace.checkKeys" (list $root $given) }}
-{{- /* Who has too few brokers for three replicas of the offsets has too few for those of transactions. */}}
+{{- /* A cluster too small for three replicas of the offsets topic is also too small for the transaction topic. */}}
 {{- $replicas := get $given "offsets.topic.replication.factor" | default 3 | int }}
 {{- if lt $replicas 3 }}
   {{- $given = merge $given (dict "transaction.state.log.replication.factor" (toString $replicas) "transaction.state.log.min.isr" "1") }}
@@ -93,7 +93,7 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
 - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
 {{- end }}
 
-{{/* How `millrace` reaches the cluster from inside of a pod. */}}
+{{/* Connection settings for the `millrace` CLI inside a pod. */}}
 {{- define "millrace.client" -}}
 - {name: MILLRACE_BOOTSTRAP, value: "{{ .Release.Name }}.$(NAMESPACE).svc.{{ .Values.clusterDomain }}:9091"}
 - {name: MILLRACE_CONTROLLERS, value: {{ include "millrace.controllers" (list . 1) | quote }}}
@@ -114,7 +114,7 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
 - name: MILLRACE_CONF_INITIAL_SCRAM_CREDENTIALS
   value: SCRAM-SHA-512=[name="$(ADMIN)",password="$(ADMIN_PASSWORD)"]
 {{- end }}
-# So that `kubectl exec POD -- millrace …` needs no options.
+# With these variables, `kubectl exec POD -- millrace …` needs no options.
 {{ include "millrace.client" $root }}
 {{- with (get $root.Values (last .)).env }}
 {{ toYaml . }}

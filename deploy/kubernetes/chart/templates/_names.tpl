@@ -1,4 +1,4 @@
-{{/* What things are called. Templates that are about one part take (list $ "broker"). */}}
+{{/* Names and labels. Templates for one component take (list $ "broker"). */}}
 
 {{- define "millrace.selector" -}}
 app.kubernetes.io/name: millrace
@@ -8,7 +8,7 @@ app.kubernetes.io/component: {{ . }}
 {{- end }}
 {{- end }}
 
-{{/* Name and labels of an object: (list $ "NAME AFTER THE RELEASE'S" "PART"). */}}
+{{/* Name and labels of an object: (list $ "NAME SUFFIX" "COMPONENT"). */}}
 {{- define "millrace.metadata" -}}
 {{- $root := first . -}}
 name: {{ list $root.Release.Name (index . 1) | compact | join "-" | quote }}
@@ -17,7 +17,7 @@ labels:
   {{- include "millrace.selector" . | nindent 2 }}
 {{- end }}
 
-{{/* Below which the pods of a role are found. Kubernetes puts in the namespace, so plain manifests fit any. */}}
+{{/* The DNS domain of a role's pods. Kubernetes expands the namespace, so the plain manifests work in any namespace. */}}
 {{- define "millrace.domain" -}}
 {{ (first .).Release.Name }}-{{ last . }}.$(NAMESPACE).svc.{{ (first .).Values.clusterDomain }}
 {{- end }}
@@ -27,8 +27,8 @@ labels:
 {{ (first .).Release.Name }}-controller-{{ last . }}.{{ include "millrace.domain" (list (first .) "controller") }}:9093
 {{- end }}
 
-{{/* Where to begin to ask for the quorum, separated by commas: (list $ AT LEAST). Every majority has one of them, and 3 or 5
-     replicas give the same, so that scaling between them replaces no pod. */}}
+{{/* Comma-separated bootstrap controllers: (list $ MINIMUM). Every majority includes one of them. The list is the same for 3 and
+     5 replicas, so scaling between those sizes restarts no pod. */}}
 {{- define "millrace.controllers" -}}
 {{- $root := first . }}
 {{- $replicas := int $root.Values.controller.replicas }}
@@ -37,7 +37,7 @@ labels:
 {{- end }}
 {{- end }}
 
-{{/* How many brokers clients outside must reach: also those that are being drained, until the next upgrade. */}}
+{{/* The number of brokers that external clients must reach. It includes draining brokers until the next upgrade. */}}
 {{- define "millrace.reachedBrokers" -}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Release.Name "-broker") }}
 {{- max .Values.broker.replicas (dig "status" "replicas" 0 $running) }}
@@ -70,27 +70,27 @@ labels:
 {{ .Values.admin.existingSecret | default (print .Release.Name "-admin") }}
 {{- end }}
 
-{{/* Not empty where addresses for clients outside are found out, and put into generated certificates. */}}
+{{/* Non-empty if external addresses are discovered at run time and added to the generated certificates. */}}
 {{- define "millrace.certifiesAddresses" -}}
 {{- if and .Values.external.type (not .Values.external.host) (eq .Values.tls.source "generated") }}true{{ end }}
 {{- end }}
 
-{{/* Not empty where a broker asks Kubernetes something before it starts. */}}
+{{/* Non-empty if a broker queries the Kubernetes API before it starts. */}}
 {{- define "millrace.locates" -}}
 {{- if or .Values.placement.rackFromZone .Values.external.type }}true{{ end }}
 {{- end }}
 
-{{/* Not empty where any Secret is made here. */}}
+{{/* Non-empty if the release generates any Secret. */}}
 {{- define "millrace.keepsSecrets" -}}
 {{- if or (eq .Values.tls.source "generated") (not .Values.admin.existingSecret) }}true{{ end }}
 {{- end }}
 
-{{/* A value of YAML as text: Helm would write a large number as 1e+09. */}}
+{{/* Formats a YAML value as text. By default Helm would write a large number as 1e+09. */}}
 {{- define "millrace.text" -}}
 {{- if kindIs "string" . }}{{ . }}{{ else if kindIs "slice" . }}{{ join "," . }}{{ else }}{{ toJson . }}{{ end }}
 {{- end }}
 
-{{/* What every container has. */}}
+{{/* Fields common to all containers. */}}
 {{- define "millrace.container" -}}
 image: {{ printf "%s:%s" .Values.image.repository (include "millrace.text" (.Values.image.tag | default .Chart.AppVersion)) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -101,7 +101,7 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{/* What every pod has. Links to Services would be variables that begin with MILLRACE_. */}}
+{{/* Fields common to all pods. Service links are disabled because their variables would start with MILLRACE_. */}}
 {{- define "millrace.pod" -}}
 {{- $root := first . -}}
 enableServiceLinks: false

@@ -15,7 +15,7 @@ spec:
       interval: {{ quote .Values.monitoring.interval }}
       relabelings:
         - {action: replace, targetLabel: millrace_cluster, replacement: {{ quote .Release.Name }}}
-        # What Strimzi's dashboards select by.
+        # The labels that Strimzi's dashboards select on.
         - {action: replace, targetLabel: strimzi_io_cluster, replacement: {{ quote .Release.Name }}}
         - {action: replace, targetLabel: strimzi_io_name, replacement: {{ .Release.Name }}-kafka}
         - {action: replace, targetLabel: kubernetes_pod_name, sourceLabels: [__meta_kubernetes_pod_name]}
@@ -36,7 +36,7 @@ spec:
           {{- $command := print "kubectl -n " $.Release.Namespace " " .command | replace "RELEASE" $.Release.Name | replace "POD" "{{ $labels.pod }}" }}
           annotations:
             summary: {{ replace "POD" "{{ $labels.pod }}" .summary | quote }}
-            description: {{ print "Explained by: " $command | quote }}
+            description: {{ print "To diagnose, run: " $command | quote }}
         {{- end }}
 {{- $panels := list }}
 {{- $source := dict "type" "prometheus" "uid" "${source}" }}

@@ -12,7 +12,7 @@ metadata:
 spec:
   serviceName: {{ $.Release.Name }}-{{ $role }}
   replicas: {{ $own.replicas }}
-  # None is ready without the others.
+  # No pod becomes Ready without the others, so they must start together.
   podManagementPolicy: Parallel
   minReadySeconds: {{ $.Values.minReadySeconds }}
   selector:
@@ -25,15 +25,15 @@ spec:
       annotations:
         {{- merge (dict "kubectl.kubernetes.io/default-container" "kafka") $own.podAnnotations | toYaml | nindent 8 }}
         {{- if and $isBroker $.Values.external.type }}
-        # A broker learns its address when it starts, so it starts again with another kind of Service.
+        # A broker discovers its external address at startup, so a change to the Service must restart it.
         millrace/external: {{ pick $.Values.external "type" "firstNodePort" "annotations" | toJson | sha256sum | trunc 16 | quote }}
         {{- end }}
     spec:
       {{- include "millrace.pod" $part | nindent 6 }}
       automountServiceAccountToken: false
-      # For a scale-down; and a broker may take five minutes to hand over what it leads.
+      # Allows time for a scale-down, and five minutes for a broker's controlled shutdown.
       terminationGracePeriodSeconds: {{ $isBroker | ternary (add $.Values.scaleDown.drainSeconds 330) 300 }}
-      # Nodes dial full names; a question that gets lost costs one second instead of five.
+      # Nodes use fully qualified names. A lost DNS query is retried after one second instead of five.
       dnsConfig:
         options: [{name: ndots, value: "2"}, {name: timeout, value: "1"}, {name: attempts, value: "3"}]
       {{- $fellows := dict "matchLabels" (include "millrace.selector" $part | fromYaml) }}
@@ -73,7 +73,7 @@ spec:
           command: [millrace, kubernetes, locate]
           args:
             - --pod=$(POD)
-            # Not into an emptyDir: drains and the cluster autoscaler stop at pods that have one.
+            # Not an emptyDir, which would block node drains and the cluster autoscaler.
             - --to=/var/lib/millrace/located.properties
             {{- if not $isBroker }}
             - --voter=900{ordinal}@{{ include "millrace.controller" (list $ "{ordinal}") }}
@@ -101,7 +101,7 @@ spec:
             - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       {{- end }}
       containers:
-        # Dashboards for Kafka find a container's memory and processor time by this name.
+        # Kafka dashboards look up memory and CPU usage by this container name.
         - name: kafka
           {{- include "millrace.container" $ | nindent 10 }}
           command: [millrace-{{ $role }}]
@@ -126,7 +126,7 @@ spec:
           lifecycle:
             preStop:
               exec: {command: [millrace, kubernetes, leave]}
-          # /livez answers from the first moment, however long logs are recovered.
+          # /livez responds from the start, however long log recovery takes.
           startupProbe:
             httpGet: {path: /livez, port: metrics}
             periodSeconds: 1
@@ -139,7 +139,7 @@ spec:
             timeoutSeconds: 10
             failureThreshold: 6
             terminationGracePeriodSeconds: {{ $isBroker | ternary 330 30 }}
-          # An election must not make a pod unready: Kubernetes evicts an unready pod by what the budget counted a moment before.
+          # An election must not make a pod unready: Kubernetes may evict an unready pod based on a stale disruption budget.
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 1
@@ -174,7 +174,7 @@ spec:
       volumes:
         - name: tls
           secret: {secretName: {{ include "millrace.tlsSecret" $part | quote }}}
-        # For `locate` and `scale` alone: what serves clients has no way to Kubernetes.
+        # Mounted only by `locate` and `scale`. The container that serves clients has no Kubernetes API token.
         - name: account
           projected:
             sources:
@@ -200,7 +200,7 @@ metadata:
   {{- include "millrace.metadata" $part | nindent 2 }}
 spec:
   maxUnavailable: 1
-  # A pod that is not ready may hold the last copy of something.
+  # An unready pod may hold the only copy of some data.
   unhealthyPodEvictionPolicy: IfHealthyBudget
   selector:
     {{- toYaml $fellows | nindent 4 }}

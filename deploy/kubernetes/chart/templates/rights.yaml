@@ -1,4 +1,4 @@
-{{/* What `millrace kubernetes locate`, `scale` and `secrets` may ask of Kubernetes: no more than the values need. */}}
+{{/* RBAC for `millrace kubernetes locate`, `scale` and `secrets`, limited to what the chosen values require. */}}
 {{- $certifies := include "millrace.certifiesAddresses" . }}
 {{- $findsMachines := and (eq .Values.external.type "NodePort") (not .Values.external.host) }}
 {{- $readsNodes := dict "controller" false "broker" (or .Values.placement.rackFromZone $findsMachines) }}

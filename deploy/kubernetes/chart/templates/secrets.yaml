@@ -1,4 +1,4 @@
-{{/* No key and no password is rendered: they are made in the cluster, so manifests are the same each time and can be published. */}}
+{{/* Keys and passwords are generated in the cluster, never rendered, so the manifests are reproducible and safe to publish. */}}
 {{- if include "millrace.keepsSecrets" . }}
 {{- $part := list $ "secrets" }}
 ---
@@ -8,7 +8,7 @@ metadata:
   {{- include "millrace.metadata" $part | nindent 2 }}
 spec:
   replicas: 1
-  # Two that were told different names would take turns at renewing.
+  # Two pods with different host names configured would keep replacing each other's certificates.
   strategy: {type: Recreate}
   selector:
     matchLabels:

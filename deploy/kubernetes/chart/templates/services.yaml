@@ -1,5 +1,5 @@
-{{/* Every Service leads to pods that are not ready, too: nodes must find each other to become so, and a broker that catches up
-     serves what it leads. */}}
+{{/* Every Service includes unready pods: nodes must find each other to become ready, and a broker that is catching up still
+     serves the partitions that it leads. */}}
 {{- range $role, $port := dict "controller" 9093 "broker" 9091 }}
 ---
 apiVersion: v1
@@ -16,7 +16,7 @@ spec:
     - {name: metrics, port: 9404}
 {{- end }}
 ---
-# Where clients begin. Its name has the address of every broker, so that they can try the next when one is away.
+# The bootstrap Service. Its name resolves to all brokers, so a client can try another when one is down.
 apiVersion: v1
 kind: Service
 metadata:
