@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn levels_are_kafkas_words_in_capitals() {
+    fn parse_accepts_kafkas_uppercase_level_names() {
         for (word, level) in [
             ("INFO", LevelFilter::INFO),
             ("FATAL", LevelFilter::ERROR),
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_without_a_way_to_change_its_level_says_so() {
+    fn set_fails_without_a_reload_handle() {
         assert!(set(LevelFilter::INFO).is_err());
     }
 }

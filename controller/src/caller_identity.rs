@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_another_node_than_his_certificate_names() {
+    fn caller_must_be_the_node_that_its_certificate_names() {
         let broker = identity(Some((Role::Broker, NodeId(1))));
         assert_eq!(broker.verify_broker(1), Ok(()));
         let refused = broker.verify_broker(2).unwrap_err();
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_that_names_no_node_may_be_any_of_them() {
+    fn certificate_without_a_node_name_is_valid_for_any_node() {
         for caller in [CallerIdentity::default(), identity(None)] {
             assert_eq!(caller.verify_broker(1), Ok(()));
             assert_eq!(caller.verify_controller(101), Ok(()));

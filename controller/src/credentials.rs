@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn those_of_the_configuration_count_until_the_metadata_is_begun() {
+    fn configured_credentials_apply_until_the_metadata_is_bootstrapped() {
         let not_begun = users();
         assert!(not_begun.scram("alice", MECHANISM).is_some());
         assert_eq!(not_begun.scram("bob", MECHANISM), None);
@@ -158,7 +158,7 @@ mod tests {
 
     /// The leader could not log in to tell it of the new password.
     #[test]
-    fn a_controller_that_was_away_lets_those_in_who_log_in_as_it_does() {
+    fn controller_with_stale_metadata_also_accepts_its_own_credential() {
         let users = users();
         let old = credential("old");
         users.attach_metadata(&image(&[("node", &old)], true));

@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_watermarks_are_where_they_are_said_to_be() {
+    fn disk_space_state_changes_at_the_thresholds() {
         assert_eq!(
             DiskSpace::from_free_bytes(LOW_SPACE_BYTES, false),
             DiskSpace::Enough

@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_gives_the_same_keys_as_what_was_salted_elsewhere() {
+    fn password_and_salted_password_give_the_same_keys() {
         let salt = Bytes::from_static(b"1lv4pdnw4fwq7notcxm0yy1k7q");
         let password = user(InitialSecret::Password {
             password: Secret::new("alice"),
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_salt_is_drawn_where_none_is_named_and_nobody_else_is_known() {
+    fn missing_salt_is_generated_and_other_users_are_unknown() {
         let alice = user(InitialSecret::Password {
             password: Secret::new("secret"),
             salt: None,

@@ -49,14 +49,14 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_read() {
+    fn meta_properties_round_trip() {
         let text = complete().render();
         assert_eq!(parse(text.as_bytes(), ME, None), Ok(complete()));
     }
 
     /// A file cut behind `node.id=300` must not be taken for that of another node.
     #[test]
-    fn a_file_that_was_cut_anywhere_is_damaged_and_never_foreign() {
+    fn truncated_file_is_damaged_and_never_foreign() {
         let text = complete().render();
         let line_end = text.len() - 1;
         for length in 0..line_end {
@@ -82,14 +82,14 @@ mod tests {
     }
 
     #[test]
-    fn a_file_of_kafka_before_directories_had_ids_is_whole() {
+    fn kafka_file_without_a_directory_id_is_valid() {
         let text = "#\n#Tue Mar 05 10:00:00 UTC 2024\nnode.id=3001\nversion=1\ncluster.id=ours\n";
         let read = parse(text.as_bytes(), ME, Some("ours")).unwrap();
         assert_eq!((read.directory_id, read.cluster_id), (None, Some("ours".into())));
     }
 
     #[test]
-    fn a_whole_file_of_another_node_or_cluster_is_foreign() {
+    fn intact_file_of_another_node_or_cluster_is_foreign() {
         let text = complete().render();
         for (me, cluster) in [(ControllerId(3002), None), (ME, Some("theirs"))] {
             let judged = parse(text.as_bytes(), me, cluster);

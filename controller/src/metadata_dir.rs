@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_of_another_node_or_cluster_is_refused_in_one_line() {
+    fn directory_of_another_node_or_cluster_is_rejected() {
         let dir = tempfile::tempdir().unwrap();
         open(dir.path(), 1, None, 1)
             .unwrap()

@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_position_of_the_log_is_told_as_an_offset() {
+    fn log_position_maps_to_a_metadata_offset() {
         let published = PublishedMetadata::new(Image::default());
         published.record_position(3, MetadataOffset(2));
         published.record_position(5, MetadataOffset(6));

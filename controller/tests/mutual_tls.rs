@@ -182,7 +182,7 @@ async fn heartbeat(channel: Channel, broker: i32) -> v1::Refusal {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_controllers_form_a_cluster_by_tls_and_take_everybody_for_whom_he_is() {
+async fn controllers_form_a_tls_cluster_and_verify_caller_identities() {
     let cluster = Cluster::start().await;
     let broker = cluster.ca.caller("broker", Some("broker:1"));
     let (active, status) = cluster.active(&broker).await;
@@ -206,7 +206,7 @@ async fn three_controllers_form_a_cluster_by_tls_and_take_everybody_for_whom_he_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_of_the_same_authority_and_one_in_plain_text_are_turned_away() {
+async fn non_node_certificates_and_plaintext_callers_are_rejected() {
     let cluster = Cluster::start().await;
     let client = cluster.ca.caller("shop", None);
     status(cluster.channel(0, Some(&client))).await.unwrap_err();

@@ -53,7 +53,7 @@ fn change_and_lose_power(change: impl FnOnce(&mut CrashTestStore) -> PendingWrit
 }
 
 #[test]
-fn what_was_acknowledged_survives_a_power_loss() {
+fn acknowledged_entry_survives_a_power_loss() {
     let (acknowledged, after) = change_and_lose_power(|store| store.append([Bytes::from_static(b"orders")]));
 
     assert!(
@@ -63,7 +63,7 @@ fn what_was_acknowledged_survives_a_power_loss() {
 }
 
 #[test]
-fn a_vote_that_was_given_survives_a_power_loss() {
+fn granted_vote_survives_a_power_loss() {
     let (acknowledged, after) = change_and_lose_power(|store| store.vote(7));
 
     assert!(

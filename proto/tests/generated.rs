@@ -4,7 +4,7 @@
 use std::path::Path;
 
 #[test]
-fn the_generated_code_is_that_of_the_contracts() {
+fn the_generated_code_matches_the_proto_files() {
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
     let contracts = package.join("proto");
     let files = ["common", "metadata", "session", "admin", "quorum"].map(|name| format!("{name}.proto"));

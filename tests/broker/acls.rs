@@ -162,7 +162,7 @@ impl Drop for Controller {
 }
 
 #[test]
-fn each_api_asks_for_the_rights_in_its_row_and_shows_nobody_what_is_hidden() {
+fn every_api_requires_its_acls_and_does_not_leak_resource_existence() {
     let (keys, controller) = (TestCa::new(), Controller::start());
     let voters = format!("controller.quorum.voters=101@127.0.0.1:{}", controller.port);
     let mut overrides = SETTINGS.to_vec();
@@ -257,7 +257,7 @@ fn check_case(index: usize, case: &AclCase, send: impl Fn(&str, &Target) -> Stri
 
 /// BC-146.
 #[test]
-fn one_rule_is_enough_where_it_says_enough() {
+fn a_single_matching_acl_grants_access() {
     use ResourceType::{Cluster, Topic};
     let keys = TestCa::new();
     let broker = keys.broker(SETTINGS);
@@ -320,7 +320,7 @@ fn metadata_request(topic: &str) -> MetadataRequest {
 }
 
 #[test]
-fn a_topic_is_made_for_whoever_may_make_it() {
+fn auto_topic_creation_requires_create_permission() {
     use ResourceType::{Cluster, Topic};
     let keys = TestCa::new();
     let broker = keys.broker(SETTINGS);
@@ -353,7 +353,7 @@ fn a_topic_is_made_for_whoever_may_make_it() {
 }
 
 #[test]
-fn the_id_of_a_hidden_topic_does_not_give_its_name_away() {
+fn topic_id_lookup_does_not_leak_an_unauthorized_topic_name() {
     let keys = TestCa::new();
     let broker = keys.broker(SETTINGS);
     let mut admin = with_acls(&broker, []);
@@ -386,7 +386,7 @@ fn the_id_of_a_hidden_topic_does_not_give_its_name_away() {
 }
 
 #[test]
-fn a_client_is_told_what_it_may_do() {
+fn responses_report_authorized_operations() {
     use ResourceType::{Cluster, Group, Topic};
     let keys = TestCa::new();
     let broker = keys.broker(SETTINGS);
@@ -426,7 +426,7 @@ fn a_client_is_told_what_it_may_do() {
 }
 
 #[test]
-fn what_is_denied_is_told_once_and_counted_each_time() {
+fn denials_are_logged_once_and_counted_every_time() {
     let keys = TestCa::new();
     let mut overrides = SETTINGS.to_vec();
     overrides.push("metrics.listener=127.0.0.1:0");

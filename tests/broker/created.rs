@@ -22,7 +22,7 @@ fn allow_acl(user: &str, operation: Operation) -> Record {
 }
 
 #[test]
-fn who_makes_a_topic_need_not_be_allowed_to_see_what_it_is_like() {
+fn create_topics_omits_configs_without_describe_configs_permission() {
     let keys = TestCa::new();
     let broker = keys.broker(&[
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",

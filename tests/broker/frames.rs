@@ -38,7 +38,7 @@ pub fn header(key: i16, version: i16, tail: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn bytes_that_are_no_request_close_the_connection_and_nothing_else() {
+fn malformed_frames_close_only_their_connection() {
     let broker = Broker::start(&[]);
     let hostile: Vec<(&str, Vec<u8>)> = vec![
         ("2 GiB announced", i32::MAX.to_be_bytes().to_vec()),
@@ -69,7 +69,7 @@ fn bytes_that_are_no_request_close_the_connection_and_nothing_else() {
 }
 
 #[test]
-fn a_version_from_the_future_is_told_how_to_ask_again() {
+fn unsupported_api_versions_request_gets_the_supported_range() {
     let broker = Broker::start(&[]);
     let mut peer = broker.connect();
 
@@ -86,7 +86,7 @@ fn a_version_from_the_future_is_told_how_to_ask_again() {
 }
 
 #[test]
-fn announced_bytes_that_never_come_pin_no_memory() {
+fn announced_frame_size_allocates_no_memory_until_bytes_arrive() {
     let broker = Broker::start(&[]);
     let before = broker.resident_bytes();
 
@@ -104,7 +104,7 @@ fn announced_bytes_that_never_come_pin_no_memory() {
 }
 
 #[test]
-fn a_client_that_has_finished_sending_gets_its_answers() {
+fn half_closed_client_still_gets_its_responses() {
     let broker = Broker::start(&[]);
     let mut peer = broker.connect();
 
@@ -124,7 +124,7 @@ fn a_client_that_has_finished_sending_gets_its_answers() {
 }
 
 #[test]
-fn a_request_that_comes_byte_by_byte_is_answered_like_any_other() {
+fn request_sent_byte_by_byte_is_handled() {
     let broker = Broker::start(&[]);
     let mut peer = broker.connect();
 
@@ -177,7 +177,7 @@ pub fn create_topic(peer: &mut Connection, topic: &str) {
 /// A controller whose disk is almost full was asked again and again until the client's time was over, and the client was
 /// told nothing but that.
 #[test]
-fn a_topic_that_the_controller_has_no_room_for_is_refused_with_the_reason() {
+fn create_topics_reports_a_full_controller_disk() {
     let broker = Broker::start(&[]);
     let request = CreateTopicsRequest {
         topics: vec![CreatableTopic {
@@ -199,7 +199,7 @@ fn a_topic_that_the_controller_has_no_room_for_is_refused_with_the_reason() {
 }
 
 #[test]
-fn answers_leave_in_the_order_of_the_requests() {
+fn responses_are_sent_in_request_order() {
     let broker = Broker::start(&[]);
     let mut peer = broker.connect();
     create_topic(&mut peer, "orders");
@@ -225,7 +225,7 @@ fn answers_leave_in_the_order_of_the_requests() {
 }
 
 #[test]
-fn what_was_produced_is_fetched_byte_for_byte() {
+fn produced_batch_is_fetched_byte_for_byte() {
     let broker = Broker::start(&[]);
     let mut peer = broker.connect();
     create_topic(&mut peer, "bytes");
@@ -263,7 +263,7 @@ fn what_was_produced_is_fetched_byte_for_byte() {
 }
 
 #[test]
-fn a_client_that_asks_for_a_wait_of_weeks_and_goes_keeps_no_connection() {
+fn idle_timeout_closes_a_connection_with_a_very_long_fetch_wait() {
     let broker = Broker::start(&["connections.max.idle.ms=1000"]);
     let mut peer = broker.connect();
     create_topic(&mut peer, "quiet");
@@ -289,7 +289,7 @@ fn a_client_that_asks_for_a_wait_of_weeks_and_goes_keeps_no_connection() {
 }
 
 #[test]
-fn a_client_that_never_reads_its_answers_keeps_no_connection() {
+fn idle_timeout_closes_a_connection_that_never_reads() {
     let broker = Broker::start(&["connections.max.idle.ms=200", "max.connections=1"]);
     let mut unresponsive = broker.connect();
     unresponsive.fill_send_buffer(&frame(&header(18, 0, &[])));
@@ -308,7 +308,7 @@ fn a_client_that_never_reads_its_answers_keeps_no_connection() {
 
 /// 50 KB that named one broker ten thousand times stopped the broker for minutes and took 500 MB.
 #[test]
-fn a_resource_that_is_named_ten_thousand_times_is_not_described_as_often() {
+fn describe_configs_limits_repeats_of_one_resource() {
     let broker = Broker::start(&[]);
     let mut peer = broker.connect();
     let retried = DescribeConfigsResource {
@@ -335,7 +335,7 @@ fn a_resource_that_is_named_ten_thousand_times_is_not_described_as_often() {
 }
 
 #[test]
-fn an_error_that_repeats_the_longest_name_is_answered() {
+fn oversized_error_message_is_truncated() {
     let broker = Broker::start(&[]);
     let mut peer = broker.connect();
     let config = AlterableConfig {

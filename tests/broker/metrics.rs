@@ -21,7 +21,7 @@ fn value(text: &str, series: &str) -> Option<f64> {
 }
 
 #[test]
-fn a_broker_is_watched_where_its_configuration_says() {
+fn metrics_listener_serves_probes_and_metrics() {
     let broker = Broker::start(&["metrics.listener=127.0.0.1:0"]);
     let port = broker.metrics.unwrap();
 
@@ -79,7 +79,7 @@ fn a_broker_is_watched_where_its_configuration_says() {
 
 /// A scraper may refuse a text in which a name is explained twice, and then sees nothing of the broker.
 #[test]
-fn every_name_is_explained_once_whatever_has_several_values() {
+fn each_metric_has_one_type_and_help_line() {
     let disks = tempfile::tempdir().unwrap();
     let paths: Vec<String> = ["a", "b", "c"]
         .iter()
@@ -135,7 +135,7 @@ pub fn wait_for_metrics(port: u16, expected: &[(&str, f64)]) {
 }
 
 #[test]
-fn what_waits_is_seen_while_it_waits_and_errors_are_counted() {
+fn purgatory_size_and_request_errors_are_reported() {
     let broker = Broker::start(&["metrics.listener=127.0.0.1:0"]);
     let port = broker.metrics.unwrap();
     let mut peer = broker.connect();
@@ -178,6 +178,6 @@ fn what_waits_is_seen_while_it_waits_and_errors_are_counted() {
 }
 
 #[test]
-fn nothing_is_served_where_no_listener_is_configured() {
+fn metrics_are_off_without_a_metrics_listener() {
     assert_eq!(Broker::start(&[]).metrics, None);
 }

@@ -66,7 +66,7 @@ fn is_muted(broker: &Broker, peer: &mut Connection) -> bool {
 
 /// BC-156: it was told to wait, and sends at once.
 #[test]
-fn a_producer_over_its_quota_is_answered_at_once_and_not_heard_for_a_while() {
+fn producer_over_quota_gets_an_immediate_response_and_is_muted() {
     let broker = Broker::start(&[
         HOURLY_WINDOWS[0],
         HOURLY_WINDOWS[1],
@@ -111,7 +111,7 @@ fn a_producer_over_its_quota_is_answered_at_once_and_not_heard_for_a_while() {
 }
 
 #[test]
-fn only_where_brokers_come_in_is_one_free_who_calls_himself_like_them() {
+fn replica_client_id_is_exempt_only_on_the_inter_broker_listener() {
     let listeners = [
         "listeners=PLAINTEXT://127.0.0.1:0,OUT://127.0.0.1:0",
         "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:PLAINTEXT,CONTROLLER:PLAINTEXT",
@@ -131,7 +131,7 @@ fn only_where_brokers_come_in_is_one_free_who_calls_himself_like_them() {
 }
 
 #[test]
-fn a_producer_that_wants_no_answers_is_not_heard_either() {
+fn acks_0_producer_over_quota_is_muted() {
     let broker = Broker::start(&HOURLY_WINDOWS);
     create_topic(&mut broker.connect(), "orders");
     set_quota(&broker, client("greedy"), QuotaKey::ProducerByteRate, 1.0);
@@ -155,7 +155,7 @@ fn a_producer_that_wants_no_answers_is_not_heard_either() {
 }
 
 #[test]
-fn a_consumer_over_its_quota_gets_one_batch_and_others_of_its_name_nothing() {
+fn consumer_over_quota_gets_one_batch_and_then_empty_responses() {
     let broker = Broker::start(&HOURLY_WINDOWS);
     create_topic(&mut broker.connect(), "orders");
     for _ in 0..3 {
@@ -189,7 +189,7 @@ fn a_consumer_over_its_quota_gets_one_batch_and_others_of_its_name_nothing() {
 }
 
 #[test]
-fn the_time_of_requests_is_limited_for_clients_and_not_for_brokers() {
+fn request_quota_applies_to_clients_but_not_brokers() {
     let broker = Broker::start(&HOURLY_WINDOWS);
     for name in ["busy", "millrace-replica"] {
         set_quota(&broker, client(name), QuotaKey::RequestPercentage, 1e-9);
@@ -208,7 +208,7 @@ fn the_time_of_requests_is_limited_for_clients_and_not_for_brokers() {
 }
 
 #[test]
-fn an_address_that_connects_too_often_is_turned_away_and_brokers_are_not() {
+fn ip_connection_rate_quota_rejects_clients_but_not_brokers() {
     let broker = Broker::start(&["quota.window.num=1", "metrics.listener=127.0.0.1:0"]);
     let ip = QuotaEntity::Ip(EntityName::Named("127.0.0.1".into()));
     set_quota(&broker, ip, QuotaKey::ConnectionCreationRate, 1.0);
@@ -235,7 +235,7 @@ fn an_address_that_connects_too_often_is_turned_away_and_brokers_are_not() {
 }
 
 #[test]
-fn new_connections_beyond_the_rate_of_a_listener_have_to_wait() {
+fn listener_connection_rate_delays_new_connections() {
     let of_listener = "listener.name.plaintext.max.connection.creation.rate=1";
     let broker = Broker::start(&["quota.window.num=1", of_listener]);
     let started = Instant::now();
@@ -249,7 +249,7 @@ fn new_connections_beyond_the_rate_of_a_listener_have_to_wait() {
 }
 
 #[test]
-fn single_addresses_have_limits_of_their_own_also_while_the_broker_runs() {
+fn per_ip_connection_overrides_apply_and_can_change_at_run_time() {
     let overrides = "max.connections.per.ip.overrides";
     let broker = Broker::start(&[&format!("{overrides}=127.0.0.1:2")]);
     let mut held = [broker.connect(), broker.connect()];
@@ -278,7 +278,7 @@ fn single_addresses_have_limits_of_their_own_also_while_the_broker_runs() {
 
 /// Clients take an answer without partitions for no beginning of a session, and an open one must count the request.
 #[test]
-fn the_session_of_a_consumer_goes_on_while_he_gets_nothing() {
+fn fetch_session_survives_throttled_empty_responses() {
     let broker = Broker::start(&HOURLY_WINDOWS);
     create_topic(&mut broker.connect(), "orders");
     broker

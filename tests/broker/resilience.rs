@@ -15,7 +15,7 @@ fn gets_response(mut peer: Connection) -> bool {
 
 /// Clients took the answer of the last broker for the state of the cluster, and forgot every address that they knew.
 #[test]
-fn a_broker_that_has_nobody_to_name_closes_the_connection() {
+fn broker_closes_the_connection_when_all_brokers_are_fenced() {
     let broker = Broker::start(&[]);
     let request = MetadataRequest::default();
     assert!(!broker.connect().call(12, &request).brokers.is_empty());
@@ -58,7 +58,7 @@ fn a_broker_that_has_nobody_to_name_closes_the_connection() {
 
 /// Clients that open connections and never close them took the descriptors of the logs, and the broker ended.
 #[test]
-fn clients_that_take_every_connection_leave_some_to_the_cluster_and_to_probes() {
+fn connection_flood_leaves_descriptors_for_brokers_and_probes() {
     let broker = Broker::start_with_shell(
         "ulimit -n 160; exec \"$0\" \"$@\"",
         &["metrics.listener=127.0.0.1:0"],
@@ -79,7 +79,7 @@ fn clients_that_take_every_connection_leave_some_to_the_cluster_and_to_probes() 
 
 /// It served no more clients than the soft limit allowed, though it may raise that.
 #[test]
-fn a_broker_takes_all_the_descriptors_that_it_may_have() {
+fn broker_raises_its_soft_descriptor_limit() {
     let broker = Broker::start_with_shell("ulimit -S -n 100; exec \"$0\" \"$@\"", &[]);
     let held: Vec<Connection> = (0..200).map(|_| broker.connect()).collect();
     assert!(gets_response(broker.connect()));
@@ -88,7 +88,7 @@ fn a_broker_takes_all_the_descriptors_that_it_may_have() {
 
 /// `kill -3` for a thread dump, and SIGUSR1 after the log was moved away, ended a broker as a power cut does.
 #[test]
-fn signals_that_people_send_out_of_habit_end_no_broker_and_a_closed_terminal_ends_it_in_order() {
+fn sigquit_and_sigusr_are_ignored_and_sighup_shuts_down_gracefully() {
     // The tests may have been begun with `nohup`, which is inherited.
     let mut broker = Broker::start_with_shell("exec env --default-signal=HUP \"$0\" \"$@\"", &[]);
     for habit in [Signal::QUIT, Signal::USR1, Signal::USR2] {
@@ -104,7 +104,7 @@ fn signals_that_people_send_out_of_habit_end_no_broker_and_a_closed_terminal_end
 
 /// Whoever begins one with `nohup` means it to outlive the terminal.
 #[test]
-fn a_broker_that_was_begun_with_nohup_outlives_its_terminal() {
+fn broker_started_with_nohup_ignores_sighup() {
     let broker = Broker::start_with_shell("trap '' HUP; exec \"$0\" \"$@\"", &[]);
     broker.signal(Signal::HUP);
     assert!(gets_response(broker.connect()));

@@ -75,7 +75,7 @@ fn is_served(peer: &mut Connection) -> bool {
 
 /// BC-145
 #[test]
-fn whoever_has_not_logged_in_is_told_what_is_served_and_nothing_else() {
+fn unauthenticated_client_is_served_only_api_versions() {
     let broker = broker(&[
         "connection.failed.authentication.delay.ms=0",
         "sasl.server.max.receive.size=300",
@@ -136,7 +136,7 @@ fn whoever_has_not_logged_in_is_told_what_is_served_and_nothing_else() {
 }
 
 #[test]
-fn a_wrong_password_is_answered_late_and_says_nothing_of_the_user() {
+fn failed_authentication_is_delayed_and_does_not_reveal_the_user() {
     let delay = Duration::from_millis(200);
     let broker = broker(&["connection.failed.authentication.delay.ms=200"]);
     let mut stderr_text = Vec::new();
@@ -154,7 +154,7 @@ fn a_wrong_password_is_answered_late_and_says_nothing_of_the_user() {
 
 /// aiokafka takes the reason why its token is refused for a welcome, and goes on.
 #[test]
-fn the_operator_hears_of_a_refused_token_also_from_clients_that_do_not_heed_it() {
+fn rejected_token_is_logged_even_if_the_client_ignores_the_error() {
     let mut broker = broker(&[
         "listener.name.login.sasl.enabled.mechanisms=OAUTHBEARER",
         "sasl.oauthbearer.jwks.endpoint.url=file:///dev/null",
@@ -187,7 +187,7 @@ fn the_operator_hears_of_a_refused_token_also_from_clients_that_do_not_heed_it()
 }
 
 #[test]
-fn a_listener_without_logins_says_so_and_goes_on() {
+fn non_sasl_listener_rejects_sasl_requests_and_stays_open() {
     let broker = broker(&[]);
     let mut peer = broker.connect_to(PLAINTEXT_LISTENER);
     assert_eq!(
@@ -202,7 +202,7 @@ fn a_listener_without_logins_says_so_and_goes_on() {
 }
 
 #[test]
-fn those_who_connect_and_do_not_log_in_keep_nobody_out() {
+fn unauthenticated_connections_do_not_lock_clients_out() {
     let broker = broker(&["max.connections=1"]);
     let _silent: Vec<Connection> = (0..20).map(|_| broker.connect_to(SASL_LISTENER)).collect();
     assert!(is_served(&mut alice(&broker)));
@@ -210,7 +210,7 @@ fn those_who_connect_and_do_not_log_in_keep_nobody_out() {
 
 /// BC-143
 #[test]
-fn a_login_on_an_open_connection_keeps_the_order_of_answers() {
+fn reauthentication_preserves_response_order() {
     let broker = broker(&["connections.max.reauth.ms=3600000"]);
     let mut peer = broker.connect_to(SASL_LISTENER);
     let first = authenticate(&mut peer, "alice", "wonder");
@@ -246,7 +246,7 @@ fn a_login_on_an_open_connection_keeps_the_order_of_answers() {
 
 /// BC-143
 #[test]
-fn a_connection_keeps_its_user_and_its_mechanism() {
+fn reauthentication_cannot_change_user_or_mechanism() {
     let broker = broker(&[
         "connections.max.reauth.ms=3600000",
         "connection.failed.authentication.delay.ms=0",
@@ -266,7 +266,7 @@ fn a_connection_keeps_its_user_and_its_mechanism() {
 
 /// BC-144
 #[test]
-fn the_first_request_after_the_end_of_a_login_is_not_answered() {
+fn first_request_after_session_expiry_closes_the_connection() {
     let broker = broker(&["connections.max.reauth.ms=300", "metrics.listener=127.0.0.1:0"]);
     let mut idle = alice(&broker);
     let mut new = alice(&broker);
@@ -332,7 +332,7 @@ fn authenticate_scram(peer: &mut Connection, user: &str, secret: &str) -> ErrorC
 
 /// BC-144
 #[test]
-fn a_user_who_was_deleted_does_not_come_in_again() {
+fn deleted_scram_user_cannot_authenticate() {
     let broker = broker(&["connection.failed.authentication.delay.ms=0"]);
     let set = |credential| {
         broker.controller().append(vec![Record::ScramCredentialSet {

@@ -29,7 +29,7 @@ pub fn minimal_config(dir: &Path, port: u16) -> Vec<String> {
 }
 
 #[test]
-fn a_wrong_configuration_is_told_line_by_line_and_opens_nothing() {
+fn invalid_config_prints_one_line_per_error_and_creates_nothing() {
     let home = tempfile::tempdir().unwrap();
     let dir = home.path().join("data");
     let mut overrides = minimal_config(&dir, 0);
@@ -58,7 +58,7 @@ fn no_memory_is_backed_by_huge_pages() {
 }
 
 #[test]
-fn a_port_that_is_taken_is_told_and_nothing_is_opened() {
+fn port_in_use_is_reported_and_nothing_is_created() {
     let home = tempfile::tempdir().unwrap();
     let dir = home.path().join("data");
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -81,7 +81,7 @@ fn a_port_that_is_taken_is_told_and_nothing_is_opened() {
 }
 
 #[test]
-fn a_directory_of_another_node_is_left_as_it_is() {
+fn log_dir_of_another_node_is_rejected_and_left_untouched() {
     let home = tempfile::tempdir().unwrap();
     let identity = "version=1\ncluster.id=c\nnode.id=7\ndirectory.id=ASNFZ4mrze_-3LqYdlQyEA\n";
     std::fs::write(home.path().join("meta.properties"), identity).unwrap();
@@ -109,7 +109,7 @@ fn a_directory_of_another_node_is_left_as_it_is() {
 /// A broker that reached no controller said nothing at all: neither one on an empty disk, which does not know its cluster,
 /// nor one that does.
 #[test]
-fn a_broker_that_reaches_no_controller_says_whom_it_tries_and_why_that_fails() {
+fn unreachable_controllers_are_logged_with_address_and_cause() {
     let home = tempfile::tempdir().unwrap();
     let known = home.path().join("known");
     std::fs::create_dir(&known).unwrap();
@@ -146,7 +146,7 @@ fn a_broker_that_reaches_no_controller_says_whom_it_tries_and_why_that_fails() {
 }
 
 #[test]
-fn a_broker_that_is_asked_to_stop_marks_its_directory_clean() {
+fn graceful_shutdown_writes_the_clean_shutdown_marker() {
     let broker = Broker::start(&[]);
     let mark = broker.data_dir().join(".kafka_cleanshutdown");
     assert!(!mark.exists());
@@ -168,7 +168,7 @@ fn stop_line_value(log_text: &str, key: &str) -> u64 {
 /// R1.16: it waits to be let go, minutes if it must, and whoever asks again does not want to wait. What its last line gave
 /// for the time that this took was the closing of its logs alone, and it said that the time was up.
 #[test]
-fn a_broker_that_is_asked_to_stop_twice_waits_no_longer_and_still_ends_in_order() {
+fn second_sigterm_stops_waiting_and_still_shuts_down_cleanly() {
     let mut broker = Broker::start(&[]);
     broker.controller().deny_shutdowns();
     broker.send_sigterm();
@@ -192,7 +192,7 @@ fn a_broker_that_is_asked_to_stop_twice_waits_no_longer_and_still_ends_in_order(
 
 /// R1.27, R1.16: brokers whose controllers were gone waited for them five minutes.
 #[test]
-fn a_broker_that_no_controller_answers_stops_after_a_session_timeout_and_in_order() {
+fn shutdown_with_unresponsive_controllers_completes_after_a_session_timeout() {
     let mut broker = Broker::start(&[
         "broker.session.timeout.ms=1500",
         "broker.heartbeat.interval.ms=400",
@@ -213,7 +213,7 @@ fn a_broker_that_no_controller_answers_stops_after_a_session_timeout_and_in_orde
 /// Everything is stopped at once, as when a machine shuts down. Brokers waited a session timeout for controllers that were
 /// gone, and were killed before they had closed their logs.
 #[test]
-fn a_broker_whose_controllers_are_all_gone_stops_soon_and_in_order() {
+fn shutdown_with_all_controllers_down_is_prompt_and_clean() {
     let mut broker = Broker::start(&["broker.session.timeout.ms=3600000"]);
     broker.stop_controller();
 
@@ -228,7 +228,7 @@ fn a_broker_whose_controllers_are_all_gone_stops_soon_and_in_order() {
 /// R1.15: its registration may be decided when it is gone, and would count as one after a kill. It served nothing, so it leaves
 /// the mark that it found, and its name; whoever comes next says so.
 #[test]
-fn a_broker_that_is_stopped_before_it_is_registered_leaves_the_mark_that_it_found_and_its_name() {
+fn shutdown_before_registration_keeps_the_marker_and_records_the_incarnation() {
     let exited = Broker::start(&[]).terminate();
 
     let (first, status) = exited.restart_without_controller_response();
@@ -246,7 +246,7 @@ fn a_broker_that_is_stopped_before_it_is_registered_leaves_the_mark_that_it_foun
 
 /// L-55: a broker without a disk serves nobody. It stayed unfenced and said that it was ready.
 #[test]
-fn a_broker_whose_only_log_directory_fails_says_so_and_ends() {
+fn broker_exits_when_its_only_log_directory_fails() {
     let mut broker = Broker::start(&["replica.high.watermark.checkpoint.interval.ms=100"]);
     let data = broker.data_dir();
     std::fs::rename(&data, data.with_extension("gone")).unwrap();
@@ -268,7 +268,7 @@ fn a_broker_whose_only_log_directory_fails_says_so_and_ends() {
 
 /// Several directories that failed in one moment were told of one by one, and that they were all of them as often.
 #[test]
-fn a_broker_whose_log_directories_all_fail_at_once_says_so_once() {
+fn failure_of_all_log_directories_is_logged_once() {
     let home = tempfile::tempdir().unwrap();
     let dirs = ["a", "b", "c"].map(|name| home.path().join(name));
     let listed = dirs.each_ref().map(|dir| dir.display().to_string()).join(",");
@@ -289,7 +289,7 @@ fn a_broker_whose_log_directories_all_fail_at_once_says_so_once() {
 
 /// BC-132, R4.89.
 #[test]
-fn a_broker_that_meets_a_newer_level_says_what_it_lacks_and_what_to_do() {
+fn unsupported_feature_level_exits_with_the_range_and_next_step() {
     let mut broker = Broker::start(&[]);
     let name = metadata::feature::MILLRACE_VERSION.to_owned();
     broker

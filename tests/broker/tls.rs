@@ -116,7 +116,7 @@ fn fetch_as(replica: i32) -> FetchRequest {
 }
 
 #[test]
-fn each_client_is_told_the_addresses_of_the_listener_that_he_came_by() {
+fn metadata_returns_the_addresses_of_the_clients_listener() {
     let ca = TestCa::new();
     let broker = ca.broker(&[]);
     let stderr_text = |mut peer: Connection| peer.call(12, &MetadataRequest::default()).brokers[0].port;
@@ -133,7 +133,7 @@ fn each_client_is_told_the_addresses_of_the_listener_that_he_came_by() {
 }
 
 #[test]
-fn what_was_produced_by_tls_is_fetched_byte_for_byte() {
+fn records_produced_over_tls_are_fetched_byte_for_byte() {
     let ca = TestCa::new();
     let broker = ca.broker(&[]);
     let mut peer = broker.connect_to(TLS_LISTENER).with_tls(&ca.client(None));
@@ -178,7 +178,7 @@ fn what_was_produced_by_tls_is_fetched_byte_for_byte() {
 }
 
 #[test]
-fn whoever_has_no_certificate_stays_outside_where_one_is_required() {
+fn client_without_a_certificate_is_rejected_when_one_is_required() {
     let ca = TestCa::new();
     let broker = ca.broker(&["listener.name.safe.ssl.client.auth=required"]);
     let safe = |name| broker.connect_to(TLS_LISTENER).with_tls(&ca.client(name));
@@ -190,7 +190,7 @@ fn whoever_has_no_certificate_stays_outside_where_one_is_required() {
 }
 
 #[test]
-fn only_brokers_fetch_as_such() {
+fn only_brokers_may_fetch_as_replicas() {
     let ca = TestCa::new();
     let broker = ca.broker(&[]);
     let refused = |mut peer: Connection| {
@@ -205,7 +205,7 @@ fn only_brokers_fetch_as_such() {
 }
 
 #[test]
-fn whoever_speaks_plain_text_to_tls_hears_that_nothing_is_served() {
+fn plaintext_client_on_a_tls_listener_sees_only_api_versions() {
     let ca = TestCa::new();
     let broker = ca.broker(&[]);
     let mut client = broker.connect_to(TLS_LISTENER);
@@ -225,7 +225,7 @@ fn whoever_speaks_plain_text_to_tls_hears_that_nothing_is_served() {
 }
 
 #[test]
-fn whoever_speaks_tls_to_plain_text_gets_an_alert() {
+fn tls_client_on_a_plaintext_listener_gets_an_alert() {
     let ca = TestCa::new();
     let broker = ca.broker(&[]);
     let mut client = broker.connect_to(PLAINTEXT_LISTENER);
@@ -236,7 +236,7 @@ fn whoever_speaks_tls_to_plain_text_gets_an_alert() {
 
 /// Connections that say nothing took the places of clients.
 #[test]
-fn those_who_connect_and_are_silent_keep_nobody_out() {
+fn connections_without_a_handshake_do_not_lock_clients_out() {
     let ca = TestCa::new();
     let broker = ca.broker(&["max.connections=1"]);
     let _silent: Vec<Connection> = (0..20).map(|_| broker.connect_to(TLS_LISTENER)).collect();
@@ -248,7 +248,7 @@ fn those_who_connect_and_are_silent_keep_nobody_out() {
 }
 
 #[test]
-fn the_operators_command_gets_in_by_tls_where_clients_have_taken_every_connection() {
+fn cli_connects_over_tls_when_clients_exhaust_connections() {
     let ca = TestCa::new();
     let overrides = ca.settings();
     let overrides: Vec<&str> = overrides.iter().map(String::as_str).collect();
@@ -269,7 +269,7 @@ fn the_operators_command_gets_in_by_tls_where_clients_have_taken_every_connectio
 }
 
 #[test]
-fn secrets_are_neither_described_nor_told() {
+fn secrets_are_neither_described_nor_logged() {
     let ca = TestCa::new();
     let password = format!("ssl.truststore.password={SECRET}");
     let key = ca.issue("inline");
@@ -307,7 +307,7 @@ fn secrets_are_neither_described_nor_told() {
 }
 
 #[test]
-fn a_wrong_key_is_told_before_anything_is_opened() {
+fn invalid_keystore_is_reported_before_anything_is_created() {
     let ca = TestCa::new();
     std::fs::write(ca.path("broker"), "no key").unwrap();
     let (code, stderr_text) = startup_failure(&ca, &ca.settings());
@@ -317,7 +317,7 @@ fn a_wrong_key_is_told_before_anything_is_opened() {
 }
 
 #[test]
-fn a_replaced_certificate_is_shown_to_those_who_come_and_breaks_no_connection() {
+fn replaced_certificate_serves_new_connections_and_keeps_existing_ones() {
     let ca = TestCa::new();
     let broker = ca.broker(&[]);
     let client = ca.client(None);

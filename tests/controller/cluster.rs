@@ -91,7 +91,7 @@ async fn a_killed_leader_is_replaced_and_nothing_committed_is_lost() {
 }
 
 #[tokio::test]
-async fn a_leader_that_is_asked_to_stop_hands_over_first() {
+async fn leader_transfers_leadership_on_sigterm() {
     let mut controllers = Controllers::start(3);
     for round in 0..3 {
         let active = controllers.active().await;
@@ -114,7 +114,7 @@ async fn a_leader_that_is_asked_to_stop_hands_over_first() {
 
 /// Nobody is left to take the lead over then, and that was told as if something were wrong.
 #[tokio::test]
-async fn controllers_that_stop_together_warn_of_nothing() {
+async fn stopping_all_controllers_together_logs_no_warning() {
     let mut controllers = Controllers::start(3);
     controllers.active().await;
     controllers.register(1).await;
@@ -143,7 +143,7 @@ async fn a_whole_quorum_that_was_killed_comes_back_with_its_log() {
 }
 
 #[tokio::test]
-async fn one_of_three_alone_is_not_active() {
+async fn controller_without_a_majority_steps_down() {
     let mut controllers = Controllers::start(3);
     let active = controllers.active().await;
     let others: Vec<usize> = (0..3).filter(|index| *index != active).collect();
@@ -167,7 +167,7 @@ async fn one_of_three_alone_is_not_active() {
 }
 
 #[tokio::test]
-async fn a_leader_that_stood_still_comes_back_as_a_follower_with_the_log_of_the_others() {
+async fn paused_leader_rejoins_as_a_follower_and_catches_up() {
     let mut controllers = Controllers::start(3);
     let active = controllers.active().await;
     controllers.register(1).await;
@@ -196,7 +196,7 @@ async fn a_session_on_the_active_controller_moves_when_it_steps_down() {
 }
 
 #[tokio::test]
-async fn a_follower_refuses_commands_and_names_the_active_controller() {
+async fn follower_rejects_commands_and_names_the_active_controller() {
     let controllers = Controllers::start(3);
     let active = controllers.active().await;
     let follower = (active + 1) % 3;
@@ -240,7 +240,7 @@ async fn a_controller_that_lost_its_disk_comes_back_as_a_new_incarnation() {
 }
 
 #[tokio::test]
-async fn a_damaged_store_is_set_aside_while_the_others_lead() {
+async fn corrupt_store_is_renamed_and_rebuilt_from_the_quorum() {
     let mut controllers = Controllers::start(3);
     let active = controllers.active().await;
     controllers.register(1).await;
@@ -325,7 +325,7 @@ fn heartbeat(epoch: i64, applied_end: i64) -> v1::broker_says::Says {
 }
 
 #[tokio::test]
-async fn the_active_controller_says_who_has_caught_up_and_who_observes() {
+async fn active_controller_reports_voter_progress_and_observers() {
     let controllers = Controllers::start(3);
     let active = controllers.active().await;
     let (_session, applied_end) = register_unfenced(&controllers, active, 1 << 90).await;

@@ -36,7 +36,7 @@ fn truncate_to_half(path: &Path) {
 }
 
 #[tokio::test]
-async fn a_controller_whose_meta_properties_was_cut_votes_again() {
+async fn controller_with_truncated_meta_properties_rejoins_as_a_voter() {
     let mut controllers = Controllers::start(3);
     let active = controllers.active().await;
     let index = (active + 1) % 3;
@@ -53,7 +53,7 @@ async fn a_controller_whose_meta_properties_was_cut_votes_again() {
 
 /// All were restarted together, and the damaged one was there first.
 #[tokio::test]
-async fn a_damaged_controller_waits_for_the_others_to_lead() {
+async fn controller_with_a_corrupt_store_waits_for_the_others_to_elect_a_leader() {
     let mut controllers = Controllers::start(3);
     controllers.active().await;
     controllers.register(1).await;
@@ -87,7 +87,7 @@ async fn register_response(controllers: &Controllers, broker: i32, followed: v1:
 /// The only controller of a cluster may lose its disk, and found another one under the same id; or it may be put back to an
 /// older state.
 #[tokio::test]
-async fn a_broker_that_followed_another_history_is_refused_with_the_next_step() {
+async fn broker_from_another_lineage_is_rejected_with_the_next_step() {
     let controllers = Controllers::start(1);
     controllers.active().await;
     controllers.register(1).await;

@@ -21,20 +21,20 @@ async fn run_with_log(log: impl Into<Stdio>, break_log: impl FnOnce()) {
 }
 
 #[tokio::test]
-async fn the_reader_of_its_pipe_has_gone() {
+async fn controller_survives_a_closed_log_pipe() {
     let (reader, writer) = pipe().unwrap();
     run_with_log(writer, || drop(reader)).await;
 }
 
 #[tokio::test]
-async fn the_disk_of_its_log_is_full() {
+async fn controller_survives_a_full_log_disk() {
     let full = File::options().write(true).open("/dev/full").unwrap();
     run_with_log(full, || ()).await;
 }
 
 /// It waited for the reader, and nobody was served meanwhile.
 #[tokio::test]
-async fn the_reader_of_its_pipe_sleeps() {
+async fn controller_survives_a_blocked_log_pipe() {
     let (mut reader, mut writer) = pipe().unwrap();
     let size = fcntl_getpipe_size(&writer).unwrap();
     writer.write_all(&vec![b'\n'; size]).unwrap();

@@ -197,17 +197,17 @@ async fn nodes_form_a_cluster(sasl_setup: &SaslSetup) {
 }
 
 #[tokio::test]
-async fn nodes_log_in_by_plain_and_nobody_else_comes_in() {
+async fn nodes_authenticate_with_plain_and_others_are_rejected() {
     nodes_form_a_cluster(&PLAIN).await;
 }
 
 #[tokio::test]
-async fn nodes_log_in_by_scram_before_there_is_any_metadata() {
+async fn nodes_authenticate_with_scram_before_any_metadata_exists() {
     nodes_form_a_cluster(&SCRAM).await;
 }
 
 #[tokio::test]
-async fn controllers_with_two_passwords_say_so_at_both_ends() {
+async fn password_mismatch_is_logged_by_both_controllers() {
     let mut controllers = PLAIN.controllers();
     controllers.active().await;
     controllers.kill(1);
@@ -228,7 +228,7 @@ async fn controllers_with_two_passwords_say_so_at_both_ends() {
 }
 
 #[tokio::test]
-async fn a_broker_with_a_wrong_password_says_so() {
+async fn broker_logs_a_wrong_password() {
     let controllers = PLAIN.controllers();
     controllers.active().await;
     let _broker = PLAIN.broker(&controllers, "hunter2");

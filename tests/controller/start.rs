@@ -13,7 +13,7 @@ fn startup_failure(command: &mut Command) -> String {
 }
 
 #[test]
-fn a_wrong_configuration_is_told_in_one_line_each_and_nothing_is_opened() {
+fn invalid_config_prints_one_line_and_creates_nothing() {
     let controllers = Controllers::configured(1);
     let cases = [
         ("no.such.key=1", "no.such.key=1: "),
@@ -34,7 +34,7 @@ fn a_wrong_configuration_is_told_in_one_line_each_and_nothing_is_opened() {
 }
 
 #[test]
-fn a_listener_in_plain_text_that_others_can_reach_is_refused_with_what_to_do() {
+fn exposed_plaintext_listener_is_rejected_with_the_next_step() {
     let controllers = Controllers::configured(1);
     for host in ["0.0.0.0", "[::]", ""] {
         let listener = format!("listeners=CONTROLLER://{host}:0");
@@ -60,7 +60,7 @@ fn a_listener_in_plain_text_that_others_can_reach_is_refused_with_what_to_do() {
 
 /// A password in plain text protects nothing from whoever listens on the way.
 #[test]
-fn a_login_alone_does_not_open_a_listener_to_others() {
+fn exposed_sasl_plaintext_listener_is_rejected() {
     let controllers = Controllers::configured(1);
     let set = [
         "listeners=CONTROLLER://0.0.0.0:0",
@@ -83,7 +83,7 @@ fn a_login_alone_does_not_open_a_listener_to_others() {
 }
 
 #[tokio::test]
-async fn where_the_network_is_trusted_others_may_reach_it() {
+async fn exposed_plaintext_listener_is_allowed_on_a_trusted_network() {
     let mut controllers = Controllers::configured(1);
     let listener = format!("listeners=CONTROLLER://0.0.0.0:{}", controllers.ports[0]);
     controllers.set(&[&listener, "controller.listener.trusted.network=true"]);
@@ -92,7 +92,7 @@ async fn where_the_network_is_trusted_others_may_reach_it() {
 }
 
 #[test]
-fn a_key_that_is_not_there_is_told_in_one_line() {
+fn missing_keystore_is_reported_in_one_line() {
     let controllers = Controllers::configured(1);
     let nowhere = controllers.dir.path().join("nowhere.pem");
     let set = [
@@ -112,7 +112,7 @@ fn a_key_that_is_not_there_is_told_in_one_line() {
 }
 
 #[test]
-fn a_port_that_is_taken_is_told_with_its_key() {
+fn port_in_use_is_reported_with_its_config_key() {
     let controllers = Controllers::configured(1);
     let _taken = std::net::TcpListener::bind(("127.0.0.1", controllers.ports[0])).unwrap();
     let output_text = startup_failure(&mut controllers.command(0));
@@ -132,7 +132,7 @@ fn a_port_that_is_taken_is_told_with_its_key() {
 }
 
 #[tokio::test]
-async fn a_second_process_with_the_id_of_one_that_runs_is_refused() {
+async fn second_process_with_a_running_controllers_id_is_rejected() {
     let controllers = Controllers::start(1);
     controllers.active().await;
     let data = controllers.dir.path().join("second");
@@ -152,7 +152,7 @@ async fn a_second_process_with_the_id_of_one_that_runs_is_refused() {
 }
 
 #[tokio::test]
-async fn a_second_process_that_was_there_first_ends_when_the_other_comes() {
+async fn duplicate_that_started_first_exits_when_the_real_controller_starts() {
     let mut controllers = Controllers::configured(1);
     let mut second = controllers.command(0);
     second.args([
@@ -185,7 +185,7 @@ async fn a_second_process_that_was_there_first_ends_when_the_other_comes() {
 }
 
 #[tokio::test]
-async fn a_directory_of_another_node_is_refused() {
+async fn directory_of_another_node_is_rejected() {
     let mut controllers = Controllers::start(1);
     controllers.active().await;
     controllers.terminate(0);
@@ -228,7 +228,7 @@ async fn a_sole_controller_never_starts_on_a_damaged_log() {
 }
 
 #[tokio::test]
-async fn a_floor_that_is_gone_is_damage() {
+async fn missing_store_floor_counts_as_corruption() {
     let mut controllers = Controllers::start(1);
     controllers.active().await;
     controllers.terminate(0);

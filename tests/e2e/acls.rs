@@ -28,7 +28,7 @@ fn try_create_topic(address: &str, topic: &str) -> Result<i16> {
 /// All nodes end and begin together, as when a rack gets its power back. They need each other before anybody has read a rule, and no
 /// client may slip in meanwhile.
 #[test]
-fn a_cluster_with_rules_starts_at_once_and_nobody_slips_in_before_they_are_read() {
+fn acls_are_enforced_from_the_start_after_a_full_restart() {
     let mut cluster = Cluster::builder()
         .controllers(3)
         .tls()
@@ -79,7 +79,7 @@ fn a_cluster_with_rules_starts_at_once_and_nobody_slips_in_before_they_are_read(
 /// Brokers that speak plain text to each other are nobody in particular. Without a right for nobody they do not replicate, and whoever
 /// looks at one of them learns there what is missing.
 #[test]
-fn brokers_that_may_not_replicate_say_what_is_missing() {
+fn brokers_log_the_missing_permission_for_replication() {
     let mut cluster = Cluster::builder()
         .brokers(2)
         .set("authorizer.class.name", AUTHORIZER)
@@ -153,7 +153,7 @@ fn count_acls(connection: &mut Connection) -> Result<usize> {
 const REPEAT_QUERIES: usize = 100;
 
 #[test]
-fn a_rule_that_was_added_at_one_broker_is_soon_at_all_and_stays() {
+fn new_acl_reaches_every_broker_and_stays_visible() {
     let cluster = Cluster::builder()
         .brokers(3)
         .set("authorizer.class.name", AUTHORIZER)

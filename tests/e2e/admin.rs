@@ -7,7 +7,7 @@ use tests::scenarios::{acls, configs, deletions, elections};
 use tests::{queries, wait};
 
 #[test]
-fn configurations_act_while_the_cluster_runs() {
+fn dynamic_configs_apply_at_run_time() {
     let cluster = Cluster::builder().start().unwrap();
     configs::dynamic_topic_configs(&cluster).unwrap();
     configs::dynamic_broker_configs(&cluster).unwrap();
@@ -36,7 +36,7 @@ fn a_topic_gets_more_partitions_and_keeps_those_it_has() {
 }
 
 #[test]
-fn a_named_topic_gets_the_defaults() {
+fn auto_created_topic_gets_the_defaults() {
     let cluster = Cluster::builder()
         .brokers(2)
         .set("num.partitions", 3)
@@ -50,7 +50,7 @@ fn a_named_topic_gets_the_defaults() {
 }
 
 #[test]
-fn leadership_goes_where_somebody_wants_it() {
+fn preferred_election_and_delete_records_work_across_replicas() {
     let mut cluster = Cluster::builder()
         .brokers(3)
         .set("auto.leader.rebalance.enable", false)
@@ -67,7 +67,7 @@ fn an_unclean_election_is_allowed_at_run_time() {
 }
 
 #[test]
-fn many_changes_of_configuration_kill_no_controller() {
+fn controllers_survive_many_config_changes() {
     let mut cluster = Cluster::builder()
         .controllers(3)
         .brokers(3)
@@ -78,7 +78,7 @@ fn many_changes_of_configuration_kill_no_controller() {
 }
 
 #[test]
-fn rules_and_quotas_are_kept_as_they_were_given() {
+fn acls_and_quotas_are_stored_as_given() {
     let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let mut cluster = Cluster::builder()
         .set("authorizer.class.name", authorizer)

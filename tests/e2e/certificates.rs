@@ -28,7 +28,7 @@ fn handshake(dir: &Path, server: &str, client: &str, host: &str) -> Result<Strin
 }
 
 #[test]
-fn kafka_takes_the_properties_of_a_node_and_of_a_client_as_they_are() {
+fn kafka_accepts_generated_node_and_client_properties() {
     let dir = tempfile::tempdir().unwrap();
     let mut millrace = Command::new(binary("millrace").unwrap());
     millrace.args(["certificates", "create"]).arg(dir.path());
@@ -61,7 +61,7 @@ fn up(dir: &Path, port: u16, more: &[&str]) -> (Process, serde_json::Value) {
 }
 
 #[test]
-fn a_protected_cluster_serves_kafkas_tools_and_can_go_back_to_plain_text() {
+fn tls_cluster_serves_kafkas_tools_and_can_return_to_plaintext() {
     let dir = tempfile::tempdir().unwrap();
     let port = ports::consecutive(5).unwrap();
     let at = format!("127.0.0.1:{port}");

@@ -117,7 +117,7 @@ fn configurations(values: &Value) -> Vec<NodeConfig> {
 }
 
 #[test]
-fn nodes_take_what_every_variant_tells_them() {
+fn nodes_accept_the_config_of_every_variant() {
     for values in variants() {
         let voters = values["controller"]["replicas"].as_u64().unwrap_or(3);
         let known = |config: NodeConfig| {
@@ -134,7 +134,7 @@ fn nodes_take_what_every_variant_tells_them() {
 }
 
 #[test]
-fn keys_reach_a_node_as_people_write_them() {
+fn config_values_reach_the_node_unchanged() {
     let rack = "a: \"b\" $(POD) $$ #c";
     let config_of = configurations(&json!({
         "config": { "log.retention.bytes": 107_374_182_400_u64, "min": { "insync": { "replicas": 3 } }, "num.partitions": 4 },
@@ -158,7 +158,7 @@ fn keys_reach_a_node_as_people_write_them() {
 }
 
 #[test]
-fn values_that_cannot_work_are_refused_by_name() {
+fn invalid_values_are_rejected_by_name() {
     for (values, named) in [
         (json!({ "brokers": {} }), "brokers"),
         (json!({ "controller": { "replicas": 2 } }), "controller.replicas"),
@@ -226,7 +226,7 @@ fn every_value_changes_what_is_rendered() {
 }
 
 #[test]
-fn brokers_start_again_when_their_outside_addresses_change() {
+fn brokers_restart_when_their_external_addresses_change() {
     let brokers = |external: Value| {
         let all = objects(&render(&json!({ "external": external })).unwrap()).unwrap();
         all.into_iter()

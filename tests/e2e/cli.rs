@@ -40,7 +40,7 @@ fn sorted(text: &str) -> Vec<&str> {
 }
 
 #[test]
-fn what_is_produced_is_consumed_with_each_codec_and_stands_on_disk() {
+fn records_round_trip_with_each_codec_and_appear_in_log_dump() {
     let cluster = Cluster::builder().brokers(3).start().unwrap();
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("orders", 4, 3)).unwrap();
@@ -110,7 +110,7 @@ fn what_is_produced_is_consumed_with_each_codec_and_stands_on_disk() {
 /// `millrace consume --group g | head -1`: what was fetched and could not be printed was committed all the same, and
 /// nobody in the group ever saw it.
 #[test]
-fn a_group_commits_nothing_that_its_reader_did_not_take_in() {
+fn consume_does_not_commit_records_it_could_not_print() {
     let builder = Cluster::builder().set("offsets.topic.replication.factor", 1);
     let cluster = builder.start().unwrap();
     let bootstrap = cluster.bootstrap();
@@ -170,7 +170,7 @@ fn leader(cluster: &Cluster, topic: &str, partition: usize) -> (NodeId, serde_js
 }
 
 #[test]
-fn keys_go_where_other_clients_send_them_and_come_back_in_order() {
+fn keyed_records_stay_in_one_partition_and_in_order() {
     let cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("keyed", 6, 1)).unwrap();
@@ -246,7 +246,7 @@ fn kcat_reads_what_the_command_writes_and_the_other_way_round() {
 }
 
 #[test]
-fn scripts_are_told_by_the_exit_code() {
+fn failures_exit_with_a_nonzero_code() {
     let cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("empty", 1, 1)).unwrap();
@@ -270,7 +270,7 @@ fn scripts_are_told_by_the_exit_code() {
 }
 
 #[test]
-fn a_status_does_not_wait_for_a_stopped_broker() {
+fn status_does_not_wait_for_a_paused_broker() {
     let mut cluster = Cluster::builder().controllers(3).brokers(3).start().unwrap();
     let bootstrap = cluster.bootstrap();
     let first = cluster.brokers()[0];
@@ -291,7 +291,7 @@ fn a_status_does_not_wait_for_a_stopped_broker() {
 }
 
 #[test]
-fn a_bench_measures_what_was_acknowledged_and_what_it_cost() {
+fn bench_reports_throughput_latency_and_cpu() {
     let cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
     let run = |extra: &[&str]| -> serde_json::Value {
@@ -343,7 +343,7 @@ fn a_bench_measures_what_was_acknowledged_and_what_it_cost() {
 }
 
 #[test]
-fn the_floor_takes_the_same_load_and_leaves_no_file() {
+fn bench_floor_runs_and_leaves_no_files() {
     let dir = tempfile::tempdir().unwrap();
     let line = "bench floor --seconds 1 --warm-up 0 --replication-factor 3 --batch-size 2000 --json --dir";
     let mut line: Vec<&str> = line.split(' ').collect();
@@ -360,7 +360,7 @@ fn the_floor_takes_the_same_load_and_leaves_no_file() {
 
 /// Histograms of openraft and sled that nobody reads took 27 and 21 MB.
 #[test]
-fn a_controller_at_rest_has_little_memory_of_its_own() {
+fn idle_controller_uses_little_anonymous_memory() {
     let cluster = Cluster::builder().start().unwrap();
     let bytes = cluster
         .process_stats(cluster.controllers()[0])

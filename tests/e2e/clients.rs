@@ -17,7 +17,7 @@ fn kcat_reads_what_kcat_wrote() {
 
 /// Three stock clients of three libraries of TLS: OpenSSL beneath kcat, Java's own, and the nodes'.
 #[test]
-fn what_kcat_writes_by_tls_java_reads_and_the_other_way_round() {
+fn kcat_and_java_exchange_records_over_tls() {
     let builder = Cluster::builder().set("offsets.topic.replication.factor", 1);
     let cluster = builder.tls().start().unwrap();
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();

@@ -18,12 +18,12 @@ fn bc_098_records_are_deleted_under_the_cleaner() {
 }
 
 #[test]
-fn commits_are_compacted_and_found_again() {
+fn offset_commits_survive_compaction() {
     topics::commits_are_compacted().unwrap();
 }
 
 #[test]
-fn bc_097_the_cleaner_rests_when_nothing_is_left_to_do() {
+fn bc_097_the_cleaner_idles_when_logs_are_clean() {
     cleaner::idles_when_clean().unwrap();
 }
 
@@ -33,11 +33,11 @@ fn bc_101_the_cleaner_stops_when_the_policy_changes() {
 }
 
 #[test]
-fn the_cleaner_keeps_within_what_it_is_given() {
+fn the_cleaner_respects_configured_limits() {
     cleaner::respects_configured_limits().unwrap();
 }
 
 #[test]
-fn bc_096_the_cleaner_tells_what_it_cannot_clean_and_goes_on() {
+fn bc_096_the_cleaner_reports_an_uncleanable_log_and_continues() {
     cleaner::reports_uncleanable_log().unwrap();
 }

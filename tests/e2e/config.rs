@@ -48,7 +48,7 @@ fn assert_rejected(pairs: &[&str], parts: &[&str]) {
 }
 
 #[test]
-fn a_configuration_that_cannot_be_right_ends_with_status_2() {
+fn invalid_config_exits_with_status_2() {
     assert_rejected(&["num.network.thraeds=3"], &["num.network.thraeds", "3"]);
     assert_rejected(&["log.segment.bytes=many"], &["log.segment.bytes", "many"]);
     assert_rejected(&["log.segment.bytes=-1"], &["log.segment.bytes", "-1"]);
@@ -57,7 +57,7 @@ fn a_configuration_that_cannot_be_right_ends_with_status_2() {
 }
 
 #[test]
-fn a_key_that_promises_a_protection_not_given_is_refused() {
+fn unsupported_policy_key_is_rejected() {
     assert_rejected(
         &["create.topic.policy.class.name=org.Any"],
         &["create.topic.policy.class.name", "org.Any"],
@@ -65,12 +65,12 @@ fn a_key_that_promises_a_protection_not_given_is_refused() {
 }
 
 #[test]
-fn a_cordon_of_what_is_no_log_directory_is_refused() {
+fn cordoning_an_unknown_log_dir_is_rejected() {
     assert_rejected(&["cordoned.log.dirs=/data"], &["cordoned.log.dirs", "/data"]);
 }
 
 #[test]
-fn the_data_of_another_node_is_refused() {
+fn log_dir_of_another_node_is_rejected() {
     let mut cluster = Cluster::builder().start().unwrap();
     cluster.terminate(broker(1)).unwrap();
     let file = cluster.dir().join("node-1.properties");
@@ -91,7 +91,7 @@ fn the_data_of_another_node_is_refused() {
 }
 
 #[test]
-fn a_taken_port_is_a_clear_end() {
+fn port_in_use_exits_with_a_clear_error() {
     let cluster = Cluster::builder().start().unwrap();
     let listener = format!("listeners=PLAINTEXT://{}", cluster.bootstrap());
     // With a line of the log in front: a key that has no effect.
@@ -105,7 +105,7 @@ fn a_taken_port_is_a_clear_end() {
 
 /// BC-055.
 #[test]
-fn an_advertised_address_that_leads_nowhere_is_refused() {
+fn unusable_listener_addresses_are_rejected() {
     assert_rejected(
         &["advertised.listeners=PLAINTEXT://0.0.0.0:9092"],
         &["advertised.listeners", "0.0.0.0"],

@@ -71,7 +71,7 @@ fn create_and_fill(bootstrap: &str) {
 }
 
 #[test]
-fn a_directory_that_fails_while_a_broker_runs_costs_it_what_lay_there_and_nothing_else() {
+fn log_dir_failure_affects_only_its_own_replicas() {
     let mut cluster = Cluster::builder()
         .controllers(3)
         .brokers(3)
@@ -127,7 +127,7 @@ fn a_directory_that_fails_while_a_broker_runs_costs_it_what_lay_there_and_nothin
 }
 
 #[test]
-fn a_broker_whose_every_directory_fails_ends_and_what_it_led_moves_at_once() {
+fn broker_exits_and_leadership_moves_when_all_log_dirs_fail() {
     let mut cluster = Cluster::builder()
         .brokers(3)
         .directories(2)
@@ -162,7 +162,7 @@ fn a_broker_whose_every_directory_fails_ends_and_what_it_led_moves_at_once() {
 
 /// Only broker 1 was in sync when it stopped, so it is the last known leader: of what it still has, and of nothing else.
 #[test]
-fn a_broker_back_with_an_empty_directory_leads_nothing_that_lay_there() {
+fn broker_with_a_replaced_log_dir_does_not_lead_its_lost_partitions() {
     let mut cluster = Cluster::builder()
         .controllers(3)
         .brokers(3)
@@ -222,7 +222,7 @@ fn a_broker_back_with_an_empty_directory_leads_nothing_that_lay_there() {
 /// Where a directory fails, others take over what the controller knows to lie there: it learns of a log that an operator
 /// has moved.
 #[test]
-fn a_log_that_was_moved_to_another_directory_is_served_and_told() {
+fn manually_moved_log_is_served_and_reported_to_the_controller() {
     let mut cluster = Cluster::builder().directories(2).start().unwrap();
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("orders", 2, 1)).unwrap();

@@ -3,17 +3,17 @@
 use tests::scenarios::drills;
 
 #[test]
-fn a_lost_host_is_played_on_millrace_up_and_compared_with_a_baseline() {
+fn node_loss_drill_runs_on_millrace_up_and_compares_with_a_baseline() {
     drills::node_loss_on_up().unwrap();
 }
 
 #[test]
-fn a_drill_refuses_what_would_hurt_and_stops_at_its_limit() {
+fn drill_checks_preconditions_and_stops_at_its_limit() {
     drills::preconditions_and_limit().unwrap();
 }
 
 #[test]
-fn hooks_cut_a_host_off_kill_a_controller_and_roll_all_nodes() {
+fn drill_hooks_partition_a_host_kill_a_controller_and_restart_all_nodes() {
     drills::partition_roll_and_kill().unwrap();
 }
 
@@ -23,6 +23,6 @@ fn a_drill_finds_records_that_are_lost() {
 }
 
 #[test]
-fn a_cut_between_two_hosts_fences_nobody() {
+fn partial_network_partition_fences_no_broker() {
     drills::partial_partition().unwrap();
 }

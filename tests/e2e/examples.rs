@@ -27,7 +27,7 @@ fn start(role: &str, dir: &Path, port: u16) -> Process {
 }
 
 #[test]
-fn the_examples_are_a_cluster_that_keeps_a_record() {
+fn example_configs_form_a_working_cluster() {
     let dir = tempfile::tempdir().unwrap();
     let port = ports::consecutive(2).unwrap();
     let mut controller = start("controller", dir.path(), port);

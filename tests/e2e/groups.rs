@@ -18,7 +18,7 @@ fn minimal_cluster() -> Cluster {
 }
 
 #[test]
-fn a_member_reads_everything_and_its_successor_goes_on_where_it_committed() {
+fn member_reads_everything_and_its_successor_resumes_at_the_committed_offset() {
     let cluster = minimal_cluster();
     let (bootstrap, dir) = (cluster.bootstrap(), tempfile::tempdir().unwrap());
     queries::create_topic(&bootstrap, NewTopic::new("orders", 2, 1)).unwrap();
@@ -73,7 +73,7 @@ fn a_coordinator_that_was_killed_forgets_nothing() {
 }
 
 #[test]
-fn a_commit_comes_back_as_clients_expect_it() {
+fn offset_fetch_returns_what_was_committed() {
     groups::offset_fetch_matches_commit(&minimal_cluster()).unwrap();
 }
 

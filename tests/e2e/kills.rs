@@ -11,7 +11,7 @@ use tests::raw::requests::NewTopic;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[test]
-fn a_killed_broker_loses_and_repeats_nothing() {
+fn killing_a_broker_loses_and_duplicates_nothing() {
     let mut cluster = Cluster::builder().controllers(3).brokers(3).start().unwrap();
     let bootstrap = cluster.bootstrap();
     queries::create_topic(
@@ -44,7 +44,7 @@ fn a_killed_broker_loses_and_repeats_nothing() {
 }
 
 #[test]
-fn a_cluster_that_was_killed_whole_comes_back_with_everything() {
+fn killing_every_node_loses_nothing() {
     let mut cluster = Cluster::builder().controllers(3).brokers(3).start().unwrap();
     let bootstrap = cluster.bootstrap();
     queries::create_topic(

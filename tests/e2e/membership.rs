@@ -4,7 +4,7 @@ use tests::conformance;
 use tests::scenarios::{reassignment, voters};
 
 #[test]
-fn a_quorum_grows_and_shrinks_and_loses_every_disk_unnoticed() {
+fn quorum_scales_and_replaces_every_disk_without_client_errors() {
     voters::scale_out_and_in().unwrap();
 }
 
@@ -27,12 +27,12 @@ fn controllers_find_each_other_under_new_names() {
 }
 
 #[test]
-fn static_voters_move_over_without_a_stop() {
+fn static_quorum_migrates_to_dynamic_without_downtime() {
     voters::static_to_dynamic_quorum(None).unwrap();
 }
 
 #[test]
-fn brokers_are_added_balanced_and_drained_unnoticed() {
+fn brokers_are_added_balanced_and_drained_without_client_errors() {
     reassignment::scale_out_and_in(30).unwrap();
 }
 
@@ -42,7 +42,7 @@ fn kafkas_tool_moves_replicas_under_either_throttle() {
 }
 
 #[test]
-fn a_drain_that_is_interrupted_is_given_up_or_finished() {
+fn interrupted_drain_is_cancelled_or_finished() {
     reassignment::drain_interrupted().unwrap();
 }
 
@@ -52,18 +52,18 @@ fn a_broker_that_is_gone_is_drained() {
 }
 
 #[test]
-fn a_group_keeps_its_place_when_its_coordinator_is_drained() {
+fn group_keeps_its_offsets_when_its_coordinator_is_drained() {
     reassignment::drain_coordinator().unwrap();
 }
 
 /// BC-044.
 #[test]
-fn a_duplicate_id_costs_the_healthy_broker_nothing() {
+fn duplicate_id_does_not_disturb_the_healthy_broker() {
     reassignment::duplicate_id().unwrap();
 }
 
 #[test]
-fn wrong_wishes_are_refused_as_apache_kafka_does() {
+fn invalid_membership_requests_are_rejected_as_in_apache_kafka() {
     let cluster = conformance::cluster().unwrap().start().unwrap();
     let cases = [
         "quorum/add",

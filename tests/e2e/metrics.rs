@@ -34,7 +34,7 @@ fn sum(scrape: &str, name: &str) -> f64 {
 
 /// With more partitions than are shown by name.
 #[test]
-fn partitions_that_lack_a_replica_are_counted_while_they_do_and_no_longer() {
+fn under_replicated_counts_follow_the_isr() {
     let mut cluster = Cluster::builder()
         .brokers(2)
         .set("min.insync.replicas", 2)
@@ -83,7 +83,7 @@ const ABOVE_ZERO: &[&str] = &[
 ];
 
 #[test]
-fn what_dashboards_and_alerts_ask_for_has_figures() {
+fn metrics_used_by_dashboards_and_alerts_have_values() {
     let cluster = Cluster::builder().controllers(3).tls().start().unwrap();
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 100, 1)).unwrap();
     clients::kcat_produce(&cluster.bootstrap(), "orders", "none", b"one\n").unwrap();

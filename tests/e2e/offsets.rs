@@ -4,7 +4,7 @@ use tests::cluster::Cluster;
 use tests::scenarios::offsets;
 
 #[test]
-fn times_epochs_and_ends_lead_to_the_right_offset() {
+fn timestamp_epoch_and_end_lookups_return_the_right_offset() {
     let mut cluster = Cluster::builder()
         .set("offsets.topic.replication.factor", 1)
         .set("group.initial.rebalance.delay.ms", 100)
@@ -16,7 +16,7 @@ fn times_epochs_and_ends_lead_to_the_right_offset() {
 }
 
 #[test]
-fn an_offset_is_right_or_an_error_and_never_out_of_range_for_a_while() {
+fn offsets_are_never_transiently_wrong_or_out_of_range() {
     let mut cluster = Cluster::builder().controllers(3).brokers(3).start().unwrap();
     offsets::fetch_above_high_watermark(&mut cluster).unwrap();
     offsets::no_false_zero(&mut cluster, 4).unwrap();

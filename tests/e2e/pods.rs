@@ -13,7 +13,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// BC-002. The old session would outlast the test.
 #[test]
-fn a_broker_comes_back_before_its_old_session_has_lapsed() {
+fn broker_rejoins_before_its_old_session_expires() {
     let long = Cluster::builder().set("broker.session.timeout.ms", 600_000);
     rolling_restart::quick_restart(&mut long.brokers(2).start().unwrap(), broker(1), TIMEOUT).unwrap();
 }
@@ -32,7 +32,7 @@ fn nodes_are_found_at_their_new_addresses() {
 
 /// BC-049.
 #[test]
-fn nodes_wait_for_names_that_come_late() {
+fn nodes_wait_for_delayed_dns() {
     let mut cluster = Cluster::builder()
         .controllers(3)
         .use_hostnames()
@@ -43,7 +43,7 @@ fn nodes_wait_for_names_that_come_late() {
 
 /// BC-055.
 #[test]
-fn a_client_that_is_sent_to_the_wrong_broker_hears_that_it_does_not_lead() {
+fn client_sent_to_the_wrong_broker_gets_not_leader() {
     let mut cluster = Cluster::builder().brokers(2).start().unwrap();
     let first = cluster.address(broker(1)).unwrap();
     queries::create_topic(&first, NewTopic::new("orders", 1, 1).assigned(&[(0, &[2])])).unwrap();

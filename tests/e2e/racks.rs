@@ -3,7 +3,7 @@
 use tests::scenarios::racks::{self, RackClient};
 
 #[test]
-fn the_leader_names_a_replica_in_the_rack_which_serves_at_once() {
+fn leader_names_a_preferred_read_replica_in_the_clients_rack() {
     racks::preferred_read_replica().unwrap();
 }
 
@@ -13,6 +13,6 @@ fn a_selector_that_is_not_known_leaves_consumers_at_the_leader() {
 }
 
 #[test]
-fn consumers_read_at_followers_and_go_on_without_them() {
+fn consumers_fetch_from_followers_and_fall_back_to_the_leader() {
     racks::consumers_fall_back_to_leader([RackClient::Kcat, RackClient::Librdkafka]).unwrap();
 }

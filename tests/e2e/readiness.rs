@@ -69,7 +69,7 @@ fn a_broker_on_an_empty_disk_serves_but_is_not_ready_before_it_is_in_sync() {
 }
 
 #[test]
-fn a_controller_is_not_ready_on_what_its_own_disk_says() {
+fn controller_is_not_ready_without_a_quorum() {
     let mut cluster = Cluster::builder().controllers(3).start().unwrap();
     let (all, active) = (cluster.controllers(), quorum::active(&cluster).unwrap());
     let follower = *all.iter().find(|id| **id != active).unwrap();
@@ -86,7 +86,7 @@ fn a_controller_is_not_ready_on_what_its_own_disk_says() {
 }
 
 #[test]
-fn every_disk_may_go_as_soon_as_the_node_before_is_ready() {
+fn every_disk_can_be_replaced_in_turn_when_gated_on_readiness() {
     let three = Cluster::builder().controllers(3).brokers(3);
     let mut cluster = three.set("min.insync.replicas", 2).start().unwrap();
     let bootstrap = cluster.bootstrap();
@@ -152,7 +152,7 @@ fn wait_until_rejected(cluster: &Cluster, reason: &str) {
 }
 
 #[test]
-fn a_quorum_that_lost_two_disks_of_three_goes_on_with_the_third_when_it_is_told_to() {
+fn controller_recover_restores_a_quorum_from_one_surviving_disk() {
     // Without entries that only mark time, what the broker has seen is at the survivor too.
     let quiet = Cluster::builder().set("metadata.max.idle.interval.ms", 0);
     let mut cluster = quiet.controllers(3).start().unwrap();
@@ -188,7 +188,7 @@ fn a_quorum_that_lost_two_disks_of_three_goes_on_with_the_third_when_it_is_told_
 }
 
 #[test]
-fn a_broker_that_has_seen_more_than_the_survivor_is_not_ready_until_it_gives_that_up() {
+fn broker_ahead_of_the_recovered_quorum_is_not_ready_until_its_lineage_is_removed() {
     let mut cluster = Cluster::builder().controllers(3).start().unwrap();
     cluster.expect_in_logs("metadata.lineage");
     let (bootstrap, lost) = (cluster.bootstrap(), [controller(1), controller(3)]);

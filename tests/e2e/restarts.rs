@@ -96,7 +96,7 @@ fn a_broker_that_comes_back_is_alive_before_it_is_ready() {
 
 /// BC-087: the directory of a deleted topic must not stand in the way of the next topic of its name.
 #[test]
-fn a_topic_made_anew_while_a_broker_was_down_gets_its_replica_there() {
+fn topic_recreated_while_a_broker_was_down_gets_its_replica_there() {
     let mut cluster = Cluster::builder().brokers(3).start().unwrap();
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 3)).unwrap();
@@ -147,7 +147,7 @@ fn the_only_replica_leaves_and_comes_back_with_everything() {
 }
 
 #[test]
-fn heartbeats_go_on_under_a_flood_of_metadata() {
+fn heartbeats_continue_under_a_metadata_flood() {
     let mut cluster = Cluster::builder()
         .controllers(3)
         .brokers(3)
@@ -159,7 +159,7 @@ fn heartbeats_go_on_under_a_flood_of_metadata() {
 }
 
 #[test]
-fn producers_go_on_when_leadership_returns() {
+fn producers_continue_when_leadership_returns() {
     let cluster = Cluster::builder()
         .controllers(3)
         .brokers(3)

@@ -38,7 +38,7 @@ fn authentication_count(cluster: &Cluster) -> Result<f64> {
 }
 
 #[test]
-fn clients_and_brokers_log_in_and_replication_outlives_the_logins_of_brokers() {
+fn clients_and_brokers_authenticate_and_replication_survives_session_expiry() {
     let cluster = Cluster::builder()
         .brokers(2)
         .tls()

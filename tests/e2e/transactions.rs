@@ -10,17 +10,17 @@ fn bc_065_read_committed_ends_at_an_open_transaction_at_leader_and_follower() {
 }
 
 #[test]
-fn a_lost_or_damaged_list_of_aborted_transactions_is_made_anew() {
+fn missing_or_corrupt_txn_index_is_rebuilt() {
     reading::corrupt_txn_index_is_rebuilt().unwrap();
 }
 
 #[test]
-fn bc_106_offsets_are_there_when_the_commit_returns() {
+fn bc_106_offsets_are_visible_when_the_commit_returns() {
     offsets::visible_once_commit_returns(30, 15).unwrap();
 }
 
 #[test]
-fn bc_107_an_outage_burns_no_epochs() {
+fn bc_107_an_outage_consumes_no_epochs() {
     epochs::outage_consumes_no_epochs().unwrap();
 }
 
@@ -35,7 +35,7 @@ fn bc_109_many_ids_expire_together() {
 }
 
 #[test]
-fn bc_110_old_clients_hear_errors_that_they_know() {
+fn bc_110_old_clients_get_errors_that_they_know() {
     coordinator::old_clients_get_known_errors().unwrap();
 }
 
@@ -45,7 +45,7 @@ fn a_commit_is_resumed_from_a_checkpoint_after_the_coordinator_was_killed() {
 }
 
 #[test]
-fn bc_115_staged_offsets_keep_their_group() {
+fn bc_115_pending_offsets_keep_their_group() {
     offsets::pending_offsets_keep_group().unwrap();
 }
 
@@ -60,7 +60,7 @@ fn bc_135_old_coordinators_are_not_asked_to_verify() {
 }
 
 #[test]
-fn brokers_add_partitions_and_write_markers_behind_tls_and_logins() {
+fn brokers_add_partitions_and_write_markers_over_tls_and_sasl() {
     peers::with_tls_and_sasl().unwrap();
 }
 
@@ -70,27 +70,27 @@ fn bc_160_hanging_transactions_are_found_and_aborted() {
 }
 
 #[test]
-fn bc_166_offsets_are_cleaned_up_to_an_open_transaction() {
+fn bc_166_offsets_are_compacted_up_to_an_open_transaction() {
     offsets::compaction_stops_at_open_txn(300, 5).unwrap();
 }
 
 #[test]
-fn each_request_needs_its_own_right() {
+fn each_request_needs_its_acl() {
     acls::each_request_needs_its_acl().unwrap();
 }
 
 #[test]
-fn timeouts_are_limited_and_looked_for_as_told() {
+fn timeout_limit_and_check_interval_follow_the_config() {
     keys::timeouts().unwrap();
 }
 
 #[test]
-fn metrics_tell_what_happens() {
+fn metrics_count_transaction_outcomes() {
     metrics::outcomes_are_counted().unwrap();
 }
 
 #[test]
-fn ids_expire_as_told() {
+fn transactional_ids_expire_as_configured() {
     keys::expiry().unwrap();
 }
 
@@ -100,16 +100,16 @@ fn verification_is_switched_while_brokers_run() {
 }
 
 #[test]
-fn the_state_log_is_made_as_told() {
+fn state_log_is_created_as_configured() {
     keys::state_log().unwrap();
 }
 
 #[test]
-fn a_transaction_of_two_phases_has_no_timeout() {
+fn two_phase_transaction_has_no_timeout() {
     keys::two_phase_commit().unwrap();
 }
 
 #[test]
-fn a_leader_waits_as_told_for_the_transaction_before() {
+fn leader_backs_off_as_configured_for_the_previous_transaction() {
     keys::backoff().unwrap();
 }

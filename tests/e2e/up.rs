@@ -56,7 +56,7 @@ fn shell(port: u16, line: &str) -> Output {
 
 /// Its controllers ended at once, and its brokers waited five minutes to be let go by them, with their ports and directories.
 #[test]
-fn brokers_end_in_order_soon_after_a_command_that_was_killed() {
+fn brokers_shut_down_gracefully_soon_after_millrace_up_is_killed() {
     let dir = tempfile::tempdir().unwrap();
     let port = ports::consecutive(6).unwrap();
     let mut first = up(dir.path(), port, "first");

@@ -7,7 +7,7 @@ use tests::conformance;
 use tests::scenarios::{admin, fetch, frames, produce};
 
 #[test]
-fn only_honest_batches_are_stored() {
+fn only_valid_batches_are_stored() {
     let cluster = Cluster::builder().start().unwrap();
     produce::wrong_record_counts(&cluster).unwrap();
     produce::broker_only_fields(&cluster).unwrap();
@@ -20,7 +20,7 @@ fn only_honest_batches_are_stored() {
 }
 
 #[test]
-fn an_idle_producer_may_go_on() {
+fn idle_producer_can_continue_after_its_id_expires() {
     let expiration = Duration::from_secs(1);
     let cluster = Cluster::builder()
         .set("producer.id.expiration.ms", expiration.as_millis())
@@ -31,7 +31,7 @@ fn an_idle_producer_may_go_on() {
 }
 
 #[test]
-fn hostile_bytes_are_answered_or_closed_and_cost_nothing() {
+fn malformed_requests_are_rejected_cheaply() {
     let cluster = Cluster::builder().start().unwrap();
     frames::future_versions(&cluster).unwrap();
     frames::huge_counts(&cluster).unwrap();
@@ -41,7 +41,7 @@ fn hostile_bytes_are_answered_or_closed_and_cost_nothing() {
 }
 
 #[test]
-fn greedy_connections_take_no_more_than_they_may() {
+fn connection_limit_and_idle_timeout_are_enforced() {
     let idle = Duration::from_secs(2);
     let cluster = Cluster::builder()
         .set("max.connections.per.ip", 20)
@@ -52,7 +52,7 @@ fn greedy_connections_take_no_more_than_they_may() {
 }
 
 #[test]
-fn every_answer_decodes_exactly_at_every_version() {
+fn every_response_decodes_exactly_at_every_version() {
     let cluster = Cluster::builder().start().unwrap();
     let (exact, printed) = conformance::versions(&cluster.bootstrap()).unwrap();
     assert!(exact, "{printed}");

@@ -3,17 +3,17 @@
 use tests::scenarios::versions::{dry_runs, explained, history, leaders, levels, store};
 
 #[test]
-fn a_level_is_tried_finalised_used_and_lowered() {
+fn feature_level_is_validated_finalized_used_and_lowered() {
     levels::upgrade_and_downgrade().unwrap();
 }
 
 #[test]
-fn bc_014_the_first_to_come_back_does_not_lead_with_a_short_log() {
+fn bc_014_first_replica_to_return_does_not_lead_with_a_short_log() {
     leaders::last_replica_standing().unwrap();
 }
 
 #[test]
-fn bc_018_an_unclean_election_takes_the_best_log_and_counts_what_it_gives_up() {
+fn bc_018_unclean_election_picks_the_best_log_and_counts_lost_records() {
     leaders::best_log().unwrap();
 }
 
@@ -23,17 +23,17 @@ fn bc_022_two_brokers_die_at_once() {
 }
 
 #[test]
-fn the_history_tells_who_changed_what() {
+fn history_records_who_changed_what() {
     history::changes_are_attributed().unwrap();
 }
 
 #[test]
-fn a_history_need_not_be_kept() {
+fn history_can_be_disabled() {
     history::history_disabled().unwrap();
 }
 
 #[test]
-fn situations_are_explained_as_written() {
+fn explain_output_matches_the_transcript() {
     explained::situations().unwrap();
 }
 
@@ -48,7 +48,7 @@ fn a_cordoned_directory_gets_no_new_replicas() {
 }
 
 #[test]
-fn bc_053_file_and_cluster_change_a_key_by_turns() {
+fn bc_053_static_and_dynamic_config_change_a_key_in_turn() {
     dry_runs::static_and_dynamic_config().unwrap();
 }
 
@@ -58,7 +58,7 @@ fn bc_026_a_controller_does_not_start_without_its_snapshots() {
 }
 
 #[test]
-fn bc_032_huge_requests_do_not_topple_the_controller() {
+fn bc_032_controller_survives_huge_requests() {
     store::huge_requests().unwrap();
 }
 
@@ -68,6 +68,6 @@ fn bc_035_controllers_start_from_snapshots_with_the_same_metadata() {
 }
 
 #[test]
-fn bc_042_files_of_a_newer_release_are_refused_and_left_alone() {
+fn bc_042_files_of_a_newer_release_are_rejected_and_left_untouched() {
     store::written_by_a_newer_release().unwrap();
 }

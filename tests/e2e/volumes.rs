@@ -21,7 +21,7 @@ const MAGIC_AT: usize = 16;
 
 /// BC-046: what a file system puts into the root of a volume, and what people leave there, is nobody's business.
 #[test]
-fn a_volume_may_hold_what_is_no_log() {
+fn foreign_files_in_a_log_dir_are_ignored() {
     let mut cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();
@@ -49,7 +49,7 @@ fn a_volume_may_hold_what_is_no_log() {
 
 /// BC-047: a volume of another node or another cluster ends the start, and is left as it is.
 #[test]
-fn a_volume_of_somebody_else_is_left_as_it_is() {
+fn volume_of_another_node_or_cluster_is_rejected_and_left_untouched() {
     let mut cluster = Cluster::builder().brokers(2).start().unwrap();
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 2, 2)).unwrap();
     for id in cluster.brokers() {
@@ -131,7 +131,7 @@ type Damage = (&'static str, usize, &'static [u8]);
 
 /// BC-084, BC-085: a tail that a power cut left torn goes, and no more than that; where others have it, it comes back.
 #[test]
-fn a_torn_tail_goes_and_comes_back_where_others_have_it() {
+fn torn_tail_is_truncated_and_refetched_from_other_replicas() {
     let mut cluster = Cluster::builder().brokers(3).start().unwrap();
     let bootstrap = cluster.bootstrap();
     for (topic, replicas) in [("copied", &[1, 2, 3][..]), ("alone", &[3]), ("whole", &[3])] {

@@ -26,7 +26,7 @@ fn batch(term: u64, base_offset: i64) -> MetadataBatch {
 /// A leader of term 1 decided two batches, one on the other, and lost its term when only the second was accepted by
 /// its successor's log. Applied all the same, it would stand on a state that never was.
 #[test]
-fn a_batch_never_applies_without_the_one_that_it_was_decided_on() {
+fn batch_is_skipped_without_the_batch_it_depends_on() {
     select_mutant();
     let mut image = Image::default();
     assert!(matches!(

@@ -256,7 +256,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_client_in_plain_text_is_told_nothing_of_certificates() {
+    fn plaintext_config_has_no_tls_settings() {
         let config = ConnectionConfig::from("127.0.0.1:1").with_keystore(Path::new("/keystore"));
         assert_eq!(config.librdkafka_settings().len(), 2);
         assert_eq!(config.properties(), "security.protocol=PLAINTEXT\n");
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_logs_in_is_told_by_whom_he_is_protected_too() {
+    fn sasl_config_selects_the_protocol_by_tls_use() {
         let credentials = SaslCredentials::Password {
             mechanism: "SCRAM-SHA-256",
             user: "alice".to_owned(),
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn only_who_has_a_certificate_is_told_where_it_is() {
+    fn keystore_settings_appear_only_with_a_keystore() {
         let config = ConnectionConfig::tls("127.0.0.1:1", Path::new("/truststore"));
         assert!(!config.properties().contains("keystore") && config.flags().len() == 2);
         let config = config.with_keystore(Path::new("/keystore"));

@@ -157,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_verdict_is_counted_where_it_belongs() {
+    fn every_verdict_is_counted_in_its_category() {
         let text = "same        a/one\naccepted    a/two  because\ndiffers     a/three\n              x: 1 | 2\n\
                     error       a/four  KeyError\nnot served  b/five  Heartbeat v4\n\
                     same, though a difference is claimed a/six  because\n3 passed, 3 failed, 1 skipped\n";
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn probes_that_broke_off_or_skipped_prove_nothing() {
+    fn incomplete_or_skipped_probe_runs_are_errors() {
         assert!(parse_counts("same        a/one\n").is_err());
         assert!(parse_counts("skip        a/one  needs 3 brokers\n1 passed, 0 failed, 1 skipped\n").is_err());
     }

@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_program_that_fails_is_named_with_what_it_said() {
+    fn error_of_a_failed_program_includes_its_name_and_stderr() {
         let nowhere = Path::new("/nowhere/at/all");
         let error = run("umount", [], &[nowhere]).unwrap_err().to_string();
         assert!(

@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_says_who_he_is_gets_a_token() -> Result<()> {
+    fn authenticated_client_gets_a_token() -> Result<()> {
         let server = OAuthServer::start()?;
         let keys = send_request(&server, Request::get("/keys").body(Bytes::new())?)?;
         assert_eq!(keys["keys"][0]["kid"], KEY_ID);

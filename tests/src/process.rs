@@ -198,7 +198,7 @@ mod tests {
     use std::net::{TcpListener, TcpStream};
 
     #[test]
-    fn the_figures_of_this_process_are_plausible() {
+    fn stats_of_this_process_are_plausible() {
         let own = stats(std::process::id()).unwrap();
         assert!(own.resident_bytes > 1 << 20);
         assert!(own.descriptors >= 3);
@@ -207,7 +207,7 @@ mod tests {
 
     /// A broker that was told to stop still answered one more fetch, and a test took what it acknowledged for a fault.
     #[test]
-    fn a_paused_process_does_nothing_any_more() {
+    fn pause_returns_only_after_every_thread_has_stopped() {
         let dir = tempfile::tempdir().unwrap();
         for _ in 0..20 {
             let mut command = Command::new("sh");

@@ -23,12 +23,12 @@ fn assert_no_violations(violations: Vec<String>) {
 }
 
 #[test]
-fn each_package_imports_only_what_the_design_allows() {
+fn packages_have_only_allowed_dependencies() {
     assert_no_violations(imports::forbidden_dependencies(&Tree::load_workspace()));
 }
 
 #[test]
-fn an_import_outside_the_table_is_caught() {
+fn forbidden_dependency_is_caught() {
     let tree = Tree::from_file(
         "broker/core/Cargo.toml",
         "[dependencies]\nwire.workspace = true\n",
@@ -47,12 +47,12 @@ fn an_import_outside_the_table_is_caught() {
 }
 
 #[test]
-fn files_of_a_crate_import_each_other_in_no_circle() {
+fn crates_have_no_import_cycles() {
     assert_no_violations(cycles::import_cycles(&Tree::load_workspace()));
 }
 
 #[test]
-fn a_circle_is_caught_however_the_import_is_written() {
+fn import_cycle_is_caught_in_every_import_form() {
     let root = ("broker/log/src/lib.rs", "mod a;\nmod b;\npub use b::B;\n");
     let b = ("broker/log/src/b.rs", "use super::a::A;\npub struct B(A);\n");
     for a in [
@@ -84,7 +84,7 @@ fn a_circle_is_caught_however_the_import_is_written() {
 }
 
 #[test]
-fn a_circle_of_rooms_is_caught() {
+fn cycle_between_top_level_modules_is_caught() {
     let tree = Tree::from_files(&[
         ("controller/core/src/lib.rs", "mod topics;\nmod leaders;\n"),
         ("controller/core/src/topics/mod.rs", "pub mod a;\npub mod b;\n"),
@@ -100,7 +100,7 @@ fn a_circle_of_rooms_is_caught() {
 }
 
 #[test]
-fn files_that_only_hand_names_on_or_test_make_no_circle() {
+fn reexports_and_test_imports_do_not_form_cycles() {
     let tree = Tree::from_files(&[
         (
             "broker/log/src/lib.rs",
@@ -116,7 +116,7 @@ fn files_that_only_hand_names_on_or_test_make_no_circle() {
 }
 
 #[test]
-fn the_command_knows_nodes_only_from_outside() {
+fn cli_does_not_import_node_crates() {
     assert_no_violations(imports::node_imports_in_cli(&Tree::load_workspace()));
     let inside = "//! x\nuse broker::run;\n";
     let planted = |path| imports::node_imports_in_cli(&Tree::from_file(path, inside)).len();
@@ -125,7 +125,7 @@ fn the_command_knows_nodes_only_from_outside() {
 }
 
 #[test]
-fn protobuf_stays_where_the_contract_is() {
+fn protobuf_is_used_only_in_allowed_crates() {
     assert_no_violations(imports::protobuf_outside_its_crates(&Tree::load_workspace()));
 }
 
@@ -141,7 +141,7 @@ fn pure_crates_have_no_clock_entropy_io_thread_or_unordered_map() {
 }
 
 #[test]
-fn an_impure_name_is_caught() {
+fn impure_name_is_caught() {
     for planted in [
         "use std::collections::HashMap;",
         "fn now() { let _ = std::time::Instant::now(); }",
@@ -160,7 +160,7 @@ fn an_impure_name_is_caught() {
 }
 
 #[test]
-fn async_stays_in_the_shells() {
+fn synchronous_crates_have_no_async() {
     assert_no_violations(purity::async_outside_shells(&Tree::load_workspace()));
 }
 
@@ -171,12 +171,12 @@ fn async_in_the_log_is_caught() {
 }
 
 #[test]
-fn only_host_names_the_file_system_and_the_clocks() {
+fn only_host_uses_the_file_system_and_clocks() {
     assert_no_violations(purity::host_apis_outside_host(&Tree::load_workspace()));
 }
 
 #[test]
-fn a_clock_or_a_file_outside_host_is_caught() {
+fn clock_or_file_use_outside_host_is_caught() {
     for planted in [
         "use std::fs::File;",
         "let t = Instant::now();",
@@ -199,7 +199,7 @@ fn files_and_functions_stay_short() {
 }
 
 #[test]
-fn a_long_file_or_function_is_caught() {
+fn long_file_or_function_is_caught() {
     let long_file = format!("//! x\n{}", "const X: u8 = 1;\n".repeat(lengths::FILE_LINES_MAX));
     assert_eq!(
         lengths::too_long(&Tree::from_file("broker/src/a.rs", &long_file), &[]).len(),
@@ -216,7 +216,7 @@ fn a_long_file_or_function_is_caught() {
 }
 
 #[test]
-fn the_exception_list_only_shrinks() {
+fn length_exceptions_must_match_exactly() {
     let lines = lengths::FUNCTION_LINES_MAX + 10;
     let text = format!("//! x\nfn f() {{\n{}}}\n", "    g();\n".repeat(lines - 2));
     let tree = Tree::from_file("broker/src/a.rs", &text);
@@ -240,12 +240,12 @@ fn the_exception_list_only_shrinks() {
 }
 
 #[test]
-fn every_module_says_what_it_is_for() {
+fn every_module_has_a_header() {
     assert_no_violations(words::modules_without_a_header(&Tree::load_workspace()));
 }
 
 #[test]
-fn a_module_without_a_header_is_caught() {
+fn module_without_a_header_is_caught() {
     assert_eq!(
         words::modules_without_a_header(&Tree::from_file("host/src/a.rs", "use std::fs;\n")).len(),
         1
@@ -272,7 +272,7 @@ fn no_test_sleeps_or_is_ignored() {
 }
 
 #[test]
-fn a_sleeping_or_ignored_test_is_caught() {
+fn sleeping_or_ignored_test_is_caught() {
     let sleeping = "//! x\nfn wait() { std::thread::sleep(d); }\n";
     assert_eq!(
         words::sleeps_and_ignored_tests(&Tree::from_file("tests/e2e/a.rs", sleeping)).len(),
@@ -291,12 +291,12 @@ fn a_sleeping_or_ignored_test_is_caught() {
 }
 
 #[test]
-fn names_say_what_things_are() {
+fn no_vague_name_is_used() {
     assert_no_violations(names::vague_names(&Tree::load_workspace()));
 }
 
 #[test]
-fn an_empty_name_is_caught() {
+fn vague_name_is_caught() {
     for planted in ["struct ReplicaUtil;", "mod utils;"] {
         let tree = Tree::from_file("broker/src/a.rs", &format!("//! x\n{planted}\n"));
         assert_eq!(names::vague_names(&tree).len(), 1, "{planted}");
@@ -313,7 +313,7 @@ fn no_retired_name_is_used() {
 }
 
 #[test]
-fn a_retired_name_is_caught_and_the_names_of_kafka_are_not() {
+fn retired_name_is_caught_but_kafka_names_are_allowed() {
     let count = |path, code: &str| {
         let tree = Tree::from_file(path, &format!("//! x\n{code}\n"));
         names::retired_names(&tree).len() + names::vague_names(&tree).len()
@@ -336,7 +336,7 @@ fn public_types_and_functions_have_doc_comments() {
 }
 
 #[test]
-fn a_missing_doc_comment_is_caught_but_fields_need_none() {
+fn missing_doc_comment_is_caught_but_fields_need_none() {
     let count = |code: &str| {
         names::undocumented_items(&Tree::from_file("broker/src/a.rs", &format!("//! x\n\n{code}\n"))).len()
     };
@@ -348,12 +348,12 @@ fn a_missing_doc_comment_is_caught_but_fields_need_none() {
 }
 
 #[test]
-fn the_project_speaks_of_itself_alone() {
+fn no_banned_word_is_used() {
     assert_no_violations(words::banned_words(&Tree::load_workspace()));
 }
 
 #[test]
-fn a_word_of_the_workplace_is_caught() {
+fn banned_word_is_caught() {
     let tree = Tree::from_file("README.md", &format!("see {}/main\n", ["", "work"].join("/")));
     assert_eq!(words::banned_words(&tree).len(), 1);
     let left_over = format!("//! x\n// {}: later\n", ["TO", "DO"].concat());
@@ -364,7 +364,7 @@ fn a_word_of_the_workplace_is_caught() {
 }
 
 #[test]
-fn every_top_folder_has_its_page() {
+fn every_top_level_directory_has_a_readme() {
     assert_no_violations(words::missing_readmes(
         &Tree::load_workspace(),
         words::MISSING_READMES_ALLOWED,
@@ -372,7 +372,7 @@ fn every_top_folder_has_its_page() {
 }
 
 #[test]
-fn a_missing_page_is_caught() {
+fn missing_readme_is_caught() {
     let tree = Tree::from_file("broker/Cargo.toml", "");
     assert_eq!(
         words::missing_readmes(&tree, &["README.md"]),
@@ -381,12 +381,12 @@ fn a_missing_page_is_caught() {
 }
 
 #[test]
-fn every_rule_that_is_cited_is_written_down() {
+fn every_cited_rule_is_defined() {
     assert_no_violations(rules::undefined_rules(&Tree::load_workspace()));
 }
 
 #[test]
-fn a_rule_that_is_written_nowhere_is_caught() {
+fn undefined_rule_is_caught() {
     let cited = "//! As Kafka does (F\u{2d}27, D\u{2d}6, R9\u{2e}1), after BC\u{2d}005.\n";
     let tree = Tree::from_file("broker/src/a.rs", cited);
     assert_eq!(rules::undefined_rules(&tree).len(), 4);
@@ -398,7 +398,7 @@ fn a_rule_that_is_written_nowhere_is_caught() {
 }
 
 #[test]
-fn no_rule_is_written_down_that_nothing_cites() {
+fn every_defined_rule_is_cited() {
     assert_no_violations(rules::uncited_rules(&Tree::load_workspace()));
     let idle = Tree::from_file("broker/RULES.md", "- **F-27** A leader, by F\u{2d}27.\n");
     assert_eq!(rules::uncited_rules(&idle).len(), 1);
@@ -407,7 +407,7 @@ fn no_rule_is_written_down_that_nothing_cites() {
 }
 
 #[test]
-fn what_is_cited_can_be_looked_up() {
+fn no_dangling_section_references_or_unexplained_marks() {
     assert_no_violations(rules::dangling_section_references(&Tree::load_workspace()));
     assert_no_violations(rules::unexplained_marks(&Tree::load_workspace()));
     let section = Tree::from_file("broker/src/a.rs", "//! As the design says (\u{a7}3.6).\n");
@@ -417,12 +417,12 @@ fn what_is_cited_can_be_looked_up() {
 }
 
 #[test]
-fn every_link_of_a_page_leads_somewhere() {
+fn no_markdown_link_is_broken() {
     assert_no_violations(links::broken(&Tree::load_workspace()));
 }
 
 #[test]
-fn a_link_to_nowhere_is_caught() {
+fn broken_link_is_caught() {
     let other = (
         "deploy/docs/disks.md",
         "# A disk: full, or `gone`\n## Twice\n## Twice\n",
@@ -459,12 +459,12 @@ fn a_link_to_nowhere_is_caught() {
 }
 
 #[test]
-fn the_readme_leads_to_every_page_of_the_manual() {
+fn readme_links_to_every_manual_page() {
     assert_no_violations(links::pages_without_a_link(&Tree::load_workspace()));
 }
 
 #[test]
-fn a_page_that_no_table_names_is_caught() {
+fn page_missing_from_the_readme_tables_is_caught() {
     let page = ("deploy/docs/disks.md", "# Disks\n");
     let in_a_table = ("README.md", "| [disks](deploy/docs/disks.md) | full, failed |\n");
     let in_passing = ("README.md", "See [disks](deploy/docs/disks.md).\n");

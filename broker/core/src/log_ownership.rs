@@ -85,7 +85,7 @@ mod tests {
     const LATER: TopicId = TopicId(Uuid(2));
 
     #[test]
-    fn the_later_topic_keeps_its_log_when_the_earlier_one_goes() {
+    fn a_recreated_topic_keeps_its_log_when_the_old_topic_is_deleted() {
         let mut owners = LogOwners::default();
         owners.claim("t-0", EARLIER);
         assert!(owners.is_owned_by(&"t-0", EARLIER));
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_was_found_is_taken_over_removed_or_kept() {
+    fn an_existing_log_is_reused_removed_or_kept() {
         assert_eq!(
             classify_existing_log(Some(LATER), true, LATER),
             ExistingLog::SameTopic

@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_broker_that_is_missed_is_held_back() {
+    fn only_the_out_of_sync_broker_is_not_ready() {
         let mut image = with_orders(cluster(4), &[&[1, 2, 3][..]; 6]);
         assert_eq!(
             [1, 3, 4].map(|broker| describe(&image, broker)),
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_without_a_leader_holds_back_its_replicas_and_says_so() {
+    fn replicas_of_a_leaderless_partition_are_not_ready() {
         let image = changed(&with_orders(cluster(2), &[&[1, 2]]), 0, |change| {
             change.leader = Some(LeaderChange::Nobody);
             change.isr = Some(Vec::new());
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_counts_on_a_replica_that_is_being_added() {
+    fn a_replica_that_is_being_added_does_not_affect_readiness() {
         let image = changed(&with_orders(cluster(3), &[&[1, 2, 3]]), 0, |change| {
             change.isr = Some(brokers(&[1, 2]));
             change.adding_replicas = Some(brokers(&[3]));

@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rate_holds_whatever_one_fetch_takes() {
+    fn the_rate_is_kept_for_any_fetch_size() {
         for (rate, size) in [(0, 1), (100, 1), (100_000, 700), (100_000, 1_000_000)] {
             let (mut quota, mut taken) = (with_rate(rate), 0);
             for now in (0..=100_000).map(at) {
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_debt_holds_back_neither_one_that_is_about_to_join_nor_a_higher_rate() {
+    fn an_exceeded_quota_blocks_neither_a_caught_up_replica_nor_a_higher_rate() {
         let mut quota = with_rate(1);
         assert!(quota.is_quota_exceeded(replica(), Offset(0), 1, at(0)));
         quota.record(replica(), 1_000_000, FAR, at(0));
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_counts_for_the_broker_that_it_names() {
+    fn throttled_replicas_apply_only_to_the_named_broker() {
         assert_eq!(parse_throttled_replicas(" * ", BrokerId(1)), None);
         assert_eq!(parse_throttled_replicas("", BrokerId(1)), Some([].into()));
         assert_eq!(

@@ -79,7 +79,7 @@ proptest! {
     /// F-22 to F-35 together: whatever happens, an in-sync replica holds all that was ever shown, what was shown never
     /// changes, and healed replicas come to hold the same log, all of it committed.
     #[test]
-    fn nothing_shown_is_lost_and_logs_converge(min_isr in 1..3usize, script in actions(80)) {
+    fn committed_records_are_never_lost_and_logs_converge(min_isr in 1..3usize, script in actions(80)) {
         let mut world = World::new(min_isr);
         for one in script {
             world.apply(one).map_err(TestCaseError::fail)?;
@@ -90,7 +90,7 @@ proptest! {
     /// F-23: a follower whose history parts from its leader's is cut back, however often epochs changed on both sides,
     /// until it holds a beginning of what the leader holds, and never loses what both have.
     #[test]
-    fn a_diverged_follower_comes_to_hold_what_its_leader_holds(
+    fn a_diverged_follower_truncates_to_a_prefix_of_the_leaders_log(
         common in prop::collection::vec(0..2u8, 0..6),
         own_log in prop::collection::vec(0..3u8, 0..6),
         leader_end in prop::collection::vec(0..3u8, 0..6),

@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn an_offset_checkpoint_has_kafkas_text() {
+    fn an_offset_checkpoint_has_kafkas_format() {
         let offsets = BTreeMap::from([(partition("b", 0), Offset(7)), (partition("a.x", 11), Offset(0))]);
         let text = format_offsets(&offsets);
 
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn an_epoch_checkpoint_has_kafkas_text() {
+    fn an_epoch_checkpoint_has_kafkas_format() {
         let entries = vec![
             EpochEntry {
                 epoch: LeaderEpoch(0),
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partitions_identity_has_kafkas_text() {
+    fn partition_metadata_has_kafkas_format() {
         let topic = "ASNFZ4mrze_-3LqYdlQyEA".parse::<TopicId>().unwrap();
         assert_eq!(
             format_partition_metadata(topic),
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn the_clean_shutdown_marker_says_the_broker_epoch() {
+    fn the_clean_shutdown_marker_contains_the_broker_epoch() {
         let marker = CleanShutdown {
             broker_epoch: Some(42),
             unserved: Vec::new(),

@@ -258,7 +258,7 @@ mod tests {
     use wire::batch::BatchBuilder;
 
     #[test]
-    fn a_segment_reads_as_in_kafkas_tool() {
+    fn a_dump_matches_kafkas_dump_tool() {
         let mut builder = BatchBuilder::new(Codec::Gzip).base_offset(5).leader_epoch(3);
         builder.append(
             1_000,

@@ -355,7 +355,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_runs_out_is_not_broken() {
+    fn resource_exhaustion_is_not_a_log_dir_failure() {
         let fault = |code| LogFault::io("open", Path::new("/logs"))(io::Error::from_raw_os_error(code));
         // ENOSPC, EDQUOT.
         for code in [28, 122] {

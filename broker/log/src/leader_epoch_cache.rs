@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_an_epoch_is_the_start_of_the_next_one_known() {
+    fn an_epoch_ends_where_the_next_known_epoch_starts() {
         let epochs = cache(&[(0, 0), (2, 10), (5, 20)]);
         let end = |epoch| epochs.end_offset_for(LeaderEpoch(epoch), Offset(33));
         let at = |epoch, end| EpochEnd::At {
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn assigning_removes_what_contradicts_it() {
+    fn assign_removes_conflicting_entries() {
         let mut epochs = cache(&[(0, 0), (2, 10), (5, 20)]);
         assert_eq!(epochs.assign(LeaderEpoch(5), Offset(25)), EpochChange::None);
         assert_eq!(epochs.assign(LeaderEpoch(6), Offset(10)), EpochChange::Changed);
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn truncating_from_the_end_forgets_what_began_there() {
+    fn truncating_from_the_end_removes_later_epochs() {
         let mut epochs = cache(&[(0, 0), (2, 10), (5, 20)]);
         assert_eq!(epochs.truncate_from_end(Offset(21)), EpochChange::None);
         assert_eq!(epochs.truncate_from_end(Offset(10)), EpochChange::Changed);

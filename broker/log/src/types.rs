@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_partition_directory_is_told_from_others() {
+    fn parse_accepts_only_partition_directory_names() {
         let orders = TopicPartition {
             topic: "my-orders".into(),
             partition: 12,

@@ -13,7 +13,7 @@ use support::*;
 use wire::batch::TimestampType;
 
 #[test]
-fn a_batch_gets_the_next_offsets_and_the_leaders_epoch_and_keeps_its_bytes() {
+fn leader_append_assigns_offsets_and_epoch_and_keeps_the_payload() {
     let (_disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &values(3));
     let sent = values(2);
@@ -44,7 +44,7 @@ fn an_append_is_one_write() {
 }
 
 #[test]
-fn what_is_appended_is_read_on_a_real_disk() {
+fn appended_batches_are_readable_on_a_real_disk() {
     let home = tempfile::tempdir().unwrap();
     let path = home.path().join("orders-0");
     let config = LogConfig {
@@ -74,7 +74,7 @@ fn what_is_appended_is_read_on_a_real_disk() {
 }
 
 #[test]
-fn log_append_time_is_the_brokers_and_stands_in_the_answer() {
+fn log_append_time_uses_the_broker_clock_and_is_returned() {
     let config = LogConfig {
         timestamp_type: TimestampKind::LogAppendTime,
         ..LogConfig::default()
@@ -100,7 +100,7 @@ fn log_append_time_is_the_brokers_and_stands_in_the_answer() {
 }
 
 #[test]
-fn a_duplicate_answers_with_the_offsets_and_time_of_the_first() {
+fn duplicate_returns_the_offsets_and_timestamp_of_the_original() {
     let (_disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &values(5));
     append(&mut log, &idempotent_batch(9, 0, 0, 3));
@@ -114,7 +114,7 @@ fn a_duplicate_answers_with_the_offsets_and_time_of_the_first() {
 }
 
 #[test]
-fn a_log_knows_a_repeated_batch_before_it_is_appended() {
+fn is_duplicate_detects_a_retry_before_the_append() {
     let (_disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &idempotent_batch(9, 0, 0, 3));
 
@@ -131,7 +131,7 @@ fn a_log_knows_a_repeated_batch_before_it_is_appended() {
 }
 
 #[test]
-fn a_gap_in_the_sequence_is_refused_and_nothing_is_written() {
+fn sequence_gap_is_rejected_without_writing() {
     let (_disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &idempotent_batch(9, 0, 0, 3));
     let refused = refusal(log.append_as_leader(None, &idempotent_batch(9, 0, 4, 1), leader_params(0)));
@@ -185,7 +185,7 @@ fn reads_begin_at_the_batch_that_holds_the_offset_and_end_at_the_bound() {
 }
 
 #[test]
-fn the_first_batch_comes_whole_or_not_at_all() {
+fn first_batch_is_returned_whole_or_not_at_all() {
     let (_disk, mut log) = new_log(LogConfig::default());
     let size = append(&mut log, &sized_batch(3, 400)).size_bytes;
     append(&mut log, &sized_batch(3, 400));
@@ -223,7 +223,7 @@ fn a_follower_keeps_offsets_and_epochs() {
 }
 
 #[test]
-fn a_follower_refuses_damage_gaps_back_and_leaves_newer_epochs_out() {
+fn follower_rejects_corrupt_and_overlapping_batches_and_skips_newer_epochs() {
     let (_disk, mut leader) = new_log(LogConfig::default());
     append(&mut leader, &values(3));
     leader
@@ -260,7 +260,7 @@ fn a_follower_refuses_damage_gaps_back_and_leaves_newer_epochs_out() {
 }
 
 #[test]
-fn an_empty_follower_begins_at_the_batch_that_its_end_lies_within() {
+fn empty_follower_starts_at_the_batch_that_contains_its_log_end() {
     let (_disk, mut leader) = new_log(LogConfig::default());
     append(&mut leader, &values(3));
     append(&mut leader, &values(3));
@@ -275,7 +275,7 @@ fn an_empty_follower_begins_at_the_batch_that_its_end_lies_within() {
 }
 
 #[test]
-fn a_full_disk_refuses_and_recovers_by_itself() {
+fn append_fails_on_a_full_disk_and_succeeds_when_space_is_freed() {
     let (disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &values(3));
     let before = read_all(&log.view(), Offset::ZERO);
@@ -297,7 +297,7 @@ fn a_full_disk_refuses_and_recovers_by_itself() {
 }
 
 #[test]
-fn a_disk_that_is_full_at_any_moment_costs_nothing_that_was_appended() {
+fn full_disk_at_any_point_loses_no_appended_records() {
     let config = LogConfig {
         segment_bytes: 700,
         index_interval_bytes: 100,
@@ -346,7 +346,7 @@ fn a_disk_that_is_full_at_any_moment_costs_nothing_that_was_appended() {
 /// A fetch brings many batches for several segments. Where the room ends between two of them, the log ends there too, and so
 /// does what it knows of producers: nothing is half there.
 #[test]
-fn a_follower_whose_disk_is_full_has_whatever_came_before() {
+fn follower_keeps_the_batches_appended_before_the_disk_filled() {
     let config = LogConfig {
         segment_bytes: 700,
         index_interval_bytes: 100,
@@ -404,7 +404,7 @@ fn a_follower_whose_disk_is_full_has_whatever_came_before() {
 }
 
 #[test]
-fn flush_messages_asks_for_a_sync_before_the_answer() {
+fn flush_messages_requires_a_sync_before_the_response() {
     let config = LogConfig {
         flush_messages: 3,
         ..LogConfig::default()
@@ -420,7 +420,7 @@ fn flush_messages_asks_for_a_sync_before_the_answer() {
 }
 
 #[test]
-fn what_is_foreseen_as_one_write_is_one_and_no_sync() {
+fn is_single_write_predicts_one_write_and_no_sync() {
     let config = LogConfig {
         segment_bytes: 20_000,
         ..LogConfig::default()
@@ -449,7 +449,7 @@ fn what_is_foreseen_as_one_write_is_one_and_no_sync() {
 }
 
 #[test]
-fn every_whole_piece_of_two_mib_is_written_back_once() {
+fn each_full_two_mib_chunk_is_written_back_once() {
     let (_disk, mut log) = new_log(LogConfig::default());
     let batch = sized_batch(10, 60_000);
     let due = (1..=11).filter(|_| {
@@ -461,7 +461,7 @@ fn every_whole_piece_of_two_mib_is_written_back_once() {
 }
 
 #[test]
-fn an_idle_log_gives_its_files_back_and_goes_on() {
+fn log_is_usable_after_releasing_idle_files() {
     let (_disk, mut log) = new_log(LogConfig::default());
     for _ in 0..50 {
         append(&mut log, &sized_batch(5, 100));
@@ -475,7 +475,7 @@ fn an_idle_log_gives_its_files_back_and_goes_on() {
 }
 
 #[test]
-fn a_coordinators_records_need_no_sequence_and_an_old_sync_says_nothing_after_a_cut() {
+fn coordinator_records_need_no_sequence_and_truncation_invalidates_a_pending_sync() {
     let (_disk, mut log) = new_log(LogConfig::default());
     let coordinator = LeaderAppendParams {
         origin: AppendOrigin::Coordinator,
@@ -492,7 +492,7 @@ fn a_coordinators_records_need_no_sequence_and_an_old_sync_says_nothing_after_a_
 
 /// A replica was removed and made anew while its sync was on the way.
 #[test]
-fn a_sync_of_a_log_that_is_gone_says_nothing_of_the_next() {
+fn sync_of_a_deleted_log_does_not_advance_its_successor() {
     let ((_disk, mut deleted), (_other, mut next)) =
         (new_log(LogConfig::default()), new_log(LogConfig::default()));
     append(&mut deleted, &values(4));
@@ -507,7 +507,7 @@ fn a_sync_of_a_log_that_is_gone_says_nothing_of_the_next() {
 /// The records are there, so that they can be made durable; what a full disk leaves out of the indexes is made again at
 /// the next start. Nothing of this may end a process.
 #[test]
-fn a_full_disk_without_room_for_index_entries_does_not_keep_records_from_becoming_durable() {
+fn records_become_durable_when_index_entries_do_not_fit_on_disk() {
     let config = LogConfig {
         index_interval_bytes: 100,
         ..LogConfig::default()

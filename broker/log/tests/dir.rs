@@ -61,7 +61,7 @@ fn a_new_directory_gets_an_identity_and_keeps_it() {
 }
 
 #[test]
-fn a_directory_of_another_cluster_or_node_is_refused_and_not_touched() {
+fn directory_of_another_cluster_or_node_is_rejected_unchanged() {
     let disk = SimDisk::new();
     let host = host_on(disk.clone());
     drop(open(&host));
@@ -86,7 +86,7 @@ fn a_directory_of_another_cluster_or_node_is_refused_and_not_touched() {
 }
 
 #[test]
-fn checkpoints_have_kafkas_names_and_text_and_come_back() {
+fn checkpoints_use_kafkas_names_and_format_and_round_trip() {
     let disk = SimDisk::new();
     let host = host_on(disk.clone());
     let mut dir = open(&host);
@@ -119,7 +119,7 @@ fn checkpoints_have_kafkas_names_and_text_and_come_back() {
 }
 
 #[test]
-fn the_clean_marker_is_used_up_by_the_next_start() {
+fn clean_shutdown_marker_is_consumed_by_the_next_start() {
     let disk = SimDisk::new();
     let host = host_on(disk.clone());
     let mut dir = open(&host);
@@ -215,7 +215,7 @@ fn a_directory_without_an_id_gets_one_and_keeps_it() {
 
 /// What lies in the directories of a Kafka that was moved over.
 #[test]
-fn each_directory_is_taken_for_what_kafka_takes_it_for() {
+fn directory_names_are_classified_as_in_kafka() {
     let disk = SimDisk::new();
     let host = host_on(disk.clone());
     let id = "0123456789abcdef0123456789ABCDEF";
@@ -271,7 +271,7 @@ fn a_stray_partition_is_kept_and_not_listed() {
 
 /// A mark that could not be lowered on a full disk counted as lowered, and was never written down.
 #[test]
-fn what_a_full_disk_kept_from_being_written_is_still_owed() {
+fn checkpoint_update_that_failed_on_a_full_disk_is_written_on_retry() {
     let disk = SimDisk::new();
     let host = host_on(disk.clone());
     let mut dir = open(&host);

@@ -19,7 +19,7 @@ fn small_segments() -> LogConfig {
 }
 
 #[test]
-fn a_log_is_opened_by_the_next_attempt_whichever_call_is_refused() {
+fn open_succeeds_on_retry_after_any_single_call_fails() {
     for synced in [0, 5, 20] {
         for nth in 1.. {
             let (disk, mut log) = new_log(small_segments());
@@ -61,7 +61,7 @@ fn a_log_is_opened_by_the_next_attempt_whichever_call_is_refused() {
 }
 
 #[test]
-fn a_batch_is_appended_and_synced_by_the_next_attempt_whichever_call_is_refused() {
+fn append_and_sync_succeed_on_retry_after_any_single_call_fails() {
     // What is open is synced without the rest, so that logs do not wait for each other's descriptors.
     let mut synced_in_part = 0;
     for nth in 1.. {

@@ -29,7 +29,7 @@ fn kill_and_reopen(disk: &host::SimDisk, log: Log) -> Log {
 }
 
 #[test]
-fn what_a_failed_sync_was_to_save_survives_a_loss_of_power_after_the_next_start() {
+fn data_of_a_failed_sync_survives_a_power_loss_after_restart() {
     for synced_later in [false, true] {
         for seed in 0..24 {
             let (disk, mut log) = new_log(small_segments());
@@ -63,7 +63,7 @@ fn what_a_failed_sync_was_to_save_survives_a_loss_of_power_after_the_next_start(
 
 /// Two syncs of one log ran together. One was told of the failure, and the other vouched for what was lost.
 #[test]
-fn no_later_sync_vouches_for_what_a_failed_one_was_to_save() {
+fn syncs_after_a_failed_sync_also_fail() {
     let (disk, mut log) = new_log(small_segments());
     append(&mut log, &values(3));
     let one = log.sync_job().unwrap().unwrap();
@@ -82,7 +82,7 @@ fn no_later_sync_vouches_for_what_a_failed_one_was_to_save() {
 
 /// Where a sync failed because something ran out, the process that knows of it goes on.
 #[test]
-fn a_log_is_saved_again_after_a_failed_sync() {
+fn rewrite_makes_a_log_durable_after_a_failed_sync() {
     for seed in 0..24 {
         let (disk, mut log) = new_log(small_segments());
         for _ in 0..40 {
@@ -135,7 +135,7 @@ fn epochs_are_written_again_before_the_recovery_point_passes_them() {
 
 /// Ten thousand of them are opened at a start.
 #[test]
-fn a_log_with_nothing_behind_its_recovery_point_is_not_written_again() {
+fn fully_synced_log_is_not_rewritten_on_open() {
     let (disk, mut log) = new_log(small_segments());
     append(&mut log, &values(20));
     sync(&mut log);
@@ -147,7 +147,7 @@ fn a_log_with_nothing_behind_its_recovery_point_is_not_written_again() {
 
 /// The first time it was not answered, for its sync was under way when the producer lost its connection.
 #[test]
-fn a_batch_that_is_sent_again_is_answered_once_the_first_one_is_durable() {
+fn duplicate_is_acknowledged_only_after_the_original_is_durable() {
     let config = LogConfig {
         flush_messages: 5,
         ..small_segments()
@@ -172,7 +172,7 @@ fn a_batch_that_is_sent_again_is_answered_once_the_first_one_is_durable() {
 
 /// One segment held everything, and the disk was full: all its records were deleted, and no byte came back.
 #[test]
-fn a_segment_of_deleted_records_goes_though_it_is_the_last_one_and_the_disk_is_full() {
+fn fully_deleted_active_segment_is_removed_on_a_full_disk() {
     let (disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &idempotent_batch(9, 0, 0, 30));
     disk.set_capacity(Some(0));

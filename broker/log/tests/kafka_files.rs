@@ -96,7 +96,7 @@ fn assert_recovers(disk: &SimDisk, expected: &Bytes, label: &str) -> (Log, OpenR
 }
 
 #[test]
-fn a_segment_whose_old_files_are_gone_already_is_what_replaced_it() {
+fn swap_segment_replaces_an_already_deleted_segment() {
     let (disk, expected, bases) = closed_log();
     for (index, base) in bases.iter().enumerate() {
         add_suffix(&disk, *base, ".swap");
@@ -107,7 +107,7 @@ fn a_segment_whose_old_files_are_gone_already_is_what_replaced_it() {
 
 /// The new files take their names one after the other.
 #[test]
-fn a_replacement_may_stop_at_each_of_its_files() {
+fn swap_interrupted_at_any_file_is_completed() {
     for names in 1..8_u8 {
         let (disk, expected, bases) = closed_log();
         for (bit, suffix) in [".log", ".index", ".timeindex"].iter().enumerate() {
@@ -122,7 +122,7 @@ fn a_replacement_may_stop_at_each_of_its_files() {
 
 /// Two segments became one. The old ones are all there, or the second one, or none.
 #[test]
-fn several_segments_that_became_one_are_replaced_by_it() {
+fn merged_swap_segment_replaces_its_source_segments() {
     for left in 0..=2_usize {
         let (disk, expected, bases) = closed_log();
         let old = &bases[1..3];
@@ -141,7 +141,7 @@ fn several_segments_that_became_one_are_replaced_by_it() {
 
 /// One segment became two, the higher one first. As long as one file is still being written, nothing was replaced.
 #[test]
-fn a_segment_that_is_split_stays_until_both_parts_are_whole() {
+fn split_segment_is_kept_until_both_parts_are_complete() {
     let (template, expected, bases) = closed_log();
     let old = read(&template, &name(bases[1], ".log"));
     // All batches have three records and one size.
@@ -170,7 +170,7 @@ fn a_segment_that_is_split_stays_until_both_parts_are_whole() {
 
 /// What cannot be read to its end replaces nothing that is still there.
 #[test]
-fn a_replacement_that_is_not_whole_costs_no_record() {
+fn incomplete_swap_file_loses_no_records() {
     let (disk, expected, bases) = closed_log();
     let old = read(&disk, &name(bases[1], ".log"));
     for bytes in [&b""[..], b"junk", &old[..old.len() - 1]] {
@@ -187,7 +187,7 @@ fn a_replacement_that_is_not_whole_costs_no_record() {
 
 /// A power loss in the middle of the start that finishes a replacement.
 #[test]
-fn finishing_a_replacement_may_be_interrupted_itself() {
+fn swap_recovery_survives_a_power_loss() {
     for seed in 0..60 {
         let (disk, expected, bases) = closed_log();
         let old = &bases[1..4];
@@ -213,7 +213,7 @@ fn finishing_a_replacement_may_be_interrupted_itself() {
 
 /// Compaction took the last records of a segment, or somebody the whole segment, and the topic is not compacted any more.
 #[test]
-fn a_gap_between_segments_cuts_nothing() {
+fn gap_between_segments_causes_no_truncation() {
     for cleanup in [CleanupPolicy::Delete, CleanupPolicy::Compact] {
         let config = LogConfig {
             cleanup,
@@ -240,7 +240,7 @@ fn a_gap_between_segments_cuts_nothing() {
 /// The power was lost: the names of all segments are there, and of each file some of its bytes. What looks like a gap is a loss,
 /// and the leader has the records.
 #[test]
-fn a_segment_behind_one_that_lost_its_end_is_cut_off() {
+fn segments_after_one_that_lost_its_tail_are_truncated() {
     let mut cut = 0;
     for seed in 0..100 {
         let (disk, mut log) = new_log(small_segments());
@@ -296,7 +296,7 @@ fn offsets_may_jump_within_a_segment() {
 /// Kafka began a segment, and compaction then took the end of the one before: the next record must not get an offset that was
 /// given before.
 #[test]
-fn an_empty_segment_behind_a_gap_keeps_the_log_end() {
+fn empty_segment_after_a_gap_preserves_the_log_end() {
     for options in [unclean_options(0), unclean_options(200), clean_options()] {
         let (disk, _, _) = closed_log();
         write(&disk, &name(200, ".log"), b"");

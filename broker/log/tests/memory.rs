@@ -32,7 +32,7 @@ fn config() -> LogConfig {
 }
 
 #[test]
-fn a_batch_that_swells_is_appended_and_searched_in_little_memory() {
+fn highly_compressed_batch_is_appended_and_searched_in_bounded_memory() {
     for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let (_disk, mut log) = new_log(config());
         let batch = highly_compressed_batch(codec);
@@ -48,7 +48,7 @@ fn a_batch_that_swells_is_appended_and_searched_in_little_memory() {
 }
 
 #[test]
-fn a_batch_that_swells_is_compressed_anew_in_little_memory() {
+fn highly_compressed_batch_is_recompressed_in_bounded_memory() {
     let batch = highly_compressed_batch(Codec::Zstd);
     for compression in [
         StoredCompression::Gzip(-1),
@@ -67,7 +67,7 @@ fn a_batch_that_swells_is_compressed_anew_in_little_memory() {
 }
 
 #[test]
-fn what_is_too_large_without_its_compression_is_refused_with_its_size() {
+fn batch_too_large_after_decompression_is_rejected_with_its_size() {
     let config = LogConfig {
         compression: StoredCompression::Uncompressed,
         ..config()

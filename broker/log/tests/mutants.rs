@@ -22,6 +22,6 @@ fn a_duplicate_that_is_appended_again_is_caught() {
 }
 
 #[test]
-fn there_is_no_other() {
+fn unknown_mutant_is_not_selected() {
     assert!(!mutants::select("no_such_fault"));
 }

@@ -55,7 +55,7 @@ fn assert_retries_deduplicated(disk: &SimDisk, options: OpenOptions, producers: 
 
 /// It was told that its sequence is out of order, and gave up for good, though nothing was lost.
 #[test]
-fn the_last_five_batches_of_each_producer_are_known_after_any_end() {
+fn last_five_batches_per_producer_are_deduplicated_after_any_shutdown() {
     for sent in [9, 17] {
         for (label, options) in [
             ("an orderly stop", Some(clean_options())),
@@ -85,7 +85,7 @@ fn the_last_five_batches_of_each_producer_are_known_after_any_end() {
 
 /// A stop that follows on another at once, and a cut by a new leader, read what the stop before wrote.
 #[test]
-fn what_is_known_of_a_producer_is_handed_from_stop_to_stop() {
+fn producer_state_survives_repeated_restarts_and_truncation() {
     let (disk, mut log) = new_log(small_segments());
     for batch in 0..8 {
         append(&mut log, &idempotent_batch(0, 3, batch * 2, 2));
@@ -134,7 +134,7 @@ fn downgrade_snapshots(disk: &SimDisk) {
 
 /// All brokers were stopped at once to be replaced by a newer version.
 #[test]
-fn batches_that_an_older_snapshot_left_out_are_read_again() {
+fn batches_missing_from_an_older_snapshot_are_read_from_the_log() {
     for sent in 7..15 {
         let (disk, mut log) = new_log(small_segments());
         for batch in 0..sent {
@@ -150,7 +150,7 @@ fn batches_that_an_older_snapshot_left_out_are_read_again() {
 }
 
 #[test]
-fn thousands_of_producers_are_known_after_a_stop() {
+fn thousands_of_producers_survive_a_restart() {
     let config = LogConfig::default();
     let (disk, mut log) = new_log(config);
     for batch in 0..6 {

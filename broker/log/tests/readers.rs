@@ -75,7 +75,7 @@ fn mutate_log(log: &mut Log, round: i64) {
 }
 
 #[test]
-fn readers_see_only_whole_batches_at_their_offsets_while_everything_moves() {
+fn readers_see_whole_batches_at_their_offsets_during_concurrent_changes() {
     let home = tempfile::tempdir().unwrap();
     let config = LogConfig {
         segment_bytes: 4_000,
@@ -153,7 +153,7 @@ fn an_idle_log_holds_no_file_after_opening_or_release() {
 }
 
 #[test]
-fn a_failed_sync_is_an_error_and_moves_nothing() {
+fn failed_sync_does_not_advance_the_recovery_point() {
     let (disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &values(3));
     disk.fail_next_sync(SyncFault::Fails);

@@ -35,7 +35,7 @@ fn filled_log(config: LogConfig) -> (SimDisk, Log) {
 }
 
 #[test]
-fn a_clean_end_needs_no_recovery() {
+fn clean_shutdown_needs_no_recovery() {
     let (disk, mut log) = filled_log(small_segments());
     let job = log.close().unwrap().unwrap();
     log.finish_sync(job.run().unwrap());
@@ -97,7 +97,7 @@ fn recovery_begins_near_the_recovery_point() {
 }
 
 #[test]
-fn a_damaged_batch_ends_the_log_and_later_segments_go() {
+fn corrupt_batch_truncates_the_log_and_removes_later_segments() {
     let (disk, log) = filled_log(small_segments());
     let second = files(&disk, ".log")[1].clone();
     let base: i64 = second.trim_end_matches(".log").parse().unwrap();
@@ -114,7 +114,7 @@ fn a_damaged_batch_ends_the_log_and_later_segments_go() {
 
 /// BC-085: tail sizes that are no sizes, and a magic that is none.
 #[test]
-fn a_wrong_length_in_the_tail_ends_the_log_there() {
+fn invalid_batch_length_truncates_the_tail() {
     for (at, bytes) in [
         (8, &0x7fff_ffff_i32.to_be_bytes()[..]),
         (8, &0_i32.to_be_bytes()),
@@ -142,7 +142,7 @@ fn a_wrong_length_in_the_tail_ends_the_log_there() {
 /// A log was cut, a batch of a newer leader written in the place of what went, and the power lost before the cut was
 /// durable: what was cut is back behind the newer batch, whole, and at the right offsets.
 #[test]
-fn what_an_earlier_leader_wrote_behind_a_later_one_ends_the_log() {
+fn decreasing_leader_epoch_truncates_the_log() {
     let (disk, mut log) = new_log(LogConfig::default());
     let size = log
         .append_as_leader(None, &sized_batch(3, 30), leader_params(4))
@@ -170,7 +170,7 @@ fn what_an_earlier_leader_wrote_behind_a_later_one_ends_the_log() {
 
 /// BC-084, first half.
 #[test]
-fn a_recovery_point_behind_the_end_is_pulled_back() {
+fn recovery_point_past_the_log_end_is_lowered() {
     let (disk, log) = filled_log(LogConfig::default());
     drop(log);
     let file = disk
@@ -185,7 +185,7 @@ fn a_recovery_point_behind_the_end_is_pulled_back() {
 
 /// BC-084, second half.
 #[test]
-fn a_log_that_ends_before_its_start_begins_anew_there() {
+fn log_that_ends_before_its_start_offset_restarts_there() {
     let (disk, mut log) = filled_log(small_segments());
     log.append_as_leader(None, &idempotent_batch(9, 0, 0, 1), leader_params(3))
         .unwrap();
@@ -207,7 +207,7 @@ fn a_log_that_ends_before_its_start_begins_anew_there() {
 }
 
 #[test]
-fn leftovers_of_a_crash_are_tidied() {
+fn crash_leftovers_are_removed() {
     let (disk, log) = filled_log(LogConfig::default());
     drop(log);
     for name in [
@@ -227,7 +227,7 @@ fn leftovers_of_a_crash_are_tidied() {
 }
 
 #[test]
-fn epochs_are_built_anew_when_their_checkpoint_is_torn() {
+fn epochs_are_rebuilt_when_their_checkpoint_is_torn() {
     for damage in [None, Some(&b""[..]), Some(b"0\n2\n0 0\n5"), Some(b"\xff\xfe")] {
         for options in [unclean_options(0), clean_options()] {
             let (disk, mut log) = new_log(small_segments());
@@ -259,7 +259,7 @@ fn epochs_are_built_anew_when_their_checkpoint_is_torn() {
 }
 
 #[test]
-fn producers_come_back_from_the_snapshot_and_what_followed() {
+fn producer_state_is_restored_from_the_snapshot_and_later_batches() {
     for options in [unclean_options(0), unclean_options(60)] {
         let (disk, mut log) = new_log(small_segments());
         for n in 0..60 {
@@ -296,7 +296,7 @@ fn a_damaged_snapshot_is_dropped_and_an_older_one_used() {
 }
 
 #[test]
-fn a_lost_index_is_built_anew_even_after_a_clean_end() {
+fn missing_index_is_rebuilt_even_after_a_clean_shutdown() {
     let (disk, mut log) = filled_log(small_segments());
     let job = log.close().unwrap().unwrap();
     log.finish_sync(job.run().unwrap());
@@ -325,7 +325,7 @@ fn a_lost_index_is_built_anew_even_after_a_clean_end() {
 }
 
 #[test]
-fn a_short_log_is_recovered_without_a_write_and_its_old_time_index_is_not_believed() {
+fn short_log_is_recovered_without_writes_and_ignores_its_stale_time_index() {
     let (disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &batch_at(NOW.0));
     sync(&mut log);
@@ -459,7 +459,7 @@ proptest! {
 
     /// Whatever is in the files, opening neither panics nor serves a batch with a wrong checksum.
     #[test]
-    fn no_damage_panics(flips in proptest::collection::vec((any::<prop::sample::Index>(), any::<u16>(), 0..8_u8), 1..12), clean_end in any::<bool>()) {
+    fn corruption_never_panics(flips in proptest::collection::vec((any::<prop::sample::Index>(), any::<u16>(), 0..8_u8), 1..12), clean_end in any::<bool>()) {
         let (disk, mut log) = new_log(small_segments());
         for n in 0..30 {
             append(&mut log, &idempotent_batch(9, 0, n * 3, 3));
@@ -507,7 +507,7 @@ fn write_segment_file(disk: &SimDisk, base: i64, bytes: &[u8]) {
 /// Somebody copies a file into the directory that has the name of a segment and holds something else. It moved the log
 /// end: up, so that offsets were skipped, or down, so that records were gone.
 #[test]
-fn a_file_that_only_has_the_name_of_a_segment_moves_no_end() {
+fn foreign_file_named_like_a_segment_does_not_move_the_log_end() {
     for options in [clean_options(), unclean_options(0), unclean_options(120)] {
         for (base, bytes) in [(7, &b"junk\n"[..]), (7, b""), (700, b"junk\n"), (700, b"")] {
             let (disk, mut log) = filled_log(small_segments());
@@ -526,7 +526,7 @@ fn a_file_that_only_has_the_name_of_a_segment_moves_no_end() {
 }
 
 #[test]
-fn a_file_that_only_has_the_name_of_a_segment_is_set_aside_and_told() {
+fn foreign_file_named_like_a_segment_is_renamed_and_reported() {
     let (disk, mut log) = new_log(small_segments());
     assert!(log.close().unwrap().is_some());
     drop(log);
@@ -541,7 +541,7 @@ fn a_file_that_only_has_the_name_of_a_segment_is_set_aside_and_told() {
 }
 
 #[test]
-fn a_foreign_file_before_the_oldest_segment_costs_no_record() {
+fn foreign_file_before_the_oldest_segment_loses_no_records() {
     let (disk, mut log) = new_log(small_segments());
     log.truncate_fully_and_start_at(Offset(500)).unwrap();
     for _ in 0..40 {
@@ -585,7 +585,7 @@ fn observable_state(log: &mut Log) -> (Bytes, Arc<LeaderEpochCache>, Vec<Option<
 /// Every broker was restarted while its disk was full. The indexes behind the recovery point had no room, so no log was
 /// opened, and nobody served what all of them had.
 #[test]
-fn a_log_is_opened_and_read_on_a_full_disk_and_written_to_when_there_is_room() {
+fn log_opens_and_reads_on_a_full_disk_and_appends_when_space_is_freed() {
     let config = LogConfig {
         segment_bytes: 1_000,
         index_interval_bytes: 100,

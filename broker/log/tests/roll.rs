@@ -17,7 +17,7 @@ fn bases(disk: &host::SimDisk) -> Vec<i64> {
 }
 
 #[test]
-fn l11_a_segment_ends_before_it_would_be_too_large() {
+fn l11_segment_rolls_before_it_exceeds_segment_bytes() {
     let size = values(1).bytes.len() as u32;
     let (disk, mut log) = new_log(LogConfig {
         segment_bytes: size * 3,
@@ -37,7 +37,7 @@ fn l11_a_segment_ends_before_it_would_be_too_large() {
 }
 
 #[test]
-fn l12_age_goes_by_the_time_of_the_records() {
+fn l12_segment_age_uses_record_timestamps() {
     let (disk, mut log) = new_log(LogConfig {
         segment_ms: 1_000,
         ..LogConfig::default()
@@ -52,7 +52,7 @@ fn l12_age_goes_by_the_time_of_the_records() {
 }
 
 #[test]
-fn l12_without_times_age_goes_by_the_clock() {
+fn l12_segment_age_uses_the_clock_without_timestamps() {
     let (disk, mut log) = new_log(LogConfig {
         segment_ms: 1_000,
         ..LogConfig::default()
@@ -103,7 +103,7 @@ fn l12_jitter_shortens_the_age_and_stays_below_its_limit() {
 }
 
 #[test]
-fn l13_a_full_index_ends_the_segment() {
+fn l13_full_index_rolls_the_segment() {
     // Seven offset entries fit, or five time entries of which the last is kept free.
     let config = LogConfig {
         index_interval_bytes: 0,
@@ -181,7 +181,7 @@ fn l6_l7_the_index_files_have_kafkas_entries() {
 }
 
 #[test]
-fn a_rolled_segment_has_its_largest_time_as_last_entry() {
+fn time_index_of_a_rolled_segment_ends_with_the_max_timestamp() {
     let (disk, mut log) = new_log(LogConfig {
         segment_bytes: 200,
         ..LogConfig::default()

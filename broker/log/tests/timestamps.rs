@@ -48,7 +48,7 @@ fn the_first_record_at_or_after_a_time_is_found_within_its_batch() {
 }
 
 #[test]
-fn the_answer_lies_within_log_start_and_bound() {
+fn lookup_is_bounded_by_the_log_start_and_the_upper_bound() {
     let (_disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &batch_with_timestamps(Codec::None, &[100, 200]));
     append(&mut log, &batch_with_timestamps(Codec::None, &[300, 400]));
@@ -108,7 +108,7 @@ fn times_are_found_across_segments_and_after_a_restart() {
 }
 
 #[test]
-fn without_any_time_the_first_record_is_the_newest() {
+fn max_timestamp_is_the_first_record_when_none_has_a_timestamp() {
     let (_disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &batch_with_timestamps(Codec::None, &[-1, -1]));
     append(&mut log, &batch_with_timestamps(Codec::None, &[-1]));
@@ -117,7 +117,7 @@ fn without_any_time_the_first_record_is_the_newest() {
 }
 
 #[test]
-fn a_truncated_log_forgets_the_times_of_what_is_gone() {
+fn truncation_removes_timestamps_of_truncated_records() {
     let (_disk, mut log) = new_log(LogConfig {
         index_interval_bytes: 100,
         ..LogConfig::default()

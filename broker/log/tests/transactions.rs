@@ -24,7 +24,7 @@ fn aborted(log: &Log, from: i64, upto: i64) -> Vec<(i64, i64)> {
 }
 
 #[test]
-fn the_stable_offset_waits_for_open_transactions_and_aborted_ones_are_named() {
+fn open_transactions_hold_the_last_stable_offset_and_aborted_ones_are_listed() {
     let (disk, mut log) = new_log(LogConfig {
         segment_bytes: 400,
         ..LogConfig::default()
@@ -82,7 +82,7 @@ fn recovery_from_the_middle_of_a_segment_names_each_aborted_transaction_once() {
 }
 
 #[test]
-fn a_cut_marker_opens_its_transaction_again() {
+fn truncating_a_marker_reopens_its_transaction() {
     let (_disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &txn_batch(1, 0));
     append_marker(&mut log, &marker(1, 0));
@@ -130,7 +130,7 @@ fn with_many_aborts() -> (host::SimDisk, LogConfig, Vec<(i64, i64)>) {
 }
 
 #[test]
-fn an_index_that_is_not_as_it_was_written_is_made_anew_from_the_log() {
+fn corrupt_txn_index_is_rebuilt_from_the_log() {
     type Harm = fn(&[u8]) -> Option<Vec<u8>>;
     let corruptions: [Harm; 5] = [
         |_| None,
@@ -157,14 +157,14 @@ fn an_index_that_is_not_as_it_was_written_is_made_anew_from_the_log() {
 }
 
 #[test]
-fn indexes_behind_a_segment_that_is_checked_get_no_entry_twice() {
+fn txn_indexes_after_a_rebuilt_segment_get_no_duplicate_entries() {
     let (disk, config, all) = with_many_aborts();
     disk.remove_file(&dir().join(&files(&disk, ".index")[0])).unwrap();
     assert_eq!(aborted(&reopen(&disk, config, clean_options()).0, 0, 2_000), all);
 }
 
 #[test]
-fn a_read_is_told_of_the_aborted_transactions_in_it_and_of_few_more() {
+fn read_reports_its_aborted_transactions_and_few_others() {
     let (disk, config, all) = with_many_aborts();
     let view = reopen(&disk, config, clean_options()).0.view();
     for from in (0..2_000).step_by(7) {
@@ -196,7 +196,7 @@ fn a_read_is_told_of_the_aborted_transactions_in_it_and_of_few_more() {
 /// The marker's append failed at the index, with its transaction ended already: when it came again it ended none, and readers were
 /// given the aborted record.
 #[test]
-fn an_abort_is_told_to_readers_though_the_disk_has_no_room_for_its_index() {
+fn abort_is_reported_when_the_txn_index_cannot_be_created() {
     let (disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &txn_batch(1, 0));
     append(&mut log, &txn_batch(2, 0));

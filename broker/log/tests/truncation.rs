@@ -48,7 +48,7 @@ fn a_truncated_log_is_as_if_it_had_never_been_longer() {
 }
 
 #[test]
-fn an_end_inside_a_batch_takes_the_whole_batch() {
+fn truncation_inside_a_batch_removes_the_whole_batch() {
     let (_disk, mut log) = new_log(small_segments());
     append(&mut log, &values(3));
     append(&mut log, &values(3));
@@ -57,7 +57,7 @@ fn an_end_inside_a_batch_takes_the_whole_batch() {
 }
 
 #[test]
-fn truncation_takes_epochs_watermark_and_recovery_point_back() {
+fn truncation_lowers_epochs_high_watermark_and_recovery_point() {
     let (_disk, mut log) = new_log(small_segments());
     for epoch in 0..4 {
         log.append_as_leader(None, &values(5), leader_params(epoch))
@@ -95,7 +95,7 @@ fn truncation_takes_epochs_watermark_and_recovery_point_back() {
 /// A replica led in an epoch without writing anything, and was deposed. Its next leader has never heard of that epoch and
 /// answers every fetch with the same divergence, at the log end: the epoch has to go, or this repeats for ever.
 #[test]
-fn an_epoch_in_which_nothing_was_written_goes_with_a_truncation_to_the_log_end() {
+fn truncation_to_the_log_end_removes_an_empty_epoch() {
     let (_disk, mut log) = new_log(small_segments());
     log.append_as_leader(None, &values(5), leader_params(0)).unwrap();
     log.assign_epoch_start(LeaderEpoch(1));
@@ -113,7 +113,7 @@ fn an_epoch_in_which_nothing_was_written_goes_with_a_truncation_to_the_log_end()
 }
 
 #[test]
-fn truncation_takes_producers_back() {
+fn truncation_rolls_back_producer_state() {
     let (_disk, mut log) = new_log(small_segments());
     for n in 0..30 {
         append(&mut log, &idempotent_batch(9, 0, n, 1));
@@ -160,7 +160,7 @@ fn a_restart_forgets_an_epoch_in_which_nothing_was_written() {
 }
 
 #[test]
-fn restarting_elsewhere_leaves_nothing_behind() {
+fn full_truncation_clears_segments_epochs_and_producers() {
     let (disk, mut log) = new_log(small_segments());
     for n in 0..30 {
         append(&mut log, &idempotent_batch(9, 0, n, 1));
@@ -205,7 +205,7 @@ fn the_log_start_only_rises_and_need_not_be_a_boundary() {
 }
 
 #[test]
-fn segments_below_the_log_start_go_and_readers_keep_what_they_hold() {
+fn segments_below_the_log_start_are_deleted_and_open_slices_stay_readable() {
     let (disk, mut log) = new_log(LogConfig {
         cleanup: CleanupPolicy::Compact,
         ..small_segments()
@@ -280,7 +280,7 @@ fn retention_by_size_keeps_at_least_the_limit_and_never_passes_the_watermark() {
 }
 
 #[test]
-fn retention_by_age_may_take_everything() {
+fn time_retention_can_delete_every_record() {
     let (disk, mut log) = new_log(LogConfig {
         retention_ms: Some(1_000),
         ..small_segments()
@@ -304,7 +304,7 @@ fn retention_by_age_may_take_everything() {
 
 /// Who has no room deletes records to make some: that must not need room itself.
 #[test]
-fn a_full_disk_does_not_keep_records_from_being_deleted() {
+fn records_can_be_deleted_on_a_full_disk() {
     let config = LogConfig {
         retention_ms: Some(1_000),
         ..small_segments()
@@ -344,7 +344,7 @@ fn a_full_disk_does_not_keep_records_from_being_deleted() {
 /// A follower cut its log on a full disk, where the indexes and the epochs had no room. What was cut off was gone, yet its
 /// producer counted as one that had written it: leading, the replica acknowledged the repeated batch, and had it nowhere.
 #[test]
-fn what_a_full_disk_has_cut_off_is_forgotten_with_its_producer() {
+fn truncation_on_a_full_disk_rolls_back_producer_state() {
     let config = small_segments();
     for end in 0..30 {
         let (disk, mut log) = new_log(config.clone());

@@ -119,7 +119,7 @@ fn r15_the_batch_is_not_larger_than_allowed() {
 }
 
 #[test]
-fn r16_the_checksum_fits() {
+fn r16_the_checksum_must_match() {
     let mut bytes = values(1).bytes.to_vec();
     bytes[62] ^= 1;
     let batch = Batch::parse(&Bytes::from(bytes)).unwrap();
@@ -209,7 +209,7 @@ fn r20_a_compacted_topic_names_every_record_without_a_key() {
 }
 
 #[test]
-fn r21_times_are_near_the_brokers_clock() {
+fn r21_timestamps_must_be_near_the_broker_clock() {
     let config = LogConfig {
         timestamp_before_max_ms: 1_000,
         ..LogConfig::default()
@@ -284,7 +284,7 @@ fn r23_the_batch_fits_into_a_segment() {
 }
 
 #[test]
-fn the_order_of_the_rules_is_kafkas() {
+fn rules_are_checked_in_kafkas_order() {
     // Each batch breaks one rule more than the next one; the first of them is the answer.
     let config = LogConfig {
         max_message_bytes: 100,
@@ -368,7 +368,7 @@ fn r26_a_record_without_key_and_with_a_bad_time_counts_as_the_key_error() {
 }
 
 #[test]
-fn r31_an_uncompressed_batch_keeps_odd_deltas_and_a_compressed_one_is_refused() {
+fn r31_irregular_offset_deltas_are_kept_uncompressed_and_rejected_compressed() {
     let odd = |codec| {
         let mut builder = BatchBuilder::new(codec);
         for delta in [0, 2, 1] {
@@ -392,7 +392,7 @@ fn r31_an_uncompressed_batch_keeps_odd_deltas_and_a_compressed_one_is_refused() 
 }
 
 #[test]
-fn every_codec_is_stored_as_it_came() {
+fn every_codec_is_stored_unchanged() {
     for codec in Codec::ALL {
         let mut builder = BatchBuilder::new(codec);
         for n in 0..50 {
@@ -442,7 +442,7 @@ fn r31_compression_type_rebuilds_a_batch_and_keeps_its_records() {
 }
 
 #[test]
-fn r34_the_largest_time_is_the_records_and_not_the_clients() {
+fn r34_max_timestamp_is_computed_from_the_records() {
     let batch = with_header(&values(3), |header| header.max_timestamp = 5);
     assert_eq!(
         stored(LogConfig::default(), &batch).header.max_timestamp,
@@ -455,7 +455,7 @@ fn r34_the_largest_time_is_the_records_and_not_the_clients() {
 }
 
 #[test]
-fn r36_what_does_not_decompress_is_refused_with_the_reason() {
+fn r36_undecompressable_batch_is_rejected_with_the_reason() {
     let broken = with_header(&values(1), |header| {
         header.attributes = header.attributes.with_codec(Codec::Zstd)
     });

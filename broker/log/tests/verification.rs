@@ -126,7 +126,7 @@ fn only_the_first_batch_of_a_transaction_in_its_epoch_is_verified() {
 }
 
 #[test]
-fn a_marker_between_verification_and_append_keeps_the_batch_out() {
+fn marker_between_verification_and_append_rejects_the_batch() {
     let mut log = log();
     let late = guard(&mut log, 0, 0, EpochPolicy::Kept);
     write_marker(&mut log, 0, 1, EpochPolicy::Kept).unwrap();
@@ -157,7 +157,7 @@ fn a_marker_between_verification_and_append_keeps_the_batch_out() {
 }
 
 #[test]
-fn the_marker_of_the_transaction_before_leaves_the_guard_of_the_next() {
+fn marker_of_the_previous_transaction_keeps_the_next_guard_valid() {
     let mut log = log();
     begin_txn(&mut log, 0, EpochPolicy::Bumped);
     let next = guard(&mut log, 1, 0, EpochPolicy::Bumped);
@@ -166,7 +166,7 @@ fn the_marker_of_the_transaction_before_leaves_the_guard_of_the_next() {
 }
 
 #[test]
-fn a_guard_of_another_leadership_begins_nothing() {
+fn guard_from_another_leader_epoch_is_stale() {
     let mut log = log();
     let actual = guard(&mut log, 0, 0, EpochPolicy::Kept);
     assert_eq!(
@@ -198,7 +198,7 @@ fn a_batch_does_not_overtake_one_whose_verification_failed() {
 }
 
 #[test]
-fn a_late_copy_of_an_old_batch_does_not_stand_in_the_way_of_the_next_transaction() {
+fn late_retry_of_an_old_batch_does_not_block_the_next_transaction() {
     let mut log = log();
     begin_txn(&mut log, 0, EpochPolicy::Kept);
     write_marker(&mut log, 0, 1, EpochPolicy::Kept).unwrap();
@@ -229,7 +229,7 @@ fn a_marker_of_version_two_ends_only_the_epoch_before_its_own() {
 }
 
 #[test]
-fn no_limit_of_a_topic_keeps_a_marker_out() {
+fn topic_limits_do_not_apply_to_markers() {
     let (_, mut log) = new_log(LogConfig {
         max_message_bytes: 70,
         timestamp_before_max_ms: 0,

@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_comes_back_as_it_was_written() {
+    fn records_round_trip() {
         let offset = OffsetValue {
             offset: 7,
             leader_epoch: Some(3),
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kind_from_the_future_is_skipped_and_a_version_from_the_future_is_not() {
+    fn unknown_key_type_is_skipped_and_unknown_value_version_fails() {
         let unknown = Bytes::from_static(&[0, 99, 1]);
         assert_eq!(decode(&unknown, None).unwrap(), None);
         let key = OffsetCommitKey::default();

@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_comes_back_whole_in_the_oldest_version_that_the_level_and_its_fields_allow() {
+    fn record_round_trips_in_the_oldest_version_that_its_level_and_fields_allow() {
         for state in &TxnState::ALL[1..] {
             assert_eq!(round_trip(&record(|value| value.state = *state)), 0);
         }
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dead_id_is_none_and_a_state_from_the_future_is_no_record() {
+    fn dead_state_decodes_as_a_tombstone_and_unknown_state_fails() {
         let (key, _) = encode(&record(|_| {})).unwrap();
         let with_status = |transaction_status| {
             let value = TransactionLogValue {

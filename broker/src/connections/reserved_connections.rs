@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn brokers_and_the_operators_command_are_known_by_their_first_request() {
+    fn brokers_and_the_cli_are_recognized_by_their_first_request() {
         let hello = |name| {
             let request = ApiVersionsRequest::default();
             frame::request(ApiVersion(4), CorrelationId(1), name, &request)

@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_followed_is_known_after_a_restart_though_one_directory_lost_it() {
+    async fn lineage_survives_a_restart_when_one_directory_loses_it() {
         let disks = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
         let dirs = disks.each_ref().map(|disk| disk.path().to_owned());
         let first = lineage_file(&dirs);
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn another_history_begins_at_its_beginning() {
+    async fn new_bootstrap_id_resets_the_offset() {
         let disk = tempfile::tempdir().unwrap();
         let lineage = lineage_file(&[disk.path().to_owned()]);
         lineage.set_bootstrap_id(Some("here".into())).await;

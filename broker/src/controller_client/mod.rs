@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn the_active_one_is_asked_until_it_says_no() {
+    fn active_controller_is_used_until_it_is_forgotten() {
         let controllers = controllers();
         assert_eq!(
             [
@@ -242,7 +242,7 @@ mod tests {
 
     /// Those who ask share the turns, so the one that had just been left for its silence could be next again.
     #[test]
-    fn the_one_that_was_left_is_not_the_next() {
+    fn any_except_skips_the_last_address() {
         let controllers = controllers();
         assert_eq!(
             [controllers.any_except("c:1"), controllers.any_except("c:1")],
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_late_no_from_another_changes_nothing() {
+    fn forgetting_another_controller_keeps_the_active_one() {
         let controllers = controllers();
         controllers.set_active(&named("c:2"));
         controllers.forget_active("c:1", None);

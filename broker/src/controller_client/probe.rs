@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn one_that_listens_is_enough_whether_it_answers_or_not() {
+    async fn one_listening_controller_is_reachable_even_if_unresponsive() {
         // Bound for good, so that nobody else listens there.
         let bound = || {
             let socket = TcpSocket::new_v4().unwrap();

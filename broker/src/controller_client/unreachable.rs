@@ -98,7 +98,7 @@ mod tests {
 
     /// A broker that reached no controller said nothing at all.
     #[test]
-    fn a_silence_is_told_when_it_has_lasted_then_ever_more_rarely_and_when_it_is_over() {
+    fn outage_is_reported_after_a_delay_then_with_backoff_and_on_recovery() {
         let mut tracker = UnreachableTracker::default();
         let report: Vec<u64> = (0..1_000)
             .filter(|second| {
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn whom_it_tried_and_why_is_told() {
+    fn report_lists_each_address_and_its_failure() {
         let mut tracker = UnreachableTracker::default();
         assert_eq!(tracker.record_failure("c:2", "refused".to_owned(), at(0)), None);
         let report = tracker.record_failure("c:1", "no such name".to_owned(), at(3));
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failover_is_not_told() {
+    fn brief_failover_is_not_reported() {
         let mut tracker = UnreachableTracker::default();
         for second in [0, 10, 20] {
             assert_eq!(

@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_remembered_under_other_rules_or_for_somebody_else() {
+    fn cache_misses_after_an_acl_change_or_reauthentication() {
         let (authorization_cache, before) = (AuthorizationCache::default(), version(5));
         authorization_cache.insert(before.clone(), Operation::Read, "orders");
         assert!(authorization_cache.contains(&before, Operation::Read, "orders"));

@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn the_share_is_of_all_threads_since_the_last_look() {
+    fn ratio_covers_all_threads_since_the_last_sample() {
         let work = BusyTime::default();
         let mut idle = IdleRatio::new(at(0));
         work.add_thread();
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_look_too_soon_is_told_the_last_share_and_its_time_counts_at_the_next() {
+    fn early_sample_repeats_the_last_ratio_and_defers_its_busy_time() {
         let work = BusyTime::default();
         let mut idle = IdleRatio::new(at(0));
         work.add_thread();
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn work_that_began_before_the_last_look_makes_no_share_below_nothing() {
+    fn ratio_never_drops_below_zero() {
         let work = BusyTime::default();
         let mut idle = IdleRatio::new(at(0));
         work.add_thread();

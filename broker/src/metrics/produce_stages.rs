@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn the_stages_add_up_also_where_lanes_wrote_at_the_same_time() {
+    fn stages_add_up_when_lanes_write_concurrently() {
         let ms = |write_time| {
             passage([1, 3, 7, 15, 31, 63], write_time)
                 .stages()
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_one_is_counted_where_it_waited_longest() {
+    fn slow_request_is_counted_under_its_longest_stage() {
         let metrics = Metrics::new(Arc::new(SimClock::new(WallMs(0))));
         let clock = ProduceStageMetrics::new(&metrics);
         clock.record(&passage([0, 0, 0, 50, 52, 52], 49));

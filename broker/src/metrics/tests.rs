@@ -85,7 +85,7 @@ fn sent(start: Moment, ended: Moment, errors: &ErrorCounts) -> SentResponse<'_> 
 }
 
 #[test]
-fn every_error_code_of_an_answer_is_counted() {
+fn every_error_code_in_a_response_is_counted() {
     let metrics = metrics();
     let stages = RequestTimings::arrived(ApiKey::Metadata, ApiVersion(12), at(0));
     let unknown = ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
@@ -109,7 +109,7 @@ fn every_error_code_of_an_answer_is_counted() {
 }
 
 #[test]
-fn who_waits_is_counted_until_the_wait_is_over() {
+fn waiting_requests_are_counted_until_their_guard_drops() {
     let metrics = metrics();
     let size = |operation: &str| {
         let labels = format!("{{delayedOperation=\"{operation}\"}}");
@@ -133,7 +133,7 @@ fn who_waits_is_counted_until_the_wait_is_over() {
 }
 
 #[test]
-fn a_request_without_an_answer_ends_where_its_work_ends() {
+fn request_without_a_response_is_timed_until_completion() {
     let metrics = metrics();
     let stages = RequestTimings {
         started: Some(at(1)),
@@ -146,7 +146,7 @@ fn a_request_without_an_answer_ends_where_its_work_ends() {
 }
 
 #[test]
-fn traffic_is_counted_in_all_and_by_topic() {
+fn traffic_is_counted_in_total_and_by_topic() {
     let metrics = metrics();
     let orders = metrics.traffic.for_topic(TopicId(Uuid(1)), "orders");
     let users = metrics.traffic.for_topic(TopicId(Uuid(2)), "users");
@@ -179,7 +179,7 @@ fn traffic_is_counted_in_all_and_by_topic() {
 }
 
 #[test]
-fn a_topic_that_nobody_holds_is_not_shown_and_still_counted() {
+fn dropped_topic_has_no_series_but_stays_in_the_total() {
     let metrics = metrics();
     metrics
         .traffic
@@ -215,7 +215,7 @@ fn ten_thousand_busy_topics_stay_below_three_thousand_series() {
 }
 
 #[test]
-fn changes_of_in_sync_sets_syncs_fences_and_connections_are_counted() {
+fn isr_changes_syncs_fences_and_connections_are_counted() {
     let metrics = metrics();
     metrics.isr.shrinks.inc();
     metrics.isr.expands.inc_by(2);
@@ -287,7 +287,7 @@ fn a_broker_is_ready_while_it_is_unfenced_and_listens() {
 }
 
 #[test]
-fn a_broker_that_no_controller_answers_is_not_ready_any_more() {
+fn broker_is_not_ready_when_no_controller_responds() {
     let clock = Arc::new(SimClock::new(WallMs(1_000)));
     let watch = BrokerMonitor::new(clock.clone());
     watch.health.set_listening();

@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_decides_where_nothing_is_given() {
+    fn pool_size_defaults_to_a_share_of_memory() {
         let free = |pool: MemoryPool| pool.produce.size;
         assert_eq!(free(MemoryPool::new(None, Some(1 << 30))), (1 << 30) / 8);
         assert_eq!(free(MemoryPool::new(Some(1 << 20), Some(1 << 30))), 1 << 19);
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_waits_has_its_turn_before_others() {
+    fn waiters_are_served_before_new_requests() {
         let memory_pool = pool(1000 * KIB);
         let (large, small) = (RequestClass::Produce(400 * KIB), RequestClass::Produce(100 * KIB));
         let first = memory_pool.try_reserve(large).unwrap();
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_larger_than_the_room_is_served_alone() {
+    fn request_larger_than_its_pool_is_served_alone() {
         let memory_pool = pool(1000 * KIB);
         let huge = memory_pool
             .try_reserve(RequestClass::Produce(9000 * KIB))
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn the_more_are_silent_the_shorter_they_are_waited_for() {
+    fn stall_timeout_shrinks_with_repeated_stalls() {
         let memory_pool = pool(1000 * KIB);
         (0..10).for_each(|_| memory_pool.record_stall());
         assert_eq!(memory_pool.stall_timeout(), STALL_TIMEOUT / 8);
@@ -361,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_take_what_the_last_ones_took() {
+    fn response_reservation_uses_the_last_response_size() {
         let memory_pool = pool(1000 * KIB);
         let mut current = Vec::new();
         while let Some(mut reservation) = memory_pool.reserve_response().now_or_never() {

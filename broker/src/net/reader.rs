@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn all_requests_come_and_never_more_at_a_time_than_there_is_room_for() {
+    async fn all_requests_are_read_without_exceeding_the_pool() {
         // Half of it is for Produce: three of them.
         let pool = memory_pool(2000);
         let buffered = Arc::new(AtomicUsize::new(0));
@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_that_does_not_go_on_loses_its_room_to_those_that_wait() {
+    async fn stalled_request_times_out_when_others_wait_for_memory() {
         let pool = memory_pool(700);
         let (mut silent, mut silent_stream) = connection().await;
         silent
@@ -428,7 +428,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_frame_that_was_taken_keeps_its_room_until_its_last_part_is_gone() {
+    async fn frame_holds_its_reservation_until_its_last_slice_drops() {
         let pool = memory_pool(700);
         let (mut client, mut stream) = connection().await;
         client

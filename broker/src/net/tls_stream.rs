@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn requests_come_whole_however_their_records_are_cut() {
+    async fn requests_are_reassembled_from_any_record_size() {
         for version in [TlsVersion::V1_2, TlsVersion::V1_3] {
             let (server, mut client) = tls_pair(version).await;
             let (mut socket, mut frame_reader) = (Socket::Tls(Box::new(server)), FrameReader::new(1 << 20));
@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_first_bytes_can_be_looked_at_and_are_still_there() {
+    async fn peek_does_not_consume_bytes() {
         let (mut server, mut client) = tls_pair(TlsVersion::V1_3).await;
         send(&mut client, b"a request", 100).await;
         let mut first = [0; 4];

@@ -96,7 +96,7 @@ mod tests {
     };
 
     #[tokio::test]
-    async fn an_answer_comes_as_it_is_across_the_borders_of_records_and_pieces() {
+    async fn response_is_intact_across_record_and_chunk_boundaries() {
         let dir = tempfile::tempdir().unwrap();
         let file = OsDisk
             .open(&dir.path().join("segment"), OpenMode::CreateNew)
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_takes_nothing_in_is_given_up() {
+    async fn tls_write_times_out_when_the_peer_stops_reading() {
         let (mut server, _silent) = tls_pair(TlsVersion::V1_3).await;
         let parts = vec![ResponsePart::Bytes(Bytes::from(vec![7; 1 << 20])); 100];
         let timeout = WriteTimeout {

@@ -214,7 +214,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn small_answers_come_whole_also_where_the_socket_takes_a_part_of_one() {
+    async fn small_responses_survive_partial_writes() {
         let dir = tempfile::tempdir().unwrap();
         let file = OsDisk
             .open(&dir.path().join("segment"), OpenMode::CreateNew)
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_does_not_read_a_long_answer_is_given_up_when_others_wait() {
+    async fn write_to_a_stalled_peer_times_out_when_others_wait_for_memory() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let silent = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let mut socket = Socket::Plain(listener.accept().await.unwrap().0);

@@ -58,7 +58,7 @@ fn named(name: &str) -> EntityName {
 }
 
 #[test]
-fn all_connections_of_an_entity_take_from_one_quota() {
+fn all_connections_of_an_entity_share_one_quota() {
     let world = fixture(&[(
         QuotaEntity::User(named("alice")),
         QuotaKey::ProducerByteRate,
@@ -82,7 +82,7 @@ fn all_connections_of_an_entity_take_from_one_quota() {
 
 /// Of a default quota each has his own: else a thousand clients would share what is meant for one.
 #[test]
-fn a_default_quota_is_everybodys_own() {
+fn default_quota_applies_to_each_entity_separately() {
     for entity in [
         QuotaEntity::User(DefaultEntity),
         QuotaEntity::Client(DefaultEntity),
@@ -105,7 +105,7 @@ fn a_default_quota_is_everybodys_own() {
 }
 
 #[test]
-fn a_quota_that_changes_or_goes_holds_for_open_connections() {
+fn quota_changes_apply_to_open_connections() {
     let alice = QuotaEntity::User(named("alice"));
     let mut world = fixture(&[(alice.clone(), QuotaKey::ProducerByteRate, 1000.0)]);
     let mut connection = ClientQuotas::default();
@@ -123,7 +123,7 @@ fn a_quota_that_changes_or_goes_holds_for_open_connections() {
 
 /// Two consumers share a quota, and one of them is always a little quicker.
 #[test]
-fn a_consumer_that_was_sent_away_with_nothing_has_the_next_turn() {
+fn throttled_consumer_is_served_on_its_next_fetch() {
     let world = fixture(&[(
         QuotaEntity::User(named("alice")),
         QuotaKey::ConsumerByteRate,
@@ -147,7 +147,7 @@ fn a_consumer_that_was_sent_away_with_nothing_has_the_next_turn() {
 }
 
 #[test]
-fn a_consumer_gets_what_one_window_gives_at_a_time() {
+fn fetch_size_is_capped_at_one_quota_window() {
     let world = fixture(&[(
         QuotaEntity::Client(named("c")),
         QuotaKey::ConsumerByteRate,
@@ -162,7 +162,7 @@ fn a_consumer_gets_what_one_window_gives_at_a_time() {
 }
 
 #[test]
-fn the_time_of_threads_is_told_with_the_next_answer_and_never_more_than_a_window_of_it() {
+fn request_time_throttles_the_next_response_by_at_most_one_window() {
     let world = fixture(&[(
         QuotaEntity::User(named("alice")),
         QuotaKey::RequestPercentage,
@@ -180,7 +180,7 @@ fn the_time_of_threads_is_told_with_the_next_answer_and_never_more_than_a_window
 }
 
 #[test]
-fn accounts_of_names_that_clients_make_up_are_forgotten() {
+fn idle_accounts_are_evicted() {
     let world = fixture(&[(
         QuotaEntity::Client(DefaultEntity),
         QuotaKey::ProducerByteRate,
@@ -201,7 +201,7 @@ fn accounts_of_names_that_clients_make_up_are_forgotten() {
 }
 
 #[test]
-fn an_address_may_make_so_many_connections_and_others_their_own() {
+fn connection_rate_is_limited_per_ip_address() {
     let ip = |name| QuotaEntity::Ip(name);
     let world = fixture(&[
         (ip(DefaultEntity), QuotaKey::ConnectionCreationRate, 1.0),
@@ -226,7 +226,7 @@ fn an_address_may_make_so_many_connections_and_others_their_own() {
 }
 
 #[test]
-fn a_listener_and_the_broker_take_so_many_connections_in_a_second() {
+fn connection_rate_is_limited_per_listener_and_per_broker() {
     let world = fixture(&[]);
     let rates = |listener, broker| ConnectionRateLimits { listener, broker };
     let free = |listener: &str, rates| {

@@ -310,7 +310,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_link_is_replaced_before_the_login_over_it_ends() {
+    async fn connection_is_replaced_before_its_sasl_session_expires() {
         let clock = SimClock::new(WallMs(0));
         let client = open("right", 4000, &clock).await.unwrap();
         let address = client.address.clone();
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_broker_that_is_not_let_in_hears_why() {
+    async fn failed_authentication_returns_the_reason() {
         let refused = open("wrong", 0, &SimClock::new(WallMs(0))).await.unwrap_err();
         assert_eq!(refused.kind(), io::ErrorKind::PermissionDenied);
         assert!(

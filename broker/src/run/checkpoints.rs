@@ -205,7 +205,7 @@ mod tests {
 
     /// What a client deleted to make room stayed for a minute.
     #[tokio::test]
-    async fn what_was_deleted_gives_its_room_back_at_once_when_a_disk_is_full() {
+    async fn deleted_files_are_removed_immediately_on_a_full_disk() {
         for is_full in [false, true] {
             let (disk, gone) = (SimDisk::new(), Path::new("/logs/0.log.deleted"));
             let dirs = dirs_on(&disk);
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn old_segments_are_looked_for_at_once_when_a_disk_is_full() {
+    async fn retention_runs_immediately_on_a_full_disk() {
         let dirs = dirs_on(&SimDisk::new());
         report_disk_full(&dirs);
         let (lane, events) = LaneHandle::channel();

@@ -48,7 +48,7 @@ mod tests {
     use crate::storage::dirs::DirIndex;
 
     #[tokio::test]
-    async fn a_directory_is_full_from_the_first_refusal_until_its_disk_has_room() {
+    async fn directory_is_full_from_the_first_failed_write_until_space_is_freed() {
         let disk = SimDisk::new();
         let host = LogHost {
             disk: Arc::new(disk.clone()),

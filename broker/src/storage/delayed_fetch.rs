@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_happened_between_the_look_and_the_wait_is_not_lost_and_wakes_only_whom_it_concerns() {
+    fn wake_between_read_and_register_reaches_only_the_matching_isolation() {
         let waiters = DelayedFetches::default();
         let looked = waiters.wake_counts();
         waiters.wake(WakeReason::HighWatermarkMoved);

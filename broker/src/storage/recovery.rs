@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_left_takes_as_long_as_what_is_done() {
+    fn time_left_is_extrapolated_from_recovered_logs() {
         let progress = RecoveryProgress::new(10);
         progress.start(WallMs(1_000));
         for index in [1_100, 1_200, 1_300] {

@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn other_connections_are_served_while_the_thread_that_watched_the_sockets_waits_for_a_disk() {
+    fn other_connections_are_served_while_the_polling_thread_blocks_on_disk() {
         let runtime = Builder::new_multi_thread()
             .worker_threads(2)
             .enable_io()

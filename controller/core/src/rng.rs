@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_seed_draws_the_same_and_either_half_counts() {
+    fn rng_is_deterministic_and_uses_both_halves_of_the_seed() {
         let first = |seed| SeededRng::from_seed(seed).next_u64();
         assert_eq!(first(7), first(7));
         assert_ne!(first(7), first(8));

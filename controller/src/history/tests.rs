@@ -69,7 +69,7 @@ fn summarize(writer: &HistoryWriter) -> String {
 }
 
 #[test]
-fn a_restart_repeats_nothing_and_the_log_mends_a_torn_end() {
+fn restart_writes_no_duplicates_and_replay_repairs_a_torn_tail() {
     let (dir, mut image) = (tempfile::tempdir().unwrap(), Image::default());
     let (mut writer, _) = started(dir.path(), UNLIMITED, &image);
     advance(&mut writer, &mut image, 4);
@@ -92,7 +92,7 @@ fn a_restart_repeats_nothing_and_the_log_mends_a_torn_end() {
 }
 
 #[test]
-fn what_was_missed_is_a_gap() {
+fn missed_batches_leave_a_gap() {
     let (dir, mut image) = (tempfile::tempdir().unwrap(), Image::default());
     let (mut writer, _) = started(dir.path(), UNLIMITED, &image);
     advance(&mut writer, &mut image, 2);
@@ -102,7 +102,7 @@ fn what_was_missed_is_a_gap() {
 }
 
 #[test]
-fn the_oldest_goes_by_size_and_by_age_and_all_for_room() {
+fn history_is_pruned_by_size_and_age_and_deleted_on_low_disk_space() {
     let limits = [(Some(4_000), None), (None, Some(0))];
     for (bytes_max, age_max_ms) in limits {
         let (dir, mut image) = (tempfile::tempdir().unwrap(), Image::default());

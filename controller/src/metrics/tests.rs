@@ -68,7 +68,7 @@ fn led_by(leader: i32) -> Delta {
 }
 
 #[test]
-fn elections_are_told_apart_by_what_the_new_leader_held() {
+fn elections_are_counted_as_isr_elr_or_unclean() {
     let metrics = metrics();
     let counts = || {
         let of = |name: &str| {
@@ -91,7 +91,7 @@ fn elections_are_told_apart_by_what_the_new_leader_held() {
 }
 
 #[test]
-fn what_the_driver_does_is_counted() {
+fn driver_activity_is_counted() {
     let metrics = metrics();
     metrics.new_active_controllers.inc();
     metrics.commands.inc_by(2);
@@ -119,7 +119,7 @@ fn what_the_driver_does_is_counted() {
 }
 
 #[test]
-fn a_controller_that_still_opens_its_log_is_not_ready() {
+fn controller_is_not_ready_while_it_opens_its_log() {
     let clock = Arc::new(SimClock::new(WallMs(1_000)));
     let watch = ControllerHealth::new(metrics(), clock, None);
     let reason = "starting: the metadata log is being opened";
@@ -128,7 +128,7 @@ fn a_controller_that_still_opens_its_log_is_not_ready() {
 
 /// It refused every new topic and was ready all the same.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_controller_whose_disk_has_no_room_is_not_ready_and_says_so() {
+async fn controller_with_a_full_disk_is_not_ready_and_reports_why() {
     let dir = tempfile::tempdir().unwrap();
     let (_leading, active) = watch::channel(Some(Term(1)));
     let (room, space) = watch::channel(DiskSpace::Enough);

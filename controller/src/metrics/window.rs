@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_older_than_two_windows_does_not_count() {
+    fn samples_older_than_two_windows_are_ignored() {
         let at = |seconds: u64| Moment::from_nanos(seconds * 1_000_000_000);
         let recent = WindowedStats::default();
         for (second, amount) in [(5, 1_000.0), (35, 60.0), (65, 20.0)] {

@@ -235,7 +235,7 @@ impl TestQuorum {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_one_member_is_told_all_are_told_in_the_same_order() {
+async fn all_members_apply_the_same_batches_in_the_same_order() {
     let cluster = TestQuorum::start().await;
     for n in 0..20 {
         cluster.commit(format!("batch {n}")).await;
@@ -249,7 +249,7 @@ async fn what_one_member_is_told_all_are_told_in_the_same_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_proposal_bound_to_another_term_is_refused() {
+async fn proposal_bound_to_another_term_is_rejected() {
     let cluster = TestQuorum::start().await;
     cluster.commit("first".into()).await;
     let (at, term) = cluster.leader().await;
@@ -269,7 +269,7 @@ async fn a_proposal_bound_to_another_term_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_stops_answers_what_others_asked_and_takes_no_more() {
+async fn stopping_member_finishes_in_flight_calls_and_accepts_no_more() {
     let cluster = TestQuorum::start().await;
     let (at, _) = cluster.leader().await;
     let quorum = &cluster.members[at].as_ref().unwrap().quorum;
@@ -287,7 +287,7 @@ async fn a_member_that_stops_answers_what_others_asked_and_takes_no_more() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_was_away_is_told_what_it_missed() {
+async fn restarted_member_catches_up() {
     let mut cluster = TestQuorum::start().await;
     cluster.commit("before".into()).await;
     let (leader, _) = cluster.leader().await;
@@ -302,7 +302,7 @@ async fn a_member_that_was_away_is_told_what_it_missed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_on_a_new_disk_learns_from_a_snapshot_what_the_log_no_longer_has() {
+async fn member_on_a_new_disk_catches_up_from_a_snapshot() {
     let mut cluster = TestQuorum::start().await;
     let (leader, _) = cluster.leader().await;
     let lost = (leader + 1) % 3;
@@ -339,7 +339,7 @@ async fn a_member_on_a_new_disk_learns_from_a_snapshot_what_the_log_no_longer_ha
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_restarts_from_its_snapshot_and_what_follows() {
+async fn member_restarts_from_its_snapshot_and_log_tail() {
     let mut cluster = TestQuorum::start().await;
     for n in 0..30 {
         cluster.commit(format!("batch {n}")).await;
@@ -379,7 +379,7 @@ async fn a_member_restarts_from_its_snapshot_and_what_follows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_controller_that_an_earlier_leader_left_without_its_vote_gets_it_back() {
+async fn voter_demoted_by_an_earlier_leader_is_promoted_again() {
     let cluster = TestQuorum::start().await;
     cluster.commit("first".into()).await;
     let (leader, _) = cluster.leader().await;
@@ -419,7 +419,7 @@ fn copy(from: &Path, to: &Path) {
 
 /// As a backup does it, or a snapshot of the machine.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_disk_that_was_put_back_to_an_older_state_is_found_out() {
+async fn disk_restored_from_an_older_copy_is_detected() {
     let mut cluster = TestQuorum::start().await;
     cluster.commit("before the copy".into()).await;
     let (leader, _) = cluster.leader().await;
@@ -452,7 +452,7 @@ async fn a_disk_that_was_put_back_to_an_older_state_is_found_out() {
 
 /// Its log is that of another directory, or of a leader that went before it had everything.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_controller_that_holds_some_of_the_log_without_a_vote_gets_one() {
+async fn non_voter_with_a_partial_log_becomes_a_voter() {
     let mut cluster = TestQuorum::start().await;
     cluster.commit("first".into()).await;
     let (leader, _) = cluster.leader().await;
@@ -522,7 +522,7 @@ impl TestNode {
 
 /// A leader that is deposed between the two entries of a change leaves two sets of voters, and each needs a majority.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_change_of_the_voters_that_was_left_halfway_is_finished() {
+async fn interrupted_voter_change_is_completed() {
     let cluster = TestQuorum::start().await;
     cluster.commit("first".into()).await;
     let (leader, _) = cluster.leader().await;
@@ -543,7 +543,7 @@ async fn a_change_of_the_voters_that_was_left_halfway_is_finished() {
 
 /// As between the end of the driver and that of the quorum, when a node stops while another leads.
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_committed_after_the_driver_has_ended_is_no_fault() {
+async fn commit_after_the_driver_exits_is_not_an_error() {
     let mut cluster = TestQuorum::start().await;
     let driver = cluster.members[0].as_mut().unwrap().tasks.remove(0);
     driver.abort();

@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_disk_has_its_vote_at_the_last_step_and_the_others_keep_theirs() {
+    fn new_disk_is_a_voter_only_after_the_joint_config_ends() {
         assert!(!is_voter_in(&StoredMembership::default(), 3, "disk-3"));
         assert!(
             !is_voter_in(&membership(&[&[1, 2, 3]]), 3, "new"),

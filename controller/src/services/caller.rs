@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_broker_that_names_no_client_asks_with_its_own_rights() {
+    fn request_without_a_client_runs_with_the_brokers_own_permissions() {
         let client = v1::Caller {
             principal: "User:alice".to_owned(),
             client_host: "10.0.0.1".to_owned(),

@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_denied_in_part_is_found() {
+    fn denials_are_found_in_partially_failed_replies() {
         let deletion = |refused| DeleteTopicResult {
             name: Some("orders".to_owned()),
             topic: None,

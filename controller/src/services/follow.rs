@@ -324,7 +324,7 @@ mod tests {
     /// A status that looked twice at who is active waited for the driver, which waited for the first look to end: both
     /// threads of the controller stood still for good.
     #[tokio::test(flavor = "multi_thread")]
-    async fn the_status_is_told_while_a_lead_comes_and_goes() {
+    async fn status_does_not_deadlock_while_leadership_changes() {
         let dir = tempfile::tempdir().unwrap();
         let (leading, active) = watch::channel(None);
         let (_, space) = watch::channel(DiskSpace::Enough);

@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_what_there_was_before_had_caught_up_then() {
+    fn observer_that_reaches_the_previous_end_was_caught_up_at_the_previous_contact() {
         let mut observers = Observers::default();
         observers.record_applied(1, 10, 20, at(1));
         assert_eq!(only(&mut observers, at(1)).last_caught_up_ms, None);
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_sent_counts_more_than_a_heartbeat_and_a_broker_that_is_gone_is_forgotten() {
+    fn sent_offset_overrides_heartbeats_and_idle_observers_expire() {
         let mut observers = Observers::default();
         observers.stream_opened(1, at(0));
         observers.record_sent(1, 30, 30, at(1));

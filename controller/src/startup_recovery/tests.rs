@@ -93,7 +93,7 @@ fn keep(_: &Path) {}
 /// Of every file of a directory that voted it is tried that it is whole, empty or gone, in all combinations. What is left
 /// never votes under the old id as if it were new.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_directory_that_lost_files_is_damaged_or_truly_new() {
+async fn directory_that_lost_files_is_damaged_or_gets_a_new_id() {
     let (root, others) = (tempfile::tempdir().unwrap(), others());
     let original = root.path().join("original");
     let id = initialized_dir(&original).await;
@@ -126,7 +126,7 @@ async fn a_directory_that_lost_files_is_damaged_or_truly_new() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_damaged_is_kept_and_the_controller_begins_under_another_id() {
+async fn damaged_files_are_kept_and_the_directory_gets_a_new_id() {
     let (root, others) = (tempfile::tempdir().unwrap(), others());
     let dir = root.path();
     let id = initialized_dir(dir).await;
@@ -152,7 +152,7 @@ async fn what_is_damaged_is_kept_and_the_controller_begins_under_another_id() {
 
 /// Nobody is there to learn from, and nobody can know better: its own log names it.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_only_controller_takes_its_log_up_again_when_it_is_told_the_cluster() {
+async fn sole_controller_recovers_its_log_once_cluster_id_is_configured() {
     let root = tempfile::tempdir().unwrap();
     let dir = root.path();
     let id = initialized_dir(dir).await;

@@ -33,7 +33,7 @@ fn eventually(sim: &mut Sim<'_>, world: &World, holds: impl Fn() -> bool) -> boo
 
 /// It was given its vote for being less than a hundred entries behind, and nobody led any more.
 #[test]
-fn a_newcomer_that_hangs_as_it_is_taken_in_costs_nothing() {
+fn learner_that_hangs_while_joining_does_not_stall_the_quorum() {
     let (world, mut sim) = growing(1, 1);
     let end = |node: usize| world.hosts[node].lock().status.end.unwrap_or(0);
     assert!(eventually(&mut sim, &world, || 0 < end(1)));
@@ -46,7 +46,7 @@ fn a_newcomer_that_hangs_as_it_is_taken_in_costs_nothing() {
 }
 
 #[test]
-fn a_founder_that_has_lost_its_disk_is_called_before_it_founds_again() {
+fn initial_voter_that_lost_its_disk_rejoins_instead_of_bootstrapping() {
     let (world, mut sim) = growing(2, 2);
     assert!(eventually(&mut sim, &world, || (0..3).all(|node| world.is_voter(node))));
     sim.crash(name(0));

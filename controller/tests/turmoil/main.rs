@@ -127,7 +127,7 @@ fn run_in_subprocess(seed: u64, fault_duration: Duration, trace: bool) -> String
 }
 
 #[test]
-fn seeds_keep_every_law() {
+fn seeds_keep_every_invariant() {
     if let Some(seed) = setting(CHILD_SEED_VAR) {
         return run_child(seed);
     }

@@ -52,7 +52,7 @@ fn watch(seed: u64, latency_ms: RangeInclusive<u64>, slowness: u64) -> Counts {
 /// Every heartbeat was given up after 50 ms, and the stream with it; the next one opened another stream first, for
 /// which 50 ms were not enough either. No heartbeat arrived, and the lead was lost every second.
 #[test]
-fn a_round_trip_of_eighty_milliseconds_elects_nobody() {
+fn round_trip_of_80_ms_causes_no_election() {
     for seed in 1..=3 {
         let seen = watch(seed, 36..=40, 1);
         assert_eq!(seen.elections, 0, "seed {seed}: {seen:?}");
@@ -62,7 +62,7 @@ fn a_round_trip_of_eighty_milliseconds_elects_nobody() {
 
 /// A heartbeat must not stand in line behind entries that are being written.
 #[test]
-fn followers_that_write_for_a_second_elect_nobody() {
+fn followers_with_one_second_writes_cause_no_election() {
     for seed in 1..=3 {
         let seen = watch(seed, 1..=4, 500);
         assert_eq!(seen.elections, 0, "seed {seed}: {seen:?}");

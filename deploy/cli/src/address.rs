@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_reads_back_as_it_is_written() {
+    fn address_round_trips_through_display() {
         for text in [
             "127.0.0.1:9092",
             "broker-1.example:1",
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_does_not_name_the_interface() {
+    fn tls_server_name_omits_the_ipv6_zone() {
         for (text, name) in [
             ("[fe80::1%eth0]:1", "fe80::1"),
             ("[::1]:1", "::1"),
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_dialled_is_no_address() {
+    fn invalid_addresses_are_rejected() {
         for text in [
             "",
             "broker",

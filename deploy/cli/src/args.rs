@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn up_starts_three_and_three_in_one_place_unless_told_otherwise() {
+    fn up_defaults_to_three_controllers_and_three_brokers() {
         let Command::Up(args) = Cli::parse_from(["millrace", "up"]).command else {
             panic!("up is up")
         };
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_may_be_repeated_and_hold_equals_signs() {
+    fn set_is_repeatable_and_values_may_contain_equals_signs() {
         let line = ["millrace", "up", "--set", "a.b=c=d", "--set", "e="];
         let Command::Up(args) = Cli::parse_from(line).command else {
             panic!("up is up")
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn several_brokers_may_be_named_and_json_goes_anywhere() {
+    fn bootstrap_takes_a_list_and_json_is_a_global_flag() {
         let line = [
             "millrace",
             "topic",
@@ -228,14 +228,14 @@ mod tests {
     }
 
     #[test]
-    fn whose_configuration_is_said_in_one_word() {
+    fn config_target_round_trips() {
         for text in ["topic:orders", "topic:a:b", "broker:3", "brokers"] {
             assert_eq!(text.parse::<ConfigTarget>().unwrap().to_string(), text);
         }
     }
 
     #[test]
-    fn a_watch_without_seconds_looks_every_two() {
+    fn watch_interval_defaults_to_two_seconds() {
         let Command::Status(args) = Cli::parse_from(["millrace", "status", "--watch"]).command else {
             panic!("status is status")
         };
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn an_offset_before_the_end_looks_like_an_option_and_is_none() {
+    fn negative_offset_is_not_parsed_as_an_option() {
         let line = ["millrace", "consume", "t", "--offset", "-5"];
         let Command::Consume(args) = Cli::parse_from(line).command else {
             panic!("consume is consume")
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_to_be_aborted_is_named_in_one_way_and_in_full() {
+    fn transaction_abort_requires_exactly_one_complete_target() {
         let is_understood = |words: &str| {
             let line = format!("millrace transaction abort {words}");
             Cli::try_parse_from(line.split_whitespace()).is_ok()
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_understood_ends_with_code_two() {
+    fn usage_errors_exit_with_code_two() {
         for line in [
             &["millrace"][..],
             &["millrace", "down"],

@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_span_is_seconds_unless_it_has_a_unit() {
+    fn duration_defaults_to_seconds() {
         for (text, millis) in [
             ("3", 3000),
             (" 0.5\r", 500),
@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_is_a_number_with_its_unit() {
+    fn validity_requires_a_unit() {
         assert_eq!(parse_validity("30d"), Ok(Duration::from_hours(30 * 24)));
         assert_eq!(parse_validity("45s"), Ok(Duration::from_secs(45)));
         for text in ["", "d", "30", "-1d", "1.5h", "1y", "40000d", "4000000000d", "3ä"] {
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_moment_is_in_utc_unless_it_has_a_zone() {
+    fn timestamp_defaults_to_utc() {
         for text in [
             "1970-01-02",
             "1970-01-02 00:00",
@@ -152,12 +152,12 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_number_is_a_span_or_is_refused(count in proptest::num::f64::ANY, unit in "(ms|s|m|h|d)") {
+        fn every_number_parses_as_a_duration_or_is_rejected(count in proptest::num::f64::ANY, unit in "(ms|s|m|h|d)") {
             prop_assert_eq!(parse_duration(&format!("{count}{unit}")).is_ok_and(|span| span <= FOREVER), 0.0 <= count);
         }
 
         #[test]
-        fn a_list_is_its_entries(entries in proptest::collection::vec((any::<i32>(), "[, \r\n]{1,3}"), 0..5), before in "[, ]?") {
+        fn comma_list_parses_to_its_entries(entries in proptest::collection::vec((any::<i32>(), "[, \r\n]{1,3}"), 0..5), before in "[, ]?") {
             let text = entries.iter().fold(before, |text, (entry, after)| format!("{text}{entry}{after}"));
             let selected: Vec<i32> = entries.iter().map(|entry| entry.0).collect();
             prop_assert_eq!(text.parse::<CommaList<i32>>().ok().map(|list| list.0), Some(selected).filter(|selected| !selected.is_empty()));

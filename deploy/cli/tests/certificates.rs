@@ -117,7 +117,7 @@ fn stdout_of(program: &str, args: &[&str], file: &Path) -> String {
 }
 
 #[test]
-fn a_node_gets_a_certificate_for_its_names_and_for_no_other_node() {
+fn node_certificate_has_its_own_names_and_node_uri() {
     let pki = PkiDir::with_cluster();
     let text = stdout_of(
         "openssl",
@@ -154,7 +154,7 @@ fn a_node_gets_a_certificate_for_its_names_and_for_no_other_node() {
 }
 
 #[test]
-fn java_reads_what_is_made() {
+fn keytool_reads_the_generated_truststore() {
     let pki = PkiDir::with_cluster();
     let text = stdout_of(
         "keytool",
@@ -165,7 +165,7 @@ fn java_reads_what_is_made() {
 }
 
 #[test]
-fn keys_are_their_owners_alone() {
+fn private_keys_have_mode_0600() {
     let pki = PkiDir::with_cluster();
     for name in [
         "authority/authority.pem",
@@ -178,7 +178,7 @@ fn keys_are_their_owners_alone() {
 }
 
 #[test]
-fn a_command_given_again_changes_nothing_and_one_with_more_adds_to_it() {
+fn create_is_idempotent_and_adds_new_subjects() {
     let pki = PkiDir::with_cluster();
     let before = pki.snapshot();
     let same = pki.run_ok(
@@ -202,7 +202,7 @@ fn a_command_given_again_changes_nothing_and_one_with_more_adds_to_it() {
 }
 
 #[test]
-fn no_key_is_overwritten_unless_that_is_asked_for() {
+fn keys_are_overwritten_only_with_replace() {
     let pki = PkiDir::with_cluster();
     let args = ["broker-1=other.example", "--client", "billing"];
     pki.assert_fails(
@@ -221,7 +221,7 @@ fn no_key_is_overwritten_unless_that_is_asked_for() {
 }
 
 #[test]
-fn what_is_not_understood_makes_nothing() {
+fn invalid_arguments_create_nothing() {
     let pki = PkiDir::new();
     for (args, expected) in [
         (&["broker-1"][..], "host names or addresses must follow"),
@@ -238,7 +238,7 @@ fn what_is_not_understood_makes_nothing() {
 }
 
 #[test]
-fn what_ends_first_stands_first_and_a_check_fails_when_that_is_soon() {
+fn list_sorts_by_expiry_and_check_fails_when_expiry_is_near() {
     let pki = PkiDir::with_cluster();
     pki.run_ok("create", &["--client", "guest", "--valid", "20d"]);
     let list = pki.run_ok("list", &[]);
@@ -261,7 +261,7 @@ fn what_ends_first_stands_first_and_a_check_fails_when_that_is_soon() {
 }
 
 #[test]
-fn those_that_end_soon_are_renewed_with_their_names_and_the_others_are_not() {
+fn renew_reissues_only_expiring_certificates_with_the_same_names() {
     let pki = PkiDir::with_cluster();
     pki.run_ok("create", &["broker-2=broker-2.example", "--valid", "20d"]);
     let (old, other) = (
@@ -289,7 +289,7 @@ fn those_that_end_soon_are_renewed_with_their_names_and_the_others_are_not() {
 
 /// At every moment the folders that others have may still be those of the step before.
 #[test]
-fn an_exchanged_authority_interrupts_nobody() {
+fn ca_rotation_keeps_trust_at_every_step() {
     let pki = PkiDir::with_cluster();
     let former = pki.0.path().join("former");
     fs::create_dir(&former).unwrap();
@@ -324,7 +324,7 @@ fn an_exchanged_authority_interrupts_nobody() {
 
 /// As if the power had gone after the first of several keys.
 #[test]
-fn a_step_that_was_interrupted_goes_on_where_it_stopped() {
+fn interrupted_rotation_step_resumes() {
     let pki = PkiDir::with_cluster();
     pki.run_ok("exchange", &["trust-both"]);
     let old = pki.text("broker-1/keystore.pem");
@@ -346,7 +346,7 @@ fn a_step_that_was_interrupted_goes_on_where_it_stopped() {
 }
 
 #[test]
-fn files_say_where_they_will_lie_and_go_on_to_say_so() {
+fn install_path_is_written_to_properties_and_remembered() {
     let pki = PkiDir::new();
     pki.run_ok("create", &["broker-1=a.example", "--at", "/etc/millrace/tls"]);
     pki.run_ok("create", &["broker-2=b.example"]);
@@ -363,7 +363,7 @@ fn files_say_where_they_will_lie_and_go_on_to_say_so() {
 }
 
 #[test]
-fn a_broken_file_is_named() {
+fn corrupt_file_is_named_in_the_error() {
     let pki = PkiDir::with_cluster();
     fs::write(pki.file("orders/keystore.pem"), "nothing").unwrap();
     pki.assert_fails(

@@ -180,7 +180,7 @@ fn position(lines: &[String], part: &str) -> usize {
 }
 
 #[tokio::test]
-async fn a_cluster_serves_and_stops_brokers_first_and_starts_again_as_the_same() {
+async fn cluster_stops_brokers_first_and_restarts_with_the_same_id() {
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
 
@@ -210,7 +210,7 @@ async fn a_cluster_serves_and_stops_brokers_first_and_starts_again_as_the_same()
 
 /// It asks its brokers as every client does, by the file that it prints.
 #[tokio::test]
-async fn a_protected_cluster_serves_whoever_has_the_certificate_that_is_told() {
+async fn secure_cluster_serves_clients_with_the_printed_config() {
     let fixture = Fixture::for_nodes(4);
     let mut up = fixture.up(&["--secure"]);
 
@@ -249,7 +249,7 @@ async fn a_protected_cluster_serves_whoever_has_the_certificate_that_is_told() {
 
 /// The command was killed, and its nodes with it.
 #[tokio::test]
-async fn a_terminal_that_is_closed_stops_a_cluster_in_order_and_habits_do_not() {
+async fn sighup_stops_the_cluster_gracefully_and_quit_and_usr_signals_are_ignored() {
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     up.ready_line().await;
@@ -264,7 +264,7 @@ async fn a_terminal_that_is_closed_stops_a_cluster_in_order_and_habits_do_not() 
 
 /// `millrace up 2>&1 | less` could not be stopped.
 #[tokio::test]
-async fn a_cluster_is_stopped_though_nobody_reads_what_is_told() {
+async fn cluster_stops_even_if_stderr_is_blocked() {
     let fixture = Fixture::new();
     let (_reader, mut writer) = std::io::pipe().unwrap();
     let size = rustix::pipe::fcntl_getpipe_size(&writer).unwrap();
@@ -277,7 +277,7 @@ async fn a_cluster_is_stopped_though_nobody_reads_what_is_told() {
 }
 
 #[tokio::test]
-async fn a_node_that_cannot_start_is_shown_with_its_last_words_and_ends_the_start() {
+async fn startup_failure_shows_the_node_log_and_stops_the_cluster() {
     let fixture = Fixture::new();
     let (code, lines) = fixture.up(&["--set", "broker.rack=broken"]).wait_for_exit().await;
     assert_eq!(code, Some(1), "{lines:#?}");
@@ -287,7 +287,7 @@ async fn a_node_that_cannot_start_is_shown_with_its_last_words_and_ends_the_star
 }
 
 #[tokio::test]
-async fn a_node_that_is_killed_is_reported_and_the_others_go_on() {
+async fn killed_node_is_reported_and_the_others_keep_running() {
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     let serving = up.ready_line().await;
@@ -307,7 +307,7 @@ async fn a_node_that_is_killed_is_reported_and_the_others_go_on() {
 }
 
 #[tokio::test]
-async fn nodes_end_with_a_command_that_is_killed() {
+async fn nodes_exit_when_up_is_killed() {
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     up.ready_line().await;
@@ -323,7 +323,7 @@ async fn nodes_end_with_a_command_that_is_killed() {
 }
 
 #[tokio::test]
-async fn two_cannot_run_in_one_directory() {
+async fn second_up_in_the_same_directory_is_rejected() {
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     up.ready_line().await;
@@ -337,7 +337,7 @@ async fn two_cannot_run_in_one_directory() {
 }
 
 #[tokio::test]
-async fn a_taken_port_begins_nothing() {
+async fn port_in_use_starts_nothing() {
     let fixture = Fixture::new();
     let held = TcpListener::bind(("127.0.0.1", fixture.port + 1)).unwrap();
     let (code, lines) = fixture.up(&[]).wait_for_exit().await;
@@ -355,7 +355,7 @@ async fn a_taken_port_begins_nothing() {
 }
 
 #[tokio::test]
-async fn a_start_that_is_refused_leaves_no_lock_in_a_directory_that_was_there() {
+async fn rejected_start_leaves_no_lock_file() {
     let fixture = Fixture::new();
     std::fs::create_dir(fixture.cluster()).unwrap();
     let held = TcpListener::bind(("127.0.0.1", fixture.port + 1)).unwrap();
@@ -371,7 +371,7 @@ async fn a_start_that_is_refused_leaves_no_lock_in_a_directory_that_was_there() 
 }
 
 #[tokio::test]
-async fn a_wrong_setting_begins_nothing() {
+async fn invalid_setting_starts_nothing() {
     let fixture = Fixture::new();
     let (code, lines) = fixture.up(&["--set", "num.partitions=0"]).wait_for_exit().await;
     assert_eq!(code, Some(2), "{lines:#?}");
@@ -384,7 +384,7 @@ async fn a_wrong_setting_begins_nothing() {
 
 /// With fewer brokers than the cluster was begun with it started silently, and its partitions lacked their replicas.
 #[tokio::test]
-async fn no_broker_that_holds_data_is_left_out() {
+async fn start_is_rejected_if_it_omits_a_broker_with_data() {
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     up.ready_line().await;
@@ -403,7 +403,7 @@ async fn no_broker_that_holds_data_is_left_out() {
 }
 
 #[tokio::test]
-async fn a_setting_that_comes_too_late_is_said_to() {
+async fn first_start_setting_warns_on_a_later_start() {
     const LATE: &[&str] = &["--set", "min.insync.replicas=2"];
     let fixture = Fixture::new();
     let mut first = fixture.up(LATE);
@@ -426,7 +426,7 @@ async fn a_setting_that_comes_too_late_is_said_to() {
 
 /// Brokers wait for controllers to take their leaderships over; where none runs that was a long and silent wait.
 #[tokio::test]
-async fn without_controllers_brokers_that_wait_for_them_are_stopped_soon() {
+async fn brokers_are_stopped_promptly_without_controllers() {
     let fixture = Fixture::new();
     let mut up = fixture.up(&["--set", "broker.rack=stubborn"]);
     let serving = up.ready_line().await;
@@ -457,7 +457,7 @@ async fn without_controllers_brokers_that_wait_for_them_are_stopped_soon() {
 
 /// They were killed, and the next start had to check their logs.
 #[tokio::test]
-async fn without_controllers_brokers_are_asked_again_and_end_in_order() {
+async fn brokers_exit_cleanly_on_a_second_sigterm_without_controllers() {
     let fixture = Fixture::new();
     let mut up = fixture.up(&["--set", "broker.rack=patient"]);
     let serving = up.ready_line().await;
@@ -486,7 +486,7 @@ async fn without_controllers_brokers_are_asked_again_and_end_in_order() {
 
 /// The command that begins a node again made a process that Ctrl-C did not stop, and the next start found its port taken.
 #[tokio::test]
-async fn what_is_begun_again_by_hand_is_stopped_with_the_rest() {
+async fn manually_restarted_node_is_stopped_with_the_cluster() {
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     let serving = up.ready_line().await;
@@ -521,7 +521,7 @@ async fn what_is_begun_again_by_hand_is_stopped_with_the_rest() {
 
 /// With the last node that it had begun it lost sight of those begun by hand: they ended, and it stayed with none.
 #[tokio::test]
-async fn the_end_of_the_last_node_is_noticed_where_that_was_begun_by_hand() {
+async fn exit_of_a_manually_started_last_node_is_detected() {
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     let serving = up.ready_line().await;
@@ -552,7 +552,7 @@ async fn the_end_of_the_last_node_is_noticed_where_that_was_begun_by_hand() {
 
 /// "Another process listens there; choose other ports", it said, and with other ports the directory was taken.
 #[tokio::test]
-async fn nodes_of_the_same_cluster_that_still_run_are_named() {
+async fn leftover_nodes_of_the_same_cluster_are_reported() {
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     up.ready_line().await;
@@ -591,7 +591,7 @@ async fn nodes_of_the_same_cluster_that_still_run_are_named() {
 
 /// Every write with acks=all waited once a broker was away, and nothing had told so.
 #[tokio::test]
-async fn a_minimum_that_so_few_brokers_cannot_reach_is_warned_of_when_it_is_taken() {
+async fn unreachable_min_isr_warns_only_at_the_first_start() {
     const HIGH: &[&str] = &["--set", "min.insync.replicas=5"];
     let warning = "warning: min.insync.replicas=5: with 2 brokers";
     let fixture = Fixture::new();
@@ -615,7 +615,7 @@ async fn a_minimum_that_so_few_brokers_cannot_reach_is_warned_of_when_it_is_take
 
 /// One controller of three can take nothing over either, and was waited for a minute.
 #[tokio::test]
-async fn brokers_that_wait_for_too_few_controllers_are_stopped_soon() {
+async fn brokers_are_stopped_promptly_without_a_controller_majority() {
     let fixture = Fixture::for_nodes(5);
     let mut up = fixture.up_with("3", &["--set", "broker.rack=stubborn"]);
     let serving = up.ready_line().await;
@@ -642,7 +642,7 @@ async fn brokers_that_wait_for_too_few_controllers_are_stopped_soon() {
 /// A shell, an editor or a debugger whose words name a node was taken for that node: nothing could begin beside it, and at
 /// the end of a command it was stopped.
 #[tokio::test]
-async fn a_process_that_only_names_a_node_is_let_alone() {
+async fn process_that_only_mentions_a_node_in_its_arguments_is_ignored() {
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     let serving = up.ready_line().await;

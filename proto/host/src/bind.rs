@@ -20,7 +20,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reason_comes_with_what_to_do_about_it() {
+    fn bind_error_includes_a_next_step() {
         let message = |kind: ErrorKind| describe_bind_error(&kind.into());
         assert!(message(ErrorKind::AddrInUse).ends_with("stop it, or configure another port"));
         assert!(message(ErrorKind::AddrNotAvailable).contains("no such address"));

@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_simulated_clock_moves_only_when_told() {
+    fn simulated_clock_moves_only_when_advanced() {
         let clock = SimClock::new(WallMs(1_000));
         clock.advance(Duration::from_millis(5));
         clock.set_wall(WallMs(7));

@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_reserve_grows_with_the_limit_up_to_a_bound() {
+    fn fd_reserve_grows_with_the_limit_up_to_a_cap() {
         let last_of =
             |room_is: FdHeadroom, limit: u64| (0..limit).rev().find(|fd| headroom(*fd, limit) == room_is);
         for (limit, enough, reserved) in [(64, 47, 55), (400, 299, 349), (1_048_576, 1_032_191, 1_040_383)] {
@@ -77,7 +77,7 @@ mod tests {
 
     /// A broker served no more clients than the soft limit, though it may raise it.
     #[test]
-    fn a_process_takes_what_it_may_have() {
+    fn raise_fd_limit_raises_the_soft_limit_to_the_hard_limit() {
         let limit = raise_fd_limit().unwrap();
         assert_eq!(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX), limit);
         assert_eq!(fd_headroom(&io::stderr()), FdHeadroom::Available);

@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_seed_gives_one_stream() {
+    fn same_seed_gives_the_same_stream() {
         let (a, b, other) = (
             SeededEntropy::new(7),
             SeededEntropy::new(7),
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn the_machines_entropy_is_not_constant() {
+    fn os_entropy_is_not_constant() {
         let (mut a, mut b) = ([0; 16], [0; 16]);
         OsEntropy.fill(&mut a);
         OsEntropy.fill(&mut b);

@@ -83,7 +83,7 @@ mod tests {
     const V2: &str = "30 24 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate";
 
     #[test]
-    fn every_group_around_the_process_counts() {
+    fn limits_of_all_ancestor_cgroups_are_found() {
         let files = [
             ("/sys/fs/cgroup/pod/box/memory.max", "max"),
             ("/sys/fs/cgroup/pod/box/memory.high", "700"),
@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn a_container_that_sees_itself_as_the_top_has_its_limit_there() {
+    fn limit_is_found_at_the_root_of_a_cgroup_namespace() {
         assert_eq!(
             limits_for("0::/", V2, &[("/sys/fs/cgroup/memory.max", "900")]),
             [900]
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn version_1_is_found_beside_an_empty_version_2() {
+    fn cgroup_v1_is_found_next_to_an_empty_v2() {
         let mounts = format!(
             "31 24 0:27 /docker/a1 /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu\n\
              32 24 0:28 /docker/a1 /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\n{V2}"
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_tells_its_memory() {
+    fn total_memory_is_parsed_from_meminfo() {
         assert_eq!(
             total_memory("MemTotal:       24683520 kB\nMemFree: 1 kB"),
             Some(24_683_520 * 1024)

@@ -50,7 +50,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     #[test]
-    fn a_secret_is_its_owners_alone_also_where_others_could_read_what_was_there() {
+    fn private_file_has_mode_0600_even_if_the_old_file_was_readable() {
         let dir = tempfile::tempdir().unwrap();
         let (path, left) = (dir.path().join("key"), dir.path().join("key.tmp"));
         for old in [&path, &left] {

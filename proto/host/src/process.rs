@@ -108,20 +108,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_reached_a_disk_is_told_from_what_was_asked_for() {
+    fn disk_bytes_counts_storage_io_not_syscall_bytes() {
         let io = "rchar: 9\nwchar: 8\nread_bytes: 4096\nwrite_bytes: 512\ncancelled_write_bytes: 7\n";
         assert_eq!(disk_bytes(io), Some((4096, 512)));
         assert_eq!(disk_bytes(""), None);
     }
 
     #[test]
-    fn a_process_can_be_without_huge_pages() {
+    fn huge_pages_can_be_disabled() {
         disable_huge_pages().unwrap();
         assert!(rustix::thread::transparent_huge_pages_are_disabled().unwrap());
     }
 
     #[test]
-    fn a_name_with_brackets_and_spaces_moves_no_field() {
+    fn stat_fields_are_parsed_despite_parentheses_and_spaces_in_the_name() {
         let stat = "7 (a ) b) S 1 7 7 0 -1 4194560 1 2 3 4 120 30 5 6 20 0 9 0 100 200 300";
         assert_eq!(
             [11, 12, 17].map(|index| stat_field(stat, index)),
@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn an_ignored_signal_is_one_of_the_mask() {
+    fn ignored_signals_are_read_from_the_mask() {
         let status = "Name:\ta\nSigBlk:\tffffffffffffffff\nSigIgn:\t0000000000001001\n";
         let found: Vec<i32> = (-1..100)
             .filter(|number| is_signal_ignored(status, *number))

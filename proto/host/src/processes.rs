@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn this_process_is_found_with_all_that_is_asked_of_it() {
+    fn own_process_is_listed_with_its_usage_and_launch_spec() {
         let own = Process::from_pid(std::process::id());
         assert!(Process::all().contains(&own));
         assert!(1 << 20 < own.cpu_and_memory().unwrap().1);
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_a_file_open_does_not_hold_its_lock() {
+    fn open_but_unlocked_file_is_not_listed_as_locked() {
         let (own, dir) = (
             Process::from_pid(std::process::id()),
             tempfile::tempdir().unwrap(),
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn who_listens_holds_the_socket() {
+    fn listening_process_owns_the_socket() {
         for address in ["127.0.0.1:0", "[::1]:0"] {
             let Ok(listener) = std::net::TcpListener::bind(address) else {
                 assert_eq!(address, "[::1]:0", "without IPv6 only");
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn a_connection_is_no_listener() {
+    fn established_connection_is_not_a_listener() {
         let row = |state| format!("  0: 0100007F:2384 00000000:0000 {state} 0:0 00:0 0 0 0 77 1 0");
         assert_eq!(parse_listening_socket(&row("0A"), &[9092]), Some(77));
         assert_eq!(parse_listening_socket(&row("01"), &[9092]), None);

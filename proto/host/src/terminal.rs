@@ -20,7 +20,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_terminal_gets_colour_and_only_while_nobody_forbids_it() {
+    fn color_needs_a_terminal_and_no_color_unset() {
         assert!(supports_color(true, None));
         assert!(supports_color(true, Some(OsStr::new(""))));
         assert!(!supports_color(true, Some(OsStr::new("1"))));

@@ -66,13 +66,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_line_is_read_as_it_was_saved() {
+    fn each_line_is_decoded_in_its_own_encoding() {
         let mixed = b"# Gr\xf6\xdfe, 5 \x80\r\nrack=Z\xc3\xbcrich\n\xef\xbb\xbfb=c";
         assert_eq!(decode_text(mixed).unwrap(), "# Größe, 5 €\r\nrack=Zürich\nb=c");
     }
 
     #[test]
-    fn what_cannot_be_read_is_called_by_its_name() {
+    fn decode_error_names_the_encoding() {
         for (bytes, name) in [
             (&b"\xff\xfe\0\0a\0\0\0"[..], "UTF-32"),
             (b"\xff\xfea\0b", "UTF-16"),
@@ -88,7 +88,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_text_reads_back_from_each_form_of_unicode(text in "[a-z#ü ]{8}[^\0\u{feff}]*", bom_len in "\u{feff}?") {
+        fn text_round_trips_through_each_unicode_encoding(text in "[a-z#ü ]{8}[^\0\u{feff}]*", bom_len in "\u{feff}?") {
             let saved = format!("{bom_len}{text}");
             prop_assert_eq!(&decode_text(saved.as_bytes()).unwrap(), &text);
             for order in [u16::to_le_bytes, u16::to_be_bytes] {

@@ -15,7 +15,7 @@ fn for_each_disk(check: impl Fn(&dyn Disk, PathBuf)) {
 }
 
 #[test]
-fn what_is_written_by_position_is_read_by_position() {
+fn positional_writes_are_read_back() {
     for_each_disk(|disk, dir| {
         let file = disk.open(&dir.join("a"), OpenMode::CreateNew).unwrap();
         file.write_at(b"hello", 2).unwrap();
@@ -37,7 +37,7 @@ fn what_is_written_by_position_is_read_by_position() {
 }
 
 #[test]
-fn opening_respects_what_exists() {
+fn open_modes_respect_existing_files() {
     for_each_disk(|disk, dir| {
         let path = dir.join("a");
         assert_eq!(
@@ -70,7 +70,7 @@ fn opening_respects_what_exists() {
 }
 
 #[test]
-fn a_directory_lists_its_own_names_sorted() {
+fn list_returns_direct_entries_sorted() {
     for_each_disk(|disk, dir| {
         disk.create_dir_all(&dir.join("b/c")).unwrap();
         disk.open(&dir.join("a"), OpenMode::CreateNew)
@@ -96,7 +96,7 @@ fn a_directory_lists_its_own_names_sorted() {
 }
 
 #[test]
-fn renaming_a_directory_takes_its_files_along_and_removing_it_too() {
+fn directory_rename_and_removal_include_its_files() {
     for_each_disk(|disk, dir| {
         disk.create_dir_all(&dir.join("old")).unwrap();
         let open = disk.open(&dir.join("old/f"), OpenMode::CreateNew).unwrap();
@@ -124,7 +124,7 @@ fn a_lock_excludes_until_it_is_dropped() {
 }
 
 #[test]
-fn a_replaced_file_has_the_new_contents_and_leaves_no_other_name() {
+fn replace_file_writes_new_contents_and_leaves_no_temp_file() {
     for_each_disk(|disk, dir| {
         let path = dir.join("checkpoint");
         replace_file(disk, &path, b"first, and longer").unwrap();
@@ -140,7 +140,7 @@ fn a_replaced_file_has_the_new_contents_and_leaves_no_other_name() {
 }
 
 #[test]
-fn a_crash_keeps_what_was_synced_and_at_most_a_prefix_of_the_rest() {
+fn crash_keeps_synced_data_and_a_prefix_of_unsynced_writes() {
     let mut lengths = std::collections::BTreeSet::new();
     for seed in 0..64 {
         let disk = SimDisk::new();
@@ -199,7 +199,7 @@ fn a_new_name_is_lost_unless_its_directory_was_synced() {
 }
 
 #[test]
-fn a_full_disk_takes_a_prefix_and_recovers_when_space_is_there() {
+fn full_disk_writes_a_prefix_and_recovers_when_space_is_freed() {
     let disk = SimDisk::new();
     disk.create_dir_all(Path::new("/d")).unwrap();
     let file = disk.open(Path::new("/d/f"), OpenMode::CreateNew).unwrap();
@@ -245,7 +245,7 @@ fn a_failed_or_lying_sync_saves_nothing() {
 }
 
 #[test]
-fn what_a_failed_sync_left_behind_is_read_until_the_power_fails_and_no_later_sync_saves_it() {
+fn data_of_a_failed_sync_stays_readable_but_is_never_persisted() {
     for seed in 0..16 {
         let disk = SimDisk::new();
         let written = file(&disk);
@@ -266,7 +266,7 @@ fn what_a_failed_sync_left_behind_is_read_until_the_power_fails_and_no_later_syn
 }
 
 #[test]
-fn what_is_written_again_after_a_failed_sync_is_saved_with_all_of_its_page_and_no_other() {
+fn rewrite_after_a_failed_sync_persists_only_its_own_page() {
     let disk = SimDisk::new();
     let file = file(&disk);
     file.write_at(&[1; 3 * 4096], 0).unwrap();
@@ -286,7 +286,7 @@ fn what_is_written_again_after_a_failed_sync_is_saved_with_all_of_its_page_and_n
 }
 
 #[test]
-fn writes_that_failed_in_the_background_are_told_once_to_each_who_may_not_know() {
+fn writeback_error_is_reported_once_per_handle() {
     let disk = SimDisk::new();
     let (first, path) = (file(&disk), Path::new("/d/f"));
     let second = disk.open(path, OpenMode::Write).unwrap();
@@ -304,7 +304,7 @@ fn writes_that_failed_in_the_background_are_told_once_to_each_who_may_not_know()
 }
 
 #[test]
-fn what_nobody_heard_of_is_told_to_whoever_opens_the_file_next() {
+fn unreported_writeback_error_is_reported_to_the_next_opener() {
     let disk = SimDisk::new();
     let written = file(&disk);
     written.write_at(b"gone", 0).unwrap();
@@ -319,7 +319,7 @@ fn what_nobody_heard_of_is_told_to_whoever_opens_the_file_next() {
 }
 
 #[test]
-fn what_was_refused_is_gone_at_once_when_memory_is_short() {
+fn data_of_a_failed_writeback_is_lost_on_cache_eviction() {
     let disk = SimDisk::new();
     let file = file(&disk);
     file.write_at(b"there", 0).unwrap();
@@ -332,7 +332,7 @@ fn what_was_refused_is_gone_at_once_when_memory_is_short() {
 }
 
 #[test]
-fn what_was_cut_off_before_a_failed_sync_does_not_come_back() {
+fn blocks_truncated_before_a_failed_sync_do_not_reappear() {
     let disk = SimDisk::new();
     let file = file(&disk);
     file.write_at(&[1; 2 * 4096], 0).unwrap();
@@ -349,7 +349,7 @@ fn what_was_cut_off_before_a_failed_sync_does_not_come_back() {
 }
 
 #[test]
-fn a_removed_file_takes_room_until_nobody_has_it_open() {
+fn removed_file_uses_space_until_its_last_handle_closes() {
     let disk = SimDisk::new();
     let (first, path) = (file(&disk), Path::new("/d/f"));
     first.write_at(b"1234", 0).unwrap();
@@ -366,7 +366,7 @@ fn a_removed_file_takes_room_until_nobody_has_it_open() {
 }
 
 #[test]
-fn without_room_for_names_nothing_is_created_and_what_is_there_can_be_replaced() {
+fn inode_exhaustion_blocks_creation_but_allows_replacement() {
     let disk = SimDisk::new();
     drop(file(&disk));
     let [there, new] = ["/d/f", "/d/g"].map(Path::new);
@@ -385,7 +385,7 @@ fn without_room_for_names_nothing_is_created_and_what_is_there_can_be_replaced()
 }
 
 #[test]
-fn a_broken_device_answers_nothing_and_loses_nothing() {
+fn broken_device_fails_every_call_and_loses_no_data() {
     let disk = SimDisk::new();
     let file = file(&disk);
     file.write_at(b"there", 0).unwrap();
@@ -421,7 +421,7 @@ fn a_flipped_bit_is_seen_before_and_after_a_crash() {
 }
 
 #[test]
-fn a_bit_that_is_flipped_before_the_sync_is_flipped_after_a_crash_that_kept_the_write() {
+fn bit_flipped_before_sync_stays_flipped_after_a_crash() {
     for seed in 0..20 {
         let disk = SimDisk::new();
         disk.create_dir_all(Path::new("/d")).unwrap();
@@ -438,7 +438,7 @@ fn a_bit_that_is_flipped_before_the_sync_is_flipped_after_a_crash_that_kept_the_
 }
 
 #[test]
-fn the_next_write_to_a_file_of_a_kind_is_damaged_and_no_other() {
+fn corrupt_next_write_affects_one_write_to_a_matching_file() {
     let disk = SimDisk::new();
     disk.create_dir_all(Path::new("/d")).unwrap();
     let [log, index] = ["/d/f.log", "/d/f.index"].map(|name| {

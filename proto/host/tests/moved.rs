@@ -23,7 +23,7 @@ fn names(dir: &Path) -> Vec<String> {
 
 /// The link went, and the records stayed on the other disk for ever.
 #[test]
-fn removing_a_linked_directory_removes_what_the_link_leads_to_and_nothing_else() {
+fn removing_a_symlinked_directory_removes_only_its_target() {
     let (here, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let moved = other.path().join("moved");
     fs::create_dir(&moved).unwrap();
@@ -41,7 +41,7 @@ fn removing_a_linked_directory_removes_what_the_link_leads_to_and_nothing_else()
 }
 
 #[test]
-fn a_directory_that_holds_more_than_files_stays_with_that() {
+fn symlink_target_with_subdirectories_keeps_them() {
     let (here, disk) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     file(&disk.path().join("a.log"));
     fs::create_dir(disk.path().join("lost+found")).unwrap();
@@ -57,7 +57,7 @@ fn a_directory_that_holds_more_than_files_stays_with_that() {
 }
 
 #[test]
-fn a_link_to_nothing_to_a_file_or_to_where_it_lies_goes_alone() {
+fn link_to_nothing_a_file_or_an_ancestor_is_only_unlinked() {
     let here = tempfile::tempdir().unwrap();
     file(&here.path().join("a file"));
     for target in ["nothing", "a file", ".", ".."] {
@@ -70,7 +70,7 @@ fn a_link_to_nothing_to_a_file_or_to_where_it_lies_goes_alone() {
 
 /// Java takes record locks, and earlier versions of this program took the other kind.
 #[test]
-fn a_lock_of_either_kind_keeps_us_out_and_ours_keeps_both_out() {
+fn lock_conflicts_with_both_flock_and_fcntl_locks() {
     let here = tempfile::tempdir().unwrap();
     let path = here.path().join(".lock");
     drop(OsDisk.lock(&path).unwrap());

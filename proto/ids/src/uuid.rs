@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn stray_bits_in_the_last_character_are_refused() {
+    fn stray_bits_in_the_last_character_are_rejected() {
         assert_eq!("AAAAAAAAAAAAAAAAAAAAAB".parse::<Uuid>(), Err(ParseUuidError));
     }
 

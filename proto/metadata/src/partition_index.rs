@@ -136,7 +136,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn bits_are_a_set(steps in prop::collection::vec((any::<bool>(), 0..2, 0..2_u128, prop_oneof![0..3, 61..67, 126..130]), 0..200)) {
+        fn bitmap_index_behaves_like_a_set(steps in prop::collection::vec((any::<bool>(), 0..2, 0..2_u128, prop_oneof![0..3, 61..67, 126..130]), 0..200)) {
             let (mut bits, mut set, mut rebuilt) = (PartitionsByBroker::default(), BTreeSet::new(), PartitionsByBroker::default());
             for (is_in, broker, topic, index) in steps {
                 let (broker, id) = (BrokerId(broker), PartitionId { topic: TopicId(Uuid(topic)), index: PartitionIndex(index) });

@@ -155,7 +155,7 @@ fn authorizer(open: bool) -> Authorizer {
 
 proptest! {
     #[test]
-    fn rules_are_found_as_if_all_were_looked_through(
+    fn authorize_matches_a_linear_scan_of_all_acls(
         acl_list in acl_lists(40),
         name in select(NAMES),
         user in select(&["alice", "bob", "carol"][..]),
@@ -178,7 +178,7 @@ proptest! {
 
     /// Whoever may write to some topic may write to one of these: every name in a rule, what begins so, and one in no rule.
     #[test]
-    fn somebody_may_do_something_where_there_is_a_name_with_which_he_may(acl_list in acl_lists(12), from in select(ADDRESSES)) {
+    fn authorize_by_resource_type_allows_iff_some_resource_is_allowed(acl_list in acl_lists(12), from in select(ADDRESSES)) {
         let (principal, host): (Principal, IpAddr) = (Principal::user("alice"), from.parse().unwrap());
         let acls = acls(&acl_list);
         let context = AuthContext { principal: &principal, host };
@@ -198,7 +198,7 @@ proptest! {
     }
 
     #[test]
-    fn a_filter_finds_what_it_matches_and_patterns_stay_together(
+    fn filter_returns_all_matches_grouped_by_pattern(
         acl_list in acl_lists(40),
         resource_type in proptest::option::of(select(TYPES)),
         name in proptest::option::of(select(NAMES)),
@@ -234,7 +234,7 @@ proptest! {
     }
 
     #[test]
-    fn a_range_covers_what_begins_with_the_same_bits(
+    fn cidr_range_matches_addresses_with_the_same_prefix(
         base in any::<u32>(),
         length in 0_usize..=32,
         flipped in 0_usize..32,
@@ -285,7 +285,7 @@ fn a_prefix_may_be_one_letter_long() {
 }
 
 #[test]
-fn super_users_may_do_what_is_forbidden() {
+fn super_users_bypass_deny_acls() {
     let acl = Acl {
         resource_type: ResourceType::Cluster,
         pattern_type: PatternType::Literal,
@@ -337,7 +337,7 @@ fn hosts_are_addresses_ranges_or_names() {
 
 /// BC-157: the default of users or client ids is nobody of that name, and the most specific quota counts.
 #[test]
-fn the_most_specific_quota_counts_and_then_the_next() {
+fn most_specific_quota_applies() {
     use EntityName::Default;
     let named = |name: &str| EntityName::Named(name.to_owned());
     let (user, client) = (|| named("u"), || named("c"));

@@ -343,7 +343,7 @@ fn check_invariants(image: &Image) {
 
 proptest! {
     #[test]
-    fn what_is_dumped_comes_back(choices in choices()) {
+    fn snapshot_round_trips(choices in choices()) {
         let (_, images) = history(&choices);
         let image = images.last().unwrap();
         let again = Image::from_snapshot(image.snapshot_header(), snapshot_records(image)).unwrap();
@@ -352,7 +352,7 @@ proptest! {
     }
 
     #[test]
-    fn batches_may_be_cut_anywhere(choices in choices(), cuts in proptest::collection::vec(any::<u8>(), 1..8)) {
+    fn batch_boundaries_do_not_affect_the_image(choices in choices(), cuts in proptest::collection::vec(any::<u8>(), 1..8)) {
         let (records, images) = history(&choices);
         let mut image = Image::default();
         for batch in batches(&records, &cuts, Term(4)) {
@@ -365,7 +365,7 @@ proptest! {
     }
 
     #[test]
-    fn a_delta_leads_from_one_image_to_the_other(choices in choices(), from in any::<u8>()) {
+    fn applying_a_delta_yields_the_target_image(choices in choices(), from in any::<u8>()) {
         let (_, images) = history(&choices);
         let before = &images[usize::from(from) % images.len()];
         let after = images.last().unwrap();
@@ -377,7 +377,7 @@ proptest! {
     }
 
     #[test]
-    fn a_delta_gathered_while_applying_is_the_one_found_by_comparing(choices in choices()) {
+    fn tracked_delta_equals_the_compared_delta(choices in choices()) {
         let (records, _) = history(&choices);
         let before = Image::default();
         let mut after = before.clone();
@@ -389,13 +389,13 @@ proptest! {
     }
 
     #[test]
-    fn every_state_on_the_way_is_sound(choices in choices()) {
+    fn every_intermediate_image_satisfies_the_invariants(choices in choices()) {
         let (_, images) = history(&choices);
         images.iter().for_each(check_invariants);
     }
 
     #[test]
-    fn a_batch_that_does_not_follow_is_skipped_and_changes_nothing(
+    fn batch_with_wrong_offset_or_term_is_skipped(
         choices in choices(),
         shift in prop_oneof![-3_i64..0, 1_i64..4],
     ) {

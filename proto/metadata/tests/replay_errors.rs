@@ -81,7 +81,7 @@ fn replay_error(record: Record) -> ReplayErrorKind {
 }
 
 #[test]
-fn a_registration_keeps_or_raises_its_epoch_and_never_runs_ahead() {
+fn registration_epoch_never_decreases_or_exceeds_its_offset() {
     let out_of_order = |given: i64| ReplayErrorKind::BrokerEpochOutOfOrder {
         broker: BrokerId(1),
         current: Some(BrokerEpoch(1)),
@@ -107,7 +107,7 @@ fn a_registration_keeps_or_raises_its_epoch_and_never_runs_ahead() {
 }
 
 #[test]
-fn a_change_of_a_registration_names_the_incarnation() {
+fn registration_change_needs_the_current_broker_epoch() {
     let change = |broker, epoch| {
         Record::BrokerRegistrationChanged(BrokerRegistrationChanged {
             broker: BrokerId(broker),
@@ -130,7 +130,7 @@ fn a_change_of_a_registration_names_the_incarnation() {
 }
 
 #[test]
-fn names_and_ids_of_topics_are_taken_once() {
+fn topic_names_and_ids_are_unique() {
     let created = |topic, name: &str| Record::TopicCreated {
         topic,
         name: name.to_owned(),
@@ -162,7 +162,7 @@ fn partitions_are_dense_and_known() {
 }
 
 #[test]
-fn a_partition_that_breaks_a_law_is_refused() {
+fn partition_that_violates_an_invariant_is_rejected() {
     let invariant = |change: PartitionChanged| match replay_error(Record::PartitionChanged(change)) {
         ReplayErrorKind::InvalidPartition { invariant, .. } => invariant,
         other => panic!("{other}"),
@@ -208,7 +208,7 @@ fn a_partition_that_breaks_a_law_is_refused() {
 }
 
 #[test]
-fn leaders_count_up_and_so_do_changes() {
+fn changes_bump_the_partition_and_leader_epochs() {
     let mut image = image();
     let change = |leader| {
         Record::PartitionChanged(PartitionChanged {
@@ -246,7 +246,7 @@ fn producer_ids_never_go_back() {
 }
 
 #[test]
-fn a_level_that_this_build_cannot_run_stops_replay() {
+fn unsupported_feature_level_stops_replay() {
     let unsupported = |name: &str, level| ReplayErrorKind::UnsupportedFeature {
         name: name.to_owned(),
         level,
@@ -266,7 +266,7 @@ fn a_level_that_this_build_cannot_run_stops_replay() {
 }
 
 #[test]
-fn configuration_of_a_topic_goes_with_it() {
+fn deleting_a_topic_deletes_its_configuration() {
     let mut image = image();
     let resource = ConfigResource::Topic("orders".to_owned());
     let set = Record::ConfigChanged {
@@ -283,7 +283,7 @@ fn configuration_of_a_topic_goes_with_it() {
 }
 
 #[test]
-fn clearing_eligible_replicas_counts_as_a_change_where_there_were_any() {
+fn clearing_the_elr_bumps_the_partition_epoch_once() {
     let mut image = image();
     image
         .replay(&Record::EligibleReplicasCleared { topic: None })
@@ -300,7 +300,7 @@ fn clearing_eligible_replicas_counts_as_a_change_where_there_were_any() {
 /// A minimum that was altered while the only broker with the data was stopped in order left its partition without anybody
 /// who could lead it, for good.
 #[test]
-fn a_partition_without_in_sync_replicas_keeps_those_who_may_lead_it() {
+fn partition_with_an_empty_isr_keeps_its_elr() {
     let mut image = image();
     let mut left = PartitionChanged::new(partition(0));
     left.isr = Some(vec![]);
@@ -318,7 +318,7 @@ fn a_partition_without_in_sync_replicas_keeps_those_who_may_lead_it() {
 }
 
 #[test]
-fn a_rule_is_added_once_and_removed_once() {
+fn acl_is_added_once_and_removed_once() {
     let acl = Acl {
         resource_type: ResourceType::Topic,
         pattern_type: PatternType::Literal,

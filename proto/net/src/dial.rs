@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_silent_address_keeps_nobody_from_the_next() {
+    async fn unresponsive_address_does_not_delay_the_next() {
         let (timed_out, _held) = unresponsive_address().await;
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let there = listener.local_addr().unwrap();
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_refuses_is_named_when_nobody_is_there() {
+    async fn connection_refused_is_reported_when_all_addresses_fail() {
         let gone = TcpListener::bind("127.0.0.1:0")
             .await
             .unwrap()

@@ -57,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_is_called_something() {
+    fn canonical_hostname_is_not_empty() {
         assert!(!canonical_hostname().is_empty());
     }
 }

@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn every_address_is_listened_on_at_one_port() {
+    async fn all_addresses_listen_on_the_same_port() {
         let both = ["127.0.0.1:0", "127.0.0.2:0"].map(|address| address.parse().unwrap());
         let mut listener = bind_all(&both).unwrap().listen().unwrap();
         let addresses = listener.addresses().to_vec();
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_of_another_machine_is_left_out_and_a_taken_port_is_not() {
+    fn bind_skips_foreign_addresses_but_fails_on_a_port_in_use() {
         // 192.0.2.0/24 belongs to nobody.
         let with_other = |port| [([127, 0, 0, 1], port).into(), ([192, 0, 2, 1], port).into()];
         let found = bind_all(&with_other(0)).unwrap();
@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn without_a_host_clients_come_by_ipv4_as_such() {
+    async fn wildcard_listener_reports_ipv4_clients_as_ipv4() {
         let mut listener = bind(None, 0).unwrap().listen().unwrap();
         let port = listener.addresses()[0].port();
         let _client = TcpStream::connect(("127.0.0.1", port)).await.unwrap();

@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn keys_are_asked_for_and_tokens_are_posted_for() {
+    async fn jwks_uses_get_and_token_requests_use_post() {
         let good = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}";
         let (output, came) = fetch_from_stub(target("http://HERE/keys?all=1"), good).await;
         assert_eq!(came.unwrap(), "{}");
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whatever_else_is_answered_is_an_error_that_says_so() {
+    async fn unsuccessful_responses_are_descriptive_errors() {
         let endless = [
             b"HTTP/1.1 200 OK\r\n\r\n".as_slice(),
             &vec![b' '; MAX_BODY_BYTES + 1],
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_is_silent_is_not_waited_for() {
+    async fn unresponsive_server_times_out() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}/", listener.local_addr().unwrap());
         let error = fetch(target(&url), Duration::from_millis(50)).await.unwrap_err();
@@ -237,7 +237,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn addresses_that_cannot_be_meant_are_refused() {
+    async fn invalid_urls_are_rejected() {
         for (url, reason) in [
             (
                 "ftp://host/keys",

@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_resolver_holds_few_threads_and_its_late_answer_serves_a_later_dial() {
+    fn slow_resolver_uses_few_threads_and_its_late_result_serves_a_later_dial() {
         let request = |_| {
             let (speak, silence) = mpsc::channel();
             let results = start_lookup(("slow".into(), 1), move |_| {
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn no_answer_is_remembered() {
+    fn results_are_not_cached() {
         for last in [1, 2] {
             let mut results = start_lookup(("moving".into(), 1), move |_| Ok(at(last))).unwrap();
             assert_eq!(results.blocking_recv().unwrap(), Ok(at(last)));

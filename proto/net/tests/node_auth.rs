@@ -87,7 +87,7 @@ fn received_alert(received: &io::Result<usize>, alert: AlertDescription) -> bool
 const TLS_VERSIONS: &[&[TlsVersion]] = &[&[TlsVersion::V1_2], &[TlsVersion::V1_3]];
 
 #[tokio::test]
-async fn a_node_comes_in_and_is_known() {
+async fn node_is_accepted_with_its_principal() {
     let authority = TestCa::new();
     for versions in TLS_VERSIONS {
         let (node, authenticator) = (
@@ -103,7 +103,7 @@ async fn a_node_comes_in_and_is_known() {
 
 /// It looked to him as if the network failed, and he tried again for ever.
 #[tokio::test]
-async fn a_client_of_the_same_authority_hears_that_he_may_not_come_in() {
+async fn client_certificate_from_the_same_ca_gets_access_denied() {
     let authority = TestCa::new();
     for versions in TLS_VERSIONS {
         let (shop, authenticator) = (
@@ -130,7 +130,7 @@ async fn a_client_of_the_same_authority_hears_that_he_may_not_come_in() {
 }
 
 #[tokio::test]
-async fn tls_where_plain_text_is_spoken_is_answered_with_an_alert() {
+async fn tls_on_a_plaintext_listener_gets_an_alert() {
     let node = TestCa::new().node_security("node", TLS_VERSIONS[1]);
     let (admitted, received) = run_handshake(NodeAuthenticator::new(None), async |stream| {
         connect_and_read(&node, stream).await
@@ -147,7 +147,7 @@ async fn tls_where_plain_text_is_spoken_is_answered_with_an_alert() {
 }
 
 #[tokio::test]
-async fn plain_text_where_tls_is_spoken_is_told_apart_from_a_probe() {
+async fn plaintext_on_a_tls_listener_is_distinguished_from_a_probe() {
     let authority = TestCa::new();
     let authenticator = || NodeAuthenticator::new(Some(authority.node_security("node", TLS_VERSIONS[1])));
     let speaking = async |mut stream: TcpStream| {
@@ -170,7 +170,7 @@ async fn plain_text_where_tls_is_spoken_is_told_apart_from_a_probe() {
 }
 
 #[tokio::test]
-async fn in_plain_text_what_was_said_first_is_still_there() {
+async fn plaintext_check_does_not_consume_the_first_bytes() {
     let saying = async |mut stream: TcpStream| {
         stream.write_all(b"PRI").await.unwrap();
         stream

@@ -92,7 +92,7 @@ async fn authenticate(
 }
 
 #[tokio::test]
-async fn a_node_logs_in_and_is_known_and_then_speaks() {
+async fn node_authenticates_and_the_connection_is_usable() {
     for (user, mechanism) in [("node", SaslMechanism::Plain), ("node", SCRAM), ("own", SCRAM)] {
         let (admitted, authenticated) =
             authenticate(authenticator(), &caller(user, "secret", mechanism)).await;
@@ -109,7 +109,7 @@ async fn a_node_logs_in_and_is_known_and_then_speaks() {
 }
 
 #[tokio::test]
-async fn a_connection_ends_with_its_login() {
+async fn connection_closes_when_its_session_expires() {
     let short = BTreeMap::from([(SCRAM, Duration::ZERO)]);
     let (admitted, authenticated) = authenticate(
         authenticator_with_sessions(short),
@@ -123,7 +123,7 @@ async fn a_connection_ends_with_its_login() {
 }
 
 #[tokio::test]
-async fn a_wrong_password_is_told_at_both_ends() {
+async fn wrong_password_is_reported_on_both_sides() {
     for mechanism in [SaslMechanism::Plain, SCRAM] {
         let (admitted, authenticated) =
             authenticate(authenticator(), &caller("node", "hunter2", mechanism)).await;
@@ -143,7 +143,7 @@ async fn a_wrong_password_is_told_at_both_ends() {
 }
 
 #[tokio::test]
-async fn a_user_of_clients_is_no_node() {
+async fn ordinary_user_is_not_accepted_as_a_node() {
     let (admitted, authenticated) = authenticate(authenticator(), &caller("shop", "secret", SCRAM)).await;
     let rejection = admitted.unwrap_err();
     assert_eq!(rejection.kind(), "no_node");
@@ -157,7 +157,7 @@ async fn a_user_of_clients_is_no_node() {
 }
 
 #[tokio::test]
-async fn a_mechanism_that_is_not_enabled_is_told_with_those_that_are() {
+async fn disabled_mechanism_error_lists_the_enabled_ones() {
     let other = SaslMechanism::Scram(ScramMechanism::Sha512);
     let (admitted, authenticated) = authenticate(authenticator(), &caller("node", "secret", other)).await;
     for message in [
@@ -172,7 +172,7 @@ async fn a_mechanism_that_is_not_enabled_is_told_with_those_that_are() {
 }
 
 #[tokio::test]
-async fn who_does_not_log_in_and_who_need_not_are_told_so() {
+async fn sasl_mismatch_is_reported_in_both_directions() {
     let speaking = async |mut stream: TcpStream| {
         stream
             .write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
@@ -207,7 +207,7 @@ proptest! {
 
     /// Whatever it is, it ends, and nobody comes in by it.
     #[test]
-    fn nobody_comes_in_by_nonsense(
+    fn random_bytes_never_authenticate(
         name in prop::sample::select(vec![&b"PLAIN"[..], b"SCRAM-SHA-256", b"x"]),
         tokens in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..40), 0..4),
         rest in prop::collection::vec(any::<u8>(), 0..9),

@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_is_told_when_it_begins_and_then_once_a_minute_with_how_often_it_was() {
+    fn repeated_denial_is_logged_at_once_and_then_once_a_minute_with_a_count() {
         let mut state = DenialState::default();
         let action: Vec<(u64, u64)> = (0..200)
             .filter_map(|second| match state.record(denied("orders"), at(second)) {
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_makes_up_names_takes_no_more_than_so_much_memory_and_is_told_in_one_line() {
+    fn many_distinct_names_use_bounded_memory_and_one_log_line() {
         let mut state = DenialState::default();
         let name = |n: usize| format!("{n}{}", "x".repeat(30_000));
         for n in 0..KEYS_MAX {
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_begins_no_line_of_its_own() {
+    fn newlines_in_a_name_are_escaped() {
         assert_eq!(truncate_name("a\nERROR b"), "a\\nERROR b");
     }
 }

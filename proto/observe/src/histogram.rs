@@ -220,7 +220,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bucket_ends_behind_what_it_holds_and_at_most_an_eighth_later() {
+    fn bucket_upper_bound_is_within_an_eighth_of_the_value() {
         for us in (0..100_000).chain([1 << 20, (1 << 26) + 12_345]) {
             let end = bucket_upper_bound(bucket_index(us));
             assert!(us < end, "{us} is in the bucket that ends at {end}");
@@ -229,13 +229,13 @@ mod tests {
     }
 
     #[test]
-    fn what_takes_for_ever_counts_as_two_minutes() {
+    fn very_long_durations_count_as_two_minutes() {
         assert_eq!(bucket_index(u64::MAX), BUCKETS - 1);
         assert_eq!(bucket_upper_bound(BUCKETS - 1), 1 << MAX_EXPONENT);
     }
 
     #[test]
-    fn quantiles_are_of_the_last_one_to_two_minutes() {
+    fn quantiles_cover_the_last_one_to_two_minutes() {
         let histogram = LatencyHistogram::default();
         let at = |seconds: u64| Moment::from_nanos(Duration::from_secs(seconds).as_nanos() as u64);
         let median = |now| histogram.summary(now).get_quantile()[0].value();
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quantile_that_few_reach_is_theirs() {
+    fn outlier_shows_only_in_the_highest_quantile() {
         let histogram = LatencyHistogram::default();
         (0..99).for_each(|_| histogram.record(Duration::from_millis(1)));
         histogram.record(Duration::from_millis(50));

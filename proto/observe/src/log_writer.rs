@@ -327,7 +327,7 @@ mod tests {
 
     /// Whoever logged waited for the reader, and a broker stood still.
     #[test]
-    fn a_reader_that_sleeps_holds_nobody_up_and_misses_the_oldest_lines_only() {
+    fn stalled_reader_blocks_no_writer_and_loses_only_the_oldest_lines() {
         let (writer, results, took) = scripted_writer();
         let line = |number: usize| format!("{number:0>1023}\n");
         let count = 3 * MAX_BUFFERED_BYTES / 1024;
@@ -358,7 +358,7 @@ mod tests {
 
     /// Whoever comes back after hours still sees why the process ended.
     #[test]
-    fn the_last_lines_are_left_in_the_pipe_of_a_reader_that_sleeps() {
+    fn last_lines_are_left_in_the_pipe_of_a_stalled_reader() {
         let (mut reader, writer) = io::pipe().unwrap();
         let log_writer = LogWriter::for_stream(writer);
         for number in 0..30_000 {
@@ -384,7 +384,7 @@ mod tests {
 
     /// That lines were missing was told to nobody.
     #[test]
-    fn lines_that_cannot_be_written_are_counted_and_that_is_told_once_they_can_be() {
+    fn lost_lines_are_counted_and_reported_when_writing_resumes() {
         let (writer, results, written) = scripted_writer();
         for kind in [ErrorKind::StorageFull, ErrorKind::BrokenPipe] {
             results.send(Err(kind.into())).unwrap();
@@ -401,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn a_torn_line_spoils_no_other_and_what_is_only_late_is_written() {
+    fn torn_line_does_not_corrupt_the_next_and_transient_errors_are_retried() {
         let (writer, results, written) = scripted_writer();
         results.send(Ok(3)).unwrap();
         results.send(Err(ErrorKind::StorageFull.into())).unwrap();

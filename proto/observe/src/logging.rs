@@ -28,7 +28,7 @@ mod tests {
     use tracing::Level;
 
     #[test]
-    fn parts_have_levels_of_their_own() {
+    fn targets_have_their_own_levels() {
         let configured = parse_filter("info, broker=debug,").unwrap();
         assert!(configured.would_enable("broker::node", &Level::DEBUG));
         assert!(!configured.would_enable("controller", &Level::DEBUG));
@@ -37,7 +37,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_list_of_levels_chooses_nothing() {
+    fn invalid_filter_parses_to_none() {
         for text in ["", " ", ",", "info=loud", "a=b=c"] {
             assert!(parse_filter(text).is_none(), "{text}");
         }

@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_is_told_when_it_begins_and_then_ever_more_rarely() {
+    fn repeated_rejection_is_logged_at_growing_intervals() {
         let (mut state, from) = (RejectionState::default(), IpAddr::from([10, 0, 0, 7]));
         let told: Vec<(u64, u64)> = (0..1_000)
             .filter_map(|second| {
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crowd_takes_no_more_than_so_much_memory() {
+    fn many_addresses_use_bounded_memory() {
         let mut state = RejectionState::default();
         let from = |last: u8| IpAddr::from([10, 0, 0, last]);
         let told = (0..200).filter_map(|last| state.record("CONTROLLER", from(last), "is no node", at(1)));

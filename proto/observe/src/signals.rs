@@ -111,7 +111,7 @@ mod tests {
 
     /// A node ended on the spot, as by a power cut, when its terminal was closed or somebody wanted a thread dump.
     #[tokio::test]
-    async fn what_asks_to_stop_is_heard_and_habits_end_nothing() {
+    async fn stop_signals_are_delivered_and_other_signals_are_ignored() {
         let mut signals = Signals::install().unwrap();
         for ignored in IGNORED_SIGNALS {
             kill_process(getpid(), ignored).unwrap();

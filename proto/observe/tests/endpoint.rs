@@ -74,7 +74,7 @@ fn a_process_that_is_not_ready_is_alive_and_says_why() {
 }
 
 #[test]
-fn what_is_counted_is_scraped_with_its_name_and_kind() {
+fn scrape_shows_each_metric_with_its_name_and_type() {
     let (_runtime, address, process) = start_endpoint();
     process.works.inc_by(3);
     process.metrics.register_collector(|collected| {
@@ -110,7 +110,7 @@ fn what_is_counted_is_scraped_with_its_name_and_kind() {
 }
 
 #[test]
-fn what_is_no_get_of_a_known_path_is_refused() {
+fn unknown_path_or_method_is_rejected() {
     let (_runtime, address, _process) = start_endpoint();
     assert_eq!(http_request(address, "GET /").0, "HTTP/1.1 404 Not Found");
     assert_eq!(
@@ -120,7 +120,7 @@ fn what_is_no_get_of_a_known_path_is_refused() {
 }
 
 #[test]
-fn connections_that_say_nothing_or_read_nothing_keep_no_probe_waiting() {
+fn idle_or_non_reading_connections_do_not_block_probes() {
     let (_runtime, address, _process) = start_endpoint();
     let silent = (0..100).map(|_| TcpStream::connect(address).unwrap());
     let deaf = (0..100).map(|_| {
@@ -136,7 +136,7 @@ fn connections_that_say_nothing_or_read_nothing_keep_no_probe_waiting() {
 }
 
 #[test]
-fn a_taken_port_is_refused() {
+fn bind_fails_on_a_port_in_use() {
     let (_runtime, address, _process) = start_endpoint();
     let refused = bind("127.0.0.1", address.port()).unwrap_err();
     assert_eq!(refused.kind(), std::io::ErrorKind::AddrInUse);

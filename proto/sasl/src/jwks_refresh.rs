@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn many_logins_with_an_unknown_key_cause_one_fetch() {
+    async fn many_refresh_requests_cause_one_fetch() {
         let (fetch, request_count) = issuer(|_| true);
         let refresher = JwksRefresher::new(&settings(), &fetch);
         let began = Instant::now();
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn keys_stay_while_their_issuer_is_away() {
+    async fn keys_are_kept_while_the_issuer_is_unreachable() {
         let (fetch, request_count) = issuer(|count| count == 2 || count > 6);
         let refresher = JwksRefresher::new(&settings(), &fetch);
         let (began, mut state) = (Instant::now(), refresher.state.clone());
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn nobody_fetches_for_a_keeper_that_is_gone() {
+    async fn dropping_the_refresher_stops_fetching() {
         let (fetch, _) = issuer(|_| true);
         let refresher = JwksRefresher::new(&settings(), &fetch);
         let mut state = refresher.state.clone();

@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_has_a_token_and_maybe_more() {
+    fn parses_token_authzid_and_extensions() {
         assert_eq!(encode("a.b.c"), b"n,,\x01auth=Bearer a.b.c\x01\x01");
         let message = encode("a.b.c");
         let parsed = parse(&message).unwrap();
@@ -102,7 +102,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_token_comes_through(token in "[-_.a-zA-Z0-9]{1,80}", noise in "[n,a=uthBer \x01]{0,40}") {
+        fn every_token_round_trips(token in "[-_.a-zA-Z0-9]{1,80}", noise in "[n,a=uthBer \x01]{0,40}") {
             let message = encode(&token);
             prop_assert_eq!(parse(&message).unwrap().token, &token);
             let _ = parse(noise.as_bytes());

@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_token_is_asked_for_as_kafka_does_and_renewed_in_time() {
+    async fn token_is_requested_as_in_kafka_and_refreshed_before_expiry() {
         let clock = Arc::new(SimClock::new(WallMs(START * 1_000)));
         // When the next token is made; below zero the issuer is away.
         let issued_at = Arc::new(AtomicI64::new(START));
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_file_has_the_token_itself() {
+    async fn token_is_read_from_a_file() {
         let clock = Arc::new(SimClock::new(WallMs(START * 1_000)));
         for (content, expected) in [
             (" a.b.c\n", Ok("a.b.c")),

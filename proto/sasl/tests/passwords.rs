@@ -89,7 +89,7 @@ fn send_token(exchange: Option<ServerExchange>, token: &[u8]) -> SaslStep {
 }
 
 #[test]
-fn a_password_lets_in_by_each_mechanism() {
+fn correct_password_authenticates_with_each_mechanism() {
     for (mechanism, tokens) in [(PLAIN, 1), (SCRAM_256, 2)] {
         let (response, count) = run_exchange(mechanism, "alice", "wonder");
         let SaslStep::Authenticated(_, authenticated) = response else {
@@ -107,7 +107,7 @@ fn a_password_lets_in_by_each_mechanism() {
 }
 
 #[test]
-fn nobody_is_told_whether_a_user_exists() {
+fn client_cannot_tell_whether_a_user_exists() {
     for (mechanism, client_message, tokens) in [
         (PLAIN, "Authentication failed: Invalid username or password", 1),
         (
@@ -136,7 +136,7 @@ fn nobody_is_told_whether_a_user_exists() {
 }
 
 #[test]
-fn an_unknown_user_is_asked_the_same_each_time() {
+fn unknown_user_gets_the_same_salt_each_time() {
     let server = server();
     let request_count = |user: &str| {
         let response = send_token(
@@ -154,13 +154,13 @@ fn an_unknown_user_is_asked_the_same_each_time() {
 }
 
 #[test]
-fn a_credential_is_good_for_its_own_mechanism() {
+fn credential_is_valid_only_for_its_own_mechanism() {
     let rejected = expect_refusal(run_exchange(SCRAM_512, "alice", "wonder").0);
     assert_eq!(rejected.reason, "there is no such user for SCRAM-SHA-512");
 }
 
 #[test]
-fn nobody_acts_as_somebody_else() {
+fn authorization_id_must_match_the_user() {
     let client_message =
         "Authentication failed: Client requested an authorization id that is different from username";
     let server = server();
@@ -179,7 +179,7 @@ fn nobody_acts_as_somebody_else() {
 }
 
 #[test]
-fn delegation_tokens_are_refused_with_the_reason() {
+fn delegation_tokens_are_rejected_with_a_reason() {
     let rejected = expect_refusal(send_token(
         server().start("SCRAM-SHA-256"),
         b"n,,n=id,r=abc,tokenauth=true",
@@ -188,7 +188,7 @@ fn delegation_tokens_are_refused_with_the_reason() {
 }
 
 #[test]
-fn what_is_no_login_is_refused() {
+fn malformed_messages_are_rejected() {
     let server = server();
     for token in [
         &b""[..],

@@ -145,7 +145,7 @@ fn oauth_client_settings() -> SaslClientSettings {
 }
 
 #[tokio::test]
-async fn a_good_token_lets_in_until_it_ends() {
+async fn valid_token_authenticates_until_it_expires() {
     let issuer = Issuer::new();
     let fetch = issuer.fetch(valid_claims());
     let server = server(settings(), &fetch).await;
@@ -166,7 +166,7 @@ async fn a_good_token_lets_in_until_it_ends() {
 }
 
 #[tokio::test]
-async fn each_claim_counts() {
+async fn each_claim_is_validated() {
     let issuer = Issuer::new();
     let server = server(settings(), &issuer.fetch(valid_claims())).await;
     let credentials = |name: &str, value: Value| {
@@ -225,7 +225,7 @@ async fn each_claim_counts() {
 }
 
 #[tokio::test]
-async fn what_is_not_asked_for_may_be_anything() {
+async fn claims_that_are_not_configured_are_not_checked() {
     let any = JwtSettings {
         audiences: Vec::new(),
         issuer: None,
@@ -243,7 +243,7 @@ async fn what_is_not_asked_for_may_be_anything() {
 }
 
 #[tokio::test]
-async fn only_signatures_of_the_issuer_count() {
+async fn only_the_issuers_signature_is_accepted() {
     let issuer = Issuer::new();
     let server = server(settings(), &issuer.fetch(valid_claims())).await;
     let part = |json: Value| BASE64_URL_SAFE_NO_PAD.encode(json.to_string());
@@ -289,7 +289,7 @@ async fn only_signatures_of_the_issuer_count() {
 }
 
 #[tokio::test]
-async fn the_client_hears_why_before_it_is_refused() {
+async fn client_gets_the_error_challenge_before_the_rejection() {
     let issuer = Issuer::new();
     let mut late = valid_claims();
     late["exp"] = json!(NOW - 60);
@@ -312,7 +312,7 @@ async fn the_client_hears_why_before_it_is_refused() {
 }
 
 #[tokio::test]
-async fn nobody_acts_as_somebody_else() {
+async fn authorization_id_must_match_the_tokens_principal() {
     let issuer = Issuer::new();
     let server = server(settings(), &issuer.fetch(valid_claims())).await;
     let message = format!(
@@ -332,7 +332,7 @@ async fn nobody_acts_as_somebody_else() {
 }
 
 #[tokio::test]
-async fn without_keys_the_operator_is_told_why() {
+async fn rejection_reason_explains_a_missing_jwks() {
     let fetch: FetchFn = Arc::new(|_| async { Err("nobody is there".to_owned()) }.boxed());
     let server = server(settings(), &fetch).await;
     let rejected = authenticate(&server, &Issuer::new().sign(&valid_claims())).unwrap_err();

@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_resource_survives_the_wire() {
+    fn config_resource_round_trips() {
         let resources = [
             ConfigResource::Topic("orders".into()),
             ConfigResource::Broker(BrokerId(2)),
@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn a_resource_that_is_none_is_malformed() {
+    fn missing_resource_is_malformed() {
         let error = ConfigResource::try_from(v1::ConfigResource::default()).unwrap_err();
         assert_eq!(error.field, "resource");
     }

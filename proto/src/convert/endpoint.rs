@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_endpoint_survives_the_wire() {
+    fn endpoint_round_trips() {
         let endpoint = Endpoint {
             listener: "PLAINTEXT".into(),
             host: "localhost".into(),

@@ -45,7 +45,7 @@ fn a_broker_and_the_command_read_their_files_in_every_encoding() {
 }
 
 #[test]
-fn empty_variables_are_no_values_and_lists_may_be_untidy() {
+fn empty_variables_are_unset_and_lists_tolerate_whitespace() {
     let cluster = (Cluster::builder().environment(Role::Broker, "MILLRACE_CONF_LOG_DIRS", ""))
         .environment(Role::Controller, "MILLRACE_CONF_NODE_ID", " ")
         .start()
@@ -68,7 +68,7 @@ fn empty_variables_are_no_values_and_lists_may_be_untidy() {
 }
 
 #[test]
-fn one_directory_named_twice_is_called_that_without_any_controller() {
+fn duplicate_log_dir_is_reported_without_a_controller() {
     let cluster = Cluster::builder().prepare().unwrap();
     let (data, link) = (cluster.data_dir(broker(1)).unwrap(), cluster.dir().join("link"));
     std::os::unix::fs::symlink(&data, &link).unwrap();
@@ -91,7 +91,7 @@ fn one_directory_named_twice_is_called_that_without_any_controller() {
 }
 
 #[test]
-fn the_records_of_a_text_are_its_lines_as_an_editor_shows_them() {
+fn produce_splits_lines_in_every_encoding() {
     const TEXT: &str = "Äpfel;4\npears;5\n";
     let cluster = cluster_with_records(&[0]);
     let last = |count: u32| {

@@ -39,7 +39,7 @@ fn a_topic_gets_more_partitions_and_never_fewer() {
 }
 
 #[test]
-fn offsets_are_reset_only_when_that_is_asked_for() {
+fn offsets_are_reset_only_with_execute() {
     let cluster = cluster_with_records(&[10, 20]);
     run(&cluster, "group reset-offsets g --to-earliest").expect_exit(1, "g has no committed offsets");
     run(&cluster, "group reset-offsets g --topic t --shift-by 1")
@@ -64,7 +64,7 @@ fn offsets_are_reset_only_when_that_is_asked_for() {
 }
 
 #[test]
-fn what_a_group_uses_is_neither_reset_nor_deleted() {
+fn offsets_of_an_active_group_cannot_be_reset_or_deleted() {
     let cluster = cluster_with_records(&[1]);
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("old", 1, 1)).unwrap();
     run(
@@ -93,7 +93,7 @@ fn what_a_group_uses_is_neither_reset_nor_deleted() {
 }
 
 #[test]
-fn a_check_is_not_content_with_a_controller_that_learns_until_it_is_removed() {
+fn status_check_fails_until_a_stuck_learner_is_removed() {
     let mut cluster = Cluster::builder().controllers(3).start().unwrap();
     let (third, bootstrap) = (controller(3), cluster.bootstrap());
     let status = |cluster: &Cluster| quorum::status(&cluster.address(quorum::active_now(cluster)?)?);

@@ -42,7 +42,7 @@ fn a_member_outlives_the_restart_of_every_broker_and_reads_each_record_once() {
 
 /// The leader that hangs is also the broker that the command asks for everything else.
 #[test]
-fn a_leader_that_hangs_holds_up_no_other_and_no_timeout() {
+fn hung_leader_blocks_neither_other_partitions_nor_the_timeout() {
     let mut cluster = brokers(2)
         .set("broker.session.timeout.ms", 600_000)
         .start()
@@ -101,7 +101,7 @@ fn a_slow_output_is_not_blamed_on_a_leader() {
 }
 
 #[test]
-fn a_topic_that_is_made_anew_is_read_from_its_beginning() {
+fn recreated_topic_is_read_from_the_beginning() {
     let cluster = cluster_with_records(&[30_000]);
     // More than a pipe holds: the reader asks nothing while there is no topic.
     let mut reader = RunningCommand::spawn(
@@ -121,7 +121,7 @@ fn a_topic_that_is_made_anew_is_read_from_its_beginning() {
 }
 
 #[test]
-fn a_damaged_batch_costs_only_what_is_behind_it() {
+fn corrupt_batch_blocks_only_the_records_after_it() {
     let mut cluster = cluster_with_records(&[10, 10]);
     run_with_input(&cluster, "produce t --partition 0", "damaged\n").success();
     cluster.terminate(broker(1)).unwrap();
@@ -154,7 +154,7 @@ fn a_damaged_batch_costs_only_what_is_behind_it() {
 }
 
 #[test]
-fn an_offset_past_the_end_is_told_and_never_committed() {
+fn offset_past_the_end_is_reported_and_never_committed() {
     let cluster = cluster_with_records(&[37, 5]);
     for how in ["--timeout 60", "--exit-at-end", "--group g --timeout 60"] {
         assert_eq!(
@@ -177,7 +177,7 @@ fn an_offset_past_the_end_is_told_and_never_committed() {
 }
 
 #[test]
-fn a_group_whose_place_is_deleted_goes_on_at_the_oldest_record_and_says_so() {
+fn consumer_at_a_deleted_offset_resumes_at_the_log_start_and_warns() {
     let cluster = cluster_with_records(&[100]);
     run(&cluster, "consume t --group g --from-beginning --max-messages 17").success();
     assert_eq!(

@@ -3,7 +3,7 @@
 use tests::conformance;
 
 #[test]
-fn offsets_sessions_pages_and_texts_are_as_with_apache_kafka() {
+fn offset_deletion_and_response_details_match_apache_kafka() {
     let cluster = conformance::cluster().unwrap().start().unwrap();
     let counts = conformance::check(&cluster.bootstrap(), &["groupadmin/offset-delete", "details/"]).unwrap();
     assert_eq!(counts.same, 8, "{:#?}", counts.lines);

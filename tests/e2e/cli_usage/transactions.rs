@@ -107,7 +107,7 @@ fn first_error(topics: &[u8]) -> i16 {
 }
 
 #[test]
-fn looking_for_transactions_makes_no_topic_for_them() {
+fn listing_transactions_does_not_create_the_state_topic() {
     let cluster = start_cluster(brokers(1));
     assert_eq!(run(&cluster, "transaction list").success(), "no transactions\n");
     run(&cluster, "transaction describe nobody").expect_exit(1, "no such transactional id");
@@ -120,7 +120,7 @@ fn looking_for_transactions_makes_no_topic_for_them() {
 }
 
 #[test]
-fn consume_prints_what_is_committed_and_ends_behind_a_marker() {
+fn consume_prints_committed_records_and_ends_after_a_marker() {
     let cluster = start_cluster(brokers(1));
     let billing = producer(&cluster.bootstrap(), "billing");
     write(&billing, &[(0, "kept")]);
@@ -215,7 +215,7 @@ fn an_open_transaction_is_shown_and_aborted_whole_or_not_at_all() {
 }
 
 #[test]
-fn what_hangs_is_found_also_among_offsets_and_ended_by_the_command_that_is_shown() {
+fn hanging_transactions_are_listed_and_aborted_by_the_suggested_command() {
     let cluster = start_cluster(brokers(1).set("transaction.partition.verification.enable", false));
     let healthy = producer(&cluster.bootstrap(), "healthy");
     write(&healthy, &[(1, "open")]);
@@ -254,7 +254,7 @@ fn what_hangs_is_found_also_among_offsets_and_ended_by_the_command_that_is_shown
 
 /// With so many producers, one now and then ends between the question to its leader and that to its coordinator.
 #[test]
-fn transactions_that_end_while_they_are_looked_at_never_hang() {
+fn transactions_that_end_during_the_scan_are_not_reported_as_hanging() {
     let cluster = start_cluster(brokers(1));
     let (bootstrap, enough) = (&cluster.bootstrap(), &AtomicBool::new(false));
     let commit = |busy: &Producer| {
@@ -291,7 +291,7 @@ fn transactions_that_end_while_they_are_looked_at_never_hang() {
 
 /// No broker that lives lists the transaction, as if nobody knew it.
 #[test]
-fn a_transaction_whose_coordinator_is_away_does_not_hang() {
+fn transaction_with_an_offline_coordinator_is_not_reported_as_hanging() {
     let mut cluster = start_cluster(brokers(2));
     let on_the_other = NewTopic::new("__transaction_state", -1, -1).assigned(&[(0, &[2])]);
     queries::create_topic(&cluster.bootstrap(), on_the_other).unwrap();
@@ -308,7 +308,7 @@ fn a_transaction_whose_coordinator_is_away_does_not_hang() {
 
 /// Its coordinator leaves it out of the list without a word.
 #[test]
-fn a_transaction_that_a_rule_hides_does_not_hang() {
+fn transaction_hidden_by_an_acl_is_not_reported_as_hanging() {
     let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let builder = brokers(1).set("authorizer.class.name", authorizer);
     let cluster = start_cluster(builder.set("allow.everyone.if.no.acl.found", true));

@@ -9,7 +9,7 @@ use tests::raw::requests::NewTopic;
 use super::session::{RunningCommand, brokers, numbers, run, run_with_input};
 
 #[test]
-fn only_a_record_that_is_too_large_by_itself_is_refused_with_size_limit_and_key() {
+fn only_an_oversized_record_is_rejected_with_its_size_and_the_limit() {
     let cluster = brokers(1).start().unwrap();
     queries::create_topic(
         &cluster.bootstrap(),
@@ -35,7 +35,7 @@ fn only_a_record_that_is_too_large_by_itself_is_refused_with_size_limit_and_key(
 
 /// A connection gives up after 40 s, which is later than both.
 #[test]
-fn a_writer_and_a_reader_leave_a_leader_that_hangs_for_its_successor() {
+fn produce_and_consume_switch_from_a_hung_leader_to_the_new_one() {
     let mut cluster = brokers(2).start().unwrap();
     queries::create_topic(
         &cluster.bootstrap(),
@@ -58,7 +58,7 @@ fn a_writer_and_a_reader_leave_a_leader_that_hangs_for_its_successor() {
 
 /// They were told of a gap; librdkafka took a new epoch, and wrote records twice.
 #[test]
-fn batches_behind_one_that_came_too_early_to_a_new_leader_are_refused_as_it_was() {
+fn batches_pipelined_after_a_not_leader_error_get_the_same_error() {
     const NOT_LEADER: i16 = 6;
     const OUT_OF_ORDER: i16 = 45;
     let mut cluster = brokers(2).start().unwrap();

@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_due_at_one_moment_happens_in_the_order_of_putting_down() {
+    fn simultaneous_events_run_in_scheduling_order() {
         let mut queue = EventQueue::default();
         let at = Duration::from_millis;
         queue.schedule(at(2), "c");

@@ -285,7 +285,7 @@ mod tests {
 
     /// The first end that was told once took the stream away from under the other, which then waited for ever.
     #[test]
-    fn both_ends_are_told_that_a_stream_broke() {
+    fn both_ends_are_notified_of_a_broken_stream() {
         let (mut streams, _) = open();
         let response = streams.on_process_exit(OTHER, Duration::from_secs(1), Duration::ZERO);
 
@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_said_on_a_broken_stream_never_arrives() {
+    fn message_on_a_broken_stream_never_arrives() {
         let (mut streams, mut network) = open();
         let _told = streams.on_process_exit(OTHER, Duration::from_secs(1), Duration::from_secs(1));
         let message = StreamEvent::Message(StreamMessage::Goodbye);

@@ -40,7 +40,7 @@ fn assert_passes(seed: u64, limits: &Constraints) -> sim::run::RunOutcome {
 }
 
 #[test]
-fn the_fixed_corpus_holds_and_reaches_every_required_mark() {
+fn fixed_corpus_passes_and_reaches_every_required_mark() {
     let mut coverage = Coverage::default();
     for seed in corpus::SEEDS {
         coverage.merge(&assert_passes(seed, &Constraints::default()).coverage);
@@ -50,7 +50,7 @@ fn the_fixed_corpus_holds_and_reaches_every_required_mark() {
 }
 
 #[test]
-fn what_a_disk_has_damaged_is_refused_by_whoever_reads_it_and_cut_off_by_recovery() {
+fn corrupt_batches_are_rejected_by_readers_and_truncated_by_recovery() {
     let limits = Constraints {
         only: Some(vec![FaultKind::BitRot, FaultKind::Crash]),
         topology: Some(Topology {
@@ -71,7 +71,7 @@ fn what_a_disk_has_damaged_is_refused_by_whoever_reads_it_and_cut_off_by_recover
 }
 
 #[test]
-fn brokers_that_end_at_writes_syncs_and_renames_of_their_cleaner_keep_the_newest_values() {
+fn crashes_during_compaction_keep_the_latest_values() {
     let limits = Constraints {
         only: Some(vec![FaultKind::CleanerCrash]),
         ..Constraints::default()
@@ -86,7 +86,7 @@ fn brokers_that_end_at_writes_syncs_and_renames_of_their_cleaner_keep_the_newest
 }
 
 #[test]
-fn levels_change_while_brokers_are_rolled_and_unclean_elections_take_the_best_log() {
+fn feature_levels_change_during_rolling_restarts_and_unclean_elections_pick_the_best_log() {
     let mut coverage = Coverage::default();
     for kind in [FaultKind::Upgrade, FaultKind::LoseIsr] {
         let limits = Constraints {
@@ -106,7 +106,7 @@ fn levels_change_while_brokers_are_rolled_and_unclean_elections_take_the_best_lo
 }
 
 #[test]
-fn no_broker_that_serves_is_given_up_in_trouble() {
+fn benign_faults_fence_no_serving_broker() {
     let limits = Constraints {
         benign_faults: true,
         ..Constraints::default()
@@ -115,7 +115,7 @@ fn no_broker_that_serves_is_given_up_in_trouble() {
 }
 
 #[test]
-fn a_seed_decides_everything() {
+fn runs_are_deterministic_for_a_seed() {
     for seed in [3, 7, 21] {
         let (one, other) = (
             run(seed, &Constraints::default()),
@@ -143,7 +143,7 @@ fn requests_that_wait_for_an_election_do_not_multiply() {
 /// A broker that was cut off heard of a deleted topic and of the next one of its name in one image, and the lane of the
 /// old one deleted the log of the new one.
 #[test]
-fn the_next_topic_of_a_name_keeps_its_log() {
+fn recreated_topic_keeps_its_log() {
     assert_passes(187, &original_limits());
 }
 
@@ -151,7 +151,7 @@ fn the_next_topic_of_a_name_keeps_its_log() {
 /// lost power, and what had been cut off was back, below a watermark that stood for the new ones. A cut asks for a sync
 /// now, and whoever carries it out, be it here or in the broker, does the same.
 #[test]
-fn what_was_cut_off_does_not_come_back_with_a_power_loss() {
+fn truncated_records_do_not_return_after_a_power_loss() {
     let limits = Constraints {
         only: Some(vec![FaultKind::PowerLoss, FaultKind::Isolate]),
         topology: Some(Topology {
@@ -166,14 +166,14 @@ fn what_was_cut_off_does_not_come_back_with_a_power_loss() {
 /// A follower had to cut its log while its disk was full: the log was cut, the mark could not be written, and the replica was
 /// not told. With the next batch the process ended: an append never shortens a log.
 #[test]
-fn a_cut_on_a_full_disk_is_told_to_the_replica() {
+fn truncation_on_a_full_disk_updates_the_replica() {
     assert_passes(2_750_133_171, &original_limits());
 }
 
 /// A broker that had lost power but nothing of its log counted as one that may lead, and the only other one got an empty
 /// disk: nobody could lead any more. To a controller each unclean stop is the same, so the faults keep clear of that.
 #[test]
-fn whoever_comes_back_from_a_power_loss_is_not_counted_on_to_lead() {
+fn broker_back_from_a_power_loss_is_not_relied_on_to_lead() {
     let limits = Constraints {
         faults: Some(vec![6, 8, 9]),
         safety_max: Some(Duration::from_millis(13_337)),
@@ -186,7 +186,7 @@ fn whoever_comes_back_from_a_power_loss_is_not_counted_on_to_lead() {
 /// stop and counted as killed; with the other one's disk gone nobody could lead. The broker leaves the mark that it
 /// finds; here that rule was left out, so it stands in the pure core now.
 #[test]
-fn a_broker_that_stops_before_it_is_registered_leaves_the_mark_that_it_found() {
+fn shutdown_before_registration_keeps_the_clean_shutdown_marker() {
     let limits = Constraints {
         faults: Some(vec![0, 1, 2, 3, 4, 5, 6, 8]),
         safety_max: Some(Duration::from_millis(16_903)),
@@ -198,7 +198,7 @@ fn a_broker_that_stops_before_it_is_registered_leaves_the_mark_that_it_found() {
 /// A follower cut its log on a full disk, and its producers were not forgotten: leading, it took a repeated batch for one that
 /// it had, and what it would have acknowledged was in no log.
 #[test]
-fn what_a_full_disk_has_cut_off_is_forgotten_with_its_producer() {
+fn truncation_on_a_full_disk_also_resets_producer_state() {
     let limits = Constraints {
         faults: Some(vec![1, 3, 4, 5]),
         safety_max: Some(Duration::from_millis(16_006)),
@@ -211,7 +211,7 @@ fn what_a_full_disk_has_cut_off_is_forgotten_with_its_producer() {
 /// next process counted as one after a kill; with the other one's disk gone nobody could lead. It names now whoever did not
 /// serve.
 #[test]
-fn a_registration_that_is_decided_too_late_costs_its_broker_nothing() {
+fn registration_committed_after_shutdown_does_not_count_as_unclean() {
     let limits = Constraints {
         faults: Some(vec![2, 3, 5, 9, 10, 13]),
         without: all_extras_except(Extension::BitRot),
@@ -222,7 +222,7 @@ fn a_registration_that_is_decided_too_late_costs_its_broker_nothing() {
 
 /// A broker whose disk is full may end, which is a kill to a controller, while another one gets an empty disk.
 #[test]
-fn a_broker_that_ends_for_want_of_room_is_not_counted_on_to_lead() {
+fn broker_that_exits_on_a_full_disk_is_not_relied_on_to_lead() {
     let limits = Constraints {
         faults: Some(vec![3, 4, 5]),
         safety_max: Some(Duration::from_millis(8_000)),
@@ -233,7 +233,7 @@ fn a_broker_that_ends_for_want_of_room_is_not_counted_on_to_lead() {
 
 /// What a connection's order asked for was carried out one within the other, so that answers overtook each other.
 #[test]
-fn answers_that_are_ready_together_leave_in_order() {
+fn responses_that_complete_together_are_sent_in_order() {
     let limits = Constraints {
         faults: Some(vec![0, 2, 5]),
         ..original_limits()
@@ -244,7 +244,7 @@ fn answers_that_are_ready_together_leave_in_order() {
 /// An administrator raised `min.insync.replicas` while the last in-sync broker was stopped in order: whoever may lead was
 /// forgotten with the change, and nobody could lead any more, though nothing was lost.
 #[test]
-fn a_minimum_that_is_altered_while_nobody_leads_leaves_somebody_who_can() {
+fn changing_min_isr_while_leaderless_keeps_an_electable_replica() {
     let limits = Constraints {
         faults: Some(vec![2, 4, 5, 6, 13]),
         safety_max: Some(Duration::from_millis(16_762)),
@@ -257,7 +257,7 @@ fn a_minimum_that_is_altered_while_nobody_leads_leaves_somebody_who_can() {
 /// A follower's disk had no room for the index of aborted transactions. The marker came again and ended nothing any more, and
 /// readers of that replica were given the aborted record.
 #[test]
-fn an_abort_on_a_full_disk_is_told_to_readers() {
+fn abort_on_a_full_disk_is_reported_to_consumers() {
     let limits = Constraints {
         faults: Some(vec![3, 9]),
         safety_max: Some(Duration::from_millis(4_902)),
@@ -276,7 +276,7 @@ fn an_abort_on_a_full_disk_is_told_to_readers() {
 
 /// The cleaner kept only the last batch of a producer. A new replica that had copied such a log refused the ones before as out of order.
 #[test]
-fn a_batch_that_was_cleaned_away_is_known_again_at_a_new_replica() {
+fn new_replica_recognizes_a_duplicate_of_a_compacted_batch() {
     let limits = Constraints {
         faults: Some(vec![0, 1, 2, 9, 10, 12]),
         without: vec![

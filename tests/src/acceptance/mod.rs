@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_board_holds_only_if_every_row_does() {
+    fn report_passes_only_if_every_check_does() {
         let mut report = Report::new(Vec::new());
         report.check("one", || Ok("1".to_owned()));
         assert!(report.finish());
@@ -137,14 +137,14 @@ mod tests {
     }
 
     #[test]
-    fn a_board_without_rows_does_not_hold() {
+    fn report_without_checks_fails() {
         let mut report = Report::new(vec!["other".to_owned()]);
         report.check("one", || Ok("1".to_owned()));
         assert!(!report.finish());
     }
 
     #[test]
-    fn a_row_that_panics_does_not_hold() {
+    fn a_check_that_panics_fails() {
         let mut report = Report::new(Vec::new());
         report.check("one", || panic!("a surprise"));
         assert!(!report.finish());

@@ -144,7 +144,7 @@ fn as_in_ci() -> Result<String> {
     let started = Instant::now();
     let corpus = cargo(&["test", "--workspace", "--test", "corpus"])?;
     ensure!(
-        corpus.contains("the_fixed_corpus_holds_and_reaches_every_required_mark ... ok"),
+        corpus.contains("fixed_corpus_passes_and_reaches_every_required_mark ... ok"),
         "{corpus}"
     );
     let corpus = started.elapsed();

@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_exists_inside_and_not_outside() {
+    fn names_resolve_only_inside_the_namespace() {
         let dir = tempfile::tempdir().unwrap();
         let hosts = HostsFile::create_in(dir.path()).unwrap();
         hosts.resolve(&hostname(NodeId(7)), "127.0.0.7").unwrap();

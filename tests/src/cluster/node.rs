@@ -321,7 +321,7 @@ mod tests {
     use super::is_error_line;
 
     #[test]
-    fn an_error_or_a_panic_is_an_alarm_and_a_warning_is_not() {
+    fn errors_and_panics_are_error_lines_but_warnings_are_not() {
         assert!(is_error_line(
             "2026-11-29T19:00:00.000001Z ERROR broker::lane: a sync failed"
         ));

@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_is_free_and_given_out_once() {
+    fn consecutive_ports_are_free_and_allocated_once() {
         let first = consecutive(5).unwrap();
         let held = TcpListener::bind((Ipv4Addr::LOCALHOST, first + 4)).unwrap();
         assert!(!is_free(held.local_addr().unwrap().port()));

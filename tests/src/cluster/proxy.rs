@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_link_holds_bytes_and_a_join_delivers_them() {
+    fn partitioned_link_holds_bytes_until_healed() {
         let links = Arc::new(Links::default());
         let (client, server) = (NodeId(1), NodeId(2));
         links.set_pid(client, std::process::id());

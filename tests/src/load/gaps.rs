@@ -59,7 +59,7 @@ mod tests {
     }
 
     #[test]
-    fn a_busy_partition_does_not_hide_a_silent_one() {
+    fn a_busy_partition_does_not_hide_a_stalled_one() {
         let start = Instant::now();
         let mut acks = Acknowledgements::default();
         for ms in (0..1000).step_by(10) {
@@ -79,7 +79,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_until_the_end_counts() {
+    fn a_gap_that_lasts_until_the_end_counts() {
         let start = Instant::now();
         let mut acks = Acknowledgements::default();
         acks.record(start, 0);

@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_ended_well_and_what_did_not_is_told_apart() {
+    fn report_separates_successful_and_failed_sends() {
         let mut report = ProducerReport::default();
         report.parse_line(r#"{"timestamp":1,"name":"startup_complete"}"#);
         report.parse_line(r#"{"timestamp":2,"name":"producer_send_success","key":"1","value":"5","offset":7,"partition":3,"topic":"t"}"#);

@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ledger_closes_only_when_everything_was_read_once_and_in_order() {
+    fn verifier_requires_every_record_once_and_in_order() {
         let all: Vec<Vec<u8>> = payloads(16).take(3).collect();
         let mut ledger = PayloadVerifier::new(3, 16);
         ledger.read(0, &all[0]).unwrap();

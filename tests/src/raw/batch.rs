@@ -214,7 +214,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_written_is_read() {
+    fn batch_round_trips() {
         let batch = Batch::new(&[b"one", b"two"]).with_producer(7, 0, 3);
         let read = decode_records(&batch.bytes()).unwrap();
         assert_eq!(read.len(), 2);
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn zeros_are_no_batch() {
+    fn zeros_are_not_a_batch() {
         assert!(decode_records(&[0; 200]).is_err());
     }
 

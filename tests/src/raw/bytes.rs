@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_varint_comes_back_as_it_went() {
+    fn varints_round_trip() {
         for value in [
             0,
             1,

@@ -15,7 +15,7 @@ fn proposal(index: i32, epoch: i32) -> IsrProposal {
 }
 
 #[test]
-fn one_request_is_on_its_way_and_the_next_takes_all_that_waits() {
+fn one_request_is_in_flight_and_the_next_batches_all_queued_proposals() {
     let mut manager = AlterPartitionManager::default();
     manager.submit(proposal(0, 1));
     assert_eq!(manager.next_request(at(0)).unwrap(), [proposal(0, 1)]);
@@ -30,7 +30,7 @@ fn one_request_is_on_its_way_and_the_next_takes_all_that_waits() {
 }
 
 #[test]
-fn a_request_that_failed_as_a_whole_is_sent_again_after_50_ms() {
+fn a_failed_request_is_retried_after_50_ms() {
     let mut manager = AlterPartitionManager::default();
     manager.submit(proposal(0, 1));
     manager.submit(proposal(1, 1));
@@ -49,7 +49,7 @@ fn a_request_that_failed_as_a_whole_is_sent_again_after_50_ms() {
 /// A leader proposes the same again when it was refused for a passing reason (F-33), and a follower that is not eligible
 /// is proposed again with its next fetch: neither may become a tight loop.
 #[test]
-fn a_proposal_that_was_answered_just_now_waits_a_moment_before_it_goes_again() {
+fn a_repeated_proposal_backs_off_before_it_is_sent_again() {
     let mut manager = AlterPartitionManager::default();
     manager.submit(proposal(0, 1));
     let _ = manager.next_request(at(100));

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_are_those_of_javas_hash() {
+    fn partition_for_matches_javas_string_hash() {
         for (key, hash) in [
             ("", 0),
             ("a", 97),

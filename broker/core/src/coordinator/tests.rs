@@ -39,7 +39,7 @@ fn shard_with(topic: TopicId) -> Shard {
 }
 
 #[test]
-fn a_post_that_is_being_loaded_knows_of_no_group() {
+fn a_loading_coordinator_rejects_requests() {
     let mut context = CoordinatorContext::new(LeaderEpoch(3), Arc::default());
     assert_eq!(
         fetch_offsets(&mut context),
@@ -61,7 +61,7 @@ fn a_post_that_is_being_loaded_knows_of_no_group() {
 }
 
 #[test]
-fn a_post_whose_log_cannot_be_read_says_so() {
+fn a_coordinator_reports_a_failed_load() {
     let mut context = CoordinatorContext::new(LeaderEpoch(3), Arc::default());
     assert!(context.on_loaded(None, Now::default()).is_empty());
     assert_eq!(
@@ -71,7 +71,7 @@ fn a_post_whose_log_cannot_be_read_says_so() {
 }
 
 #[test]
-fn offsets_of_topics_that_are_gone_by_then_are_forgotten() {
+fn loading_removes_offsets_of_deleted_topics() {
     let there = Arc::new(with_orders(cluster(1), &[&[1]]));
     let load = |image: &Arc<Image>, deleted: &[TopicId]| {
         let mut context = CoordinatorContext::new(LeaderEpoch(3), Arc::clone(image));
@@ -86,7 +86,7 @@ fn offsets_of_topics_that_are_gone_by_then_are_forgotten() {
 
 /// The record of an offset with an end of its own has no place for the topic's id.
 #[test]
-fn an_offset_that_knows_its_topic_by_name_alone_goes_with_it() {
+fn an_offset_without_a_topic_id_is_removed_with_its_topic() {
     let load = |image: Image| {
         let mut fixture = Fixture::new(settings());
         let mut request = commit(0, 7);
@@ -113,7 +113,7 @@ fn an_offset_that_knows_its_topic_by_name_alone_goes_with_it() {
 }
 
 #[test]
-fn a_leadership_speaks_for_its_own_log_alone() {
+fn commit_status_is_valid_only_in_the_same_leader_epoch() {
     let view = |epoch, serving| ReplicaView {
         serving,
         leader: Some(BrokerId(1)),
@@ -139,7 +139,7 @@ fn a_leadership_speaks_for_its_own_log_alone() {
 }
 
 #[test]
-fn posts_follow_the_leaderships_that_the_storage_has_taken_up() {
+fn a_coordinator_is_elected_once_storage_is_the_leader() {
     let led = |leader: i32, epoch: i32| {
         let mut image = cluster(2);
         let topic = MetadataRecord::TopicCreated {

@@ -153,19 +153,19 @@ mod tests {
     }
 
     #[test]
-    fn a_consumer_is_sent_to_the_follower_in_its_rack_that_is_furthest() {
+    fn the_most_caught_up_follower_in_the_clients_rack_is_preferred() {
         assert_eq!(preferred_replica(&leader_assignment(), 5, &[3]), Some(3));
         assert_eq!(preferred_replica(&leader_assignment(), 5, &[2, 3]), Some(2));
     }
 
     #[test]
-    fn the_leader_serves_its_own_rack_and_those_without_a_replica() {
+    fn the_leader_serves_its_own_rack_and_racks_without_a_replica() {
         assert_eq!(preferred_replica(&leader_assignment(), 5, &[1, 2]), None);
         assert_eq!(preferred_replica(&leader_assignment(), 5, &[9]), None);
     }
 
     #[test]
-    fn nobody_is_sent_where_his_offset_is_out_of_range() {
+    fn a_follower_without_the_fetch_offset_is_not_preferred() {
         assert_eq!(preferred_replica(&leader_assignment(), 3, &[2]), None);
         assert_eq!(preferred_replica(&leader_assignment(), 4, &[2]), Some(2));
         assert_eq!(preferred_replica(&leader_assignment(), 10, &[2]), Some(2));
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_sent_to_a_follower_that_is_out_of_sync_leaving_or_not_heard_of() {
+    fn an_out_of_sync_stopping_or_unknown_follower_is_not_preferred() {
         let shrunk = leader_assignment().with_state(|state| state.isr = brokers(&[1, 3]));
         let leaving = leader_assignment().with_eligibility(2, IsrEligibility::ShuttingDown);
         let elected_again = leader_assignment().with_state(|state| state.leader_epoch = LeaderEpoch(6));
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_serves_while_it_is_in_sync_and_names_the_leader_after() {
+    fn a_follower_outside_the_isr_redirects_consumers_to_the_leader() {
         let follower_state = assignment(2, Some(1), &[1, 2, 3], 1);
         assert_eq!(preferred_replica(&follower_state, 5, &[3]), None);
 
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_awaits_each_watermark_once_and_none_beyond_what_it_holds() {
+    fn a_follower_needs_each_high_watermark_once_up_to_its_log_end() {
         let (mut followers, follower) = (followers(), BrokerId(2));
         followers.record_sent_high_watermark(follower, EPOCH, high_watermark(7));
         followers.on_follower_fetch(follower, follower_fetch(4, 10));
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_that_was_started_again_is_told_again() {
+    fn a_restarted_follower_needs_the_high_watermark_again() {
         let (mut followers, follower) = (followers(), BrokerId(2));
         followers.record_sent_high_watermark(follower, EPOCH, high_watermark(10));
 

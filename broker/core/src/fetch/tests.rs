@@ -55,7 +55,7 @@ fn validate_at(
 
 /// F-7.
 #[test]
-fn followers_see_everything_and_consumers_what_is_committed() {
+fn followers_read_to_the_log_end_and_consumers_read_committed_records() {
     assert_eq!(
         validate_at(1, follower(2), NO_EXPECTATION),
         Ok(FetchIsolation::LogEnd)
@@ -76,7 +76,7 @@ fn followers_see_everything_and_consumers_what_is_committed() {
 
 /// F-2.
 #[test]
-fn another_identity_under_the_same_name_is_refused() {
+fn a_different_topic_id_is_rejected() {
     let given = TopicId(Uuid(9));
     let other = ExpectedPartition {
         leader_epoch: None,
@@ -93,7 +93,7 @@ fn another_identity_under_the_same_name_is_refused() {
 
 /// F-3: the epoch comes before the question who leads.
 #[test]
-fn a_claimed_epoch_is_compared_first() {
+fn the_leader_epoch_is_checked_before_leadership() {
     for me in [1, 2] {
         assert_eq!(
             validate_at(me, follower(3), expecting_epoch(4)),
@@ -116,7 +116,7 @@ fn a_claimed_epoch_is_compared_first() {
 
 /// F-4.
 #[test]
-fn a_follower_serves_only_consumers_that_can_be_sent_on() {
+fn a_follower_serves_only_consumers_with_client_metadata() {
     assert_eq!(
         validate_at(2, CONSUMER, NO_EXPECTATION),
         Ok(FetchIsolation::HighWatermark)
@@ -133,7 +133,7 @@ fn a_follower_serves_only_consumers_that_can_be_sent_on() {
 
 /// F-5, F-29.
 #[test]
-fn a_stranger_and_a_former_incarnation_are_refused() {
+fn a_non_replica_and_a_stale_broker_epoch_are_rejected() {
     let refusal = FetchRefusal::NotAReplica {
         reader: BrokerId(9),
         given: Some(LeaderEpoch(5)),
@@ -156,7 +156,7 @@ fn a_stranger_and_a_former_incarnation_are_refused() {
 }
 
 #[test]
-fn an_offline_log_serves_nobody() {
+fn an_offline_log_rejects_fetches() {
     let seen = assignment(1, Some(1), &[1], 1);
     let replica = Replica::offline(seen, Duration::from_secs(30));
     assert_eq!(
@@ -180,7 +180,7 @@ fn only_offsets_outside_of_the_log_are_out_of_range() {
 
 /// F-22.
 #[test]
-fn histories_that_part_are_told_where() {
+fn a_diverging_fetch_gets_the_diverging_epoch() {
     let (start, end) = (LogStart(Offset(2)), LogEnd(Offset(9)));
     let found = |epoch, end| {
         Some(EpochEndOffset {
@@ -237,7 +237,7 @@ fn the_first_partition_with_records_may_exceed_the_budget_and_no_other() {
 
 /// F-10: the least of request, broker and quota.
 #[test]
-fn the_tightest_limit_counts_and_the_minimum_is_never_above_it() {
+fn the_smallest_limit_applies_and_caps_min_bytes() {
     let sizes = FetchLimits {
         request_max: Some(5000),
         broker_max: 1000,
@@ -254,7 +254,7 @@ fn the_tightest_limit_counts_and_the_minimum_is_never_above_it() {
 
 /// F-12.
 #[test]
-fn an_answer_goes_out_at_once_when_there_is_something_to_tell() {
+fn a_fetch_responds_immediately_when_it_has_no_reason_to_wait() {
     let wait = Duration::from_millis(500);
     let mut budget = FetchBudget::new(sizes(100, 50));
     assert!(!budget.should_respond_now(wait, 1, ReadOutcome::Normal));
@@ -269,7 +269,7 @@ proptest! {
     /// F-11: whatever the partitions hold, the answer stays within the budget, but for the first batch of the first
     /// partition that has one; and some records come if there are any and the budget is not empty.
     #[test]
-    fn an_answer_stays_within_its_budget(
+    fn a_response_stays_within_its_budget(
         max in 1..500u64,
         partitions in prop::collection::vec((1..300i32, prop::collection::vec(1..200u64, 0..6)), 1..8),
     ) {
@@ -332,7 +332,7 @@ fn readiness_after(
 
 /// F-13.
 #[test]
-fn a_waiting_fetch_counts_bytes_up_to_its_bound() {
+fn a_delayed_fetch_counts_bytes_up_to_its_bound() {
     assert_eq!(
         readiness_after(1, position(5, 0, 500), |_| {}),
         PartitionReadiness::Bytes(0)
@@ -350,7 +350,7 @@ fn a_waiting_fetch_counts_bytes_up_to_its_bound() {
 
 /// F-13, F-38.
 #[test]
-fn a_waiting_fetch_is_answered_when_the_world_changed() {
+fn a_delayed_fetch_completes_when_the_partition_changes() {
     let bound = position(5, 0, 500);
     assert_eq!(
         readiness_after(2, bound, |_| {}),
@@ -384,7 +384,7 @@ fn a_waiting_fetch_is_answered_when_the_world_changed() {
 
 /// F-16.
 #[test]
-fn a_throttled_replica_adds_nothing_to_a_wait() {
+fn a_throttled_replica_adds_no_bytes_to_a_delayed_fetch() {
     let bound = position(9, 0, 900);
     assert_eq!(
         readiness_after(1, bound, |now| now.throttled = Throttled::Yes),
@@ -393,7 +393,7 @@ fn a_throttled_replica_adds_nothing_to_a_wait() {
 }
 
 #[test]
-fn a_waiting_fetch_is_due_when_all_partitions_together_have_enough() {
+fn a_delayed_fetch_completes_when_its_partitions_total_min_bytes() {
     assert!(!can_complete(
         [PartitionReadiness::Bytes(30), PartitionReadiness::Bytes(19)],
         50
@@ -442,7 +442,7 @@ const UNCOMMITTED: ListOffsetsCaller = ListOffsetsCaller::Consumer(IsolationLeve
 
 /// L-48, L-50.
 #[test]
-fn the_end_of_a_log_depends_on_who_asks() {
+fn the_latest_offset_depends_on_the_caller() {
     assert_eq!(leader_log(15).latest_offset(UNCOMMITTED), Ok(Offset(15)));
     assert_eq!(
         leader_log(15).latest_offset(ListOffsetsCaller::Consumer(IsolationLevel::ReadCommitted)),
@@ -465,7 +465,7 @@ fn the_end_of_a_log_depends_on_who_asks() {
 
 /// L-49.
 #[test]
-fn a_new_leader_cannot_tell_the_end_before_its_watermark_reaches_its_epoch() {
+fn the_latest_offset_is_unavailable_until_the_high_watermark_reaches_the_epoch_start() {
     let early = leader_log(8);
     assert!(early.latest_offset(UNCOMMITTED).is_err());
     assert!(

@@ -75,7 +75,7 @@ fn indexes(context: &FetchContext) -> Vec<i32> {
 
 /// 4.3, the table: the two numbers of a request.
 #[test]
-fn a_request_says_with_two_numbers_what_it_wants() {
+fn session_id_and_epoch_determine_the_request_kind() {
     let named = Some(SessionId(7));
     assert_eq!(
         SessionRequest::from_id_and_epoch(0, 0),
@@ -102,7 +102,7 @@ fn a_request_says_with_two_numbers_what_it_wants() {
 
 /// F-18.
 #[test]
-fn a_session_remembers_what_was_wanted_and_counts_its_requests() {
+fn a_session_keeps_its_partitions_and_increments_its_epoch() {
     let mut cache = FetchSessionCache::new(10);
     let id = create_session(&mut cache, &[0, 1], 42, at(0)).unwrap();
     assert_eq!(id, SessionId(42));
@@ -130,7 +130,7 @@ fn a_session_remembers_what_was_wanted_and_counts_its_requests() {
 
 /// F-18 [L]: a session error leaves the session as it was.
 #[test]
-fn a_refused_request_leaves_the_session_as_it_was() {
+fn a_rejected_request_leaves_the_session_unchanged() {
     let mut cache = FetchSessionCache::new(10);
     let id = create_session(&mut cache, &[0], 42, at(0)).unwrap();
     assert_eq!(
@@ -196,7 +196,7 @@ fn a_full_request_replaces_the_session_it_names() {
 
 /// F-19.
 #[test]
-fn an_incremental_answer_lists_only_what_is_new() {
+fn an_incremental_response_lists_only_changed_partitions() {
     let mut cache = FetchSessionCache::new(10);
     let id = create_session(&mut cache, &[0], 42, at(0)).unwrap();
     let created = FetchContext::Full {
@@ -268,7 +268,7 @@ fn partitions_that_got_records_go_to_the_back() {
 }
 
 #[test]
-fn an_id_in_use_is_never_given_again() {
+fn a_session_id_in_use_is_not_reused() {
     let mut cache = FetchSessionCache::new(10);
     assert_eq!(
         create_session(&mut cache, &[0], i32::MAX, at(0)),
@@ -289,7 +289,7 @@ const OLD: u64 = 120_001;
 
 /// F-20: a refusal is not an error.
 #[test]
-fn a_full_cache_answers_without_a_session() {
+fn a_full_cache_responds_without_a_session() {
     let mut cache = FetchSessionCache::new(1);
     let first = create_session(&mut cache, &[0], 42, at(0)).unwrap();
     assert_eq!(
@@ -303,7 +303,7 @@ fn a_full_cache_answers_without_a_session() {
 
 /// F-20.
 #[test]
-fn followers_displace_consumers_and_the_idle_give_way_to_all() {
+fn followers_evict_consumers_and_any_session_evicts_an_idle_one() {
     let follower = |cache: &mut FetchSessionCache, random_id| {
         let mut request = request(SessionRequest::Create { close: None }, &[0]);
         request.reader = ReaderKind::Follower;
@@ -323,7 +323,7 @@ fn followers_displace_consumers_and_the_idle_give_way_to_all() {
 
 /// F-20.
 #[test]
-fn a_bigger_session_displaces_a_smaller_one_that_is_old() {
+fn a_larger_session_evicts_an_old_smaller_one() {
     let mut cache = FetchSessionCache::new(1);
     let id = create_session(&mut cache, &[0, 1], 42, at(0)).unwrap();
     let used = SessionFetchRequest {
@@ -391,7 +391,7 @@ fn sessions_together_hold_a_bounded_number_of_partitions() {
 
 /// F-20: who may displace a session for its slot may displace as many as it needs for its partitions.
 #[test]
-fn a_big_follower_displaces_several_consumers() {
+fn a_large_follower_session_evicts_several_consumers() {
     let half = (0..500).collect::<Vec<_>>();
     let mut cache = FetchSessionCache::new(3);
     for random_id in 42..45 {

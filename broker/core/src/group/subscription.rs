@@ -44,14 +44,14 @@ mod tests {
     use super::parse_topics;
 
     #[test]
-    fn a_count_is_not_believed() {
+    fn an_invalid_topic_count_is_rejected() {
         assert_eq!(parse_topics(b"\0\0\x7f\xff\xff\xff\0\x01a"), None);
         assert_eq!(parse_topics(b"\0\0\xff\xff\xff\xff"), None);
     }
 
     proptest! {
         #[test]
-        fn topics_are_read_whatever_follows_and_never_in_part(names in vec("[a-z]{0,9}", 0..5), rest: Vec<u8>) {
+        fn parsing_ignores_trailing_bytes_and_rejects_truncated_input(names in vec("[a-z]{0,9}", 0..5), rest: Vec<u8>) {
             let mut bytes = vec![0, 3];
             bytes.put_uint(names.len() as u64, 4);
             for name in &names {

@@ -25,7 +25,7 @@ fn a_hint_names_leader_epoch_and_endpoint() {
 
 /// The client heard of the move before this broker did.
 #[test]
-fn a_produce_that_comes_before_the_news_is_held_for_50_ms() {
+fn a_produce_that_arrives_before_the_new_metadata_is_delayed_for_50_ms() {
     let image = with_orders(cluster(3), &[&[1, 2, 3]]);
     assert_eq!(
         route_produce(&image, partition(0), ME, None, at(100), at(100)),
@@ -49,7 +49,7 @@ fn a_produce_that_comes_before_the_news_is_held_for_50_ms() {
 
 /// The old leader knows better than its client, and a detour of 50 ms would lengthen every failover.
 #[test]
-fn a_deposed_leader_sends_its_clients_on_at_once() {
+fn a_former_leader_rejects_a_produce_immediately() {
     let image = led_by(&with_orders(cluster(3), &[&[2, 1, 3]]), 0, 1);
     let hint = LeaderHint {
         leader: Some(BrokerId(1)),
@@ -62,7 +62,7 @@ fn a_deposed_leader_sends_its_clients_on_at_once() {
 }
 
 #[test]
-fn a_broker_that_cannot_be_elected_holds_nothing() {
+fn a_broker_that_cannot_be_elected_does_not_delay_a_produce() {
     let image = changed(&with_orders(cluster(3), &[&[1, 2, 3]]), 0, |record| {
         record.isr = Some(vec![BrokerId(1), BrokerId(3)]);
     });

@@ -152,7 +152,7 @@ fn a_broker_starts_step_by_step() {
 
 /// R1.13: what happens while a question is open is told right after its answer.
 #[test]
-fn one_question_is_open_at_a_time() {
+fn only_one_request_is_in_flight() {
     let mut fixture = Fixture::start();
     fixture.step(0, Event::Tick);
     fixture.step(1, Event::SessionOpened);
@@ -175,7 +175,7 @@ fn one_question_is_open_at_a_time() {
 
 /// R1.9: an id that is still held is asked for again until it is free, or time is over.
 #[test]
-fn a_held_id_is_asked_for_again_until_time_is_over() {
+fn a_duplicate_registration_is_retried_until_the_timeout() {
     let mut fixture = Fixture::start();
     fixture.step(0, Event::Tick);
     fixture.step(1, Event::SessionOpened);
@@ -203,7 +203,7 @@ fn a_held_id_is_asked_for_again_until_time_is_over() {
 }
 
 #[test]
-fn a_registration_that_can_never_succeed_ends_the_process() {
+fn a_fatal_registration_error_stops_the_broker() {
     let mut fixture = Fixture::start();
     fixture.step(0, Event::Tick);
     fixture.step(1, Event::SessionOpened);
@@ -216,7 +216,7 @@ fn a_registration_that_can_never_succeed_ends_the_process() {
 
 /// The session moves; the broker stays what it is.
 #[test]
-fn a_controller_that_is_not_active_is_left_for_the_one_that_is() {
+fn an_inactive_controller_redirects_to_the_active_one() {
     let mut fixture = Fixture::running();
     assert_eq!(
         fixture.step(2100, Event::Tick),
@@ -244,7 +244,7 @@ fn a_controller_that_is_not_active_is_left_for_the_one_that_is() {
 
 /// A controller that hangs keeps its sockets open; its silence must not cost the session.
 #[test]
-fn an_unanswered_heartbeat_looks_for_another_controller() {
+fn a_heartbeat_timeout_switches_to_another_controller() {
     let mut fixture = Fixture::running();
     fixture.step(2100, Event::Tick);
     assert_eq!(fixture.step(4100, Event::Tick), "close, open");
@@ -267,7 +267,7 @@ fn a_broken_session_is_replaced_at_once() {
 }
 
 #[test]
-fn a_fenced_broker_asks_to_be_trusted_again() {
+fn a_fenced_broker_asks_to_be_unfenced() {
     let mut fixture = Fixture::running();
     fixture.step(2100, Event::Tick);
     assert_eq!(
@@ -286,7 +286,7 @@ fn a_fenced_broker_asks_to_be_trusted_again() {
 
 /// R1.24, R1.27: 50 ms after the first "not yet", then after twice the time each, at most 2 s.
 #[test]
-fn a_controlled_shutdown_asks_until_it_is_let_go() {
+fn a_controlled_shutdown_retries_until_it_is_approved() {
     let mut fixture = Fixture::running();
     assert_eq!(
         fixture.step(1000, Event::ShutdownRequested),
@@ -327,7 +327,7 @@ fn a_controlled_shutdown_asks_until_it_is_let_go() {
 
 /// R1.25: a broker that leaves waits for what the others have applied; they must not wait for their next heartbeat.
 #[test]
-fn what_is_applied_is_reported_at_once_while_another_broker_leaves() {
+fn the_applied_offset_is_reported_immediately_while_a_peer_shuts_down() {
     let mut fixture = Fixture::running();
     fixture.step(2100, Event::Tick);
     fixture.respond(2101, CatchUp::Done, Fencing::Unfenced, Shutdown::Pending);
@@ -347,7 +347,7 @@ fn what_is_applied_is_reported_at_once_while_another_broker_leaves() {
 
 /// R1.27: no longer than five minutes, even with a controller that answers.
 #[test]
-fn a_shutdown_that_nobody_grants_ends_after_five_minutes() {
+fn an_unapproved_shutdown_times_out_after_five_minutes() {
     let mut fixture = Fixture::running();
     let mut reported = fixture.step(1000, Event::ShutdownRequested);
     let mut now = 1000;
@@ -437,7 +437,7 @@ fn a_shutdown_waits_for_controllers_that_come_back() {
 
 /// Controllers without a majority do answer, and can let nobody go.
 #[test]
-fn the_word_of_a_controller_that_is_not_active_is_no_answer_to_a_shutdown() {
+fn a_response_from_an_inactive_controller_does_not_extend_a_shutdown() {
     let mut fixture = Fixture::running();
     fixture.step(1000, Event::ShutdownRequested);
     let nobody = LifecycleRefusal::NotActive { active: None };
@@ -473,7 +473,7 @@ fn a_shutdown_goes_on_while_the_controller_answers() {
 /// Whoever asks twice does not want to wait; what this broker leads moves with its goodbye. The kernel says it several times
 /// at once where a launcher with many threads is killed: that is one request.
 #[test]
-fn a_broker_that_is_asked_to_stop_again_waits_no_longer() {
+fn a_second_shutdown_request_stops_the_broker_immediately() {
     let mut fixture = Fixture::running();
     fixture.step(1000, Event::ShutdownRequested);
     fixture.respond(1001, CatchUp::Done, Fencing::Unfenced, Shutdown::Pending);
@@ -489,7 +489,7 @@ fn a_broker_that_is_asked_to_stop_again_waits_no_longer() {
 
 /// R1.12: unlike Kafka's, an orphan stops when it is told to, for nobody is left to let it go.
 #[test]
-fn an_orphan_says_so_and_stops_when_told_to() {
+fn an_orphaned_broker_reports_it_and_stops_on_request() {
     let mut fixture = Fixture::running();
     fixture.step(2100, Event::Tick);
     assert_eq!(
@@ -507,7 +507,7 @@ fn an_orphan_says_so_and_stops_when_told_to() {
 }
 
 #[test]
-fn a_broker_that_holds_nothing_yet_stops_at_once() {
+fn a_broker_that_is_not_serving_yet_stops_immediately() {
     let mut fixture = Fixture::start();
     fixture.step(0, Event::Tick);
     assert_eq!(
@@ -547,7 +547,7 @@ fn a_failed_directory_must_be_reported_in_time() {
 /// Writes wait for a replica on a full disk until the controller knows: a change is told at once, and the state again and
 /// again, for the next controller knows nothing of it.
 #[test]
-fn a_full_disk_is_told_when_it_begins_while_it_lasts_and_when_it_is_over() {
+fn a_full_disk_is_reported_when_it_starts_while_it_lasts_and_when_it_ends() {
     let mut fixture = Fixture::running();
     let full = Event::DirectoriesFull([DirectoryId(Uuid(900))].into());
     let fencing = "heartbeat BeUnfenced applied=nothing full=1";
@@ -582,7 +582,7 @@ fn a_broker_whose_every_directory_failed_stops_with_a_goodbye() {
 
 /// R1.15: whoever served leaves its own mark; whoever never heard of an epoch leaves the one it found, and its name.
 #[test]
-fn a_process_that_did_not_serve_leaves_the_mark_that_it_found_and_its_name() {
+fn a_process_that_never_served_keeps_the_marker_and_adds_its_incarnation() {
     let process = |id: u128| IncarnationId(Uuid(id));
     let served = CleanShutdownMarker::for_shutdown(Some(BrokerEpoch(4)), process(1), None).unwrap();
     assert_eq!((served.epoch, served.unserved.len()), (BrokerEpoch(4), 0));
@@ -606,7 +606,7 @@ fn a_process_that_did_not_serve_leaves_the_mark_that_it_found_and_its_name() {
 
 /// A controller that has fallen silent ends no session, and the next heartbeat was overdue only after four seconds.
 #[test]
-fn a_controller_that_is_said_to_be_replaced_is_left_unless_it_answers() {
+fn a_replaced_controller_is_dropped_unless_it_responds() {
     let replaced = Event::ActiveControllerChanged(ControllerId(2));
     let mut fixture = Fixture::running();
     assert!(fixture.step(500, replaced.clone()).starts_with("heartbeat"));

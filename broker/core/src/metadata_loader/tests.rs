@@ -78,7 +78,7 @@ fn snapshot(stream: u64, image: &Image, next_offset: i64, term: u64) -> Vec<Even
 
 /// R5.51: early states are history; to act on them would create topics that are long gone.
 #[test]
-fn nothing_is_published_before_what_was_committed_at_the_start_is_there() {
+fn nothing_is_published_before_the_initial_committed_end_is_reached() {
     let mut loader = open_loader(1);
     assert_eq!(published(&loader.step(noop(1, 0), at(2))), []);
     let effects = loader.step(progress(1, 3), at(3));
@@ -94,7 +94,7 @@ fn nothing_is_published_before_what_was_committed_at_the_start_is_there() {
 
 /// A position is applied when every lane has acknowledged it.
 #[test]
-fn applied_is_what_the_slowest_lane_has_applied() {
+fn the_applied_offset_is_that_of_the_slowest_lane() {
     let mut loader = open_loader(2);
     let _ = loader.step(progress(1, 0), at(2));
     let _ = loader.step(noop(1, 0), at(3));
@@ -167,7 +167,7 @@ fn another_lineage_raises_an_alarm_and_no_lower_offset_is_published() {
 
 /// Three idle intervals without progress.
 #[test]
-fn a_controller_without_progress_is_left_for_another() {
+fn the_loader_switches_controllers_without_progress() {
     let mut loader = open_loader(1);
     let _ = loader.step(progress(1, 0), at(2));
     let _ = loader.step(noop(1, 0), at(100));
@@ -205,7 +205,7 @@ fn a_lost_stream_is_replaced_at_once_but_not_in_a_tight_loop() {
 }
 
 #[test]
-fn a_batch_that_is_held_already_is_ignored_and_a_gap_opens_another_stream() {
+fn a_duplicate_batch_is_ignored_and_a_gap_reopens_the_stream() {
     let mut loader = open_loader(1);
     let _ = loader.step(progress(1, 0), at(2));
     let _ = loader.step(noop(1, 0), at(3));
@@ -231,7 +231,7 @@ fn a_controller_of_another_cluster_stops_the_broker() {
 
 /// R0.9, R5.51: a broker that cannot follow must not go on with what it had.
 #[test]
-fn a_record_that_makes_no_sense_stops_the_broker() {
+fn a_record_that_cannot_be_replayed_stops_the_broker() {
     let mut loader = open_loader(1);
     let topic = crate::testing::TOPIC;
     let unknown = batch(1, 0, Record::TopicDeleted { topic });
@@ -248,7 +248,7 @@ fn a_record_that_makes_no_sense_stops_the_broker() {
 /// A broker that lost power and came back before anybody noticed was still the leader in the newest image, and led on
 /// with a log that had lost its end (told first by the simulator). R1.10.
 #[test]
-fn a_process_acts_on_nothing_before_its_own_registration() {
+fn nothing_is_published_before_the_brokers_own_registration() {
     let (me, mine) = (BrokerId(1), IncarnationId(ids::Uuid(7)));
     let mut loader = open_loader(1).with_incarnation(me, mine);
     let before = cluster(1);
@@ -276,7 +276,7 @@ fn a_process_acts_on_nothing_before_its_own_registration() {
 proptest! {
     /// Whatever streams do, publications go up, and each begins where the one before ended.
     #[test]
-    fn publications_are_a_chain_that_never_goes_down(script in prop::collection::vec((0..6u8, 0..12i64), 1..80)) {
+    fn published_offsets_are_contiguous_and_never_decrease(script in prop::collection::vec((0..6u8, 0..12i64), 1..80)) {
         let mut loader = open_loader(1);
         let (mut now, mut at_offset) = (1, 0);
         for (what, offset) in script {

@@ -68,7 +68,7 @@ fn any_other_request_is_a_barrier() {
 }
 
 #[test]
-fn reading_stops_at_either_limit_and_goes_on_below() {
+fn reading_stops_at_either_limit_and_resumes_below_it() {
     let mut pipeline = Pipeline::new(Pipelining::Produce(PipelineLimits {
         requests: 2,
         bytes: 1000,
@@ -93,7 +93,7 @@ fn reading_stops_at_either_limit_and_goes_on_below() {
 
 /// F-39 [L]: an error on acks=0 closes the connection, and earlier requests are answered before.
 #[test]
-fn a_close_waits_until_earlier_answers_are_out() {
+fn a_close_waits_until_earlier_responses_are_sent() {
     let mut pipeline = pipelined();
     let _ = arrive(&mut pipeline, RequestKind::Produce);
     let _ = pipeline.step(Event::Appended(ONE));
@@ -120,7 +120,7 @@ fn a_close_waits_until_earlier_answers_are_out() {
 
 /// F-39: a good acks=0 is never answered, and holds up nobody.
 #[test]
-fn silence_leaves_no_gap() {
+fn a_request_without_a_response_does_not_block_the_next() {
     let mut pipeline = pipelined();
     let _ = arrive(&mut pipeline, RequestKind::Produce);
     let _ = arrive(&mut pipeline, RequestKind::Barrier);
@@ -132,7 +132,7 @@ fn silence_leaves_no_gap() {
 
 /// the switch restores Kafka's order.
 #[test]
-fn one_at_a_time_reads_nothing_before_the_answer_is_out() {
+fn without_pipelining_nothing_is_read_until_the_response_is_sent() {
     let mut pipeline = Pipeline::new(Pipelining::None);
     assert_eq!(arrive(&mut pipeline, RequestKind::Produce), [Effect::Start(ONE)]);
     assert!(!pipeline.can_read_request());

@@ -4,7 +4,7 @@ use super::*;
 use crate::testing::{at, partition};
 
 #[test]
-fn a_watermark_releases_what_it_covers_in_offset_order() {
+fn the_high_watermark_releases_waiters_in_offset_order() {
     let mut waiters = Waiters::default();
     waiters.add(WaiterId(1), Offset(20));
     waiters.add(WaiterId(2), Offset(10));
@@ -16,7 +16,7 @@ fn a_watermark_releases_what_it_covers_in_offset_order() {
 }
 
 #[test]
-fn a_forgotten_waiter_is_told_nothing() {
+fn a_removed_waiter_is_not_released() {
     let mut waiters = Waiters::default();
     waiters.add(WaiterId(1), Offset(10));
     waiters.add(WaiterId(2), Offset(10));
@@ -46,7 +46,7 @@ fn a_request_waits_for_all_of_its_partitions() {
 
 /// F-42: if every partition failed on append there is nothing to wait for.
 #[test]
-fn a_request_that_waits_for_nothing_is_answered_at_once() {
+fn a_request_without_waiters_completes_immediately() {
     assert_eq!(
         PendingProduce::with_deadline(at(1000)).status(),
         ProduceStatus::Complete
@@ -55,7 +55,7 @@ fn a_request_that_waits_for_nothing_is_answered_at_once() {
 
 /// F-41: at the deadline, those that still wait are timed out, and the others keep their outcome.
 #[test]
-fn only_what_still_waits_is_timed_out() {
+fn only_partitions_that_still_wait_time_out() {
     let mut pending = PendingProduce::with_deadline(at(1000));
     pending.wait_for(WaiterId(1), partition(0));
     pending.wait_for(WaiterId(2), partition(1));
@@ -79,7 +79,7 @@ fn only_what_still_waits_is_timed_out() {
 
 /// F-42 [L]: of a partition that stands twice in a request, the later counts, and there is one answer.
 #[test]
-fn a_partition_named_twice_waits_for_the_later() {
+fn a_duplicate_partition_waits_for_its_later_entry() {
     let mut pending = PendingProduce::with_deadline(at(1000));
     pending.wait_for(WaiterId(1), partition(0));
     pending.wait_for(WaiterId(2), partition(0));

@@ -11,7 +11,7 @@ fn block(first: i64) -> ProducerIdsBlock {
 }
 
 #[test]
-fn the_first_client_may_come_before_the_first_block() {
+fn generating_an_id_fails_until_the_first_block_arrives() {
     let mut ids = ProducerIdManager::default();
     assert_eq!(
         ids.generate(at(0)),
@@ -27,7 +27,7 @@ fn the_first_client_may_come_before_the_first_block() {
 }
 
 #[test]
-fn the_next_block_is_asked_for_before_the_present_one_ends() {
+fn the_next_block_is_requested_before_the_current_one_runs_out() {
     let mut ids = ProducerIdManager::default();
     assert_eq!(ids.maybe_request_block(at(0)), Some(Effect::RequestBlock));
     ids.on_block_allocated(block(0), at(0));
@@ -40,7 +40,7 @@ fn the_next_block_is_asked_for_before_the_present_one_ends() {
 }
 
 #[test]
-fn a_refused_question_is_asked_again_a_little_later() {
+fn a_failed_block_request_is_retried_after_a_backoff() {
     let mut ids = ProducerIdManager::default();
     let _ = ids.maybe_request_block(at(0));
     ids.on_request_failed(at(10));
@@ -66,7 +66,7 @@ fn no_id_is_handed_out_twice() {
 }
 
 #[test]
-fn an_impossible_block_is_a_refusal() {
+fn an_invalid_block_counts_as_a_failed_request() {
     let mut ids = ProducerIdManager::default();
     let _ = ids.maybe_request_block(at(0));
     ids.on_block_allocated(

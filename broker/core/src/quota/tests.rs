@@ -29,7 +29,7 @@ fn throughput_in(time: Duration, size: u64, limit: QuotaRate, bucket: &mut Quota
 }
 
 #[test]
-fn the_rate_of_half_a_minute_is_that_of_the_quota_whatever_the_sizes_are() {
+fn throughput_over_30_seconds_matches_the_quota_for_any_request_size() {
     let limit = bytes_per_second(10_000);
     for size in [100, 1_000, 7_000, 16_384, 60_000] {
         let mut bucket = QuotaBucket::new(KAFKA_WINDOWS, at(0));
@@ -43,7 +43,7 @@ fn the_rate_of_half_a_minute_is_that_of_the_quota_whatever_the_sizes_are() {
 
 /// Kafka answers a consumer whose next batch is larger than what the quota gives in all windows with nothing, for ever (BC-155).
 #[test]
-fn what_is_larger_than_all_windows_gets_through_once_in_their_time() {
+fn a_request_larger_than_all_windows_passes_once_per_total_window() {
     let limit = bytes_per_second(1);
     let mut bucket = QuotaBucket::new(KAFKA_WINDOWS, at(0));
     for window in 0..5 {
@@ -68,7 +68,7 @@ fn connections_that_share_a_quota_wait_for_each_other() {
 }
 
 #[test]
-fn what_those_owed_who_have_gone_is_forgotten() {
+fn the_throttle_time_of_one_connection_is_capped_at_the_total_window() {
     let limit = bytes_per_second(1_000);
     let mut bucket = QuotaBucket::new(KAFKA_WINDOWS, at(0));
     for _ in 0..1_000 {
@@ -78,7 +78,7 @@ fn what_those_owed_who_have_gone_is_forgotten() {
 }
 
 #[test]
-fn whoever_took_little_may_take_what_all_windows_but_one_give() {
+fn an_idle_client_can_burst_all_windows_but_one() {
     let limit = bytes_per_second(1_000);
     for (count, size_s, free) in [(11, 1, 10_000), (3, 1, 2_000), (1, 1, 1_000), (11, 2, 20_000)] {
         let windows = QuotaWindows {
@@ -99,7 +99,7 @@ fn whoever_took_little_may_take_what_all_windows_but_one_give() {
 }
 
 #[test]
-fn what_is_refused_is_not_counted() {
+fn a_rejected_amount_is_not_recorded() {
     let limit = bytes_per_second(2);
     let mut bucket = QuotaBucket::full(KAFKA_WINDOWS, at(0));
     let admitted = (0..100).filter(|_| bucket.try_record(1, limit, at(0)).is_ok());
@@ -112,7 +112,7 @@ fn what_is_refused_is_not_counted() {
 }
 
 #[test]
-fn limits_are_fractions_too_and_never_nothing() {
+fn rates_can_be_fractional_and_are_never_zero() {
     assert_eq!(
         QuotaRate::from_millionths(500_000).amount_in(Duration::from_secs(10)),
         5
@@ -127,7 +127,7 @@ fn limits_are_fractions_too_and_never_nothing() {
 }
 
 #[test]
-fn a_clock_that_was_read_out_of_order_pays_nothing_twice() {
+fn out_of_order_timestamps_do_not_refill_twice() {
     let limit = bytes_per_second(1_000);
     let mut bucket = QuotaBucket::full(KAFKA_WINDOWS, at(0));
     bucket.record(12_000, limit, 1, at(5_000));
@@ -152,7 +152,7 @@ proptest! {
     /// Whoever waits as long as he was told gets on, all together never take more than the quota gives beside what they may save
     /// up, and no more than one piece each is under way beyond that. What is larger than all windows is not paid for in full.
     #[test]
-    fn many_together_get_what_one_would(clients in prop::collection::vec(model_client(), 1..8), rate in 3_000_u64..50_000) {
+    fn clients_that_share_a_quota_stay_within_it(clients in prop::collection::vec(model_client(), 1..8), rate in 3_000_u64..50_000) {
         let limit = bytes_per_second(rate);
         let connections = u32::try_from(clients.len()).expect("a few");
         let mut bucket = QuotaBucket::new(KAFKA_WINDOWS, at(0));

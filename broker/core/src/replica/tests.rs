@@ -148,7 +148,7 @@ fn the_minimum_is_never_above_the_number_of_replicas() {
 }
 
 #[test]
-fn a_saved_watermark_outside_of_the_log_is_brought_back_into_it() {
+fn a_checkpointed_high_watermark_is_clamped_to_the_log() {
     let offsets = LogOffsets::recovered(LogStart(Offset(10)), end(20), HighWatermark(Offset(25)));
     assert_eq!(offsets.high_watermark, HighWatermark(Offset(20)));
     let offsets = LogOffsets::recovered(LogStart(Offset(10)), end(20), HighWatermark(Offset(5)));
@@ -159,7 +159,7 @@ fn a_saved_watermark_outside_of_the_log_is_brought_back_into_it() {
 
 /// F-34: the least of all in-sync log ends.
 #[test]
-fn the_watermark_is_what_every_in_sync_replica_holds() {
+fn the_high_watermark_is_the_smallest_log_end_in_the_isr() {
     let (mut replica, _) = leader(&[1, 2, 3], log(10, 0), 1);
     assert_eq!(
         fetched(&mut replica, 2, 10, 10, 1),
@@ -172,7 +172,7 @@ fn the_watermark_is_what_every_in_sync_replica_holds() {
 
 /// F-35: with fewer in sync than required, consumers stall, and the data stays.
 #[test]
-fn the_watermark_stands_still_below_the_minimum() {
+fn the_high_watermark_does_not_advance_below_min_isr() {
     let mut replica = two_of_three(log(10, 4), 3);
     assert_eq!(fetched(&mut replica, 2, 10, 10, 1), []);
     assert_eq!(replica.on_appended(end(12), at(2)), []);
@@ -240,7 +240,7 @@ fn a_follower_under_load_is_caught_up_as_of_its_last_fetch() {
 
 /// F-29, F-5.
 #[test]
-fn a_former_incarnation_or_a_stranger_does_not_count() {
+fn a_stale_broker_epoch_or_a_non_replica_is_rejected() {
     let (mut replica, _) = leader(&[1, 2], log(10, 0), 1);
     let (id, mut stale) = fetch(2, 10, 10, 1);
     stale.broker_epoch = Some(BrokerEpoch(50));
@@ -259,7 +259,7 @@ fn a_former_incarnation_or_a_stranger_does_not_count() {
 
 /// What a follower held under an earlier leadership may have been cut off since.
 #[test]
-fn a_fetch_that_was_read_under_another_leadership_does_not_count() {
+fn a_fetch_read_in_another_leader_epoch_is_rejected() {
     let (mut replica, _) = leader(&[1, 2], log(10, 0), 1);
     let (id, read_before) = fetch(2, 10, 10, 1);
     let again = assignment(1, Some(1), &[1, 2], 1).with_state(|state| state.leader_epoch = LeaderEpoch(6));
@@ -276,7 +276,7 @@ fn a_fetch_that_was_read_under_another_leadership_does_not_count() {
 
 /// F-31, F-32, R3.50: with the incarnations that fetched.
 #[test]
-fn a_follower_that_holds_all_that_is_committed_is_proposed() {
+fn a_caught_up_follower_is_proposed_for_the_isr() {
     let mut replica = two_of_three(log(10, 10), 1);
     let effects = fetched(&mut replica, 3, 10, 10, 1);
     let member = |broker: i32, epoch: Option<i64>| IsrMember {
@@ -312,7 +312,7 @@ fn a_follower_below_watermark_or_epoch_start_is_not_proposed() {
 
 /// R3.57.
 #[test]
-fn a_follower_that_is_not_active_or_not_the_registered_one_is_not_proposed() {
+fn an_ineligible_or_unregistered_follower_is_not_proposed() {
     for eligibility in [
         IsrEligibility::Fenced,
         IsrEligibility::ShuttingDown,
@@ -352,7 +352,7 @@ fn a_joining_follower_counts_at_once() {
 
 /// F-30: every half of the lag time.
 #[test]
-fn a_member_that_fell_behind_is_proposed_to_leave() {
+fn a_lagging_follower_is_proposed_for_removal_from_the_isr() {
     let (mut replica, _) = leader(&[1, 2, 3], log(10, 0), 1);
     assert_eq!(replica.next_tick(), Some(at(15_000)));
     let _ = fetched(&mut replica, 2, 10, 10, 14_000);
@@ -364,7 +364,7 @@ fn a_member_that_fell_behind_is_proposed_to_leave() {
 
 /// F-33, R3.56.
 #[test]
-fn a_refusal_that_settles_things_reverts_and_may_be_proposed_again() {
+fn a_definite_rejection_reverts_the_change_and_allows_a_new_proposal() {
     let mut replica = two_of_three(log(10, 10), 1);
     let _ = fetched(&mut replica, 3, 10, 10, 1);
     assert_eq!(
@@ -377,7 +377,7 @@ fn a_refusal_that_settles_things_reverts_and_may_be_proposed_again() {
 
 /// F-33: the change may have been made; only newer metadata can tell.
 #[test]
-fn a_refusal_that_settles_nothing_waits_for_metadata() {
+fn an_ambiguous_rejection_waits_for_metadata() {
     for refusal in [
         IsrRefusal::UnknownTopic,
         IsrRefusal::UnknownPartition,
@@ -418,7 +418,7 @@ fn a_refusal_that_settles_nothing_waits_for_metadata() {
 
 /// F-33: anything else is tried again.
 #[test]
-fn an_unexpected_refusal_is_answered_with_the_same_proposal() {
+fn an_unexpected_error_retries_the_same_proposal() {
     let mut replica = two_of_three(log(10, 10), 1);
     let first = fetched(&mut replica, 3, 10, 10, 1);
     assert_eq!(
@@ -429,7 +429,7 @@ fn an_unexpected_refusal_is_answered_with_the_same_proposal() {
 
 /// R5.54: an answer may be ahead of the image.
 #[test]
-fn an_image_older_than_the_last_answer_does_not_count() {
+fn an_image_older_than_the_last_response_is_ignored() {
     let mut replica = two_of_three(log(10, 10), 1);
     let seen = replica.assignment().clone();
     let _ = fetched(&mut replica, 3, 10, 10, 1);
@@ -440,7 +440,7 @@ fn an_image_older_than_the_last_answer_does_not_count() {
 
 /// F-33: what the image said meanwhile is newer.
 #[test]
-fn an_answer_older_than_the_image_does_not_count() {
+fn a_response_older_than_the_image_is_ignored() {
     let mut replica = two_of_three(log(10, 10), 1);
     let _ = fetched(&mut replica, 3, 10, 10, 1);
     let newer = replica
@@ -473,7 +473,7 @@ fn acks_all_needs_enough_in_sync_replicas() {
 
 /// F-41.
 #[test]
-fn acks_all_is_answered_when_the_watermark_covers_it() {
+fn acks_all_completes_when_the_high_watermark_covers_it() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 2);
     let _ = replica.on_appended(end(12), at(1));
     assert_eq!(replica.await_replication(ONE, Offset(12)), []);
@@ -496,7 +496,7 @@ fn acks_all_of_a_single_replica_never_waits() {
 
 /// F-41 with F-35: once the in-sync set is too small the waiter sees its deadline, not an error [L].
 #[test]
-fn a_waiter_whose_in_sync_set_shrinks_goes_on_waiting() {
+fn a_waiter_keeps_waiting_when_the_isr_shrinks() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 2);
     let _ = replica.on_appended(end(12), at(1));
     let _ = replica.await_replication(ONE, Offset(12));
@@ -518,7 +518,7 @@ fn a_waiter_whose_in_sync_set_shrinks_goes_on_waiting() {
 
 /// A follower on a full disk kept up until a moment ago, and then the controller took it out: nobody waits for it.
 #[test]
-fn a_follower_that_the_controller_took_out_is_waited_for_no_longer() {
+fn the_high_watermark_does_not_wait_for_a_follower_the_controller_removed() {
     let (mut replica, _) = leader(&[1, 2, 3], log(10, 10), 2);
     let _ = fetched(&mut replica, 2, 10, 10, 1);
     let _ = fetched(&mut replica, 3, 10, 10, 1);
@@ -537,7 +537,7 @@ fn a_follower_that_the_controller_took_out_is_waited_for_no_longer() {
 
 /// F-41: the set shrank between the watermark's move and the wait.
 #[test]
-fn a_covered_wait_below_the_minimum_is_told_so() {
+fn a_committed_wait_below_min_isr_fails_with_not_enough_replicas_after_append() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 2);
     let shrunk = replica
         .assignment()
@@ -551,7 +551,7 @@ fn a_covered_wait_below_the_minimum_is_told_so() {
 }
 
 #[test]
-fn what_is_sent_again_and_was_committed_needs_nobody_in_sync() {
+fn a_committed_duplicate_succeeds_below_min_isr() {
     let (mut replica, _) = leader(&[1, 2], log(12, 10), 2);
     let shrunk = replica
         .assignment()
@@ -568,7 +568,7 @@ fn what_is_sent_again_and_was_committed_needs_nobody_in_sync() {
 
 /// F-38.
 #[test]
-fn a_deposed_leader_tells_those_who_wait_and_follows() {
+fn a_former_leader_fails_its_waiters_and_starts_fetching() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 2);
     let _ = replica.on_appended(end(12), at(1));
     let _ = replica.await_replication(ONE, Offset(12));
@@ -597,7 +597,7 @@ fn a_deposed_leader_tells_those_who_wait_and_follows() {
 
 /// The log of a leader that leads again was touched by nobody: what waits still stands at its offset.
 #[test]
-fn waits_survive_an_epoch_of_the_same_leader() {
+fn waiters_survive_a_leader_epoch_bump() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 2);
     let _ = replica.on_appended(end(12), at(1));
     let _ = replica.await_replication(ONE, Offset(12));
@@ -625,7 +625,7 @@ fn waits_survive_an_epoch_of_the_same_leader() {
 
 /// F-27: also when only the epoch is new.
 #[test]
-fn a_new_leadership_restarts_the_fetching() {
+fn a_new_leader_epoch_restarts_fetching() {
     let mut replica = follower(log(10, 4));
     let again = replica
         .assignment()
@@ -655,7 +655,7 @@ fn a_new_leadership_restarts_the_fetching() {
 
 /// F-25: the leader's watermark counts up to the own end; it never moves back.
 #[test]
-fn a_follower_takes_over_what_the_leader_said() {
+fn a_follower_adopts_the_leaders_high_watermark_and_log_start() {
     let mut replica = follower(log(10, 4));
     let _ = replica.on_appended(end(20), at(1));
     let reported = |replica: &mut Replica, high_watermark, start| {
@@ -670,7 +670,7 @@ fn a_follower_takes_over_what_the_leader_said() {
 }
 
 #[test]
-fn truncation_takes_the_watermark_along() {
+fn truncation_lowers_the_high_watermark() {
     let mut replica = follower(log(10, 8));
     replica.on_truncated(end(5));
     assert_eq!(high_watermark(&replica), 5);
@@ -678,7 +678,7 @@ fn truncation_takes_the_watermark_along() {
 
 /// A fetcher may have decided before the role changed.
 #[test]
-fn what_was_fetched_under_another_leadership_must_not_touch_the_log() {
+fn data_fetched_in_another_leader_epoch_is_rejected() {
     let mut replica = follower(log(10, 4));
     assert_eq!(replica.check_follower_epoch(LeaderEpoch(5)), Ok(()));
     let elected = replica.assignment().clone().with_state(|state| {
@@ -726,7 +726,7 @@ fn fetched_from(replica: &mut Replica, follower: i32, log_start: i64) -> Vec<Eff
 }
 
 #[test]
-fn a_deletion_waits_until_every_replica_that_is_alive_has_moved_its_start() {
+fn delete_records_waits_for_every_live_replica() {
     let (mut replica, _) = leader(&[1, 2, 3], log(10, 10), 1);
     let start = replica.validate_delete_records(4).unwrap();
     assert_eq!(replica.on_log_start_moved(start), []);
@@ -754,7 +754,7 @@ fn a_deletion_does_not_wait_for_a_replica_that_is_fenced() {
 }
 
 #[test]
-fn only_what_is_committed_can_be_deleted_and_only_at_the_leader() {
+fn delete_records_requires_the_leader_and_a_committed_offset() {
     let (replica, _) = leader(&[1, 2], log(10, 6), 1);
     for given in [7, 10, -2] {
         let refusal = replica.validate_delete_records(given).unwrap_err();
@@ -771,7 +771,7 @@ fn only_what_is_committed_can_be_deleted_and_only_at_the_leader() {
 }
 
 #[test]
-fn a_leader_that_ends_tells_those_who_delete() {
+fn a_resigning_leader_fails_delete_records_waiters() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 1);
     let start = replica.validate_delete_records(4).unwrap();
     assert_eq!(replica.on_log_start_moved(start), []);
@@ -784,7 +784,7 @@ fn a_leader_that_ends_tells_those_who_delete() {
 }
 
 #[test]
-fn a_set_that_the_controller_confirms_before_the_image_does_is_the_one_shown() {
+fn an_isr_confirmed_before_the_image_appears_in_the_assignment() {
     let mut replica = two_of_three(log(40, 40), 2);
     fetched(&mut replica, 3, 40, 40, 1);
     let _ = replica.on_alter_partition_response(accepted(&[1, 2, 3], 10), at(2));

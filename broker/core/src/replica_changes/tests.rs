@@ -41,7 +41,7 @@ fn actions(before: &Image, after: &Image) -> Vec<String> {
 }
 
 #[test]
-fn the_first_image_creates_everything_that_lives_here_leaders_first() {
+fn the_first_image_creates_all_local_replicas_leaders_first() {
     let image = with_orders(cluster(3), &[&[2, 1], &[1, 2], &[2, 3]]);
     assert_eq!(
         actions(&Image::default(), &image),
@@ -50,7 +50,7 @@ fn the_first_image_creates_everything_that_lives_here_leaders_first() {
 }
 
 #[test]
-fn a_new_leadership_is_led_or_followed() {
+fn a_leader_change_makes_the_replica_leader_or_follower() {
     let before = with_orders(cluster(3), &[&[1, 2], &[2, 1]]);
     let after = led_by(&led_by(&before, 0, 2), 1, 1);
     assert_eq!(
@@ -78,7 +78,7 @@ fn a_deleted_topic_is_deleted_and_a_moved_replica_stops() {
 
 /// R3.57: whether a follower may join is judged by its registration, so leaders hear of each change.
 #[test]
-fn leaders_hear_of_their_peers_registrations() {
+fn leaders_are_updated_when_a_peers_registration_changes() {
     let before = with_orders(cluster(3), &[&[1, 2], &[2, 1], &[1, 3]]);
     assert_eq!(actions(&before, &fenced(&before, 2)), ["refresh 0 min 1"]);
 }
@@ -86,7 +86,7 @@ fn leaders_hear_of_their_peers_registrations() {
 /// F-35, F-36: the topic's value wins over the broker's, that over the cluster's, and no minimum is above the number of
 /// replicas.
 #[test]
-fn leaders_hear_of_their_minimum() {
+fn leaders_are_updated_when_min_isr_changes() {
     let before = with_orders(cluster(3), &[&[1, 2, 3], &[1]]);
     let key = "min.insync.replicas";
     let by_cluster = configured(&before, ConfigResource::ClusterDefault, key, "3");
@@ -106,7 +106,7 @@ fn leaders_hear_of_their_minimum() {
 
 /// L-22.
 #[test]
-fn logs_hear_of_their_configuration_led_or_not() {
+fn a_config_change_reconfigures_leaders_and_followers() {
     let before = with_orders(cluster(3), &[&[1, 2], &[2, 1], &[2, 3]]);
     let key = "max.message.bytes";
     let of_topic = configured(&before, ConfigResource::Topic("orders".to_owned()), key, "5");
@@ -123,7 +123,7 @@ fn logs_hear_of_their_configuration_led_or_not() {
 }
 
 #[test]
-fn a_log_that_the_image_does_not_give_to_this_broker_is_a_stray() {
+fn a_log_not_assigned_to_this_broker_is_a_stray() {
     let image = with_orders(cluster(3), &[&[1, 2], &[2, 3]]);
     let stray = |topic: &str, index| stray_reason(&image, topic, PartitionIndex(index), ME);
     assert_eq!(
@@ -138,7 +138,7 @@ fn a_log_that_the_image_does_not_give_to_this_broker_is_a_stray() {
 
 /// What a peer holds in a directory that failed cannot be in sync (R3.12).
 #[test]
-fn a_peers_standing_is_that_of_the_directory_that_holds_its_replica() {
+fn isr_eligibility_depends_on_the_replicas_directory() {
     let before = with_orders(cluster(3), &[&[1, 2], &[1, 2]]);
     let lost = vec![DirectoryId::UNASSIGNED, DirectoryId(Uuid(900))];
     let after = changed(&before, 1, |record| record.directories = Some(lost));

@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_is_said_until_the_leader_gives_a_session() {
+    fn requests_are_full_until_the_leader_creates_a_session() {
         let mut handler = FetchSessionHandler::default();
         let fetches = [partition_fetch(0, 5), partition_fetch(1, 6)];
         let everything = SessionDelta {
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn in_a_session_only_what_is_new_is_said() {
+    fn an_incremental_request_contains_only_changes() {
         let mut handler = with_session(&[
             partition_fetch(0, 5),
             partition_fetch(1, 6),
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_that_ended_is_begun_anew_with_everything() {
+    fn a_full_request_follows_the_end_of_a_session() {
         let fetches = [partition_fetch(0, 5), partition_fetch(1, 6)];
         let outcomes: [fn(&mut FetchSessionHandler); 3] = [
             FetchSessionHandler::on_error,
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wish_is_known_as_it_was_told() {
+    fn count_unchanged_counts_partitions_with_the_same_parameters() {
         let handler = with_session(&[partition_fetch(0, 5), partition_fetch(1, 6)]);
         assert_eq!(
             handler.count_unchanged(&[

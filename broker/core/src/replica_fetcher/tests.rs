@@ -63,7 +63,7 @@ fn epoch_end(epoch: i32, end: i64) -> EpochEndOffset {
 
 /// F-22, F-25.
 #[test]
-fn a_fetch_asks_from_the_logs_end_and_says_its_last_epoch() {
+fn a_fetch_starts_at_the_log_end_and_carries_the_last_epoch() {
     let mut fetcher = with_partition();
     let plan = next_plan(&mut fetcher, 0);
     let requested = PartitionFetch {
@@ -133,7 +133,7 @@ fn an_appended_partition_never_waits_for_the_long_poll_of_another() {
 
 /// F-26, F-27: also when only the epoch is new, and the same offset is asked for again.
 #[test]
-fn an_answer_to_what_was_asked_before_is_ignored() {
+fn a_stale_response_is_ignored() {
     let mut fetcher = with_partition();
     let old = next_plan(&mut fetcher, 0);
     let _ = fetcher.add_partition(
@@ -151,7 +151,7 @@ fn an_answer_to_what_was_asked_before_is_ignored() {
 
 /// F-23, three cases: same epoch, another epoch, no epoch of ours.
 #[test]
-fn a_diverging_log_is_cut_where_the_histories_part() {
+fn a_diverging_log_is_truncated_at_the_divergence() {
     let log_end = LogEnd(Offset(10));
     let point = |leader_end, local_end| truncation_offset(leader_end, local_end, log_end).0.0;
     assert_eq!(
@@ -179,7 +179,7 @@ fn a_diverging_log_is_cut_where_the_histories_part() {
 
 /// F-23: after the cut the comparison goes on with the new last epoch, until the leader has no objection.
 #[test]
-fn a_cut_log_is_compared_again() {
+fn a_truncated_log_is_compared_again() {
     let mut fetcher = with_partition();
     let plan = next_plan(&mut fetcher, 0);
     let diverging = PartitionResponse::Diverging {
@@ -207,7 +207,7 @@ fn a_cut_log_is_compared_again() {
 
 /// F-23: only without a history does the watermark decide.
 #[test]
-fn a_log_without_a_history_is_cut_to_its_watermark_first() {
+fn a_log_without_epochs_is_first_truncated_to_its_high_watermark() {
     let mut fetcher = fetcher();
     let effects = fetcher.add_partition(partition(0), EPOCH, local(10, None), HighWatermark(Offset(5)));
     let cut = Effect::TruncateTo {
@@ -223,7 +223,7 @@ fn a_log_without_a_history_is_cut_to_its_watermark_first() {
 
 /// F-24: the leader's log ends before ours.
 #[test]
-fn out_of_range_above_the_leaders_end_cuts_the_log() {
+fn out_of_range_above_the_leaders_end_truncates_the_log() {
     let mut fetcher = with_partition();
     let plan = next_plan(&mut fetcher, 0);
     let ask = Effect::FetchLatestOffset {
@@ -252,7 +252,7 @@ fn out_of_range_above_the_leaders_end_cuts_the_log() {
 
 /// F-24: the leader's log begins after ours ends.
 #[test]
-fn out_of_range_below_the_leaders_start_begins_anew() {
+fn out_of_range_below_the_leaders_start_truncates_fully() {
     let mut fetcher = with_partition();
     let plan = next_plan(&mut fetcher, 0);
     let _ = respond(
@@ -290,7 +290,7 @@ fn out_of_range_below_the_leaders_start_begins_anew() {
 
 /// F-24: it was in range after all, by now.
 #[test]
-fn out_of_range_within_the_leaders_log_goes_on_from_the_own_end() {
+fn out_of_range_within_the_leaders_log_retries_from_the_local_end() {
     let mut fetcher = with_partition();
     let plan = next_plan(&mut fetcher, 0);
     let _ = respond(
@@ -341,7 +341,7 @@ fn a_fenced_epoch_waits_for_metadata() {
 
 /// A leader that has not heard of its election yet is asked again soon, and less often the longer it takes.
 #[test]
-fn a_passing_failure_backs_off_longer_each_time_up_to_the_configured_time() {
+fn a_retriable_error_backs_off_exponentially_up_to_the_maximum() {
     let mut fetcher = with_partition();
     let mut now = 0;
     let mut pauses = Vec::new();
@@ -383,7 +383,7 @@ fn a_passing_failure_backs_off_longer_each_time_up_to_the_configured_time() {
 }
 
 #[test]
-fn a_leader_that_cannot_be_reached_is_left_alone_for_a_while() {
+fn the_fetcher_backs_off_from_an_unreachable_leader() {
     let mut fetcher = with_partition();
     let plan = next_plan(&mut fetcher, 0);
     fetcher.unreachable(plan.request, at(5));
@@ -395,7 +395,7 @@ fn a_leader_that_cannot_be_reached_is_left_alone_for_a_while() {
 
 /// A partition that is followed anew must not wait for the end of a long poll.
 #[test]
-fn a_new_partition_is_asked_for_beside_the_request_that_rests_at_the_leader() {
+fn a_new_partition_is_fetched_alongside_the_long_poll() {
     let mut fetcher = with_partition();
     let long_poll = next_plan(&mut fetcher, 0);
     let _ = fetcher.add_partition(partition(1), EPOCH, local(0, None), HighWatermark(Offset(0)));
@@ -429,7 +429,7 @@ fn each_request_begins_one_partition_later() {
 
 /// F-26, F-25.
 #[test]
-fn a_failed_append_is_fetched_again_given_up_or_started_from_the_real_end() {
+fn a_failed_append_is_retried_marked_failed_or_resumed_from_the_log_end() {
     for (failure, next) in [
         (LogWriteOutcome::CorruptRecords, FetchAction::WaitUntil(at(21))),
         (LogWriteOutcome::Failed, FetchAction::Wait),
@@ -457,7 +457,7 @@ fn a_failed_append_is_fetched_again_given_up_or_started_from_the_real_end() {
 
 /// L-55: what cannot be cut cannot be followed, until the replica is followed anew.
 #[test]
-fn a_failed_cut_is_tried_again_for_want_of_room_and_given_up_otherwise() {
+fn a_failed_truncation_is_retried_only_when_the_disk_is_full() {
     for (outcome, next, failed) in [
         (LogWriteOutcome::DiskFull, FetchAction::WaitUntil(at(1001)), 0),
         (LogWriteOutcome::Failed, FetchAction::Wait, 1),

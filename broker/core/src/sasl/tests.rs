@@ -36,7 +36,7 @@ fn actions(mut sasl: SaslServerState, frames: &[FrameKind]) -> Vec<SaslAction> {
 }
 
 #[test]
-fn a_first_login_goes_by_this_table() {
+fn initial_authentication_accepts_only_the_expected_frame_order() {
     use FrameKind::{ApiVersions, Other, Token};
     let plain = handshake(Plain);
     let table: &[(&[FrameKind], &[SaslAction])] = &[
@@ -90,7 +90,7 @@ fn a_first_login_goes_by_this_table() {
 }
 
 #[test]
-fn a_question_for_versions_that_was_refused_may_be_asked_anew() {
+fn a_rejected_api_versions_request_can_be_retried() {
     let mut sasl = SaslServerState::initial();
     assert_eq!(sasl.on_frame(FrameKind::ApiVersions), SaslAction::SendApiVersions);
     assert_eq!(sasl.on_frame(FrameKind::ApiVersions), SaslAction::SendApiVersions);
@@ -99,7 +99,7 @@ fn a_question_for_versions_that_was_refused_may_be_asked_anew() {
 }
 
 #[test]
-fn whoever_logs_in_again_keeps_his_mechanism() {
+fn reauthentication_must_use_the_same_mechanism() {
     let again = |frames: &[FrameKind]| actions(SaslServerState::for_reauthentication(SCRAM), frames);
     assert_eq!(
         again(&[handshake(SCRAM), FrameKind::Token]),
@@ -116,7 +116,7 @@ fn whoever_logs_in_again_keeps_his_mechanism() {
 }
 
 #[test]
-fn only_tokens_after_an_old_handshake_are_raw() {
+fn only_tokens_after_a_v0_handshake_are_raw() {
     let mut sasl = SaslServerState::initial();
     assert_eq!(sasl.framing(), SaslFraming::Requests);
     let old = FrameKind::Handshake {
@@ -128,7 +128,7 @@ fn only_tokens_after_an_old_handshake_are_raw() {
 }
 
 #[test]
-fn a_login_holds_until_the_earlier_of_both_ends() {
+fn session_lifetime_is_the_shorter_of_token_and_configured_lifetime() {
     let seconds = |count| Some(Duration::from_secs(count));
     assert_eq!(session_lifetime(None, None), None);
     assert_eq!(session_lifetime(None, seconds(0)), None, "0 is off");
@@ -144,7 +144,7 @@ fn a_login_holds_until_the_earlier_of_both_ends() {
 }
 
 #[test]
-fn a_request_is_admitted_by_this_table() {
+fn check_request_serves_expires_or_reauthenticates() {
     use SessionDecision::{Expired, Reauthenticate, Serve};
     let at = |ms| Moment::from_start(Duration::from_millis(ms));
     let session = |expires_at: Option<u64>, last_reauth_at: Option<u64>| SaslSession {
@@ -191,7 +191,7 @@ proptest! {
     /// A token is judged only by the mechanism that was welcomed last, which for whoever is in already is his own; and what
     /// closes the connection closes it for good.
     #[test]
-    fn no_token_is_judged_that_was_not_asked_for(
+    fn a_token_is_evaluated_only_after_its_mechanism_is_accepted(
         frames in prop::collection::vec(any_frame(), 0..12),
         previous in prop::option::of(any_mechanism()),
     ) {

@@ -67,7 +67,7 @@ impl Fixture {
 }
 
 #[test]
-fn two_on_either_side_are_watched_and_none_that_is_fenced() {
+fn two_unfenced_neighbours_on_each_side_are_watched() {
     let mut fixture = Fixture::new(&cluster(9));
     assert!(fixture.run_until(1000).is_empty());
     assert_eq!(fixture.reported_brokers(), [2, 3, 8, 9]);
@@ -78,7 +78,7 @@ fn two_on_either_side_are_watched_and_none_that_is_fenced() {
 }
 
 #[test]
-fn a_silence_is_told_after_a_second_then_often_and_taken_back_at_once() {
+fn an_unresponsive_neighbour_is_reported_after_a_second_until_it_responds() {
     let mut fixture = Fixture::new(&cluster(3));
     fixture.run_until(100);
     fixture.failing.insert(2, FailureKind::Unresponsive);
@@ -95,7 +95,7 @@ fn a_silence_is_told_after_a_second_then_often_and_taken_back_at_once() {
 }
 
 #[test]
-fn a_closed_port_is_told_at_once_and_in_no_hurry_after_a_session_timeout() {
+fn a_closed_port_is_reported_urgently_for_one_session_timeout() {
     let mut fixture = Fixture::new(&cluster(3));
     fixture.run_until(100);
     fixture.failing.insert(3, FailureKind::ClosedPort);
@@ -105,7 +105,7 @@ fn a_closed_port_is_told_at_once_and_in_no_hurry_after_a_session_timeout() {
 
 /// Its address may be wrong, or its port not open yet.
 #[test]
-fn nothing_is_said_of_one_that_never_answered() {
+fn a_neighbour_that_never_responded_is_not_reported() {
     let mut fixture = Fixture::new(&cluster(3));
     fixture.failing = BTreeMap::from([(2, FailureKind::ClosedPort), (3, FailureKind::Unresponsive)]);
     assert!(fixture.run_until(10_000).is_empty());
@@ -113,7 +113,7 @@ fn nothing_is_said_of_one_that_never_answered() {
 }
 
 #[test]
-fn who_stood_still_himself_holds_it_against_nobody() {
+fn a_pause_of_the_witness_does_not_count_against_neighbours() {
     let mut fixture = Fixture::new(&cluster(3));
     fixture.run_until(100);
     fixture.failing.insert(2, FailureKind::Unresponsive);

@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_fill_most_of_their_room_and_never_more() {
+    fn the_map_uses_most_of_its_memory_and_never_more() {
         for size_bytes in [2_000, 300_000, 1_400_000, 3_000_000, 11_000_000] {
             let mut keys = keys(size_bytes);
             let mut noted = 0_i64;
@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn few_keys_take_little_however_often_they_come() {
+    fn repeated_keys_do_not_grow_the_map() {
         let mut keys = keys(128 << 20);
         for offset in 0..100_000_i64 {
             let key = keys.hash_key(&(offset % 100).to_be_bytes());
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn offsets_too_far_apart_end_the_round() {
+    fn offsets_too_far_apart_fill_the_map() {
         let mut keys = keys(1 << 20);
         let key = keys.hash_key(b"k");
         assert_eq!(keys.put(key, Offset(1 << 40)), Ok(()));

@@ -430,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_bounds_of_sequence_are_a_duplicate() {
+    fn the_same_sequence_range_is_a_duplicate() {
         let mut producers = ProducerStateTable::default();
         producers.replay_data(&header(0, 0, 3, 10));
         producers.replay_data(&header(0, 3, 2, 13));
@@ -463,7 +463,7 @@ mod tests {
     }
 
     #[test]
-    fn an_older_epoch_is_refused_and_a_newer_one_begins_at_zero() {
+    fn an_older_epoch_is_rejected_and_a_newer_one_starts_at_sequence_zero() {
         let mut producers = ProducerStateTable::default();
         producers.replay_data(&header(4, 7, 1, 0));
         let stale = |current, actual| {
@@ -486,7 +486,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_producer_may_begin_anywhere() {
+    fn an_unknown_producer_may_start_at_any_sequence() {
         assert_eq!(ProducerStateTable::default().check(&header(3, 77, 1, 0)), Ok(()));
     }
 
@@ -500,7 +500,7 @@ mod tests {
     }
 
     #[test]
-    fn plain_records_are_refused_while_a_transaction_is_open() {
+    fn non_transactional_records_are_rejected_while_a_transaction_is_open() {
         let mut producers = ProducerStateTable::default();
         producers.replay_data(&transactional(header(0, 0, 1, 5)));
 
@@ -533,7 +533,7 @@ mod tests {
     }
 
     #[test]
-    fn silent_producers_expire_by_the_time_of_their_records() {
+    fn idle_producers_expire_by_record_timestamp() {
         let mut producers = ProducerStateTable::default();
         producers.replay_data(&header(0, 0, 1, 0));
         assert_eq!(producers.expire(WallMs(1_999), 1_000), 0);

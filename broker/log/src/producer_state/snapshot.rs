@@ -172,7 +172,7 @@ mod tests {
 
     /// Of what a file says of one producer, Kafka and earlier versions of this program keep the last entry.
     #[test]
-    fn each_batch_has_an_entry_and_the_last_one_says_all_that_a_single_one_would() {
+    fn each_batch_has_an_entry_and_the_last_entry_matches_kafkas() {
         let batch = |at: i32| BatchMetadata {
             first_sequence: 3 * at,
             last_sequence: 3 * at + 2,

@@ -407,7 +407,7 @@ mod tests {
     /// An index was written while it was empty. Its file went when the disk was full, and the sync that followed made it
     /// again, without what was to be in it.
     #[test]
-    fn an_index_that_finds_no_room_leaves_no_file_and_nothing_to_sync() {
+    fn a_flush_on_a_full_disk_leaves_no_file_and_nothing_to_sync() {
         let disk = SimDisk::new();
         let mut index = SparseIndex::empty(file(&disk, "x.index"));
         index.flush().unwrap();
@@ -480,7 +480,7 @@ mod tests {
     }
 
     #[test]
-    fn a_truncated_index_forgets_its_tail_in_the_file_too() {
+    fn truncating_an_index_also_truncates_its_file() {
         let disk = SimDisk::new();
         let mut index = SparseIndex::empty(file(&disk, "x.index"));
         for n in 1..=5 {

@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_has_kafkas_bytes_and_truncation_goes_by_the_marker() {
+    fn entry_matches_kafkas_format_and_truncation_uses_the_marker_offset() {
         let disk = SimDisk::new();
         disk.create_dir_all(Path::new("/d")).unwrap();
         let index = TxnIndex::on_disk(LazyFile::new(Arc::new(disk.clone()), "/d/x.txnindex".into()), 0);

@@ -57,7 +57,7 @@ fn assert_intact_and_cleanable(disk: &SimDisk, options: OpenOptions, reference: 
 }
 
 #[test]
-fn a_kill_or_a_power_loss_at_any_change_of_a_cleaning_costs_nothing() {
+fn kill_or_power_loss_at_any_step_of_compaction_loses_nothing() {
     let mut seen = BTreeSet::new();
     // With smaller segments than before, one becomes several.
     for segment_bytes in [700, 250] {
@@ -92,7 +92,7 @@ fn a_kill_or_a_power_loss_at_any_change_of_a_cleaning_costs_nothing() {
 }
 
 #[test]
-fn a_call_that_is_refused_for_a_moment_costs_nothing_and_the_log_is_served_meanwhile() {
+fn transient_disk_failure_during_compaction_loses_nothing_and_keeps_the_log_readable() {
     for nth in 1.. {
         let (disk, log, reference) = dirty_log();
         let end = log.log_end().0;

@@ -43,7 +43,7 @@ fn complete_move(
 }
 
 #[test]
-fn what_is_written_cleaned_and_cut_during_a_move_is_so_in_the_new_place() {
+fn move_preserves_concurrent_appends_compaction_and_truncation() {
     let (disk, mut log, mut reference) = dirty_log();
     let (mut dirs, view) = (directories(&disk), log.view());
     let (future_dir, mut copy) = start_move(&disk, &dirs[1]).unwrap();
@@ -81,7 +81,7 @@ fn what_is_written_cleaned_and_cut_during_a_move_is_so_in_the_new_place() {
 }
 
 #[test]
-fn an_end_at_any_change_of_a_move_leaves_the_log_in_one_place_or_a_whole_copy_that_says_so() {
+fn crash_at_any_step_of_a_move_leaves_one_log_or_a_complete_copy() {
     let mut found_in = Vec::new();
     for changes in 0.. {
         let (disk, mut log, reference) = dirty_log();

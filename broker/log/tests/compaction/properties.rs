@@ -108,7 +108,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
     #[test]
-    fn a_cleaned_log_says_what_it_said_and_in_the_end_says_it_once(steps in steps()) {
+    fn compaction_preserves_state_and_converges_to_one_record_per_key(steps in steps()) {
         let ((disk, mut log), (_, mut reference)) = (new_log(config()), new_log(config()));
         let (mut writer, mut now_ms) = (Writer::default(), 0);
         for step in &steps {

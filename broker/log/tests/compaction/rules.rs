@@ -20,7 +20,7 @@ fn config_with(change: impl FnOnce(&mut LogConfig)) -> LogConfig {
 }
 
 #[test]
-fn the_newest_record_of_each_key_stays_where_it_was_and_the_active_segment_is_left_alone() {
+fn keeps_the_latest_record_per_key_at_its_offset_and_skips_the_active_segment() {
     let (_, mut log) = compacted_log();
     append(
         &mut log,
@@ -42,7 +42,7 @@ fn the_newest_record_of_each_key_stays_where_it_was_and_the_active_segment_is_le
 
 /// BC-100.
 #[test]
-fn a_reader_of_an_offset_that_is_gone_gets_the_next_record_with_its_own_parts() {
+fn read_at_a_removed_offset_returns_the_next_record_unchanged() {
     for codec in Codec::ALL {
         let (_, mut log) = compacted_log();
         let numbers: Vec<String> = (0..10).map(|n| n.to_string()).collect();
@@ -69,7 +69,7 @@ fn a_reader_of_an_offset_that_is_gone_gets_the_next_record_with_its_own_parts() 
 
 /// BC-099.
 #[test]
-fn a_tombstone_gets_its_horizon_first_and_goes_then_though_nothing_is_written() {
+fn tombstone_is_removed_at_its_delete_horizon_without_new_writes() {
     for timestamp_kind in [TimestampKind::CreateTime, TimestampKind::LogAppendTime] {
         let (_, mut log) = new_log(config_with(|config| config.timestamp_type = timestamp_kind));
         append(&mut log, &plain_batch(&[("k", Some("v")), ("other", Some("1"))]));
@@ -94,7 +94,7 @@ fn a_tombstone_gets_its_horizon_first_and_goes_then_though_nothing_is_written() 
 }
 
 #[test]
-fn a_tombstone_goes_after_a_restart_too_and_waits_for_replicas_that_are_away() {
+fn tombstone_expires_after_a_restart_and_is_kept_while_replicas_are_out_of_sync() {
     let (disk, mut log) = compacted_log();
     append(&mut log, &plain_batch(&[("k", Some("v")), ("k", None)]));
     roll_and_sync(&mut log);
@@ -126,7 +126,7 @@ fn a_tombstone_goes_after_a_restart_too_and_waits_for_replicas_that_are_away() {
 }
 
 #[test]
-fn a_producer_goes_on_from_a_batch_that_has_no_records_any_more_also_at_a_new_replica() {
+fn new_replica_recovers_producer_state_from_an_emptied_batch() {
     let (_, mut log) = compacted_log();
     append(
         &mut log,
@@ -153,7 +153,7 @@ fn a_producer_goes_on_from_a_batch_that_has_no_records_any_more_also_at_a_new_re
 
 /// Only the last one stayed. A producer that had five unanswered was told of a gap by a replica that had copied the cleaned log.
 #[test]
-fn a_new_replica_knows_every_batch_again_that_a_producer_may_repeat() {
+fn new_replica_deduplicates_every_batch_that_a_producer_may_retry() {
     let (_, mut log) = compacted_log();
     let sent: Vec<_> = (0..8)
         .map(|n| build_batch(producer_builder(7, n), &[("a", Some("1"))]))
@@ -181,7 +181,7 @@ fn a_new_replica_knows_every_batch_again_that_a_producer_may_repeat() {
 }
 
 #[test]
-fn the_last_committed_batch_of_a_producer_stays_while_a_later_one_may_be_cut_off() {
+fn last_committed_batch_of_a_producer_is_kept_while_a_later_one_is_uncommitted() {
     let (_, mut log) = compacted_log();
     append(
         &mut log,
@@ -203,7 +203,7 @@ fn the_last_committed_batch_of_a_producer_stays_while_a_later_one_may_be_cut_off
 
 /// BC-059.
 #[test]
-fn records_without_a_key_from_before_the_policy_go() {
+fn keyless_records_written_before_compaction_was_enabled_are_removed() {
     let (_, mut log) = new_log(config_with(|config| config.cleanup = CleanupPolicy::Delete));
     append(&mut log, &values(3));
     append(&mut log, &plain_batch(&[("a", Some("1"))]));
@@ -222,7 +222,7 @@ fn records_without_a_key_from_before_the_policy_go() {
 }
 
 #[test]
-fn a_client_that_numbers_its_records_wrongly_outranks_no_later_one() {
+fn record_with_an_invalid_offset_delta_does_not_supersede_a_later_record() {
     let (_, mut log) = compacted_log();
     let mut builder = BatchBuilder::new(Codec::None);
     builder.append_at(1_000, NOW.0, Some(b"a"), Some(b"old"), &[]);
@@ -240,7 +240,7 @@ fn a_client_that_numbers_its_records_wrongly_outranks_no_later_one() {
 }
 
 #[test]
-fn a_log_is_due_when_more_than_the_ratio_of_it_is_dirty() {
+fn log_is_cleanable_above_the_min_dirty_ratio() {
     let (_, mut log) = new_log(config_with(|config| config.compaction.min_dirty_ppm = 500_000));
     let mut due = Vec::new();
     for key in ["a", "b", "c", "d"] {
@@ -266,7 +266,7 @@ fn a_log_is_due_when_more_than_the_ratio_of_it_is_dirty() {
 }
 
 #[test]
-fn nothing_is_cleaned_that_is_young_or_not_committed_or_not_durable() {
+fn recent_uncommitted_or_unsynced_records_are_not_compacted() {
     let twice = plain_batch(&[("a", Some("1")), ("a", Some("2"))]);
     let (_, mut log) = new_log(config_with(|config| config.compaction.min_lag_ms = 1_000));
     append(&mut log, &twice);
@@ -288,7 +288,7 @@ fn nothing_is_cleaned_that_is_young_or_not_committed_or_not_durable() {
 }
 
 #[test]
-fn a_record_waits_no_longer_than_the_largest_lag_also_in_a_log_that_is_idle() {
+fn max_compaction_lag_applies_to_an_idle_log() {
     let (_, mut log) = new_log(config_with(|config| {
         config.compaction.min_dirty_ppm = 1_000_000;
         config.compaction.max_lag_ms = Some(5_000);
@@ -327,7 +327,7 @@ fn a_log_that_starts_within_its_active_segment_has_nothing_to_clean() {
 
 /// BC-101.
 #[test]
-fn a_cleaning_ends_with_its_policy_and_with_a_cut_and_leaves_nothing() {
+fn policy_change_or_truncation_cancels_compaction_and_leaves_no_files() {
     let changes: [fn(&mut partition_log::Log); 3] = [
         |log| log.update_config(config_with(|config| config.cleanup = CleanupPolicy::Delete)),
         |log| log.update_config(config_with(|config| config.cleanup = CleanupPolicy::None)),
@@ -357,7 +357,7 @@ fn a_cleaning_ends_with_its_policy_and_with_a_cut_and_leaves_nothing() {
 }
 
 #[test]
-fn a_checkpoint_behind_the_end_of_a_log_says_nothing() {
+fn cleaner_checkpoint_past_the_log_end_is_ignored() {
     let (disk, mut log) = compacted_log();
     append(&mut log, &plain_batch(&[("a", Some("1")), ("a", Some("2"))]));
     roll_and_sync(&mut log);

@@ -12,7 +12,7 @@ use crate::fixture::*;
 use crate::support::{NOW, append, batches, build_parsed, dir, files, new_log, publish_all};
 
 #[test]
-fn small_segments_become_one_with_the_time_of_the_last() {
+fn small_segments_are_merged_and_keep_the_last_modified_time() {
     let (disk, mut log) = compacted_log();
     for (n, key) in (1..).zip(["a", "b", "a"]) {
         disk.set_wall(WallMs(n));
@@ -41,7 +41,7 @@ fn small_segments_become_one_with_the_time_of_the_last() {
 }
 
 #[test]
-fn a_large_segment_that_loses_nothing_is_not_written_again() {
+fn large_unchanged_segment_is_not_rewritten() {
     let (_, mut log) = compacted_log();
     append(&mut log, &plain_batch(&[("large", Some(&"v".repeat(1_500)))]));
     roll_and_sync(&mut log);
@@ -57,7 +57,7 @@ fn a_large_segment_that_loses_nothing_is_not_written_again() {
 }
 
 #[test]
-fn old_records_are_not_put_beside_young_ones_where_age_deletes() {
+fn old_and_new_segments_are_not_merged_under_time_retention() {
     let (_, mut log) = new_log(LogConfig {
         cleanup: CleanupPolicy::CompactAndDelete,
         retention_ms: Some(10_000),
@@ -85,7 +85,7 @@ fn old_records_are_not_put_beside_young_ones_where_age_deletes() {
 
 /// BC-096.
 #[test]
-fn what_outgrows_a_segment_by_size_or_by_offsets_is_split() {
+fn output_is_split_at_the_segment_size_and_offset_limits() {
     let (disk, mut log) = compacted_log();
     let value = "v".repeat(300);
     for key in ["a", "b", "c", "d", "a"] {
@@ -124,7 +124,7 @@ fn what_outgrows_a_segment_by_size_or_by_offsets_is_split() {
 
 /// BC-097.
 #[test]
-fn holes_wider_than_the_keys_can_count_are_passed_and_the_work_ends() {
+fn compaction_terminates_across_offset_gaps_wider_than_the_offset_map() {
     let (_, mut log) = compacted_log();
     for base in [0, 1 << 33, 1 << 40] {
         let builder = BatchBuilder::new(Codec::None).base_offset(base).leader_epoch(0);
@@ -144,7 +144,7 @@ fn holes_wider_than_the_keys_can_count_are_passed_and_the_work_ends() {
 }
 
 #[test]
-fn more_keys_than_there_is_room_for_take_more_rounds_also_within_one_batch() {
+fn full_offset_map_takes_several_passes_even_within_one_batch() {
     let (_, mut log) = new_log(LogConfig {
         segment_bytes: 100_000,
         ..compacted_config()
@@ -180,7 +180,7 @@ fn more_keys_than_there_is_room_for_take_more_rounds_also_within_one_batch() {
 }
 
 #[test]
-fn damage_stops_a_cleaning_before_it_takes_or_seals_anything() {
+fn corruption_stops_compaction_before_any_file_changes() {
     for is_dirty in [true, false] {
         let (disk, mut log) = compacted_log();
         append(&mut log, &plain_batch(&[("a", Some("1")), ("b", Some("2"))]));
@@ -207,7 +207,7 @@ fn damage_stops_a_cleaning_before_it_takes_or_seals_anything() {
 }
 
 #[test]
-fn a_few_bytes_that_unfold_to_a_huge_record_take_no_memory() {
+fn cleaner_rejects_a_record_that_decompresses_past_its_memory_limit() {
     let (_, mut log) = new_log(LogConfig {
         segment_bytes: 100_000,
         ..compacted_config()
@@ -226,7 +226,7 @@ fn a_few_bytes_that_unfold_to_a_huge_record_take_no_memory() {
 }
 
 #[test]
-fn a_cleaning_leaves_producers_room_on_the_disk() {
+fn compaction_leaves_disk_space_for_producers() {
     let (disk, mut log) = compacted_log();
     let value = "v".repeat(500);
     append(&mut log, &plain_batch(&[("a", Some("1")), ("a", Some(&value))]));

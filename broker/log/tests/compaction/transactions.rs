@@ -22,7 +22,7 @@ fn markers(log: &Log) -> Vec<(i64, bool)> {
 }
 
 #[test]
-fn aborted_records_go_and_supersede_nothing_and_their_marker_goes_later() {
+fn aborted_records_are_removed_without_superseding_and_their_marker_expires_later() {
     let (disk, mut log) = compacted_log();
     append_in_txn(&mut log, 7, 0, &[("a", Some("committed"))]);
     end_transaction(&mut log, 7, true);
@@ -47,7 +47,7 @@ fn aborted_records_go_and_supersede_nothing_and_their_marker_goes_later() {
 }
 
 #[test]
-fn an_aborted_batch_that_stays_as_its_producers_last_keeps_its_marker_and_its_place_in_the_index() {
+fn retained_aborted_batch_keeps_its_marker_and_txn_index_entry() {
     let (_, mut log) = compacted_log();
     append_in_txn(&mut log, 7, 0, &[("a", Some("aborted"))]);
     end_transaction(&mut log, 7, false);
@@ -68,7 +68,7 @@ fn an_aborted_batch_that_stays_as_its_producers_last_keeps_its_marker_and_its_pl
 }
 
 #[test]
-fn nothing_is_cleaned_from_an_open_transaction_on_and_a_marker_counts_from_far_behind() {
+fn compaction_stops_at_an_open_transaction_and_honors_a_marker_in_a_later_segment() {
     let (_, mut log) = compacted_log();
     append(&mut log, &plain_batch(&[("a", Some("1"))]));
     append_in_txn(&mut log, 7, 0, &[("a", Some("undecided"))]);
@@ -98,7 +98,7 @@ fn markers_of_empty_transactions_do_not_pile_up() {
 }
 
 #[test]
-fn a_snapshot_from_before_a_cleaning_leaves_no_transaction_open_that_is_gone() {
+fn snapshot_from_before_compaction_does_not_reopen_a_removed_transaction() {
     let (disk, mut log) = compacted_log();
     let large = "v".repeat(1_250);
     append(&mut log, &plain_batch(&[("first", Some(&large))]));

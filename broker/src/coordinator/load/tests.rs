@@ -131,7 +131,7 @@ fn committed(shard: &mut Shard) -> Vec<(i32, i64)> {
 }
 
 #[test]
-fn a_compacted_log_is_read_to_its_end_in_pieces_of_any_size() {
+fn compacted_log_loads_completely_with_any_read_size() {
     let first = [(2, offset(0, Some(5))), (7, offset(1, Some(6)))];
     let tombstones = [(0, offset(9, None)), (4, group("gone", None))];
     let last = [
@@ -173,7 +173,7 @@ fn a_compacted_log_is_read_to_its_end_in_pieces_of_any_size() {
 
 /// A damaged record would have counted: with another offset, or as another group's.
 #[test]
-fn a_batch_that_the_disk_has_damaged_is_not_read() {
+fn corrupt_batch_fails_the_load() {
     let record = Record::Offset {
         group: "g".into(),
         topic: "t".into(),

@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_random_part_has_the_shape_that_clients_know() {
+    fn member_id_suffix_is_formatted_as_a_uuid() {
         let id = format_uuid(Uuid::from_random_bits(u128::MAX));
         assert_eq!(id.len(), 36);
         assert_eq!(&id[13..15], "-4");

@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn partitions_of_a_topic_stand_together_however_many_topics_there_are() {
+    fn response_groups_partitions_by_topic_for_many_topics() {
         let topic = |n: usize| OffsetCommitRequestTopic {
             name: format!("t{n}"),
             ..Default::default()

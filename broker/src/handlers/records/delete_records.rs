@@ -178,7 +178,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_a_partition_that_stands_there_twice_the_last_offset_counts() {
+    fn duplicate_partition_uses_the_last_offset() {
         let partition = |partition_index, offset| DeleteRecordsPartition {
             partition_index,
             offset,

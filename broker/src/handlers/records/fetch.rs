@@ -465,7 +465,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_partition_that_stands_there_twice_is_read_once_as_it_was_named_last() {
+    fn duplicate_partition_is_read_once_with_its_last_parameters() {
         let partition = |partition, fetch_offset| FetchPartition {
             partition,
             fetch_offset,

@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_topic_that_somebody_else_has_just_made_is_not_refused() {
+    fn topic_created_concurrently_is_not_a_failure() {
         let rejected = |kind: v1::RefusalKind| {
             let refusal = v1::Refusal {
                 kind: kind.into(),

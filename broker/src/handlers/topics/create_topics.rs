@@ -222,7 +222,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_given_three_times_is_refused_once() {
+    fn duplicate_name_is_rejected_once() {
         let topic = |name: &str| CreatableTopic {
             name: name.into(),
             ..Default::default()

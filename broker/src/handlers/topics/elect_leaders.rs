@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn results_of_a_topic_stand_together() {
+    fn results_are_grouped_by_topic() {
         let result = |topic: &str, partition_id| {
             let result = PartitionResult {
                 partition_id,

@@ -183,7 +183,7 @@ mod tests {
 
     /// The start failed one partition at a time, with no word about which copy to keep.
     #[test]
-    fn all_partitions_that_lie_in_several_directories_are_told_with_what_tells_their_copies_apart() {
+    fn error_lists_every_duplicate_partition_with_its_copies() {
         let disk = SimDisk::new();
         drop(opened(&disk).unwrap());
         for (path, batches) in [
@@ -224,7 +224,7 @@ mod tests {
 
     /// "1 partitions lie"; and where a whole directory had been copied, every copy was opened, and told on a line.
     #[test]
-    fn one_partition_has_a_word_of_its_own_and_of_many_the_first_are_named() {
+    fn error_uses_the_singular_for_one_partition_and_caps_the_list() {
         let disk = SimDisk::new();
         drop(opened(&disk).unwrap());
         let copied = |partition: usize| {
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_is_told_as_people_say_it() {
+    fn format_age_picks_a_readable_unit() {
         let to_log = [-5, 119_000, 120_000, 2 * HOUR_MS, 50 * HOUR_MS].map(format_age);
         assert_eq!(
             to_log,

@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_disk_that_stays_full_though_there_is_room_has_failed() {
+    fn persistent_disk_full_despite_free_space_is_a_disk_failure() {
         let full = LogFault::DiskFull { path: "t-0".into() };
         let judged =
             |seconds, free_bytes| backing_store_fault(&full, Duration::from_secs(seconds), free_bytes);

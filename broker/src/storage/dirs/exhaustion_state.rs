@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_disk_is_told_when_it_begins_then_once_a_minute_with_a_count_and_when_it_is_over() {
+    fn full_disk_is_logged_at_first_then_once_a_minute_and_on_recovery() {
         let mut state = ExhaustionState::default();
         assert!(!state.maybe_clear_full(at(0)));
         assert_eq!(state.record_disk_full(at(1)), Some(1));

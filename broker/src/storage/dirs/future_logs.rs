@@ -167,7 +167,7 @@ mod tests {
 
     /// The disk that the log was moved away from is gone. An empty log was made beside the copy.
     #[test]
-    fn a_copy_is_the_log_where_there_is_no_other() {
+    fn future_log_is_promoted_when_the_log_is_missing() {
         let disk = SimDisk::new();
         drop(opened(&disk));
         log_at(&disk, &format!("/b/{MOVED}"), 7, 4);
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_is_served_rather_than_its_copy_and_both_go_with_the_topic() {
+    fn log_is_preferred_to_its_future_log_and_both_are_deleted_with_the_topic() {
         let disk = SimDisk::new();
         drop(opened(&disk));
         log_at(&disk, "/a/orders-0", 7, 3);

@@ -13,7 +13,7 @@ use super::super::fetched_data::FollowerOp;
 use super::super::testing::{Follower, batch, clean_shutdown_marker, dirs_on, image};
 
 #[test]
-fn a_failed_sync_takes_the_directory_offline_and_ends_no_process() {
+fn failed_sync_takes_the_directory_offline_without_exiting() {
     let follower = Follower::new();
     follower.append(0, 2, b'a');
     follower.disk.fail_next_sync(SyncFault::Fails);

@@ -56,7 +56,7 @@ fn a_broker_begins_to_lead_on_a_full_disk() {
 /// A fetch was appended in part, for want of room, and the replica was not told: it began to lead as if it had none of it.
 /// Followers could join that lacked it, and a producer that repeated its batch ended the process.
 #[test]
-fn a_replica_knows_what_came_before_the_disk_was_full() {
+fn replica_tracks_a_partial_append_on_a_full_disk() {
     let follower = Follower::new();
     let fetched: Vec<u8> = (0..6_000).flat_map(|n| batch(3 * n, b'a').to_vec()).collect();
     // Its first segment has room, the second one has not.
@@ -107,7 +107,7 @@ fn a_broker_leads_after_a_restart_on_a_full_disk() {
 
 /// A log that lost its tail is durable up to its end and no further, whether or not there was room to write that down.
 #[test]
-fn what_is_appended_to_a_log_that_lost_its_tail_is_not_trusted_by_a_recovery_point_from_before() {
+fn appends_after_a_lost_tail_lower_the_stale_recovery_point() {
     let follower = Follower::new();
     follower.append(0, 10, b'a');
     follower
@@ -144,7 +144,7 @@ fn what_is_appended_to_a_log_that_lost_its_tail_is_not_trusted_by_a_recovery_poi
 /// What took long to recover is noted as durable at once. That made the checkpoint count as lowered, which no full disk had
 /// room for, and a loss of power later nobody checked what was appended meanwhile.
 #[test]
-fn what_is_appended_to_a_log_that_lost_its_tail_and_took_long_to_recover_is_not_trusted_either() {
+fn appends_after_a_lost_tail_and_a_long_recovery_lower_the_stale_recovery_point() {
     let follower = Follower::new();
     follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
     follower.append(0, 4_000, b'a');
@@ -189,7 +189,7 @@ fn what_is_appended_to_a_log_that_lost_its_tail_and_took_long_to_recover_is_not_
 /// Nobody was told which partition was not served, and its clients were told to look for another leader. Later they were
 /// told of the disk where there was another leader, too, and not who that is.
 #[test]
-fn a_partition_whose_log_cannot_be_opened_is_known_as_one() {
+fn partition_whose_log_cannot_be_opened_is_reported_offline() {
     let follower = Follower::with_disk(SimDisk::new());
     follower.disk.set_capacity(Some(0));
     follower.apply_metadata(&image("1"), ReplicaChange::Create);
@@ -221,7 +221,7 @@ fn a_partition_whose_log_cannot_be_opened_is_known_as_one() {
 }
 
 #[test]
-fn a_replica_that_finds_no_room_is_created_when_there_is_some() {
+fn replica_is_created_once_disk_space_is_freed() {
     for capacity in [0, 10, 50, 100, 150] {
         let disk = SimDisk::new();
         let follower = Follower::with_disk(disk);
@@ -262,7 +262,7 @@ fn a_log_that_is_closed_on_a_full_disk_is_neither_offline_nor_clean() {
 
 /// A checkpoint that is refused now and written later costs no recovery at the next start.
 #[test]
-fn a_directory_whose_checkpoints_were_refused_for_a_while_is_clean_in_the_end() {
+fn directory_is_marked_clean_once_a_failed_checkpoint_is_written() {
     let follower = Follower::new();
     follower.append(0, 3, b'a');
     let offsets = follower.checkpoint_offsets();
@@ -306,7 +306,7 @@ fn a_directory_that_fails_takes_every_log_in_it_out_of_service() {
 
 /// Kafka's rule for a checkpoint, too: who cannot write it has lost the directory (L-55).
 #[test]
-fn a_checkpoint_that_the_disk_refuses_fails_the_directory() {
+fn checkpoint_io_error_takes_the_directory_offline() {
     let follower = Follower::new();
     follower
         .disk

@@ -57,7 +57,7 @@ fn is_handled_inline(follower: &Follower, from: i64, batches: Bytes) -> bool {
 }
 
 #[test]
-fn only_one_small_write_is_done_at_once() {
+fn only_a_single_small_write_runs_inline() {
     let follower = following(NEVER);
     let many = |from: i64| -> Bytes { (0..1000).flat_map(|n| batch(from + 3 * n, 1)).collect() };
     assert!(
@@ -85,7 +85,7 @@ impl InlineLane for AlwaysInline {
 }
 
 #[test]
-fn nothing_overtakes_what_was_sent_and_is_not_done_and_nobody_waits_for_a_busy_lane() {
+fn inline_events_never_overtake_queued_ones_or_wait_for_a_busy_lane() {
     let ((handle, queue), (takes, taken)) = (LaneHandle::channel(), channel());
     let lane: Arc<Mutex<dyn InlineLane>> = Arc::new(Mutex::new(AlwaysInline(takes)));
     handle.attach(Arc::downgrade(&lane));

@@ -9,7 +9,7 @@ use super::super::fetched_data::FollowerOp;
 use super::super::testing::{Follower, ORDERS, batch};
 
 #[test]
-fn the_lag_is_what_is_committed_at_the_leader_and_missing_here() {
+fn lag_counts_committed_records_missing_on_the_follower() {
     let follower = Follower::new();
     let lag = || {
         let handle = follower.partitions.get(ORDERS).expect("it is hosted");

@@ -33,7 +33,7 @@ fn assert_was_written(log: &Log, seed: u64) {
 }
 
 #[test]
-fn what_is_appended_after_a_cut_is_not_trusted_by_a_recovery_point_from_before() {
+fn appends_after_truncation_are_not_covered_by_the_old_recovery_point() {
     for seed in 0..48 {
         let follower = Follower::new();
         follower.append(0, 10, b'a');
@@ -56,7 +56,7 @@ fn what_is_appended_after_a_cut_is_not_trusted_by_a_recovery_point_from_before()
 /// Of what was cut off, nothing comes back behind what was written in its place: nobody would notice, for the epochs of the
 /// whole log would be right up to its end.
 #[test]
-fn what_was_cut_does_not_come_back_behind_what_is_written_in_its_place() {
+fn truncated_batches_do_not_reappear_after_their_replacement() {
     for seed in 0..48 {
         let follower = Follower::new();
         follower.append(0, 10, b'a');
@@ -81,7 +81,7 @@ fn what_was_cut_does_not_come_back_behind_what_is_written_in_its_place() {
 
 /// BC-006: a process that is killed while it recovers must not throw the work away.
 #[test]
-fn what_took_long_to_recover_is_not_recovered_again() {
+fn long_recovery_is_checkpointed_and_not_repeated() {
     let follower = Follower::new();
     follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
     follower.append(0, 3_000, b'a');
@@ -105,7 +105,7 @@ fn what_took_long_to_recover_is_not_recovered_again() {
 
 /// What was just recovered was written down as durable, and a cut right afterwards did not take it back.
 #[test]
-fn what_is_appended_after_a_recovery_and_a_cut_is_not_trusted() {
+fn truncation_after_recovery_lowers_the_recovery_point() {
     let follower = Follower::new();
     follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
     follower.append(0, 3_000, b'a');
@@ -184,7 +184,7 @@ fn a_log_that_could_not_be_opened_keeps_its_checkpoints_and_its_directory_is_not
 }
 
 #[test]
-fn marks_that_were_noted_before_a_cut_are_not_written_after_it() {
+fn offsets_collected_before_truncation_are_not_checkpointed_after_it() {
     for seed in 0..48 {
         let follower = Follower::new();
         follower.append(0, 10, b'a');
@@ -200,7 +200,7 @@ fn marks_that_were_noted_before_a_cut_are_not_written_after_it() {
 }
 
 #[test]
-fn a_log_that_begins_anew_lower_is_not_cut_by_the_start_it_had() {
+fn log_restarted_at_a_lower_offset_ignores_its_old_log_start() {
     let follower = Follower::new();
     follower.apply(FollowerOp::Restart(LogStart(Offset(90))));
     follower.append(90, 1, b'a');
@@ -218,7 +218,7 @@ fn a_log_that_begins_anew_lower_is_not_cut_by_the_start_it_had() {
 }
 
 #[test]
-fn a_cut_above_what_is_noted_writes_nothing() {
+fn truncation_above_the_checkpoint_writes_nothing() {
     let follower = Follower::new();
     follower.append(0, 2, b'a');
     follower

@@ -395,7 +395,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_panic_is_caught_with_its_words() {
+    fn catch_panic_returns_the_panic_message() {
         assert_eq!(catch_panic(|| 1), Ok(1));
         let numbers: [u8; 0] = [];
         let failed: Result<u8, String> = catch_panic(|| *numbers.first().expect("there is a number"));

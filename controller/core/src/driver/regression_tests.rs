@@ -45,7 +45,7 @@ fn proposals(effects: &[Effect]) -> Vec<MetadataOffset> {
 /// A first active controller whose first records are refused proposes them again; else every broker that registers
 /// meanwhile would be told that the cluster runs no version it knows.
 #[test]
-fn the_first_records_are_proposed_again_when_they_are_refused() {
+fn rejected_bootstrap_records_are_proposed_again() {
     let mut driver = Driver::new(settings(), Image::default(), LogPosition(0));
     let (now, term) = (Now::default(), Term(1));
     let events = [

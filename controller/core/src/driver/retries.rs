@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_forgotten_when_much_has_changed_since_but_never_the_newest() {
+    fn old_requests_are_evicted_after_many_changes_but_the_newest_stays() {
         let (mut retries, before) = (RetryCache::default(), Arc::new(Image::default()));
         let (small, large) = (deletion(10), deletion(CHANGES_MAX as u128));
 
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_count_as_much_as_partitions_do() {
+    fn acl_changes_count_toward_the_cache_limit() {
         let (mut retries, before) = (RetryCache::default(), Arc::new(Image::default()));
         let mut after = Image::default();
         for n in 0..CHANGES_MAX {
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_is_forgotten_when_nobody_can_ask_for_it_any_more() {
+    fn requests_expire_after_the_retention_time() {
         let (mut retries, before) = (RetryCache::default(), Arc::new(Image::default()));
         let index = |time: Duration| Moment::from_start(time);
         retries.record("old", &before, &deletion(1), 0);

@@ -40,7 +40,7 @@ fn at(next_offset: i64, last_term: u64) -> SnapshotHeader {
 }
 
 #[test]
-fn a_follower_is_given_what_follows_its_position() {
+fn follower_receives_the_batches_after_its_position() {
     let FeedRead::Batches(batches, end) = feed().read_after(at(2, 1)) else {
         panic!("batches are held")
     };
@@ -48,7 +48,7 @@ fn a_follower_is_given_what_follows_its_position() {
 }
 
 #[test]
-fn one_look_hands_out_no_more_than_its_limit() {
+fn read_stops_at_the_byte_limit() {
     let FeedRead::Batches(batches, end) = feed().read_after(at(0, 0)) else {
         panic!("batches are held")
     };
@@ -56,26 +56,26 @@ fn one_look_hands_out_no_more_than_its_limit() {
 }
 
 #[test]
-fn one_look_hands_out_a_batch_that_is_larger_than_its_limit() {
+fn read_returns_one_batch_that_exceeds_the_limit() {
     let mut feed = feed();
     push(&mut feed, 4, 70);
     assert!(matches!(feed.read_after(at(6, 4)), FeedRead::Batches(batches, _) if batches == [8]));
 }
 
 #[test]
-fn a_follower_that_is_ahead_is_given_nothing() {
+fn follower_that_is_ahead_receives_nothing() {
     assert!(matches!(feed().read_after(at(8, 4)), FeedRead::Nothing));
     assert!(matches!(feed().read_after(at(6, 4)), FeedRead::Nothing));
 }
 
 #[test]
-fn a_follower_of_another_lineage_is_given_the_image() {
+fn diverged_follower_receives_a_snapshot() {
     assert!(matches!(feed().read_after(at(4, 3)), FeedRead::Diverged(_)));
     assert!(matches!(feed().read_after(at(3, 1)), FeedRead::Diverged(_)));
 }
 
 #[test]
-fn a_follower_behind_what_is_held_is_given_the_image() {
+fn follower_behind_the_retained_batches_receives_a_snapshot() {
     let mut feed = feed();
     push(&mut feed, 4, 80);
 
@@ -84,7 +84,7 @@ fn a_follower_behind_what_is_held_is_given_the_image() {
 }
 
 #[test]
-fn what_was_written_before_a_downgrade_is_handed_to_nobody() {
+fn batches_from_before_a_downgrade_are_not_served() {
     let mut feed = feed();
     for level in [1, 0] {
         assert!(matches!(feed.read_after(at(4, 1)), FeedRead::Batches(..)));
@@ -103,7 +103,7 @@ fn what_was_written_before_a_downgrade_is_handed_to_nobody() {
 }
 
 #[test]
-fn a_snapshot_begins_the_feed_anew() {
+fn snapshot_resets_the_feed() {
     let mut feed = feed();
     let image = Arc::clone(feed.image());
     feed.replace(image);
@@ -114,7 +114,7 @@ fn a_snapshot_begins_the_feed_anew() {
 }
 
 #[test]
-fn another_lineage_is_told_with_the_first_word_and_cured_by_the_image() {
+fn divergence_is_reported_at_subscription_and_repaired_by_a_snapshot() {
     let feed = feed();
     let mut stream = Subscription::new(&feed, at(4, 3));
 
@@ -125,7 +125,7 @@ fn another_lineage_is_told_with_the_first_word_and_cured_by_the_image() {
 }
 
 #[test]
-fn another_lineage_that_shows_later_ends_the_stream() {
+fn divergence_detected_later_forces_a_resubscribe() {
     let mut feed = Feed::new(Arc::default(), LIMITS);
     push(&mut feed, 1, 10);
     let mut stream = Subscription::new(&feed, at(4, 3));

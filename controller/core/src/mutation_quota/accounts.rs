@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn under_another_limit_a_client_begins_anew() {
+    fn changing_the_rate_resets_the_debt() {
         let (slow, quick) = (quotas(Rate::new(0.001)), quotas(Rate::new(100.0)));
         let mut accounts = MutationAccounts::default();
         accounts.charge(&slow, &client(1), 1000, Moment::default());
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn rates_of_any_size_are_taken() {
+    fn extreme_rates_do_not_overflow() {
         let (least, most) = (quotas(Rate::new(1e-300)), quotas(Rate::new(1e300)));
         let mut accounts = MutationAccounts::default();
         accounts.charge(&most, &client(1), u32::MAX, Moment::default());
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_debts_are_kept_than_there_is_room_for_and_the_largest_stay() {
+    fn account_count_is_capped_and_the_largest_debts_stay() {
         let quotas = quotas(Rate::new(1.0));
         let mut accounts = MutationAccounts::default();
         accounts.charge(&quotas, &client(0), 1000, Moment::default());

@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_placed_where_nobody_could_lead() {
+    fn placement_fails_when_all_brokers_are_fenced() {
         let fenced = candidates(&[(1, None, true), (2, None, true)]);
         assert_eq!(
             fenced.place(1, 1, &mut SeededRng::from_seed(0)),
@@ -258,7 +258,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn placements_keep_their_promises(
+        fn placement_is_deterministic_and_spreads_replicas_over_racks(
             seed in any::<u128>(),
             brokers in proptest::collection::vec((0_usize..4, any::<bool>()), 1..12),
             partitions in 1_usize..40,

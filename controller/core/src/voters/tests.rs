@@ -100,7 +100,7 @@ impl MembershipView {
 }
 
 #[test]
-fn a_newcomer_votes_only_when_it_has_caught_up_and_still_answers() {
+fn learner_is_promoted_only_when_caught_up_and_responsive() {
     let mut view = quorum(1);
     assert_eq!(view.probe_finds(2, joining("new")), ["2 new Learner Vote"]);
     view.caught_up.insert(ControllerId(2));
@@ -115,7 +115,7 @@ fn a_newcomer_votes_only_when_it_has_caught_up_and_still_answers() {
 }
 
 #[test]
-fn an_observer_waits_to_be_added_and_is_forgotten_when_it_goes() {
+fn observer_waits_to_be_added_and_is_dropped_when_it_leaves() {
     let mut view = quorum(3);
     view.assert_rejected(VoterChange::Add, 4, "new", "StaticVoters");
     assert_eq!(view.probe_finds(4, probed_on("new")), ["4 new Learner Observe"]);
@@ -138,7 +138,7 @@ fn an_observer_waits_to_be_added_and_is_forgotten_when_it_goes() {
 }
 
 #[test]
-fn one_that_was_removed_stays_out_whatever_is_configured() {
+fn removed_voter_stays_removed_regardless_of_configuration() {
     let mut view = quorum(3);
     view.assert_rejected(VoterChange::Remove, 3, "other", "VoterNotFound");
     assert_eq!(
@@ -161,7 +161,7 @@ fn one_that_was_removed_stays_out_whatever_is_configured() {
 }
 
 #[test]
-fn a_new_disk_takes_the_seat_of_a_silent_one_while_the_others_can_go_on() {
+fn new_disk_replaces_an_unresponsive_voter_only_while_a_majority_remains() {
     let mut view = quorum(3);
     assert_eq!(
         view.probe_finds(3, probed_on("new")),
@@ -187,7 +187,7 @@ fn a_new_disk_takes_the_seat_of_a_silent_one_while_the_others_can_go_on() {
 }
 
 #[test]
-fn no_removal_takes_the_majority_and_a_leader_hands_over_first() {
+fn removal_keeps_a_majority_and_a_removed_leader_transfers_leadership_first() {
     quorum(1).assert_rejected(VoterChange::Remove, 1, "old", "the only voter");
     let mut view = quorum(3);
     view.probe_fails(3);
@@ -201,7 +201,7 @@ fn no_removal_takes_the_majority_and_a_leader_hands_over_first() {
 }
 
 #[test]
-fn only_one_that_is_gone_for_good_is_unregistered() {
+fn only_a_removed_stopped_and_unlisted_controller_can_be_unregistered() {
     let mut view = quorum(3);
     view.assert_rejected(VoterChange::Unregister, 3, "", "is a voter");
     view.request(VoterChange::Remove, 3, "old").unwrap();

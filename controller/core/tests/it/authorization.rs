@@ -177,7 +177,7 @@ fn commands() -> Vec<(Command, Vec<Acl>)> {
 }
 
 #[test]
-fn every_command_is_carried_out_for_whoever_has_the_right_and_for_nobody_else() {
+fn every_command_runs_only_for_authorized_principals() {
     for (command, acls) in commands() {
         for acl in &acls {
             let mut world = fixture(std::slice::from_ref(acl));
@@ -199,7 +199,7 @@ fn every_command_is_carried_out_for_whoever_has_the_right_and_for_nobody_else() 
 }
 
 #[test]
-fn without_an_authorizer_and_for_nodes_themselves_no_right_is_asked_for() {
+fn authorization_is_skipped_for_nodes_and_without_an_authorizer() {
     for (command, _) in commands() {
         let mut guarded = fixture(&[]);
         assert_eq!(refusal(guarded.call(command.clone())), None, "{command:?}");
@@ -212,7 +212,7 @@ fn without_an_authorizer_and_for_nodes_themselves_no_right_is_asked_for() {
 }
 
 #[test]
-fn of_one_request_only_that_is_done_which_is_allowed() {
+fn only_the_authorized_part_of_a_request_is_applied() {
     let mut world = fixture(&[allowed(Operation::Create, ResourceType::Topic, "mine")]);
 
     let Ok(Reply::TopicsCreated(topics)) =
@@ -231,7 +231,7 @@ fn of_one_request_only_that_is_done_which_is_allowed() {
 }
 
 #[test]
-fn nobody_learns_of_a_topic_that_he_may_not_describe() {
+fn errors_do_not_reveal_topics_without_describe_permission() {
     let mut world = fixture(&[allowed(Operation::Describe, ResourceType::Topic, "orders")]);
     let alice = user("alice");
     let id = world.image().topic_by_name("secret").unwrap().id;
@@ -273,7 +273,7 @@ fn nobody_learns_of_a_topic_that_he_may_not_describe() {
 }
 
 #[test]
-fn what_somebody_may_not_create_does_not_count_towards_what_one_request_may() {
+fn unauthorized_topics_do_not_count_toward_the_partition_limit() {
     let mut world = fixture(&[allowed(Operation::Create, ResourceType::Topic, "mine")]);
     let topic = |name: &str, partitions| NewTopic {
         name: name.to_owned(),
@@ -314,7 +314,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn a_command_that_is_refused_for_want_of_rights_changes_nothing(
+    fn an_unauthorized_command_changes_nothing(
         acls in proptest::collection::btree_set(some_acl(), 0..6),
         which in 0_usize..7,
     ) {

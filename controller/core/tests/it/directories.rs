@@ -128,7 +128,7 @@ fn thousands_of_partitions_of_one_request_are_spread_evenly() {
 }
 
 #[test]
-fn what_is_there_already_counts_and_of_equals_the_first_registered_is_taken() {
+fn assignment_counts_existing_replicas_and_breaks_ties_by_registration_order() {
     let mut world = fixture();
     create(&mut world, vec![on_broker_1("by-hand", 4)]);
     assert_eq!(load(world.image(), 1), expected_load(1, [2, 1, 1]));
@@ -161,7 +161,7 @@ fn what_is_there_already_counts_and_of_equals_the_first_registered_is_taken() {
 }
 
 #[test]
-fn a_directory_that_fails_takes_along_what_lay_there_and_nothing_else() {
+fn failed_directory_affects_only_its_own_replicas() {
     let mut world = fixture();
     create(&mut world, vec![topic("orders", 12)]);
     let failed = directory(1, 2);
@@ -182,7 +182,7 @@ fn a_directory_that_fails_takes_along_what_lay_there_and_nothing_else() {
 }
 
 #[test]
-fn a_directory_in_the_place_of_another_takes_what_lay_there_and_it_is_not_trusted() {
+fn replacement_directory_gets_the_lost_replicas_outside_the_isr() {
     let mut world = fixture();
     create(&mut world, vec![topic("orders", 12)]);
     let image = world.image().clone();
@@ -213,7 +213,7 @@ fn a_directory_in_the_place_of_another_takes_what_lay_there_and_it_is_not_truste
 }
 
 #[test]
-fn a_directory_that_is_gone_is_spread_over_the_others() {
+fn replicas_of_a_removed_directory_are_spread_over_the_others() {
     let mut world = fixture();
     create(&mut world, vec![topic("orders", 12)]);
     let mut command = world.registration(BrokerId(1));
@@ -226,7 +226,7 @@ fn a_directory_that_is_gone_is_spread_over_the_others() {
 
 /// Metadata that is older than the rule.
 #[test]
-fn a_replica_in_no_certain_directory_stays_so() {
+fn unassigned_replica_stays_unassigned_after_a_restart() {
     let mut world = fixture();
     create(&mut world, vec![on_broker_1("orders", 1)]);
     let mut image = world.image().clone();

@@ -44,7 +44,7 @@ fn refusal(fixture: &Fixture, id: CommandId) -> &Refusal {
 }
 
 #[test]
-fn a_leader_is_active_when_its_blank_is_applied_and_its_lease_is_valid() {
+fn leader_activates_once_its_blank_entry_is_applied_and_its_lease_is_valid() {
     let mut fixture = Fixture::follower(settings(&[]), Image::default());
     fixture.become_leader_without_blank();
     assert_eq!(fixture.driver.active_term(), None);
@@ -59,7 +59,7 @@ fn a_leader_is_active_when_its_blank_is_applied_and_its_lease_is_valid() {
 }
 
 #[test]
-fn a_leader_is_not_active_on_the_blank_of_another_term() {
+fn leader_does_not_activate_on_the_blank_entry_of_another_term() {
     let mut fixture = Fixture::follower(settings(&[]), Image::default());
     fixture.become_leader_without_blank();
     fixture.acknowledge();
@@ -68,7 +68,7 @@ fn a_leader_is_not_active_on_the_blank_of_another_term() {
 }
 
 #[test]
-fn the_blank_of_a_term_may_be_applied_before_the_lead_is_told() {
+fn blank_entry_may_be_applied_before_the_leadership_event() {
     let mut fixture = Fixture::follower(settings(&[]), Image::default());
     fixture.apply_entry(Term(1), Entry::Blank);
     fixture.become_leader_without_blank();
@@ -83,7 +83,7 @@ fn the_blank_of_a_term_may_be_applied_before_the_lead_is_told() {
 }
 
 #[test]
-fn commands_wait_while_too_many_proposals_have_no_outcome() {
+fn commands_are_queued_while_too_many_proposals_are_in_flight() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.commit_mode = CommitMode::Manual;
@@ -107,7 +107,7 @@ fn an_empty_log_gets_the_bootstrap_records_once() {
 }
 
 #[test]
-fn a_follower_refuses_and_a_leader_on_its_way_holds() {
+fn follower_rejects_commands_and_an_activating_leader_queues_them() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.lose_leadership();
@@ -122,7 +122,7 @@ fn a_follower_refuses_and_a_leader_on_its_way_holds() {
 }
 
 #[test]
-fn what_is_held_is_refused_when_the_lead_is_lost() {
+fn queued_commands_are_rejected_when_leadership_is_lost() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.lose_leadership();
@@ -133,7 +133,7 @@ fn what_is_held_is_refused_when_the_lead_is_lost() {
 }
 
 #[test]
-fn an_answer_waits_for_its_batch() {
+fn reply_waits_for_its_batch_to_commit() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.commit_mode = CommitMode::Manual;
@@ -144,7 +144,7 @@ fn an_answer_waits_for_its_batch() {
 }
 
 #[test]
-fn a_refusal_that_read_what_is_not_committed_waits_for_it() {
+fn refusal_based_on_uncommitted_state_waits_for_the_commit() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.commit_mode = CommitMode::Manual;
@@ -163,7 +163,7 @@ fn a_refusal_that_read_what_is_not_committed_waits_for_it() {
 }
 
 #[test]
-fn a_refused_proposal_takes_along_what_was_decided_on_it_and_nothing_is_proposed_twice() {
+fn rejected_proposal_fails_the_commands_that_depend_on_it() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.commit_mode = CommitMode::Manual;
@@ -199,7 +199,7 @@ fn a_refused_proposal_takes_along_what_was_decided_on_it_and_nothing_is_proposed
 }
 
 #[test]
-fn a_refused_proposal_is_never_proposed_again() {
+fn rejected_proposal_is_never_proposed_again() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.commit_mode = CommitMode::Manual;
@@ -214,7 +214,7 @@ fn a_refused_proposal_is_never_proposed_again() {
 }
 
 #[test]
-fn a_proposal_that_was_called_refused_and_came_anyway_harms_nothing() {
+fn proposal_that_commits_after_being_reported_rejected_is_harmless() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.commit_mode = CommitMode::Manual;
@@ -235,7 +235,7 @@ fn a_proposal_that_was_called_refused_and_came_anyway_harms_nothing() {
 }
 
 #[test]
-fn a_deposed_leader_answers_once_and_its_batch_may_still_come() {
+fn deposed_leader_replies_once_and_its_batch_may_still_commit() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.commit_mode = CommitMode::Manual;
@@ -248,7 +248,7 @@ fn a_deposed_leader_answers_once_and_its_batch_may_still_come() {
 }
 
 #[test]
-fn a_batch_of_a_deposed_leader_that_comes_in_a_later_term_is_skipped() {
+fn batch_of_a_deposed_leader_is_skipped_in_a_later_term() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.commit_mode = CommitMode::Manual;
@@ -271,7 +271,7 @@ fn an_idle_controller_writes_a_no_op_every_half_second() {
 }
 
 #[test]
-fn more_records_than_a_batch_holds_are_refused_when_they_stand_or_fall_together() {
+fn atomic_command_that_exceeds_one_batch_is_rejected() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.take_committed();
@@ -348,7 +348,7 @@ fn a_record_that_contradicts_the_state_puts_the_node_into_quarantine() {
 }
 
 #[test]
-fn a_snapshot_takes_the_place_of_everything() {
+fn installed_snapshot_replaces_the_image() {
     let mut source = Fixture::new(settings(&[]));
     source.start(&[1, 2]);
     let image = source.image().clone();
@@ -361,7 +361,7 @@ fn a_snapshot_takes_the_place_of_everything() {
 }
 
 #[test]
-fn sessions_begin_afresh_with_every_activation() {
+fn sessions_are_reset_on_activation() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.brokers.get_mut(&BrokerId(1)).unwrap().sends_heartbeats = false;
@@ -375,7 +375,7 @@ fn sessions_begin_afresh_with_every_activation() {
 }
 
 #[test]
-fn a_shutdown_that_was_refused_by_the_quorum_is_asked_for_again() {
+fn controlled_shutdown_is_decided_again_after_a_rejected_proposal() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1, 2]);
     fixture.send(create("orders"));
@@ -446,7 +446,7 @@ fn provenance_carries_the_wall_time_of_the_decision() {
 }
 
 #[test]
-fn a_request_that_comes_again_gets_the_result_of_the_first_time() {
+fn retried_request_gets_the_original_result() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     let first = fixture.send_with_request_id("1-a", create("orders"));
@@ -469,7 +469,7 @@ fn a_request_that_comes_again_gets_the_result_of_the_first_time() {
 }
 
 #[test]
-fn a_request_that_comes_again_before_its_batch_is_committed_waits_for_it() {
+fn retried_request_waits_for_the_original_batch_to_commit() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.commit_mode = CommitMode::Manual;
@@ -482,7 +482,7 @@ fn a_request_that_comes_again_before_its_batch_is_committed_waits_for_it() {
 }
 
 #[test]
-fn a_request_whose_batch_was_lost_is_decided_anew() {
+fn request_whose_batch_was_lost_is_decided_again() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     fixture.commit_mode = CommitMode::Manual;
@@ -496,7 +496,7 @@ fn a_request_whose_batch_was_lost_is_decided_anew() {
 }
 
 #[test]
-fn whoever_takes_over_knows_the_requests_in_the_log() {
+fn new_leader_recognizes_retries_of_committed_requests() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     let first = fixture.send_with_request_id("1-a", create("orders"));

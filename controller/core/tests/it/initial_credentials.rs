@@ -34,7 +34,7 @@ fn set(user: &str, credential: Option<ScramCredential>) -> Record {
 }
 
 #[test]
-fn they_are_written_once_in_the_life_of_a_cluster() {
+fn initial_credentials_are_written_only_once() {
     let fixture = Fixture::new(with_initial(&["alice"]));
     assert!(fixture.image().security.is_bootstrapped);
     assert_eq!(
@@ -51,7 +51,7 @@ fn they_are_written_once_in_the_life_of_a_cluster() {
 }
 
 #[test]
-fn a_cluster_that_is_older_than_they_are_gets_them_beside_its_own() {
+fn initial_credentials_do_not_overwrite_existing_ones() {
     let mut image = Image::default();
     image.replay_all(&bootstrap_records(1, &[])).unwrap();
     image.replay(&set("alice", Some(credential("own")))).unwrap();
@@ -65,13 +65,13 @@ fn a_cluster_that_is_older_than_they_are_gets_them_beside_its_own() {
 }
 
 #[test]
-fn without_any_nothing_is_written_so_that_they_can_still_come() {
+fn cluster_without_initial_credentials_can_get_them_later() {
     let fixture = Fixture::new(settings(&[]));
     assert!(!fixture.image().security.is_bootstrapped);
 }
 
 #[test]
-fn they_are_proposed_again_when_they_are_refused() {
+fn rejected_initial_credentials_are_proposed_again() {
     let mut fixture = Fixture::follower(with_initial(&["alice"]), Image::default());
     fixture.commit_mode = CommitMode::Manual;
     fixture.become_leader();

@@ -78,7 +78,7 @@ fn summarize(result: Result<Reply, Refusal>) -> (i32, Vec<&'static str>) {
 }
 
 #[test]
-fn a_strict_client_may_overdraw_once_and_goes_on_when_time_has_paid_for_it() {
+fn strict_quota_allows_one_overdraft_and_recovers_over_time() {
     let (mut world, one) = (fixture(), client("one"));
 
     assert_eq!(
@@ -104,7 +104,7 @@ fn a_strict_client_may_overdraw_once_and_goes_on_when_time_has_paid_for_it() {
 }
 
 #[test]
-fn a_lenient_client_gets_everything_and_is_told_to_wait() {
+fn permissive_quota_applies_the_request_and_returns_a_throttle_time() {
     let (mut world, one) = (fixture(), client("one"));
 
     let first = summarize(world.call_as(&one, create(&[("a", 11)], false)));
@@ -115,7 +115,7 @@ fn a_lenient_client_gets_everything_and_is_told_to_wait() {
 }
 
 #[test]
-fn growing_deleting_and_mere_checking_are_paid_for_as_well() {
+fn adding_partitions_deleting_and_validating_count_toward_the_quota() {
     let (mut world, one) = (fixture(), client("one"));
     summarize(world.call(create(&[("a", 4), ("b", 1)], true)));
     let grow = |count, validate_only| {
@@ -166,7 +166,7 @@ fn growing_deleting_and_mere_checking_are_paid_for_as_well() {
 }
 
 #[test]
-fn clients_without_a_limit_of_their_own_do_not_share_one_and_nodes_have_none() {
+fn default_quota_is_per_client_and_nodes_are_exempt() {
     let mut world = fixture();
     summarize(world.call_as(&client("one"), create(&[("a", 100)], true)));
 
@@ -185,7 +185,7 @@ fn clients_without_a_limit_of_their_own_do_not_share_one_and_nodes_have_none() {
 }
 
 #[test]
-fn a_client_may_be_ahead_for_as_long_as_configured() {
+fn burst_allowance_follows_the_window_configuration() {
     let mut image = Image::default();
     image.replay_all(&bootstrap_records(1, &[])).unwrap();
     image.replay(&limit(0.001)).unwrap();
@@ -207,7 +207,7 @@ fn a_client_may_be_ahead_for_as_long_as_configured() {
 /// A broker that waits in vain sends a request again. The second answer must say of each topic what became of it, whatever is
 /// left of the quota by now, and nothing is paid for twice.
 #[test]
-fn a_request_that_comes_again_is_told_what_was_granted_the_first_time() {
+fn retried_request_gets_the_original_quota_outcome() {
     for is_committed in [true, false] {
         let (mut world, one) = (fixture(), client("one"));
         if !is_committed {
@@ -229,7 +229,7 @@ fn a_request_that_comes_again_is_told_what_was_granted_the_first_time() {
 
 /// The new controller knows no debts; what was granted it reads from the log.
 #[test]
-fn a_request_that_comes_again_after_a_failover_is_told_the_same() {
+fn retried_request_gets_the_original_quota_outcome_after_a_failover() {
     let (mut world, one) = (fixture(), client("one"));
     let command = create(&[("a", 1), ("b", 20), ("c", 1)], true);
     world.send_for(&one, "request-1", command.clone());

@@ -221,7 +221,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn every_published_state_is_sound(choices in choices()) {
+    fn every_published_image_satisfies_the_invariants(choices in choices()) {
         let fixture = run(&choices, |_, _| {});
         fixture.images.iter().for_each(|image| assert_invariants(image));
         prop_assert!(fixture.driver.quarantine().is_none());
@@ -230,7 +230,7 @@ proptest! {
     }
 
     #[test]
-    fn deciding_twice_on_one_state_gives_the_same_and_what_was_decided_replays(choices in choices()) {
+    fn decisions_are_deterministic_and_their_records_replay(choices in choices()) {
         let settings = settings(&[]);
         run(&choices, |fixture, command| {
             let view = DecisionContext {
@@ -282,7 +282,7 @@ proptest! {
     }
 
     #[test]
-    fn after_a_registration_no_replica_is_where_its_broker_has_no_directory(choices in choices()) {
+    fn after_registration_every_replica_is_in_a_registered_directory(choices in choices()) {
         let settings = settings(&[]);
         run(&choices, |fixture, command| {
             let Command::RegisterBroker(command) = command else { return };
@@ -313,7 +313,7 @@ proptest! {
     }
 
     #[test]
-    fn every_command_has_exactly_one_answer_once_all_is_settled(choices in choices()) {
+    fn every_command_gets_exactly_one_reply(choices in choices()) {
         let mut fixture = run(&choices, |_, _| {});
         fixture.lose_leadership();
         let response: BTreeSet<u64> = fixture.replies.keys().map(|id| id.0).collect();

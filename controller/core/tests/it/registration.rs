@@ -23,7 +23,7 @@ fn with(name: &str, min: i16, max: i16) -> Vec<(String, LevelRange)> {
 }
 
 #[test]
-fn a_broker_that_cannot_run_a_finalised_level_is_refused() {
+fn broker_that_does_not_support_a_finalised_level_is_rejected() {
     let refusal = refused(with(METADATA_VERSION, 25, 32));
     assert!(
         matches!(refusal, Refusal::UnsupportedVersion { level: 33, .. }),
@@ -42,7 +42,7 @@ fn a_broker_that_cannot_run_a_finalised_level_is_refused() {
 }
 
 #[test]
-fn a_broker_that_does_not_list_what_it_must_is_refused() {
+fn broker_that_omits_a_required_feature_is_rejected() {
     let mut features = feature::supported_features();
     features.retain(|(name, _)| name != METADATA_VERSION);
     assert!(matches!(refused(features), Refusal::InvalidRegistration { .. }));
@@ -52,7 +52,7 @@ fn a_broker_that_does_not_list_what_it_must_is_refused() {
 }
 
 #[test]
-fn a_feature_that_is_off_may_be_offered() {
+fn broker_may_advertise_a_disabled_feature() {
     let mut fixture = Fixture::new(settings(&[]));
     let mut command = fixture.registration(BrokerId(1));
     command.features = with("group.version", 0, 1);
@@ -60,7 +60,7 @@ fn a_feature_that_is_off_may_be_offered() {
 }
 
 #[test]
-fn an_epoch_is_the_offset_of_the_decision_and_grows_with_every_process() {
+fn broker_epoch_is_the_registration_offset_and_grows_with_each_incarnation() {
     let mut fixture = Fixture::new(settings(&[]));
     let expected = BrokerEpoch(fixture.image().next_offset.0);
     let command = fixture.registration(BrokerId(1));
@@ -75,7 +75,7 @@ fn an_epoch_is_the_offset_of_the_decision_and_grows_with_every_process() {
 }
 
 #[test]
-fn the_same_process_keeps_its_epoch_and_its_standing() {
+fn reregistration_of_the_same_incarnation_keeps_its_epoch_and_state() {
     let mut fixture = Fixture::new(settings(&[]));
     fixture.start(&[1]);
     let process = fixture.brokers[&BrokerId(1)].clone();
@@ -91,7 +91,7 @@ fn the_same_process_keeps_its_epoch_and_its_standing() {
 }
 
 #[test]
-fn a_process_that_registered_and_was_not_heard_since_can_be_replaced() {
+fn registration_without_a_heartbeat_can_be_replaced() {
     let mut fixture = Fixture::new(settings(&[]));
     let command = fixture.registration(BrokerId(1));
     fixture.register(command).unwrap();

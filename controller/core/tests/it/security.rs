@@ -110,7 +110,7 @@ fn each_command_needs_its_operation_on_the_cluster_and_no_other() {
 }
 
 #[test]
-fn a_rule_about_anything_spoils_the_others() {
+fn one_acl_with_a_filter_only_code_fails_the_whole_request() {
     let mut fixture = Fixture::new(settings(&[AUTHORIZER]));
     let good = raw_acl("orders", "*");
     let spoilt: [fn(&mut RawAcl); 5] = [
@@ -132,7 +132,7 @@ fn a_rule_about_anything_spoils_the_others() {
 }
 
 #[test]
-fn ranges_of_addresses_need_nodes_that_know_them() {
+fn cidr_acls_require_the_metadata_version_that_supports_them() {
     let mut fixture = Fixture::new(settings(&[AUTHORIZER]));
     let create = |host| {
         Command::CreateAcls(CreateAcls {
@@ -172,7 +172,7 @@ fn by_principal(principal: &str) -> Option<AclFilter> {
 
 /// BC-147: of too many rules a part was deleted, and nobody was told why.
 #[test]
-fn too_many_rules_are_removed_by_no_request_and_every_part_by_one() {
+fn deleting_too_many_acls_deletes_none_and_smaller_requests_succeed() {
     let mut fixture = Fixture::new(settings(&[AUTHORIZER]));
     for part in 0..3 {
         let acls = (0..3_500).map(|n| RawAcl {
@@ -205,7 +205,7 @@ fn too_many_rules_are_removed_by_no_request_and_every_part_by_one() {
 }
 
 #[test]
-fn a_request_cannot_have_the_same_rules_told_without_end() {
+fn delete_acls_limits_the_response_size() {
     let mut image = Image::default();
     for n in 0..5_000 {
         let acl = topic_acl(&n.to_string(), "User:alice", Operation::Read);
@@ -229,7 +229,7 @@ fn a_request_cannot_have_the_same_rules_told_without_end() {
 }
 
 #[test]
-fn a_credential_without_a_password_is_refused() {
+fn credential_without_a_password_is_rejected() {
     let mut fixture = Fixture::new(settings(&[]));
     let reply = fixture.call(Command::AlterUserScramCredentials(AlterUserScramCredentials {
         deletions: vec![],

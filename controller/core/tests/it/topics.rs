@@ -55,7 +55,7 @@ fn assigned(replicas: &[(i32, &[i32])]) -> NewTopic {
 }
 
 #[test]
-fn what_the_creator_does_not_say_comes_from_the_controllers_file() {
+fn topic_defaults_come_from_the_controller_configuration() {
     let mut world = fixture();
     let created = create(&mut world, named("orders")).unwrap();
     assert_eq!((created.partitions, created.replication_factor), (4, 2));
@@ -71,7 +71,7 @@ fn what_the_creator_does_not_say_comes_from_the_controllers_file() {
 }
 
 #[test]
-fn names_that_cannot_name_a_topic_are_refused() {
+fn invalid_topic_names_are_rejected() {
     let mut world = fixture();
     let long = "x".repeat(250);
     for name in ["", ".", "..", "a b", "a/b", "ä", "a\n", long.as_str()] {
@@ -89,7 +89,7 @@ fn names_that_cannot_name_a_topic_are_refused() {
 }
 
 #[test]
-fn a_name_too_like_another_is_refused_and_one_that_exists_says_so_first() {
+fn colliding_name_is_rejected_and_topic_exists_takes_precedence() {
     let mut world = fixture();
     create(&mut world, named("a.b")).unwrap();
     create(&mut world, named("plain")).unwrap();
@@ -109,7 +109,7 @@ fn a_name_too_like_another_is_refused_and_one_that_exists_says_so_first() {
 }
 
 #[test]
-fn configuration_is_judged_before_counts_and_the_last_value_of_a_key_holds() {
+fn configs_are_validated_before_counts_and_the_last_value_of_a_key_wins() {
     let mut world = fixture();
     let with = |configs: &[(&str, Option<&str>)], partitions| NewTopic {
         configs: configs
@@ -137,7 +137,7 @@ fn configuration_is_judged_before_counts_and_the_last_value_of_a_key_holds() {
 }
 
 #[test]
-fn replicas_by_hand_are_kept_in_order_and_every_bad_list_is_refused() {
+fn manual_assignment_keeps_its_order_and_invalid_ones_are_rejected() {
     let mut world = fixture();
     let both = NewTopic {
         partitions: Some(1),
@@ -177,7 +177,7 @@ fn replicas_by_hand_are_kept_in_order_and_every_bad_list_is_refused() {
 }
 
 #[test]
-fn a_fenced_broker_may_be_named_and_starts_out_of_sync_unless_all_are() {
+fn fenced_replica_starts_outside_the_isr_and_all_fenced_is_rejected() {
     let mut world = fixture();
     let mut heartbeat = world.heartbeat(BrokerId(3));
     heartbeat.want_fence = true;
@@ -192,7 +192,7 @@ fn a_fenced_broker_may_be_named_and_starts_out_of_sync_unless_all_are() {
 }
 
 #[test]
-fn counts_out_of_range_are_refused_the_replication_factor_first() {
+fn out_of_range_counts_are_rejected_replication_factor_first() {
     let mut world = fixture();
     let with = |partitions, replication_factor| NewTopic {
         partitions: Some(partitions),
@@ -214,7 +214,7 @@ fn counts_out_of_range_are_refused_the_replication_factor_first() {
 }
 
 #[test]
-fn too_many_partitions_together_refuse_every_topic_of_the_request() {
+fn exceeding_the_partition_limit_fails_every_topic_in_the_request() {
     let mut world = fixture();
     let with = |name: &str, partitions| NewTopic {
         partitions: Some(partitions),
@@ -229,7 +229,7 @@ fn too_many_partitions_together_refuse_every_topic_of_the_request() {
 }
 
 #[test]
-fn a_name_given_twice_has_one_answer_and_is_not_created() {
+fn duplicate_topic_name_gets_one_error_and_is_not_created() {
     let mut world = fixture();
     let topics = vec![named("twice"), named("once"), named("twice"), named("twice")];
     let mut responses: Vec<(String, bool)> = create_all(&mut world, topics)
@@ -246,7 +246,7 @@ fn a_name_given_twice_has_one_answer_and_is_not_created() {
 }
 
 #[test]
-fn validating_answers_like_creating_and_writes_nothing() {
+fn validate_only_returns_results_and_writes_nothing() {
     let mut world = fixture();
     let command = |topics, validate_only, timeout_ms| {
         Command::CreateTopics(CreateTopics {
@@ -272,7 +272,7 @@ fn validating_answers_like_creating_and_writes_nothing() {
 }
 
 #[test]
-fn topic_ids_differ_and_hold_no_dash() {
+fn topic_ids_are_unique_and_contain_no_dash() {
     let mut world = fixture();
     let topics: Vec<NewTopic> = (0..40).map(|at| named(&format!("topic{at}"))).collect();
     let mut ids: Vec<String> = create_all(&mut world, topics)
@@ -323,7 +323,7 @@ fn topics_are_deleted_by_name_or_id_with_one_record_each() {
 }
 
 #[test]
-fn a_topic_hit_twice_is_kept_and_what_is_unknown_is_said_so() {
+fn delete_rejects_duplicate_and_unknown_topics() {
     let mut world = fixture();
     let id = create(&mut world, named("orders")).unwrap().topic;
     let nothing = TopicId(Uuid(9));

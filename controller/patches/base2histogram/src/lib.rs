@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_percentile_is_the_end_of_its_power_of_two() {
+    fn percentile_is_the_upper_bound_of_its_bucket() {
         let mut sizes = Histogram::<()>::new();
         assert_eq!(sizes.percentile_stats().to_string(), "n=0 p50=0 p99=0");
         sizes.record_n(5, 98);

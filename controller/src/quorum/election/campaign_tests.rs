@@ -91,7 +91,7 @@ fn alone() -> BTreeMap<ControllerId, String> {
 /// The first entries of a quorum that began with one controller say that it is alone. Whoever learns them on a new disk has
 /// just these when the others go.
 #[tokio::test(start_paused = true)]
-async fn a_log_that_gives_the_vote_to_another_disk_makes_no_leader() {
+async fn node_does_not_lead_if_the_voter_is_another_directory() {
     let test_disk = TestDisk::default();
     let bootstrapper = test_disk.start("the old disk", &alone()).await;
     assert!(bootstrapper.becomes_leader().await);
@@ -107,7 +107,7 @@ async fn a_log_that_gives_the_vote_to_another_disk_makes_no_leader() {
 
 /// Its directory may be a copy from the time when it was alone.
 #[tokio::test(start_paused = true)]
-async fn one_of_three_does_not_lead_on_a_log_in_which_it_was_alone() {
+async fn one_of_three_does_not_lead_on_an_old_single_voter_log() {
     let test_disk = TestDisk::default();
     let bootstrapper = test_disk.start("disk", &alone()).await;
     assert!(bootstrapper.becomes_leader().await);

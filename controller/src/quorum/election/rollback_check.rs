@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_supported_before_everybody_said_how_far_it_is() {
+    fn no_vote_is_granted_before_all_peers_report_their_logs() {
         let mut rollback_check = RollbackCheck::with_peers([2, 3]);
         assert!(!rollback_check.allows(NEW));
         rollback_check.record_response(2, peer_state(OLD));
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_less_than_another_is_not_supported_until_that_one_had_its_time() {
+    fn older_log_gets_no_vote_until_the_newest_log_had_time_to_win() {
         let mut rollback_check = RollbackCheck::with_peers([2, 3]);
         rollback_check.record_response(2, peer_state(OLD));
         rollback_check.record_response(3, peer_state(NEW));
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_away_is_waited_for_only_for_a_while_and_a_majority_always() {
+    fn absent_peer_is_awaited_for_a_limited_time_but_a_majority_is_required() {
         let mut rollback_check = RollbackCheck::with_peers([2, 3]);
         rollback_check.advance_phase(WaitPhase::NewestLog);
         assert!(!rollback_check.allows(NEW));
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_else_is_supported_while_one_leads() {
+    fn no_vote_is_granted_while_a_peer_leads() {
         let mut rollback_check = RollbackCheck::with_peers([2]);
         let leads = true;
         rollback_check.record_response(
@@ -187,14 +187,14 @@ mod tests {
     }
 
     #[test]
-    fn one_without_a_vote_holds_up_nobody() {
+    fn non_voter_does_not_block_an_election() {
         let mut rollback_check = RollbackCheck::with_peers([2]);
         rollback_check.record_response(2, peer_state(None));
         assert!(rollback_check.allows(None));
     }
 
     #[test]
-    fn those_that_a_newer_log_has_removed_are_not_waited_for() {
+    fn peers_removed_by_a_newer_log_are_not_awaited() {
         let mut rollback_check = RollbackCheck::with_peers([2, 3, 4, 5]);
         rollback_check.record_response(2, peer_state(NEW));
         rollback_check.advance_phase(WaitPhase::MajorityOnly);
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_from_the_time_when_it_was_alone_hears_of_the_others() {
+    fn restored_single_voter_copy_discovers_the_other_voters() {
         let mut rollback_check = RollbackCheck::passed().with_discovery(true);
         assert!(!rollback_check.allows(OLD));
         rollback_check.update_peers(NEW, [2, 3]);
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn an_only_controller_has_nobody_to_ask() {
+    fn sole_controller_passes_the_check() {
         assert!(RollbackCheck::passed().allows(None));
     }
 }

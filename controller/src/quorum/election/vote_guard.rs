@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_that_has_less_than_it_acknowledged_was_put_back() {
+    fn directory_with_less_than_it_acknowledged_is_rolled_back() {
         assert!(is_rolled_back(6, 95), "it had voted in term 7");
         assert!(
             is_rolled_back(7, 89),
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_that_only_lost_what_a_later_leader_took_back_was_not() {
+    fn truncation_by_a_later_leader_is_not_a_rollback() {
         assert!(!is_rolled_back(7, 90));
         assert!(!is_rolled_back(7, 120));
         assert!(!is_rolled_back(8, 80));

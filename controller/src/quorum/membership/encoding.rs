@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_seat_is_read_as_it_was_written_and_a_plain_voter_is_written_as_ever() {
+    fn members_round_trip_and_a_plain_voter_keeps_the_old_encoding() {
         let parts = [MemberRole::Voter, MemberRole::Learner, MemberRole::Vacant];
         let all = [DesiredRole::Vote, DesiredRole::Observe, DesiredRole::Removed].map(|desired_role| {
             parts.map(|role| QuorumMember {

@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn one_goes_on_with_the_newest_log_and_none_while_a_majority_is_left() {
+    fn recovery_uses_the_newest_log_and_is_rejected_while_a_majority_remains() {
         let (newer, longer) = (Some((4, 10)), Some((3, 99)));
         assert_eq!(
             recoverable_nodes([None, newer, None, longer, None]),

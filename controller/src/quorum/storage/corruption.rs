@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn want_and_missing_rights_are_no_damage() {
+    fn resource_and_permission_errors_are_not_corruption() {
         // ENOSPC, EMFILE, ENFILE, ENOMEM, EACCES, EIO
         for code in [28, 24, 23, 12, 13, 5] {
             let fault = classify_io_error(io::Error::from_raw_os_error(code));
@@ -66,7 +66,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_is_gone_or_a_folder_is_damage() {
+    fn missing_file_or_wrong_file_type_is_corruption() {
         // ENOENT, EISDIR, ENOTDIR
         for code in [2, 21, 20] {
             let fault = classify_io_error(io::Error::from_raw_os_error(code));

@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn a_floor_file_without_a_whole_slot_is_an_error() {
+    fn floor_file_without_a_valid_slot_is_an_error() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("floor");
         let file = FloorFile::open(&OsDisk, &path).unwrap();

@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_start_waits_for_what_may_pass_and_for_nothing_else() {
+    async fn startup_retries_only_transient_errors() {
         let mut responses = [
             ErrorKind::StorageFull,
             ErrorKind::OutOfMemory,

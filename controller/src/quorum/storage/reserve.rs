@@ -86,7 +86,7 @@ mod tests {
     use host::OsDisk;
 
     #[test]
-    fn the_reserve_is_given_up_once_and_only_for_a_full_disk() {
+    fn reserve_is_released_once_and_only_when_the_disk_is_full() {
         let dir = tempfile::tempdir().unwrap();
         let reserve = DiskReserve::new(Arc::new(OsDisk), dir.path());
         reserve.allocate(u64::MAX).unwrap();
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_work_left_of_it_is_kept_again() {
+    fn reserve_is_allocated_again_after_the_operation() {
         let dir = tempfile::tempdir().unwrap();
         let reserve = DiskReserve::new(Arc::new(OsDisk), dir.path());
         reserve.allocate(u64::MAX).unwrap();

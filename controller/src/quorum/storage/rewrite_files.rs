@@ -112,7 +112,7 @@ mod tests {
     use host::{SimDisk, SyncFault};
 
     #[test]
-    fn what_a_sync_only_pretended_to_keep_survives_a_power_loss_once_written_again() {
+    fn rewrite_makes_data_durable_after_a_sync_that_lied() {
         let (disk, dir) = (SimDisk::new(), Path::new("/log/store"));
         let path = dir.join("db");
         disk.create_dir_all(dir).unwrap();

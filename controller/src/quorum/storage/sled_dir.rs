@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_at_any_moment_of_a_renewal_leaves_one_whole_store() {
+    fn crash_at_any_point_of_a_rebuild_leaves_one_intact_store() {
         let dir = tempfile::tempdir().unwrap();
         let raft = dir.path().join("raft");
         // What stands under each of the three names, and which of them counts.
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn what_sled_panics_with_for_want_of_something_is_no_damage() {
+    fn sled_panic_from_resource_exhaustion_is_not_corruption() {
         let full =
             "called `Result::unwrap()` on an `Err` value: Os { code: 28, kind: StorageFull, message: \"x\" }";
 

@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn a_damaged_snapshot_yields_to_the_one_before_it() {
+    fn damaged_snapshot_falls_back_to_the_previous_one() {
         let dir = tempfile::tempdir().unwrap();
         snapshots(dir.path()).write(&meta(2, 5), &contents(5)).unwrap();
         let newest = snapshots(dir.path()).write(&meta(2, 9), &contents(9)).unwrap();
@@ -365,7 +365,7 @@ mod tests {
 
     /// The consensus library ends at the first error, and the controller with it.
     #[tokio::test(start_paused = true)]
-    async fn a_snapshot_that_finds_no_room_is_written_once_there_is_some() {
+    async fn snapshot_write_is_retried_until_disk_space_is_available() {
         let disk = SimDisk::new();
         let dir = Path::new("/log/snapshots");
         let snapshots = SnapshotStore::open(Arc::new(disk.clone()), dir, BlockingMode::Inline).unwrap();

@@ -40,7 +40,7 @@ fn indexes(store: &CrashTestStore) -> Vec<u64> {
 }
 
 #[test]
-fn a_store_holds_after_a_restart_what_it_acknowledged() {
+fn acknowledged_writes_survive_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let mut first = open(dir.path());
     first.append(payloads(9)).wait().unwrap();
@@ -58,7 +58,7 @@ fn a_store_holds_after_a_restart_what_it_acknowledged() {
 }
 
 #[test]
-fn an_entry_larger_than_a_value_comes_back_whole() {
+fn entry_larger_than_a_sled_value_round_trips() {
     let dir = tempfile::tempdir().unwrap();
     let large = Bytes::from((0..1_000_000_u32).flat_map(u32::to_be_bytes).collect::<Vec<_>>());
     let mut first = open(dir.path());
@@ -105,7 +105,7 @@ fn a_store_that_lost_its_tail_is_damaged() {
 }
 
 #[test]
-fn a_store_that_lost_its_vote_or_all_of_itself_is_damaged() {
+fn store_that_lost_its_vote_or_all_data_is_damaged() {
     let dir = tempfile::tempdir().unwrap();
     let floor = dir.path().join("floor");
     let mut first = CrashTestStore::open_with_backend(MemMedium::default().open(), &OsDisk, &floor).unwrap();
@@ -132,7 +132,7 @@ fn a_store_without_its_floor_is_damaged_unless_it_is_new() {
 }
 
 #[test]
-fn a_hole_in_the_log_is_damage() {
+fn gap_in_the_log_is_corruption() {
     let medium = MemMedium::default();
     let entry = |index: u64| (index, Bytes::from_static(b"x"));
     let holed = WriteBatch {
@@ -150,7 +150,7 @@ fn a_hole_in_the_log_is_damage() {
 }
 
 #[test]
-fn a_flipped_bit_in_the_log_never_opens_as_if_nothing_were() {
+fn flipped_bit_never_causes_silent_data_loss() {
     let dir = tempfile::tempdir().unwrap();
     let mut first = open(dir.path());
     first.append(payloads(200)).wait().unwrap();
@@ -207,7 +207,7 @@ fn corruptions() -> [(&'static str, Corruption); 6] {
 /// Only a store that is known to be damaged is set aside; one that merely "cannot be opened" ends its controller at every
 /// start.
 #[test]
-fn whatever_damages_a_file_is_told_as_damage_or_does_no_harm() {
+fn file_damage_is_reported_as_corruption_or_is_harmless() {
     let whole = tempfile::tempdir().unwrap();
     for round in 0..2 {
         // Opened twice, so that it has all the files that sled makes.
@@ -251,7 +251,7 @@ fn whatever_damages_a_file_is_told_as_damage_or_does_no_harm() {
 
 /// Topics that came and went filled 5,000 entries, which is how many are kept otherwise.
 #[tokio::test]
-async fn entries_that_a_snapshot_stands_for_go_by_their_weight() {
+async fn entries_covered_by_a_snapshot_are_purged_by_size() {
     let dir = tempfile::tempdir().unwrap();
     let floor = dir.path().join("floor");
     let mut store = LogStore::open(MemMedium::default().open(), &OsDisk, &floor).unwrap();
@@ -267,7 +267,7 @@ async fn entries_that_a_snapshot_stands_for_go_by_their_weight() {
 }
 
 #[test]
-fn a_start_that_was_cut_short_is_no_damage() {
+fn interrupted_startup_is_not_corruption() {
     let dir = tempfile::tempdir().unwrap();
     let mut first = open(dir.path());
     first.append(payloads(9)).wait().unwrap();
@@ -326,7 +326,7 @@ impl LogBackend for FailingBackend {
 }
 
 #[test]
-fn what_a_failed_sync_left_in_doubt_is_written_anew_before_it_is_acknowledged() {
+fn store_is_rebuilt_after_a_failed_sync_before_acknowledging() {
     let dir = tempfile::tempdir().unwrap();
     let syncs_to_fail = Arc::new(AtomicU32::new(0));
     let store = FailingBackend {
@@ -352,7 +352,7 @@ fn what_a_failed_sync_left_in_doubt_is_written_anew_before_it_is_acknowledged() 
 }
 
 #[test]
-fn a_renewed_store_holds_the_same_and_takes_the_room_of_that_alone() {
+fn rebuilt_store_has_the_same_contents_and_is_smaller() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("raft");
     let mut store = sled(&path);
@@ -444,7 +444,7 @@ fn batch_of(step: &Step, first: &mut u64, next: &mut u64) -> WriteBatch {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
     #[test]
-    fn sled_holds_what_memory_holds_whatever_was_done_and_after_every_reopen(
+    fn sled_backend_matches_the_memory_backend_across_reopens(
         steps in proptest::collection::vec(step(), 1..40),
     ) {
         let dir = tempfile::tempdir().unwrap();

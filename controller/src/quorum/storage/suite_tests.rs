@@ -45,12 +45,12 @@ impl<B: LogBackend, F: Fn(&TempDir) -> B + Send + Sync>
 }
 
 #[test]
-fn the_librarys_suite_passes_in_memory() {
+fn openraft_suite_passes_in_memory() {
     Suite::test_all_in(Builder(|_: &TempDir| MemMedium::default().open()));
 }
 
 #[test]
-fn the_librarys_suite_passes_on_sled() {
+fn openraft_suite_passes_on_sled() {
     Suite::test_all_in(Builder(|dir: &TempDir| {
         let disk: Arc<dyn Disk> = Arc::new(OsDisk);
         let reserve = DiskReserve::new(disk.clone(), dir.path());

@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_nobody_waits_for_is_not_taken_for_the_next_one() {
+    fn abandoned_response_is_not_mistaken_for_the_next_one() {
         let (mut stream, mut peer) = stream();
         send(&mut stream, 1);
         assert_eq!(
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_never_answers_is_given_up() {
+    fn stream_fails_when_the_peer_never_responds() {
         let (mut stream, _peer) = stream();
         (0..8).for_each(|number| send(&mut stream, number));
         let discarded = stream.call(message(8)).now_or_never().unwrap().unwrap_err();
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_that_ended_says_so() {
+    fn closed_stream_returns_unavailable() {
         let (mut stream, peer) = stream();
         drop(peer.responses_tx);
         let ended = stream.call(message(1)).now_or_never().unwrap().unwrap_err();

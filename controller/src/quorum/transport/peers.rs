@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_for_another_node_incarnation_or_cluster_is_refused() {
+    fn message_for_another_node_incarnation_or_cluster_is_rejected() {
         let sender = node(1, "one", Some("ours"));
         let me = node(2, "two", Some("ours"));
 
@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_message_makes_a_new_node_a_member_and_the_next_of_another_cluster_is_refused() {
+    fn new_node_adopts_the_first_cluster_id_and_rejects_others() {
         let me = node(2, "two", None);
         let first = node(1, "one", Some("ours")).envelope(2, "two", Vec::new());
         let second = node(1, "one", Some("theirs")).envelope(2, "two", Vec::new());
@@ -407,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_that_cannot_be_kept_makes_no_member() {
+    fn cluster_id_is_not_adopted_if_it_cannot_be_persisted() {
         let full = || io::Error::from(io::ErrorKind::StorageFull);
         let persist_cluster_id = Box::new(move |_: &str| Err(full()));
         let me = PeerRegistry::new(

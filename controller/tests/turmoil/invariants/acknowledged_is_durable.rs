@@ -31,7 +31,7 @@ pub fn check(history: &History) -> Result<(), String> {
 }
 
 #[test]
-fn a_lost_block_and_one_given_twice_are_rejected() {
+fn lost_or_duplicate_producer_id_block_is_rejected() {
     use super::replayed::{applied, block};
     let mut image = metadata::image::Image::default();
     let log: Vec<Observation> = (1..=2)

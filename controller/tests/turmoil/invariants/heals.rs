@@ -21,7 +21,7 @@ pub fn check(history: &History) -> Result<(), String> {
 }
 
 #[test]
-fn a_controller_that_stays_behind_and_one_without_a_vote_are_rejected() {
+fn lagging_controller_or_missing_voter_is_rejected() {
     let healed = |ends: &[Option<i64>], voters| {
         check(&History::from_iter([Observation::Healed {
             ends: ends.to_vec(),

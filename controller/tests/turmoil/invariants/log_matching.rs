@@ -75,7 +75,7 @@ fn logged(node: usize, entries: &[(u64, Entry)]) -> Observation {
 }
 
 #[test]
-fn another_content_and_another_past_are_rejected() {
+fn different_entry_or_different_prefix_is_rejected() {
     let one = logged(0, &[(0, (1, 5)), (1, (2, 6))]);
     assert!(
         check(&History::from_iter([

@@ -18,7 +18,7 @@ pub fn check(history: &History) -> Result<(), String> {
 }
 
 #[test]
-fn an_exchange_in_one_step_and_a_newcomer_that_is_behind_are_rejected() {
+fn voter_swap_in_one_step_or_lagging_new_voter_is_rejected() {
     let holds = |lists: [&str; 3]| {
         let [added, removed, behind] = lists.map(|list| list.chars().map(String::from).collect());
         check(&History::from_iter([Observation::VotersChanged {

@@ -27,7 +27,7 @@ pub fn check(history: &History) -> Result<(), String> {
 }
 
 #[test]
-fn an_image_that_the_log_does_not_give_is_rejected() {
+fn image_that_differs_from_the_replayed_log_is_rejected() {
     use super::replayed::{applied, block, digest};
     let mut image = metadata::image::Image::default();
     let entry = applied(1, block(&mut image));

@@ -204,7 +204,7 @@ mod tests {
 
     /// As Java says: `"billing".hashCode()` is -109829509, `"polygenelubricants".hashCode()` the smallest number there is.
     #[test]
-    fn a_group_lies_where_kafka_looks_for_it() {
+    fn partition_for_matches_kafkas_hash() {
         assert_eq!(partition_for("billing", 50), 9);
         assert_eq!(partition_for("polygenelubricants", 50), 0);
         assert_eq!(partition_for("g", 50), 103 % 50);

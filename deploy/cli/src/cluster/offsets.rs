@@ -285,7 +285,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_are_named_as_people_name_them() {
+    fn offset_specs_are_parsed() {
         let spec = |text: &str| text.parse::<OffsetSpec>();
         assert_eq!(spec("earliest"), Ok(OffsetSpec::Earliest));
         assert_eq!(spec("end"), Ok(OffsetSpec::Latest));

@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_stays_open_is_looked_at_once_more_than_there_are_pauses() {
+    async fn poll_while_polls_once_more_than_max_retries() {
         let mut looks = 0;
         let count = async || {
             looks += 1;
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_pause_grows_up_to_its_limit_where_it_may() {
+    async fn backoff_doubles_up_to_the_maximum() {
         let short = Duration::from_micros(1);
         let mut growing = Retry::every(short).with_max_backoff(short * 3);
         let mut pauses = Vec::new();
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_time_that_is_over_ends_it() {
+    fn retry_is_exhausted_after_its_timeout() {
         assert!(
             Retry::every(RETRY_BACKOFF)
                 .with_timeout(Duration::ZERO)

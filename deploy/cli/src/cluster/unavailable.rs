@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_missing_is_named_with_the_limit_and_the_next_step() {
+    fn message_names_missing_brokers_min_isr_and_next_step() {
         assert_eq!(
             describe_unavailable("orders", &orders(Some(1), &[1], &[2, 3]), 2).as_deref(),
             Some(
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_short_where_all_replicas_of_a_small_topic_are_in_sync() {
+    fn topic_with_fewer_replicas_than_min_isr_is_available_with_a_full_isr() {
         assert_eq!(
             describe_unavailable("orders", &orders(Some(1), &[1, 2], &[3]), 2),
             None

@@ -56,7 +56,7 @@ fn min_max(state: &ClusterState, measure: impl Fn(&Placement, i32) -> u64) -> (u
 }
 
 #[test]
-fn a_balance_evens_out_copies_little_more_than_it_must_and_is_then_content() {
+fn balance_evens_out_load_copies_little_and_is_idempotent() {
     for seed in 0..50 {
         let chance = SeededEntropy::new(seed);
         let brokers = 4 + seed % 5;
@@ -85,7 +85,7 @@ fn a_balance_evens_out_copies_little_more_than_it_must_and_is_then_content() {
 }
 
 #[test]
-fn empty_partitions_are_spread_by_number_and_not_to_a_broker_that_is_closed() {
+fn empty_partitions_are_spread_by_count_and_skip_cordoned_brokers() {
     let mut before = cluster(6, [0; 10]);
     before.brokers.get_mut(&5).unwrap().accepts_replicas = false;
     let state = apply(&before, balance(&before));
@@ -96,7 +96,7 @@ fn empty_partitions_are_spread_by_number_and_not_to_a_broker_that_is_closed() {
 }
 
 #[test]
-fn a_partition_stays_in_all_its_racks() {
+fn plans_preserve_rack_diversity() {
     let mut before = cluster(5, [100; 60]);
     for (id, broker) in &mut before.brokers {
         broker.rack = Some((id % 3).to_string());
@@ -110,7 +110,7 @@ fn a_partition_stays_in_all_its_racks() {
 }
 
 #[test]
-fn a_drain_is_refused_without_enough_brokers_room_or_a_leader() {
+fn drain_fails_without_enough_brokers_disk_space_or_a_leader() {
     let rejected = |state: &ClusterState, leaving: &[i32], words: &str| {
         let reason = drain(state, leaving).unwrap_err();
         assert!(reason.contains(words), "{reason}");

@@ -23,12 +23,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_cannot_steer_the_terminal() {
+    fn control_characters_are_escaped() {
         assert_eq!(escape_control("zürich 'a'\n\x1b[2J"), r"zürich 'a'\n\u{1b}[2J");
     }
 
     #[test]
-    fn only_what_a_shell_would_change_stands_in_quotes() {
+    fn shell_quote_quotes_only_when_needed() {
         for (word, displayed) in [
             ("/tmp/a-b", "/tmp/a-b"),
             ("/tmp/a b", "'/tmp/a b'"),

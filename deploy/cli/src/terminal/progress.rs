@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reason_is_told_after_a_few_seconds_and_then_once_a_minute() {
+    fn reason_is_reported_after_a_few_seconds_and_then_once_a_minute() {
         let mut waiting = WaitReporter::start();
         let begin = waiting.clock.now();
         let reported: Vec<u64> = (0..200)

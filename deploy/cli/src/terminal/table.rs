@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_line_up_and_nothing_hangs_behind() {
+    fn columns_align_without_trailing_spaces() {
         let rows = [
             vec!["1".to_owned(), "long cell".to_owned()],
             vec!["12345".to_owned(), String::new()],
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn no_numbers_are_a_dash() {
+    fn empty_id_list_is_a_dash() {
         assert_eq!(
             (format_ids(&[]), format_ids(&[3, 1])),
             ("-".to_owned(), "3,1".to_owned())
@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn one_is_not_many() {
+    fn pluralize_uses_the_singular_only_for_one() {
         let texts = [0_usize, 1, 2].map(|count| pluralize(count, "partition"));
         assert_eq!(texts, ["0 partitions", "1 partition", "2 partitions"]);
     }

@@ -25,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_span_has_two_units_at_most() {
+    fn duration_shows_at_most_two_units() {
         assert_eq!(
             [-5000, 59_999, 200_000, 3_660_000, 90_000_000].map(format_duration),
             ["0 s", "59 s", "3 min 20 s", "1 h 1 min", "1 d 1 h"]
@@ -33,7 +33,7 @@ mod tests {
     }
 
     #[test]
-    fn a_moment_is_shown_as_it_is_typed() {
+    fn formatted_time_parses_back() {
         assert_eq!(format_time(86_400_999), "1970-01-02T00:00:00Z");
         assert_eq!(
             crate::parse::parse_timestamp(&format_time(86_400_000)),

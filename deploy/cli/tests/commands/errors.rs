@@ -7,7 +7,7 @@ use crate::fake_broker::FakeBroker;
 
 /// They ended with what was wrong, and not with what to do.
 #[tokio::test]
-async fn who_names_what_does_not_exist_is_told_what_does() {
+async fn unknown_names_fail_with_a_next_step() {
     const APIS: &[ApiKey] = &[
         ApiKey::ApiVersions,
         ApiKey::Metadata,
@@ -46,7 +46,7 @@ async fn who_names_what_does_not_exist_is_told_what_does() {
 }
 
 #[tokio::test]
-async fn a_brokers_key_that_nobody_knows_is_kept_with_a_warning() {
+async fn unknown_broker_key_is_stored_with_a_warning() {
     const APIS: &[ApiKey] = &[
         ApiKey::ApiVersions,
         ApiKey::Metadata,
@@ -62,7 +62,7 @@ async fn a_brokers_key_that_nobody_knows_is_kept_with_a_warning() {
 }
 
 #[tokio::test]
-async fn who_asks_for_compaction_is_not_warned() {
+async fn enabling_compaction_prints_no_warning() {
     const APIS: &[ApiKey] = &[
         ApiKey::ApiVersions,
         ApiKey::Metadata,

@@ -38,7 +38,7 @@ const TOPICS: &[ApiKey] = &[
 ];
 
 #[tokio::test]
-async fn a_topic_is_created_with_what_was_said_and_nothing_else() {
+async fn topic_create_sends_only_the_given_options() {
     let broker = FakeBroker::serving(TOPICS).await;
 
     let plain = broker.command(&["topic", "create", "orders"]).await;
@@ -70,7 +70,7 @@ async fn a_topic_is_created_with_what_was_said_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn a_refusal_is_told_in_the_brokers_words_and_ends_with_one() {
+async fn broker_rejection_is_shown_and_exits_with_1() {
     let broker = FakeBroker::serving(TOPICS).await;
 
     let refused = broker.command(&["topic", "create", "taken"]).await;
@@ -90,7 +90,7 @@ async fn a_refusal_is_told_in_the_brokers_words_and_ends_with_one() {
 }
 
 #[tokio::test]
-async fn of_several_deletions_each_is_told_and_one_refusal_ends_with_one() {
+async fn topic_delete_reports_each_topic_and_exits_with_1_on_a_rejection() {
     let broker = FakeBroker::serving(TOPICS).await;
 
     let mixed = broker.command(&["topic", "delete", "orders", "gone"]).await;
@@ -115,7 +115,7 @@ async fn of_several_deletions_each_is_told_and_one_refusal_ends_with_one() {
 }
 
 #[tokio::test]
-async fn a_key_that_this_cluster_does_not_act_on_is_kept_with_a_warning() {
+async fn key_without_effect_is_stored_with_a_warning() {
     const APIS: &[ApiKey] = &[
         ApiKey::ApiVersions,
         ApiKey::Metadata,
@@ -159,7 +159,7 @@ async fn topics_are_listed() {
 }
 
 #[tokio::test]
-async fn a_description_is_put_together_from_its_pages() {
+async fn topic_describe_follows_pagination() {
     let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::DescribeTopicPartitions]).await;
     let described = broker.command(&["topic", "describe", "orders", "--json"]).await;
     let topics = json(&described);
@@ -180,7 +180,7 @@ async fn a_description_is_put_together_from_its_pages() {
 }
 
 #[tokio::test]
-async fn a_broker_that_cannot_page_is_asked_for_metadata() {
+async fn topic_describe_falls_back_to_metadata() {
     let broker = FakeBroker::serving(TOPICS).await;
     let described = broker.command(&["topic", "describe", "orders"]).await;
     assert_eq!(described.status.code(), Some(0), "{}", err(&described));
@@ -188,7 +188,7 @@ async fn a_broker_that_cannot_page_is_asked_for_metadata() {
 }
 
 #[tokio::test]
-async fn a_status_says_what_it_could_not_ask() {
+async fn status_reports_what_it_could_not_query() {
     let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::DescribeCluster, ApiKey::Metadata]).await;
 
     let output = broker.command(&["status"]).await;
@@ -220,7 +220,7 @@ async fn a_status_says_what_it_could_not_ask() {
 }
 
 #[tokio::test]
-async fn a_status_finds_the_controllers_by_the_broker_that_knows_them() {
+async fn status_discovers_the_controllers_through_a_broker() {
     let apis = &[
         ApiKey::ApiVersions,
         ApiKey::DescribeCluster,
@@ -242,7 +242,7 @@ async fn a_status_finds_the_controllers_by_the_broker_that_knows_them() {
 
 /// A broker with a full disk serves reads, so nothing else was wrong, and the check was content.
 #[tokio::test]
-async fn a_full_disk_and_a_dead_one_are_trouble_with_their_broker_and_directory() {
+async fn status_check_reports_full_and_offline_log_directories() {
     let apis = &[
         ApiKey::ApiVersions,
         ApiKey::DescribeCluster,
@@ -269,7 +269,7 @@ async fn a_full_disk_and_a_dead_one_are_trouble_with_their_broker_and_directory(
 
 /// Without a quorum a broker cannot describe it, and nothing at all was shown.
 #[tokio::test]
-async fn a_status_without_a_quorum_shows_what_the_broker_knows() {
+async fn status_without_a_quorum_shows_what_the_broker_knows() {
     let apis = &[
         ApiKey::ApiVersions,
         ApiKey::DescribeCluster,
@@ -298,7 +298,7 @@ async fn a_status_without_a_quorum_shows_what_the_broker_knows() {
 }
 
 #[tokio::test]
-async fn a_status_without_brokers_or_controllers_fails_but_shows_who_was_asked() {
+async fn status_without_brokers_or_controllers_fails_and_lists_the_addresses_tried() {
     let gone = TcpListener::bind("127.0.0.1:0")
         .await
         .unwrap()
@@ -325,7 +325,7 @@ async fn a_status_without_brokers_or_controllers_fails_but_shows_who_was_asked()
 
 /// A stopped process still accepts connections; only its answers do not come.
 #[tokio::test]
-async fn a_broker_that_never_answers_is_not_waited_for() {
+async fn unresponsive_bootstrap_broker_is_skipped() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let broker = FakeBroker::serving(TOPICS).await;
     let both = format!("{},{}", silent.local_addr().unwrap(), broker.address);
@@ -340,7 +340,7 @@ async fn a_broker_that_never_answers_is_not_waited_for() {
 }
 
 #[tokio::test]
-async fn an_api_that_is_not_served_is_said_to_be_so() {
+async fn unsupported_api_is_reported() {
     let broker = FakeBroker::serving(&[ApiKey::ApiVersions]).await;
     let refused = broker.command(&["topic", "create", "orders"]).await;
     assert_eq!(refused.status.code(), Some(1));
@@ -352,7 +352,7 @@ async fn an_api_that_is_not_served_is_said_to_be_so() {
 }
 
 #[tokio::test]
-async fn when_nobody_listens_every_address_is_named() {
+async fn connection_failure_names_every_address() {
     let gone = TcpListener::bind("127.0.0.1:0")
         .await
         .unwrap()
@@ -374,7 +374,7 @@ async fn when_nobody_listens_every_address_is_named() {
 }
 
 #[tokio::test]
-async fn the_keys_are_printed_as_the_page_has_them() {
+async fn keys_output_matches_the_reference_page() {
     let output = Command::new(env!("CARGO_BIN_EXE_millrace"))
         .arg("keys")
         .output()
@@ -401,7 +401,7 @@ async fn each_shell_gets_its_completion() {
 }
 
 #[tokio::test]
-async fn a_damaged_segment_is_shown_and_ends_with_one() {
+async fn log_dump_reports_a_corrupt_segment_and_exits_with_1() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("00000000000000000000.log");
     let mut builder = wire::batch::BatchBuilder::new(wire::codec::Codec::Zstd);
@@ -445,7 +445,7 @@ async fn a_damaged_segment_is_shown_and_ends_with_one() {
 
 /// A dump complained of a broken pipe, a completion panicked, and a status went on for nobody.
 #[tokio::test]
-async fn a_command_whose_reader_has_gone_away_ends_quietly() {
+async fn closed_stdout_exits_quietly_with_141() {
     let apis = &[ApiKey::ApiVersions, ApiKey::DescribeCluster, ApiKey::Metadata];
     let broker = FakeBroker::serving(apis).await;
     let dir = tempfile::tempdir().unwrap();
@@ -480,7 +480,7 @@ async fn a_command_whose_reader_has_gone_away_ends_quietly() {
 
 /// It ended with 0, and what was asked for was nowhere.
 #[tokio::test]
-async fn an_answer_that_cannot_be_written_is_a_failure() {
+async fn stdout_write_error_fails_the_command() {
     let broker = FakeBroker::serving(TOPICS).await;
     for line in [&["keys"][..], &["topic", "list"]] {
         let full = std::fs::OpenOptions::new().write(true).open("/dev/full").unwrap();
@@ -511,7 +511,7 @@ async fn run_with_stdout(broker: &FakeBroker, line: &[&str], response: Stdio) ->
 }
 
 #[tokio::test]
-async fn what_is_no_segment_by_its_name_is_not_dumped() {
+async fn log_dump_rejects_files_that_are_not_segments() {
     let dir = tempfile::tempdir().unwrap();
     for name in ["00000000000000000000.index", "db"] {
         let path = dir.path().join(name);
@@ -535,7 +535,7 @@ async fn what_is_no_segment_by_its_name_is_not_dumped() {
 
 /// A lone broker that keeps the default never gets its offsets topic; the reader was silent for half a minute.
 #[tokio::test]
-async fn a_reader_that_waits_for_a_coordinator_says_what_is_probably_missing() {
+async fn consumer_waiting_for_a_coordinator_prints_the_likely_cause() {
     let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::FindCoordinator]).await;
     let mut reader = Command::new(env!("CARGO_BIN_EXE_millrace"))
         .args([
@@ -558,7 +558,7 @@ async fn a_reader_that_waits_for_a_coordinator_says_what_is_probably_missing() {
 
 /// On a fresh cluster the answer was COORDINATOR_LOAD_IN_PROGRESS and no more.
 #[tokio::test]
-async fn a_coordinator_that_still_reads_its_log_is_asked_again() {
+async fn loading_coordinator_is_retried() {
     let apis = &[
         ApiKey::ApiVersions,
         ApiKey::FindCoordinator,
@@ -576,7 +576,7 @@ async fn a_coordinator_that_still_reads_its_log_is_asked_again() {
 /// It began to count when records were asked for, and what comes before that may take half a minute: a coordinator, or a
 /// leader whose log's bounds are needed.
 #[tokio::test]
-async fn a_reader_with_a_timeout_waits_no_longer_for_whatever_it_is() {
+async fn consume_timeout_covers_coordinator_and_leader_waits() {
     let apis = &[
         ApiKey::ApiVersions,
         ApiKey::Metadata,
@@ -613,7 +613,7 @@ async fn a_reader_with_a_timeout_waits_no_longer_for_whatever_it_is() {
 
 /// It was silent, then gave up; with an offset it was silent for ever.
 #[tokio::test]
-async fn a_reader_of_a_partition_without_a_leader_says_so_and_waits() {
+async fn consumer_reports_a_leaderless_partition_and_waits() {
     let apis = &[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::ListOffsets];
     let broker = FakeBroker::serving(apis).await;
     for start in [&["--from-beginning", "--exit-at-end"][..], &["--offset", "7"]] {
@@ -637,7 +637,7 @@ async fn a_reader_of_a_partition_without_a_leader_says_so_and_waits() {
 }
 
 #[tokio::test]
-async fn up_without_its_programs_begins_nothing() {
+async fn up_starts_nothing_without_the_node_binaries() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let alone = dir.path().join("millrace");
     std::fs::hard_link(env!("CARGO_BIN_EXE_millrace"), &alone).unwrap();
@@ -659,7 +659,7 @@ async fn up_without_its_programs_begins_nothing() {
 
 /// "Connection reset by peer" was all that was said at a controller's address.
 #[tokio::test]
-async fn who_closes_at_the_first_question_is_perhaps_a_controller() {
+async fn immediate_disconnect_hints_at_a_controller_address() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move { drop(listener.accept().await.unwrap()) });
@@ -679,7 +679,7 @@ async fn who_closes_at_the_first_question_is_perhaps_a_controller() {
 
 /// The first bytes were taken for a length, and the complaint was about a frame of 1213486160 bytes.
 #[tokio::test]
-async fn what_speaks_another_protocol_is_told_by_its_first_bytes() {
+async fn http_and_tls_servers_are_recognized_by_their_first_bytes() {
     for (greeting, part) in [
         (&b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], "the server speaks HTTP"),
         (&[0x15, 0x03, 0x03, 0, 2, 2, 10][..], "the listener requires TLS"),

@@ -137,7 +137,7 @@ fn tls_properties(text: &str) -> String {
 }
 
 #[tokio::test]
-async fn a_broker_is_trusted_by_a_file_or_by_what_stands_in_the_configuration() {
+async fn truststore_can_be_a_file_or_inline() {
     let ca = TestCa::new("ca");
     let broker = FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), None)).await;
     let by_file = tls_properties("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
@@ -157,7 +157,7 @@ async fn a_broker_is_trusted_by_a_file_or_by_what_stands_in_the_configuration() 
 
 /// The file's `bootstrap.servers` count, and every connection is made in the same way: here to the group's coordinator.
 #[tokio::test]
-async fn a_file_names_the_brokers_and_every_one_of_them_is_reached_by_tls() {
+async fn bootstrap_servers_and_tls_from_the_file_apply_to_every_connection() {
     let ca = TestCa::new("ca");
     let base = ca.issue("alice", "localhost", 4000);
     let broker =
@@ -177,7 +177,7 @@ async fn a_file_names_the_brokers_and_every_one_of_them_is_reached_by_tls() {
 
 /// As people have them who use Kafka's own tools: made with keytool and openssl.
 #[tokio::test]
-async fn stores_of_java_are_taken_with_their_passwords() {
+async fn pkcs12_and_jks_stores_are_read_with_their_passwords() {
     let ca = TestCa::new("ca");
     let base = ca.issue("alice", "localhost", 4000);
     let broker =
@@ -225,7 +225,7 @@ async fn stores_of_java_are_taken_with_their_passwords() {
 }
 
 #[tokio::test]
-async fn who_has_no_certificate_where_one_is_wanted_is_told_so() {
+async fn missing_client_certificate_is_reported() {
     let ca = TestCa::new("ca");
     let broker =
         FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), Some(&ca))).await;
@@ -239,7 +239,7 @@ async fn who_has_no_certificate_where_one_is_wanted_is_told_so() {
 }
 
 #[tokio::test]
-async fn who_shows_the_wrong_certificate_is_not_spoken_to() {
+async fn untrusted_or_mismatched_broker_certificate_is_rejected() {
     let (ca, other) = (TestCa::new("ca"), TestCa::new("other"));
     let text = tls_properties("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
     let unchecked = format!("{text}ssl.endpoint.identification.algorithm=\n");
@@ -270,7 +270,7 @@ async fn who_shows_the_wrong_certificate_is_not_spoken_to() {
 }
 
 #[tokio::test]
-async fn who_speaks_another_protocol_than_the_listener_is_told_what_to_change() {
+async fn security_protocol_mismatch_suggests_the_fix() {
     let ca = TestCa::new("ca");
     let protected = FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), None)).await;
     let refused = protected.command(&["topic", "list"]).await;
@@ -292,7 +292,7 @@ async fn who_speaks_another_protocol_than_the_listener_is_told_what_to_change() 
 }
 
 #[tokio::test]
-async fn a_file_that_is_wrong_ends_with_two_and_names_the_key() {
+async fn invalid_client_properties_exit_with_2_and_name_the_key() {
     for (text, part) in [
         ("security.protocol=SASL_SSL\n", "sasl.mechanism"),
         (
@@ -325,7 +325,7 @@ async fn a_file_that_is_wrong_ends_with_two_and_names_the_key() {
 }
 
 #[tokio::test]
-async fn a_status_shows_when_certificates_end_and_a_check_complains_in_time() {
+async fn status_shows_certificate_expiry_and_check_warns_early() {
     let ca = TestCa::new("ca");
     let text = tls_properties("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
     let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);

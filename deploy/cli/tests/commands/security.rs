@@ -190,7 +190,7 @@ pub fn sasl_authenticate(request: &SaslAuthenticateRequest) -> SaslAuthenticateR
 }
 
 #[tokio::test]
-async fn rules_are_listed_by_what_they_hold_for() {
+async fn acl_list_filters_by_resource_and_principal() {
     let broker = FakeBroker::serving(ACL_APIS).await;
     let all = broker.command(&["acl", "list"]).await;
     assert_eq!((all.status.code(), err(&all)), (Some(0), String::new()));
@@ -218,7 +218,7 @@ async fn rules_are_listed_by_what_they_hold_for() {
 }
 
 #[tokio::test]
-async fn what_is_added_is_shown_and_whom_it_shuts_out_is_told() {
+async fn acl_add_shows_the_acl_and_warns_about_newly_restricted_resources() {
     let broker = FakeBroker::serving(ACL_APIS).await;
     let line = [
         "acl",
@@ -272,7 +272,7 @@ async fn what_is_added_is_shown_and_whom_it_shuts_out_is_told() {
 }
 
 #[tokio::test]
-async fn no_more_is_removed_than_was_named() {
+async fn acl_remove_removes_only_the_named_acls() {
     let broker = FakeBroker::serving(ACL_APIS).await;
     let line = [
         "acl",
@@ -320,7 +320,7 @@ async fn no_more_is_removed_than_was_named() {
 }
 
 #[tokio::test]
-async fn a_no_ends_with_three_and_the_command_that_makes_it_a_yes() {
+async fn acl_explain_denial_exits_with_3_and_suggests_a_command() {
     let broker = FakeBroker::serving(ACL_APIS).await;
     let explain = async |line: &str| -> Output {
         let args: Vec<&str> = ["acl", "explain"].into_iter().chain(line.split(' ')).collect();
@@ -393,7 +393,7 @@ fn jaas(module: &str, password: &str) -> String {
 
 /// The secret comes from the environment, and the login is over before the first question.
 #[tokio::test]
-async fn who_logs_in_is_let_in_and_does_so_again_in_time() {
+async fn sasl_client_authenticates_and_reauthenticates() {
     let broker = FakeBroker::serving(SASL_APIS).await;
     let line = jaas("plain.PlainLoginModule", "wonder");
     let listed = list_topics(&broker, "PLAIN", &[(VARIABLE, &line)]).await;
@@ -402,7 +402,7 @@ async fn who_logs_in_is_let_in_and_does_so_again_in_time() {
 }
 
 #[tokio::test]
-async fn who_is_not_let_in_is_told_why_and_what_to_change() {
+async fn authentication_failure_reports_the_cause_and_the_fix() {
     let broker = FakeBroker::serving(SASL_APIS).await;
     for (mechanism, module, part) in [
         (

@@ -41,7 +41,7 @@ impl Running {
 
 /// It asked again and again, and said nothing.
 #[tokio::test]
-async fn a_member_that_may_not_join_says_which_partition_takes_no_writes_and_goes_on() {
+async fn member_that_cannot_join_names_the_unavailable_partition_and_keeps_waiting() {
     const APIS: &[ApiKey] = &[
         ApiKey::ApiVersions,
         ApiKey::Metadata,
@@ -62,7 +62,7 @@ async fn a_member_that_may_not_join_says_which_partition_takes_no_writes_and_goe
 
 /// It had said that it was joining, and not what kept it from that.
 #[tokio::test]
-async fn a_member_that_gives_up_says_what_kept_it_from_joining() {
+async fn member_that_times_out_reports_why_it_could_not_join() {
     const APIS: &[ApiKey] = &[
         ApiKey::ApiVersions,
         ApiKey::Metadata,
@@ -91,7 +91,7 @@ async fn a_member_that_gives_up_says_what_kept_it_from_joining() {
 
 /// Nothing of the others was shown as long as one had no leader.
 #[tokio::test]
-async fn a_reader_shows_what_has_a_leader_and_says_what_has_none() {
+async fn consumer_reads_led_partitions_and_reports_leaderless_ones() {
     const APIS: &[ApiKey] = &[
         ApiKey::ApiVersions,
         ApiKey::Metadata,
@@ -123,7 +123,7 @@ async fn a_reader_shows_what_has_a_leader_and_says_what_has_none() {
 
 /// A leader that goes on refusing was asked again and again in silence.
 #[tokio::test]
-async fn a_reader_that_is_refused_for_long_says_by_what() {
+async fn consumer_reports_a_persistent_fetch_error() {
     const APIS: &[ApiKey] = &[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::Fetch];
     let broker = FakeBroker::serving(APIS).await;
     let line = ["consume", "orders", "--partition", "0", "--offset", "7"];
@@ -137,7 +137,7 @@ async fn a_reader_that_is_refused_for_long_says_by_what() {
 
 /// Without controllers it was silent for half a minute.
 #[tokio::test]
-async fn a_question_that_is_not_answered_for_long_is_named_with_whom_it_waits_for() {
+async fn slow_request_is_reported_with_what_it_waits_for() {
     let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::CreateTopics]).await;
     let mut command = Running::spawn(&broker, &["topic", "create", "stuck"]);
     assert_eq!(
@@ -153,7 +153,7 @@ async fn a_question_that_is_not_answered_for_long_is_named_with_whom_it_waits_fo
 
 /// The broker's own words took the place of what to do.
 #[tokio::test]
-async fn a_change_that_is_not_done_in_time_ends_with_the_next_step() {
+async fn timed_out_change_reports_the_next_step() {
     let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::CreateTopics]).await;
     let late = broker.command(&["topic", "create", "late"]).await;
     assert_eq!(late.status.code(), Some(1));
@@ -166,7 +166,7 @@ async fn a_change_that_is_not_done_in_time_ends_with_the_next_step() {
 
 /// The answer was NOT_ENOUGH_REPLICAS and no more.
 #[tokio::test]
-async fn records_that_too_few_replicas_take_are_given_up_with_who_is_missing() {
+async fn produce_timeout_on_too_few_replicas_names_the_missing_broker() {
     const APIS: &[ApiKey] = &[
         ApiKey::ApiVersions,
         ApiKey::Metadata,
@@ -201,7 +201,7 @@ async fn records_that_too_few_replicas_take_are_given_up_with_who_is_missing() {
 
 /// The time was looked at between attempts only, and the connection's own limit ended the first.
 #[tokio::test]
-async fn a_leader_that_never_answers_is_given_up_when_the_time_is_over() {
+async fn produce_times_out_when_the_leader_never_responds() {
     let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::Produce]).await;
     let mut producer = Command::new(env!("CARGO_BIN_EXE_millrace"));
     producer
@@ -219,7 +219,7 @@ async fn a_leader_that_never_answers_is_given_up_when_the_time_is_over() {
 
 /// It was called failed, and carried out when the controllers came back.
 #[tokio::test]
-async fn a_change_without_an_answer_is_said_to_be_open() {
+async fn change_without_a_response_is_reported_as_indeterminate() {
     let broker = FakeBroker::serving(&[
         ApiKey::ApiVersions,
         ApiKey::Metadata,
@@ -236,7 +236,7 @@ async fn a_change_without_an_answer_is_said_to_be_open() {
 }
 
 #[tokio::test]
-async fn a_name_that_cannot_be_sent_is_not_taken_for_a_broker_that_is_away() {
+async fn encode_error_is_not_retried_as_a_connection_failure() {
     let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::FindCoordinator]).await;
     let stderr_text = err(&broker
         .command(&[
@@ -256,7 +256,7 @@ async fn a_name_that_cannot_be_sent_is_not_taken_for_a_broker_that_is_away() {
 
 /// The last commit went by another connection, and an older one that was still on its way took the group back.
 #[tokio::test]
-async fn no_commit_overtakes_one_that_is_not_answered() {
+async fn commit_does_not_overtake_a_pending_commit() {
     use ApiKey::*;
     let broker = FakeBroker::serving(&[
         ApiVersions,

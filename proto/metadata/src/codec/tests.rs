@@ -324,7 +324,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn every_record_has_the_bytes_that_it_always_had() {
+fn every_record_encodes_to_its_golden_bytes() {
     for (record, expected) in golden() {
         let bytes = record.encode();
         assert_eq!(hex(&bytes), expected, "{record:?}");
@@ -358,7 +358,7 @@ fn batch() -> MetadataBatch {
 }
 
 #[test]
-fn a_batch_has_the_bytes_that_it_always_had() {
+fn batch_encodes_to_its_golden_bytes() {
     let bytes = batch().encode();
     let expected = "080310291a1b0a0a557365723a616c6963651201631a03722d312080d095ffbc3122040814100122\
         18080910011a120a1000112233445566778899aabbccddeeff";
@@ -367,7 +367,7 @@ fn a_batch_has_the_bytes_that_it_always_had() {
 }
 
 #[test]
-fn a_record_of_another_release_is_named() {
+fn unknown_record_type_or_version_is_reported() {
     let of_type = |record_type, version| EncodedRecord {
         record_type,
         version,
@@ -390,7 +390,7 @@ fn a_record_of_another_release_is_named() {
 }
 
 #[test]
-fn fields_that_cannot_be_are_refused_by_name() {
+fn invalid_fields_are_rejected_by_name() {
     let negative = messages::ProducerIdsAllocated {
         broker: -1,
         broker_epoch: 0,
@@ -418,7 +418,7 @@ fn fields_that_cannot_be_are_refused_by_name() {
 
 /// What another release may write must never be taken for something else: a rule above all.
 #[test]
-fn words_of_access_that_nobody_knows_are_refused_by_name() {
+fn unknown_acl_and_quota_values_are_rejected_by_name() {
     let reject = |record_type: RecordType, bytes: Vec<u8>| {
         let encoded = EncodedRecord {
             record_type: record_type.number(),
@@ -462,7 +462,7 @@ fn words_of_access_that_nobody_knows_are_refused_by_name() {
 }
 
 #[test]
-fn a_batch_without_records_or_with_too_many_is_refused() {
+fn empty_or_oversized_batch_is_rejected() {
     let with = |records| MetadataBatch { records, ..batch() }.encode();
     assert_eq!(
         MetadataBatch::decode(&with(vec![])),
@@ -476,7 +476,7 @@ fn a_batch_without_records_or_with_too_many_is_refused() {
 }
 
 #[test]
-fn bytes_past_the_limit_are_not_looked_at() {
+fn input_over_the_size_limit_is_rejected_before_decoding() {
     let size = BATCH_BYTES_MAX + 1;
     let reject = MetadataBatch::decode(&vec![0; size]);
     assert_eq!(reject, Err(DecodeError::TooLong { size }));

@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_written_is_read() {
+    fn formatted_address_splits_back() {
         for (host, written_so) in [
             ("controller-1.example", "controller-1.example:9093"),
             ("127.0.0.1", "127.0.0.1:9093"),

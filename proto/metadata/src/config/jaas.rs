@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn a_module_has_its_options() {
+    fn parses_module_and_options() {
         let text = "org.apache.kafka.common.security.plain.PlainLoginModule required \\\n  username=\"a\"\n password='b' user_alice=\"c d\";";
         let (module, found) = read(&text.replace("\\\n", "\n"));
         assert_eq!(module, "org.apache.kafka.common.security.plain.PlainLoginModule");
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn quotes_escapes_and_comments_are_those_of_kafka() {
+    fn quotes_escapes_and_comments_match_kafka() {
         assert_eq!(
             options(r#"a="x\"y\\z\t\101\7;""#),
             pairs(&[("a", "x\"y\\z\tA\u{7};")])
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_told_without_the_text() {
+    fn errors_do_not_contain_the_input() {
         for (text, properties) in [
             ("", "expected a login module"),
             ("hunter2", "expected the word required"),
@@ -290,14 +290,14 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_written_reads_back(provided in prop::collection::btree_map(any::<String>(), any::<String>(), 0..5)) {
+        fn quoted_options_round_trip(provided in prop::collection::btree_map(any::<String>(), any::<String>(), 0..5)) {
             let text: String = provided.iter().map(|(name, value)| format!(" {}={}", quote(name), quote(value))).collect();
             let expected: Vec<(String, String)> = provided.into_iter().collect();
             prop_assert_eq!(options(&text), expected);
         }
 
         #[test]
-        fn any_text_is_read_or_refused(text in "([a-z=;/*'\"\\\\0-9 \n.@-]|required|ü){0,40}") {
+        fn arbitrary_input_parses_or_fails_cleanly(text in "([a-z=;/*'\"\\\\0-9 \n.@-]|required|ü){0,40}") {
             if let Ok(jaas) = JaasConfig::parse(&text) {
                 prop_assert!(!jaas.module.is_empty() || text.contains(['"', '\'']));
             }

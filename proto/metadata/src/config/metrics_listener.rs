@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn metrics_are_served_where_the_key_says_and_nowhere_without_it() {
+    fn metrics_listener_is_set_only_when_configured() {
         let broker = |provided| {
             BrokerSettings::from_config(&config("broker", provided))
                 .unwrap()
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_that_is_no_address_is_refused() {
+    fn malformed_metrics_listener_is_rejected() {
         for wrong in ["9404", "127.0.0.1", ":9404", "127.0.0.1:70000"] {
             let errors = BrokerSettings::from_config(&config("broker", Some(wrong))).unwrap_err();
             let expected = format!(

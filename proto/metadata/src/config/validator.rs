@@ -241,7 +241,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_span_has_its_units_in_order(days in "([0-9]{1,3}D)?", hours in "[0-9]{1,2}H", seconds in "[0-9](\\.[0-9])?S", any in ".*") {
+        fn duration_units_must_be_in_order(days in "([0-9]{1,3}D)?", hours in "[0-9]{1,2}H", seconds in "[0-9](\\.[0-9])?S", any in ".*") {
             let spans = [format!("P{days}T{hours}{seconds}"), format!("P{days}T{seconds}{hours}"), format!("P{days}T"), format!("P{hours}"), format!("P-{any}")];
             prop_assert_eq!(spans.map(|span| is_iso8601_duration(&span)), [true, false, false, false, false]);
         }

@@ -215,7 +215,7 @@ mod tests {
     use crate::image::Image;
 
     #[test]
-    fn an_empty_log_starts_at_the_newest_levels_with_a_cluster_wide_minimum() {
+    fn bootstrap_uses_the_newest_levels_and_a_cluster_wide_min_isr() {
         let mut image = Image::default();
         image.replay_all(&bootstrap_records(2, &[])).unwrap();
 
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn a_level_is_named_as_kafkas_tools_take_it() {
+    fn levels_parse_as_in_kafka_tools() {
         let named =
             ["4.1", " 4.1.2", "4.1-iv0", "26"].map(|text| parse_level(METADATA_VERSION, text).unwrap());
         assert_eq!(named, [27, 27, 26, 26]);
@@ -249,7 +249,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn whatever_is_taken_for_a_level_is_served_and_is_read_as_it_is_shown(text in "[0-9.]{0,5}(-IV[0-9])?|.*") {
+        fn parsed_level_is_supported_and_round_trips(text in "[0-9.]{0,5}(-IV[0-9])?|.*") {
             for (name, _) in SUPPORTED {
                 if let Ok(level) = parse_level(name, &text) {
                     assert!(is_supported(name, level));
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_level_that_is_not_served_is_not_supported() {
+    fn levels_outside_the_range_are_unsupported() {
         assert!(is_supported(METADATA_VERSION, 25));
         assert!(!is_supported(METADATA_VERSION, 24));
         assert!(!is_supported(METADATA_VERSION, 34));
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn the_way_down_is_barred_where_the_format_changed() {
+    fn format_changes_lists_the_levels_that_block_a_downgrade() {
         let changes = |from, to| format_changes(from, to).collect::<Vec<_>>();
         assert_eq!(changes(29, 33), [30, 32, 33]);
         assert_eq!(changes(25, 29), []);

@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_holds_whole_names_only_and_numbers_sort_as_numbers() {
+    fn prefixes_match_whole_segments_and_numbers_sort_numerically() {
         assert!(path("/topics/orders/id").starts_with(&path("topics/orders/")));
         assert!(!path("/topics/orders2").starts_with(&path("/topics/orders")));
         assert!(path("/a").starts_with(&path("/")));
@@ -98,7 +98,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_name_is_one_level_and_is_read_as_it_is_shown(name in "(?s).+", other in "(?s).+") {
+        fn any_name_is_one_segment_and_round_trips(name in "(?s).+", other in "(?s).+") {
             let (ancestor, display) = (path("/groups"), path("/groups").join(&name).to_string());
             prop_assert_eq!(path(&display), ancestor.join(&name));
             prop_assert!(!display.contains(char::is_control));

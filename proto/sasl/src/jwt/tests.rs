@@ -53,7 +53,7 @@ fn ps256_as_openssl_signs() {
 }
 
 #[test]
-fn a_set_keeps_what_can_check_signatures() {
+fn jwks_keeps_only_signature_verification_keys() {
     let good = r#"{"kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}"#;
     let read = |keys: &str| Jwks::parse(format!(r#"{{"keys":[{keys}]}}"#).as_bytes());
     let others = r#"{"kty":"oct","k":"c2VjcmV0"},{"kty":"AKP","alg":"ML-DSA-44","pub":"x"},{"kty":"RSA"},7"#;

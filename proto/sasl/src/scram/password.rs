@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_password_is_salted_once_for_each_salt_and_few_are_remembered() {
+    fn salted_password_is_cached_per_salt_in_a_bounded_cache() {
         let password = SaltedPasswordCache::new(ScramMechanism::Sha256, &Secret::new("pencil"));
         let first = password.salted(b"salt", 2);
         assert!(Arc::ptr_eq(&first, &password.salted(b"salt", 2)));

@@ -30,7 +30,7 @@ fn run_exchange(mechanism: ScramMechanism, salt: &[u8], nonces: (&str, &str)) ->
 }
 
 #[test]
-fn the_exchange_of_rfc_7677_has_its_published_messages() {
+fn exchange_matches_rfc_7677() {
     let salt = base64_decode("W22ZaJ0SNY7soEsUEjb6gQ==").unwrap();
     let nonces = ("rOprNGfwEbeRWgbNEkqO", "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0");
     let expected = [
@@ -44,7 +44,7 @@ fn the_exchange_of_rfc_7677_has_its_published_messages() {
 
 /// No RFC has one for SHA-512: these are what Python's `hashlib` and `hmac` make.
 #[test]
-fn sha_512_has_the_messages_of_another_implementation() {
+fn sha_512_exchange_matches_another_implementation() {
     let nonces = ("rOprNGfwEbeRWgbNEkqO", "hvYDpWUa2RaTCAfuxFIlj");
     let expected = [
         "r=rOprNGfwEbeRWgbNEkqOhvYDpWUa2RaTCAfuxFIlj,s=c2FsdCBvZiBhIHRlc3Q=,i=4096",
@@ -75,7 +75,7 @@ fn verify_with_nonce(nonce: &str) -> Result<String, &'static str> {
 }
 
 #[test]
-fn a_client_may_repeat_its_nonce_but_not_leave_out_ours() {
+fn client_may_repeat_its_nonce_but_not_omit_the_servers() {
     assert!(verify_with_nonce("abcxyz").is_ok());
     assert!(
         verify_with_nonce("abcabcxyz").is_ok(),
@@ -116,7 +116,7 @@ fn first_messages_are_read_as_kafka_writes_them() {
 }
 
 #[test]
-fn a_client_believes_only_the_server_that_it_asked() {
+fn client_rejects_invalid_server_messages() {
     let exchange = || {
         ScramClient::new(
             "user",
@@ -152,7 +152,7 @@ proptest! {
 
     /// Each case hashes a password 4096 times at both ends: eight are enough here, the messages alone get more below.
     #[test]
-    fn who_knows_the_password_is_let_in(
+    fn correct_password_authenticates(
         user in "[^\0]{1,12}",
         password in ".{1,12}",
         salt in proptest::collection::vec(any::<u8>(), 0..24),

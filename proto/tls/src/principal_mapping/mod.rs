@@ -188,7 +188,7 @@ mod tests {
     ];
 
     #[test]
-    fn names_are_those_that_kafka_makes() {
+    fn mapped_names_match_kafka() {
         for (rules, subject, name) in KAFKA_CASES {
             let made = parse(rules).unwrap().map_subject(subject);
             assert_eq!(made.as_deref(), *name, "{rules} of {subject}");
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn what_kafka_refuses_or_nobody_here_can_do_is_an_error_at_the_start() {
+    fn invalid_or_unsupported_rules_fail_to_parse() {
         for (rules, describe) in [
             ("RULE:a/b", "a rule is DEFAULT or"),
             ("DEFAULT,RULE:a/b/x", "a rule is DEFAULT or"),
@@ -221,7 +221,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_makes_them_panic(rules in r"(RULE:|DEFAULT|[\\/$,.*+(){}\[\]?<>^LUa1é ]){0,24}", subject in any::<String>()) {
+        fn no_input_makes_the_mapper_panic(rules in r"(RULE:|DEFAULT|[\\/$,.*+(){}\[\]?<>^LUa1é ]){0,24}", subject in any::<String>()) {
             if let Ok(rules) = parse(&rules) {
                 let _ = rules.map_subject(&subject);
             }

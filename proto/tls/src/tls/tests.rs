@@ -53,7 +53,7 @@ fn settings(path: &Path) -> TlsSettings {
 }
 
 #[test]
-fn trouble_is_told_once_when_it_lasts_and_a_renewal_at_once() {
+fn persistent_reload_error_is_logged_once_and_a_renewal_immediately() {
     let first = self_signed_pem((2030, 1, 1), (2040, 1, 1));
     let (_dir, path) = temp_store(&first);
     let now = at(2031, 1, 1);
@@ -82,7 +82,7 @@ fn trouble_is_told_once_when_it_lasts_and_a_renewal_at_once() {
 }
 
 #[test]
-fn a_certificate_that_is_not_valid_yet_is_taken_when_it_is() {
+fn future_certificate_is_loaded_once_it_becomes_valid() {
     let (_dir, path) = temp_store(&self_signed_pem((2030, 1, 1), (2040, 1, 1)));
     let tls = Tls::open_at(&settings(&path), at(2031, 1, 1)).unwrap();
 
@@ -96,7 +96,7 @@ fn a_certificate_that_is_not_valid_yet_is_taken_when_it_is() {
 }
 
 #[test]
-fn an_end_that_comes_near_is_told_each_day_and_when_it_has_come() {
+fn expiry_warning_is_logged_daily_and_at_expiry() {
     let (_dir, path) = temp_store(&self_signed_pem((2030, 1, 1), (2040, 1, 31)));
     let end = at(2040, 1, 31);
     let tls = Tls::open_at(&settings(&path), end - 60 * DAY).unwrap();
@@ -114,7 +114,7 @@ fn an_end_that_comes_near_is_told_each_day_and_when_it_has_come() {
 }
 
 #[test]
-fn what_several_read_from_the_same_file_is_told_once() {
+fn events_of_a_shared_file_are_logged_once() {
     let (_dir, path) = temp_store(&self_signed_pem((2030, 1, 1), (2040, 1, 1)));
     let now = at(2031, 1, 1);
     let mut others = settings(&path);
@@ -136,7 +136,7 @@ fn what_several_read_from_the_same_file_is_told_once() {
 }
 
 #[tokio::test]
-async fn files_are_looked_at_again_and_again() {
+async fn reload_loop_keeps_polling() {
     let until = |year| self_signed_pem((2020, 1, 1), (year, 1, 1));
     let (_dir, path) = temp_store(&until(4000));
     let tls = Tls::open(&settings(&path)).unwrap();

@@ -59,7 +59,7 @@ pub fn connect(client: &Arc<ClientConfig>, server: &Tls) -> String {
 }
 
 #[test]
-fn a_stranger_is_named_on_both_sides() {
+fn untrusted_certificate_is_reported_on_both_sides() {
     let (shop, other) = (TestCa::new("shop"), TestCa::new("other"));
     let server = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
     let untrusted = open_endpoint(&other.issue(&cert_params("stranger", &[])), &shop.pem());
@@ -73,7 +73,7 @@ fn a_stranger_is_named_on_both_sides() {
 }
 
 #[test]
-fn a_wrong_host_is_named_with_those_that_would_be_right() {
+fn host_name_mismatch_lists_the_certificates_names() {
     let shop = TestCa::new("shop");
     let server = open_endpoint(
         &shop.issue(&cert_params("server", &["a.example", "10.0.0.1"])),
@@ -87,7 +87,7 @@ fn a_wrong_host_is_named_with_those_that_would_be_right() {
 }
 
 #[test]
-fn a_client_without_a_certificate_is_told_to_get_one() {
+fn missing_client_certificate_is_reported_on_both_sides() {
     let shop = TestCa::new("shop");
     let server = shop.issue(&cert_params("server", &["localhost"]));
     let client = Tls::open(&TlsSettings {
@@ -119,7 +119,7 @@ fn a_client_without_a_certificate_is_told_to_get_one() {
 }
 
 #[test]
-fn ends_that_speak_different_versions_or_suites_say_so() {
+fn version_and_cipher_suite_mismatches_name_the_key() {
     let shop = TestCa::new("shop");
     let identity = shop.issue(&cert_params("server", &["localhost"]));
     let with_version = |versions: &[TlsVersion], suites: &[&str]| {
@@ -174,7 +174,7 @@ fn ends_that_speak_different_versions_or_suites_say_so() {
 }
 
 #[test]
-fn plain_text_is_called_plain_text() {
+fn plaintext_peer_is_reported_as_plaintext() {
     let shop = TestCa::new("shop");
     let tls = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
     let plain = "the peer uses plaintext, not TLS; its security.protocol should be SSL";

@@ -72,7 +72,7 @@ fn open_with_version(version: TlsVersion, identity: &IssuedCertificate, trusted:
 }
 
 #[test]
-fn what_kafka_takes_is_taken_at_both_ends_in_each_version_of_tls() {
+fn certificates_that_kafka_accepts_work_on_both_sides_in_each_tls_version() {
     let (dir, shop) = (WorkDir::new(), TestCa::new("shop"));
     // Word by word as it was documented.
     dir.run("openssl req -new -x509 -nodes -keyout ca-key -out ca-cert -days 9 -subj /CN=ca");
@@ -121,7 +121,7 @@ fn signing(issued: &IssuedCertificate) -> Arc<dyn SigningKey> {
 }
 
 #[test]
-fn an_old_client_signs_as_it_can_and_only_the_owner_of_the_key() {
+fn legacy_rsa_signature_is_accepted_only_from_the_key_owner() {
     let shop = TestCa::new("shop");
     let server = shop.issue(&cert_params("server", &["localhost"]));
     let server = open_with_version(TlsVersion::V1_2, &server, &shop.pem());
@@ -142,7 +142,7 @@ fn an_old_client_signs_as_it_can_and_only_the_owner_of_the_key() {
 }
 
 #[test]
-fn the_host_is_the_common_name_where_a_certificate_has_no_others() {
+fn common_name_is_the_host_when_there_is_no_san() {
     let shop = TestCa::new("shop");
     let identity = version_1(&shop.identity(), "broker-1.example", EC);
     let server = open_endpoint(&identity, &shop.pem());
@@ -172,7 +172,7 @@ fn connect_with(shop: &TestCa, presented: &IssuedCertificate) -> String {
 }
 
 #[test]
-fn whoever_is_not_trusted_vouches_for_nobody() {
+fn untrusted_or_non_ca_issuers_are_rejected() {
     let (shop, other) = (TestCa::new("shop"), TestCa::new("shop"));
     let untrusted = "not issued by a trusted CA";
     assert!(connect_with(&shop, &version_1(&other.identity(), "alice", EC)).contains(untrusted));
@@ -199,7 +199,7 @@ fn whoever_is_not_trusted_vouches_for_nobody() {
 
 /// As `openssl x509 -req -signkey` makes them.
 #[test]
-fn an_authority_may_itself_be_of_version_1() {
+fn ca_certificate_may_be_version_1() {
     let shop = TestCa::new("shop");
     let old = version_1(&shop.identity(), "shop", EC);
     let alice = version_1(&old, "alice", EC);
@@ -211,7 +211,7 @@ fn an_authority_may_itself_be_of_version_1() {
 }
 
 #[test]
-fn authorities_in_the_middle_vouch_within_their_limits() {
+fn intermediate_cas_are_held_to_their_constraints() {
     let shop = TestCa::new("shop");
     let below = |limits: fn(&mut CertificateParams)| {
         let mut params = ca_params("middle");
@@ -249,7 +249,7 @@ fn authorities_in_the_middle_vouch_within_their_limits() {
 }
 
 #[test]
-fn what_else_is_wrong_with_an_authority_that_speaks_for_itself_is_still_wrong() {
+fn ca_certificate_used_as_a_leaf_gets_all_other_checks() {
     let shop = TestCa::new("shop");
     let with = |change: fn(&mut CertificateParams)| {
         let mut params = ca_params_for(&[]);
@@ -278,7 +278,7 @@ fn what_else_is_wrong_with_an_authority_that_speaks_for_itself_is_still_wrong() 
 }
 
 #[test]
-fn nothing_that_was_signed_can_be_changed_nor_the_signature() {
+fn any_change_to_the_signed_data_or_signature_is_rejected() {
     let shop = TestCa::new("shop");
     let server = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
     for identity in [

@@ -27,7 +27,7 @@ fn server(ca: &TestCa) -> IssuedCertificate {
 }
 
 #[test]
-fn a_new_key_and_new_authorities_are_taken_one_after_the_other() {
+fn new_key_and_new_cas_are_reloaded_independently() {
     let (dir, old, new) = (WorkDir::new(), TestCa::new("old"), TestCa::new("new"));
     let identity = dir.write("own.pem", server(&old).key_and_certificate());
     let trusted = dir.write("trusted.pem", old.pem());
@@ -72,7 +72,7 @@ fn a_new_key_and_new_authorities_are_taken_one_after_the_other() {
 
 /// As Kubernetes replaces a secret: `own.pem` leads to `..data/own.pem`, and `..data` is swapped for another link.
 #[test]
-fn a_link_on_the_way_may_be_swapped() {
+fn swapped_symlink_triggers_a_reload() {
     let (dir, shop) = (WorkDir::new(), TestCa::new("shop"));
     let certificates = [server(&shop), server(&shop)];
     for (version, issued) in ["..1", "..2"].into_iter().zip(&certificates) {
@@ -96,7 +96,7 @@ fn a_link_on_the_way_may_be_swapped() {
 }
 
 #[test]
-fn a_bad_file_keeps_what_was_good_until_it_is_mended() {
+fn invalid_file_keeps_the_previous_store_until_it_is_fixed() {
     let (dir, shop) = (WorkDir::new(), TestCa::new("shop"));
     let (old, new) = (server(&shop), server(&shop));
     let identity = dir.write("own.pem", old.key_and_certificate());
@@ -144,7 +144,7 @@ fn a_bad_file_keeps_what_was_good_until_it_is_mended() {
 }
 
 #[test]
-fn another_subject_or_a_lost_name_is_taken_only_where_that_is_allowed() {
+fn changed_subject_or_removed_san_is_reloaded_only_if_allowed() {
     let (dir, shop) = (WorkDir::new(), TestCa::new("shop"));
     let names = ["localhost", "a.example"];
     let first = shop.issue(&cert_params("server", &names)).key_and_certificate();
@@ -186,7 +186,7 @@ fn another_subject_or_a_lost_name_is_taken_only_where_that_is_allowed() {
 }
 
 #[test]
-fn certificates_in_use_are_listed_with_their_key_and_end() {
+fn certificates_in_use_are_listed_with_key_and_expiry() {
     let (dir, root) = (WorkDir::new(), TestCa::new("root"));
     let middle = root.intermediate("middle");
     let mut params = cert_params("server", &["localhost"]);
@@ -217,7 +217,7 @@ fn certificates_in_use_are_listed_with_their_key_and_end() {
 
 /// Whoever is no longer trusted must not come back by a session of before, in either version of the protocol.
 #[test]
-fn no_session_outlives_the_trust_in_it() {
+fn session_resumption_does_not_bypass_a_changed_trust_store() {
     use metadata::config::TlsVersion;
     for version in [TlsVersion::V1_2, TlsVersion::V1_3] {
         let (dir, old, new) = (WorkDir::new(), TestCa::new("old"), TestCa::new("new"));
@@ -237,7 +237,7 @@ fn no_session_outlives_the_trust_in_it() {
 }
 
 #[test]
-fn a_key_store_may_be_a_mounted_secret_and_half_of_a_new_one_is_not_taken() {
+fn key_store_may_be_a_mounted_secret_and_a_partial_update_is_ignored() {
     let (dir, shop) = (WorkDir::new(), TestCa::new("shop"));
     let (first, second) = (server(&shop), server(&shop));
     let (secret, trusted) = (dir.path(""), dir.write("ca.crt", shop.pem()));

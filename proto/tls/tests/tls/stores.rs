@@ -29,7 +29,7 @@ fn self_connects(settings: &TlsSettings) -> bool {
 }
 
 #[test]
-fn pem_is_read_as_people_paste_it() {
+fn pem_is_read_despite_reordering_and_whitespace_changes() {
     let root = TestCa::new("root");
     let middle = root.intermediate("middle");
     let identity = middle.issue(&cert_params("server", &["localhost"]));
@@ -79,7 +79,7 @@ fn openssl_work_dir() -> WorkDir {
 }
 
 #[test]
-fn keys_of_openssl_are_read_in_each_of_its_notations() {
+fn openssl_keys_are_read_in_every_format() {
     let dir = openssl_work_dir();
     dir.run("openssl rsa -in rsa.key -traditional -out rsa.old");
     dir.run("openssl ec -in ec.key -out ec.old");
@@ -98,7 +98,7 @@ fn keys_of_openssl_are_read_in_each_of_its_notations() {
 }
 
 #[test]
-fn pkcs12_of_openssl_is_read_in_its_new_and_its_old_notation() {
+fn openssl_pkcs12_is_read_in_current_and_legacy_format() {
     let dir = openssl_work_dir();
     for (name, how) in [
         ("rsa", ""),
@@ -120,7 +120,7 @@ fn pkcs12_of_openssl_is_read_in_its_new_and_its_old_notation() {
 }
 
 #[test]
-fn stores_of_keytool_are_read_whichever_type_is_said() {
+fn keytool_stores_are_read_regardless_of_the_configured_type() {
     let dir = WorkDir::new();
     for (made, output, algorithm) in [
         ("PKCS12", StoreType::Jks, "EC -groupname secp256r1"),
@@ -170,7 +170,7 @@ fn stores_of_keytool_are_read_whichever_type_is_said() {
 }
 
 #[test]
-fn what_is_wrong_with_a_store_is_one_line_with_its_key_and_its_file() {
+fn store_error_is_one_line_with_the_key_and_the_file() {
     let dir = WorkDir::new();
     let shop = TestCa::new("shop");
     let identity = shop.issue(&cert_params("server", &["localhost"]));
@@ -239,7 +239,7 @@ fn what_is_wrong_with_a_store_is_one_line_with_its_key_and_its_file() {
 }
 
 #[test]
-fn a_certificate_that_nobody_would_take_is_refused_at_the_start() {
+fn expired_certificate_is_rejected_at_startup() {
     let shop = TestCa::new("shop");
     let mut past = cert_params("past", &["localhost"]);
     past.not_after = rcgen::date_time_ymd(2001, 2, 3);
@@ -252,7 +252,7 @@ fn a_certificate_that_nobody_would_take_is_refused_at_the_start() {
 
 /// Files are read while others write them, so each beginning of one comes by, and now and then a bad disk's work.
 #[test]
-fn a_damaged_store_is_an_error_and_never_more() {
+fn damaged_store_is_an_error_and_never_a_panic() {
     let dir = WorkDir::new();
     for kind in ["JKS", "PKCS12"] {
         let store = format!("-keystore {kind} -storetype {kind} -storepass {PASSWORD}");
@@ -339,7 +339,7 @@ fn no_secret_is_ever_shown() {
 }
 
 #[test]
-fn an_end_can_speak_with_one_that_trusts_it_by_another_kind_of_store() {
+fn pem_and_pkcs12_endpoints_interoperate() {
     let shop = TestCa::new("shop");
     let identity = shop.issue(&cert_params("server", &["localhost"]));
     let pem = open_endpoint(&identity, &shop.pem());

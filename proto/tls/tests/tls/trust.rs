@@ -12,7 +12,7 @@ use crate::pki::{
 };
 
 #[test]
-fn each_end_learns_who_the_other_is() {
+fn each_side_learns_the_peers_principal() {
     let shop = TestCa::new("shop");
     let broker = shop.issue(&cert_params(
         "broker-1",
@@ -35,7 +35,7 @@ fn each_end_learns_who_the_other_is() {
 }
 
 #[test]
-fn a_certificate_that_names_a_node_wrongly_or_two_is_refused() {
+fn certificate_with_an_invalid_node_name_or_two_is_rejected() {
     let shop = TestCa::new("shop");
     let server = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
     let of = |names: &[&str]| {
@@ -84,7 +84,7 @@ fn a_certificate_in_the_trust_store_is_trusted_itself() {
 
 /// Otherwise each client that is trusted by name could write a certificate for any other name.
 #[test]
-fn who_is_trusted_himself_may_not_issue_certificates() {
+fn trusted_leaf_certificate_cannot_issue_certificates() {
     let key = rcgen::KeyPair::generate().unwrap();
     let params = cert_params("alice", &[]);
     let alice = params.self_signed(&key).unwrap().pem();
@@ -112,7 +112,7 @@ fn who_is_trusted_himself_may_not_issue_certificates() {
 }
 
 #[test]
-fn a_chain_may_end_at_an_authority_in_the_middle() {
+fn chain_may_end_at_a_trusted_intermediate_ca() {
     let root = TestCa::new("root");
     let middle = root.intermediate("middle");
     let mut server = middle.issue(&cert_params("server", &["localhost"]));
@@ -157,7 +157,7 @@ fn server_without_client_auth(identity: &IssuedCertificate) -> std::sync::Arc<Tl
 }
 
 #[test]
-fn the_name_that_is_dialled_must_be_in_the_certificate_unless_nobody_asks() {
+fn host_name_must_match_unless_verification_is_disabled() {
     let shop = TestCa::new("shop");
     let server = server_without_client_auth(&shop.issue(&cert_params(
         "broker-1",
@@ -176,7 +176,7 @@ fn the_name_that_is_dialled_must_be_in_the_certificate_unless_nobody_asks() {
 }
 
 #[test]
-fn the_common_name_stands_in_for_missing_names_but_never_for_an_address() {
+fn common_name_replaces_a_missing_san_but_never_for_an_ip_address() {
     let shop = TestCa::new("shop");
     let of = |common: &str, server_name: &str| {
         let server = server_without_client_auth(&shop.issue(&cert_params(common, &[])));
@@ -193,7 +193,7 @@ fn the_common_name_stands_in_for_missing_names_but_never_for_an_address() {
 }
 
 #[test]
-fn what_is_not_valid_now_or_meant_for_another_purpose_is_refused_even_if_it_is_in_the_trust_store() {
+fn expired_future_or_wrong_purpose_certificate_is_rejected() {
     let shop = TestCa::new("shop");
     let server = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
     // An end refuses to start with such a certificate of its own, so the handshake is played by hand.
@@ -220,7 +220,7 @@ fn what_is_not_valid_now_or_meant_for_another_purpose_is_refused_even_if_it_is_i
 }
 
 #[test]
-fn rules_make_the_name_of_a_user_and_who_fits_none_is_nobody() {
+fn mapping_rules_derive_the_principal_and_reject_unmatched_subjects() {
     let shop = TestCa::new("shop");
     let mut params = cert_params("Alice", &[]);
     params

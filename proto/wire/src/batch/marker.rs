@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_marker_has_kafkas_bytes_and_comes_back() {
+    fn marker_has_kafkas_encoding_and_round_trips() {
         for committed in [false, true] {
             let marker = EndTxnMarker {
                 producer_id: 7,

@@ -158,7 +158,7 @@ fn base_offset_and_leader_epoch_change_in_place_under_the_same_checksum() {
 }
 
 #[test]
-fn a_changed_byte_fails_the_checksum_and_a_new_seal_mends_it() {
+fn a_changed_byte_fails_the_checksum_until_it_is_recomputed() {
     let mut bytes = built(Codec::None).to_vec();
     bytes[22] ^= 0x10;
     let error = parse(bytes.clone()).unwrap().check().unwrap_err();
@@ -170,7 +170,7 @@ fn a_changed_byte_fails_the_checksum_and_a_new_seal_mends_it() {
 }
 
 #[test]
-fn attributes_keep_the_bits_that_nobody_uses() {
+fn attributes_preserve_unused_bits() {
     let odd = Attributes(0x4f00 | 0x43);
     assert_eq!((odd.codec(), odd.has_delete_horizon()), (Some(Codec::Lz4), true));
     assert_eq!(
@@ -184,7 +184,7 @@ fn attributes_keep_the_bits_that_nobody_uses() {
 }
 
 #[test]
-fn the_header_is_judged_in_kafkas_order() {
+fn header_is_validated_in_kafkas_order() {
     let with = |change: fn(&mut Vec<u8>)| {
         let mut bytes = built(Codec::None).to_vec();
         change(&mut bytes);
@@ -215,7 +215,7 @@ fn the_header_is_judged_in_kafkas_order() {
 }
 
 #[test]
-fn batches_follow_one_another_and_a_cut_off_tail_is_left() {
+fn batch_iterator_leaves_a_truncated_tail_unread() {
     let mut bytes = built(Codec::Gzip).to_vec();
     bytes.extend(built(Codec::None));
     bytes.extend(&built(Codec::Zstd)[..70]);
@@ -231,7 +231,7 @@ fn batches_follow_one_another_and_a_cut_off_tail_is_left() {
 }
 
 #[test]
-fn the_batches_end_at_the_first_one_that_is_broken() {
+fn batch_iterator_stops_at_the_first_corrupt_batch() {
     let mut bytes = built(Codec::None).to_vec();
     bytes.extend([0; 100]);
     let results: Vec<_> = Batches::new(Bytes::from(bytes)).collect();
@@ -240,7 +240,7 @@ fn the_batches_end_at_the_first_one_that_is_broken() {
 }
 
 #[test]
-fn records_that_do_not_fit_their_batch_are_refused() {
+fn malformed_records_are_rejected() {
     let read = |body: &str, count: i32| {
         let mut bytes = built(Codec::None)[..HEADER_SIZE].to_vec();
         bytes.extend(hex(body));
@@ -300,7 +300,7 @@ fn records_that_do_not_fit_their_batch_are_refused() {
 }
 
 #[test]
-fn unknown_codecs_and_broken_bodies_are_told_apart() {
+fn unknown_codec_and_corrupt_body_are_distinct_errors() {
     let mut bytes = built(Codec::None).to_vec();
     bytes[22] = 5;
     assert_eq!(
@@ -397,7 +397,7 @@ fn read(batch: &Batch) -> Result<Vec<GeneratedRecord>, BatchError> {
 
 proptest! {
     #[test]
-    fn any_records_come_back_from_any_codec(records in any_records(), codec in 0u8..5) {
+    fn records_round_trip_through_every_codec(records in any_records(), codec in 0u8..5) {
         let batch = Batch::parse(&build(Codec::from_id(codec).unwrap(), &records)).unwrap();
         batch.check().unwrap();
         prop_assert_eq!(read(&batch).unwrap(), records);
@@ -420,7 +420,7 @@ proptest! {
     }
 
     #[test]
-    fn damaged_batches_cost_no_panic_and_little_memory(
+    fn corrupt_batches_do_not_panic_and_use_bounded_memory(
         records in any_records(),
         codec in 0u8..5,
         damage in proptest::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..6),
@@ -441,14 +441,14 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_make_the_batch_parser_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+    fn batch_parser_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
         for batch in Batches::new(Bytes::from(bytes)) {
             let _ = batch.map(|batch| batch.check());
         }
     }
 
     #[test]
-    fn a_header_comes_back_from_its_bytes(bytes in proptest::collection::vec(any::<u8>(), 61)) {
+    fn batch_header_round_trips(bytes in proptest::collection::vec(any::<u8>(), 61)) {
         let mut bytes = bytes;
         bytes[8..12].copy_from_slice(&1000i32.to_be_bytes());
         bytes[16] = 2;

@@ -24,7 +24,7 @@ fn is_corrupt<T>(result: &Result<T, CodecError>) -> bool {
 }
 
 #[test]
-fn a_budget_that_just_suffices_does_and_one_byte_less_does_not() {
+fn decompression_budget_is_exact() {
     for codec in Codec::ALL {
         for size in [0, 1, 5000, 300 * KIB] {
             let stored = compress(codec, None, &text(size));
@@ -44,7 +44,7 @@ fn a_budget_that_just_suffices_does_and_one_byte_less_does_not() {
 }
 
 #[test]
-fn a_bomb_is_refused_for_the_price_of_its_budget() {
+fn decompression_bomb_is_rejected_in_bounded_memory() {
     let zeros = vec![0u8; 64 << 20];
     for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let bomb = compress(codec, None, &zeros);
@@ -67,7 +67,7 @@ fn levels_change_the_size_and_not_the_content() {
 }
 
 #[test]
-fn every_truncation_is_broken() {
+fn truncated_input_is_corrupt() {
     for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let stored = compress(codec, None, &text(3000));
         for size in 0..stored.len() {
@@ -97,7 +97,7 @@ fn snappy_is_read_raw_and_in_xerials_framing() {
 }
 
 #[test]
-fn a_snappy_block_that_says_more_than_it_can_hold_costs_nothing() {
+fn snappy_block_with_an_inflated_length_is_rejected_without_allocating() {
     // Five bytes that claim to be 4 GiB, then 1 MiB.
     for claim in ["ffffffff0f", "80804000"] {
         let (result, peak) = measure_peak(|| decompress(Codec::Snappy, &hex(claim), usize::MAX));
@@ -114,7 +114,7 @@ fn lz4_is_written_with_the_header_that_java_writes() {
 }
 
 #[test]
-fn lz4_frames_that_kafka_does_not_take_are_broken() {
+fn lz4_frames_that_kafka_rejects_are_corrupt() {
     let stored = compress(Codec::Lz4, None, &text(100));
     let with = |at: usize, value: u8| {
         let mut bytes = stored.clone();
@@ -144,7 +144,7 @@ const LZ4_BY_TOOL: [&str; 2] = [
 ];
 
 #[test]
-fn lz4_checksums_and_sizes_are_read_over_and_those_of_blocks_checked() {
+fn lz4_accepts_optional_fields_and_verifies_block_checksums() {
     let plain = "block checksum ".repeat(10);
     for frame in LZ4_BY_TOOL {
         assert_eq!(decompress(Codec::Lz4, &hex(frame), KIB).unwrap(), plain);
@@ -155,7 +155,7 @@ fn lz4_checksums_and_sizes_are_read_over_and_those_of_blocks_checked() {
 }
 
 #[test]
-fn frames_whose_content_was_only_stored_are_read() {
+fn frames_with_uncompressed_blocks_are_read() {
     // One raw block of three bytes; the frame names the size of its content.
     let zstd = "28b52ffda0 03000000 190000 616263";
     assert_eq!(decompress(Codec::Zstd, &hex(zstd), 3).unwrap(), "abc");
@@ -173,7 +173,7 @@ fn zstd_frames_may_follow_one_another() {
 }
 
 #[test]
-fn a_failed_decompression_leaves_nothing_for_the_next_one() {
+fn a_failed_decompression_does_not_affect_the_next() {
     let stored = compress(Codec::Zstd, None, &text(5000));
     assert!(is_over_budget(&decompress(Codec::Zstd, &stored, 10)));
     assert!(is_corrupt(&decompress(Codec::Zstd, &stored[..40], 10_000)));

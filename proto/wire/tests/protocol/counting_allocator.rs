@@ -49,7 +49,7 @@ pub fn measure_peak<T>(work: impl FnOnce() -> T) -> (T, usize) {
 }
 
 #[test]
-fn the_ledger_sees_an_allocation_that_is_gone_at_the_end() {
+fn peak_includes_an_allocation_that_was_freed() {
     let (length, peak) = measure_peak(|| vec![1u8; 100_000].len());
     assert_eq!(length, 100_000);
     assert!((100_000..110_000).contains(&peak), "{peak}");

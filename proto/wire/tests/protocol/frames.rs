@@ -98,7 +98,7 @@ fn the_header_of_an_unsupported_version_is_still_read() {
 }
 
 #[test]
-fn a_key_that_no_broker_has_is_told_apart_from_a_broken_header() {
+fn unknown_api_key_and_truncated_header_are_distinct_errors() {
     assert_eq!(
         header_of("0004 0000 00000001 ffff").unwrap_err().reason,
         DecodeReason::UnknownApi(4)
@@ -114,7 +114,7 @@ fn a_key_that_no_broker_has_is_told_apart_from_a_broken_header() {
 }
 
 #[test]
-fn a_body_of_a_version_that_the_api_does_not_have_is_refused_in_both_directions() {
+fn unsupported_version_fails_to_decode_and_encode() {
     let mut reader = Reader::new(Bytes::from_static(&[0; 32]));
     let error = HeartbeatRequest::decode(ApiVersion(5), &mut reader).unwrap_err();
     assert_eq!(error.reason, DecodeReason::UnsupportedVersion(ApiKey::Heartbeat));
@@ -132,7 +132,7 @@ fn a_body_of_a_version_that_the_api_does_not_have_is_refused_in_both_directions(
 }
 
 #[test]
-fn a_frame_length_is_judged_before_anything_is_allocated() {
+fn frame_length_is_validated_before_allocation() {
     assert_eq!(
         frame::length(104_857_600i32.to_be_bytes(), 104_857_600),
         Ok(104_857_600)
@@ -209,7 +209,7 @@ fn fetch_response(records: Vec<Records>) -> FetchResponse {
 }
 
 #[test]
-fn slots_stand_between_the_bytes_and_count_in_every_length() {
+fn slots_become_separate_parts_and_count_toward_lengths() {
     let large = Bytes::from(vec![9u8; 4000]);
     let records = || {
         vec![
@@ -253,7 +253,7 @@ fn slots_stand_between_the_bytes_and_count_in_every_length() {
 }
 
 #[test]
-fn small_records_do_not_become_a_part_of_their_own() {
+fn small_records_are_copied_inline() {
     let records = vec![Records::Bytes(Bytes::from_static(&[1; 100])); 3];
     let sent = frame::response(
         ApiKey::Fetch,
@@ -266,7 +266,7 @@ fn small_records_do_not_become_a_part_of_their_own() {
 }
 
 #[test]
-fn what_cannot_be_written_is_named() {
+fn encode_errors_name_the_field() {
     let null = wire::messages::metadata::MetadataRequest {
         topics: None,
         ..Default::default()

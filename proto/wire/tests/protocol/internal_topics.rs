@@ -105,7 +105,7 @@ fn a_group_has_kafkas_bytes() {
 }
 
 #[test]
-fn what_is_no_record_is_an_error() {
+fn malformed_records_fail_to_decode() {
     let future = Bytes::from_static(&[0, 9, 1, 2, 3]);
     assert!(internal_topics::decode_value::<OffsetCommitValue>(future).is_err());
     for cut in 0..11 {

@@ -16,7 +16,7 @@ fn topics(version: i16, bytes: &str) -> Result<Option<usize>, DecodeReason> {
 }
 
 #[test]
-fn any_length_below_zero_is_null_where_null_may_be() {
+fn any_negative_length_is_null_in_a_nullable_field() {
     assert_eq!(topics(1, "ffffffff"), Ok(None));
     assert_eq!(topics(1, "80000000"), Ok(None));
     assert_eq!(topics(9, "00 01 00 00 00"), Ok(None));
@@ -35,7 +35,7 @@ fn any_length_below_zero_is_null_where_null_may_be() {
 }
 
 #[test]
-fn a_count_above_the_bytes_left_is_refused_at_once() {
+fn array_count_above_the_remaining_bytes_is_rejected() {
     let refused = DecodeReason::Truncated {
         needed: i32::MAX as usize,
         left: 2,
@@ -52,7 +52,7 @@ fn any_byte_but_zero_is_true() {
 }
 
 #[test]
-fn a_varint_may_be_longer_than_it_needs_but_not_than_32_bits() {
+fn varints_may_be_padded_but_not_exceed_32_bits() {
     assert_eq!(topics(9, "81 80 00 01 00 00 00"), Ok(Some(0)));
     assert_eq!(
         topics(9, "81 80 80 80 80 01 01 00 00 00"),
@@ -90,7 +90,7 @@ fn tagged_fields_may_be_unknown_out_of_order_or_given_twice() {
 }
 
 #[test]
-fn a_tagged_field_must_be_as_long_as_it_says() {
+fn tagged_field_must_match_its_declared_size() {
     let body = "ffffffff 00000000 00000000 00000000 00 00000000 00000000 01 01 01";
     let longer = read::<wire::messages::FetchRequest>(12, &format!("{body} 01 00 03 02 78 00"));
     assert_eq!(longer, Err(DecodeReason::TaggedFieldTooLong(1)));
@@ -101,14 +101,14 @@ fn a_tagged_field_must_be_as_long_as_it_says() {
 }
 
 #[test]
-fn bytes_behind_a_body_stay_unread() {
+fn bytes_after_a_body_stay_unread() {
     let mut reader = Reader::new(Bytes::from(hex("ffffffff abcd")));
     MetadataRequest::decode(ApiVersion(1), &mut reader).unwrap();
     assert_eq!(reader.rest(), hex("abcd"));
 }
 
 #[test]
-fn an_error_names_message_version_field_and_place() {
+fn decode_error_names_message_version_field_and_offset() {
     let mut reader = Reader::new(Bytes::from(hex("02 61 05 62 00")));
     let error = ApiVersionsRequest::decode(ApiVersion(3), &mut reader).unwrap_err();
     let text = "ApiVersionsRequest v3, field clientSoftwareVersion, byte 3: 4 bytes needed, 2 left";

@@ -103,7 +103,7 @@ fn decode_all_corrupted(apis: &[Api], counts: &mut DecodeCounts) {
 }
 
 #[test]
-fn damaged_messages_cost_no_panic_and_little_memory_in_every_version() {
+fn corrupt_messages_do_not_panic_and_use_bounded_memory() {
     let mut counts = DecodeCounts::default();
     decode_all_corrupted(&samples::apis(), &mut counts);
     assert!(
@@ -134,7 +134,7 @@ fn receive(frame: Bytes) {
 
 proptest! {
     #[test]
-    fn no_frame_makes_the_decoders_panic(
+    fn decoders_never_panic(
         key in 0u8..96,
         version in 0u8..20,
         rest in proptest::collection::vec(any::<u8>(), 0..300),
@@ -147,13 +147,13 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_make_the_header_panic(bytes in proptest::collection::vec(any::<u8>(), 0..40)) {
+    fn header_decoder_never_panics(bytes in proptest::collection::vec(any::<u8>(), 0..40)) {
         let _ = RequestHeader::decode(&mut Reader::new(Bytes::from(bytes)));
     }
 }
 
 #[test]
-fn the_bodies_that_abort_a_careless_decoder_are_refused_cheaply() {
+fn huge_array_counts_are_rejected_without_allocating() {
     // An array of 2^31 - 1 elements in Metadata v1, Fetch v4 and Produce v9.
     let mut counts = DecodeCounts::default();
     counts.try_decode::<wire::messages::MetadataRequest>(1, vec![0x7f, 0xff, 0xff, 0xff]);
@@ -166,7 +166,7 @@ fn the_bodies_that_abort_a_careless_decoder_are_refused_cheaply() {
 }
 
 #[test]
-fn a_frame_full_of_empty_elements_is_refused_before_it_fills_the_memory() {
+fn frame_of_empty_elements_is_rejected_by_the_memory_budget() {
     // Four million topics without a name, 2 bytes each on the wire and some twenty times that in memory.
     let count = 4 << 20;
     let mut bytes = (count as u32).to_be_bytes().to_vec();

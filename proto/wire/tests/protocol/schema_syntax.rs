@@ -42,7 +42,7 @@ fn a_struct_is_defined_where_it_is_used_first() {
 }
 
 #[test]
-fn a_mistake_is_named_with_its_line() {
+fn syntax_errors_report_their_line() {
     assert_eq!(
         with("  a").unwrap_err(),
         "line 3: expected a field of the form `name type [versions] [tag N] [= default]`"

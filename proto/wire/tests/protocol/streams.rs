@@ -36,7 +36,7 @@ fn summaries_from_body(batch: &Batch) -> Result<Vec<RecordSummary>, BatchError> 
 }
 
 #[test]
-fn a_record_of_any_size_is_gone_over_in_little_memory() {
+fn summaries_of_huge_records_use_bounded_memory() {
     let zeros = vec![0; 40 * MIB];
     for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let batch = batch(codec, &[b"first", &zeros, b"last"]);
@@ -48,7 +48,7 @@ fn a_record_of_any_size_is_gone_over_in_little_memory() {
 }
 
 #[test]
-fn whole_records_take_the_memory_of_the_largest() {
+fn streaming_records_uses_memory_for_the_largest_only() {
     let zeros = vec![0; MIB];
     for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let batch = batch(codec, &[zeros.as_slice(); 30]);
@@ -67,7 +67,7 @@ fn whole_records_take_the_memory_of_the_largest() {
 }
 
 #[test]
-fn the_budget_holds_for_all_pieces_together() {
+fn budget_applies_across_all_chunks() {
     let zeros = vec![0; 3 * MIB];
     for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
         let batch = batch(codec, &[&zeros, &zeros]);
@@ -80,7 +80,7 @@ fn the_budget_holds_for_all_pieces_together() {
 }
 
 #[test]
-fn counts_that_do_not_fit_are_found_behind_the_first_piece() {
+fn wrong_record_count_is_detected_after_the_first_chunk() {
     let noise: Vec<u8> = (0..200_000_u32)
         .flat_map(|n| n.wrapping_mul(2_654_435_761).to_le_bytes())
         .collect();
@@ -129,7 +129,7 @@ fn a_large_snappy_block_is_read_in_parts() {
 }
 
 #[test]
-fn a_large_zstd_window_is_for_short_texts() {
+fn large_zstd_window_is_accepted_only_for_short_output() {
     // Window descriptor 0x88 is 128 MiB, 0x90 is 256 MiB. One raw block, the last.
     let short = |window: &str| hex(&format!("28b52ffd 00 {window} 190000 616263"));
     assert_eq!(decompress(Codec::Zstd, &short("88"), 100).unwrap(), "abc");
@@ -168,7 +168,7 @@ impl DecompressedSize {
 }
 
 #[test]
-fn what_is_compressed_piece_by_piece_is_the_same_text() {
+fn chunked_compression_round_trips() {
     let plain: Vec<u8> = (0..400_000_u32)
         .flat_map(|n| format!("{n} ").into_bytes())
         .collect();
@@ -196,7 +196,7 @@ fn what_is_compressed_piece_by_piece_is_the_same_text() {
 
 proptest! {
     #[test]
-    fn damage_is_the_same_damage_in_pieces(
+    fn streaming_and_whole_body_decoding_agree_on_corrupt_input(
         values in proptest::collection::vec(proptest::collection::vec(any::<u8>(), 0..40_000), 1..8),
         codec in 1u8..5,
         damage in proptest::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 0..3),

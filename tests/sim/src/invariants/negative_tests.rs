@@ -237,7 +237,7 @@ fn an_offset_that_a_lane_has_not_applied_is_rejected() {
 }
 
 #[test]
-fn a_watermark_that_moves_back_is_rejected_unless_the_log_was_cut() {
+fn decreasing_high_watermark_is_rejected_unless_the_log_was_truncated() {
     let cut = Observation::Truncated {
         by: incarnation(1),
         partition: PARTITION,
@@ -255,7 +255,7 @@ fn a_watermark_that_moves_back_is_rejected_unless_the_log_was_cut() {
 }
 
 #[test]
-fn a_watermark_that_moves_below_the_minimum_is_rejected() {
+fn high_watermark_advance_below_min_isr_is_rejected() {
     assert_eq!(
         rejected_by(&[high_watermark(5, Some((2, 2))), high_watermark(6, Some((1, 2)))]),
         ["no watermark moves below min.insync.replicas"]
@@ -263,7 +263,7 @@ fn a_watermark_that_moves_below_the_minimum_is_rejected() {
 }
 
 #[test]
-fn other_bytes_below_the_watermark_are_rejected() {
+fn differing_batches_below_the_high_watermark_are_rejected() {
     assert_eq!(
         rejected_by(&[
             committed_batch(1, 77),
@@ -284,7 +284,7 @@ fn acknowledged(epoch: i32, end: i64) -> Observation {
 }
 
 #[test]
-fn a_leader_without_what_was_acknowledged_before_it_is_rejected() {
+fn leader_missing_acknowledged_records_is_rejected() {
     assert_eq!(
         rejected_by(&[acknowledged(1, 8), became_leader(1, 2, 8), became_leader(2, 3, 7)]),
         ["leaders hold what was acknowledged"]
@@ -292,7 +292,7 @@ fn a_leader_without_what_was_acknowledged_before_it_is_rejected() {
 }
 
 #[test]
-fn a_leader_that_was_replaced_before_it_knew_need_not_hold_what_came_later() {
+fn stale_leader_need_not_hold_records_of_later_epochs() {
     let observations = [
         acknowledged(1, 5),
         became_leader(1, 3, 5),
@@ -310,7 +310,7 @@ fn a_leader_that_was_replaced_before_it_knew_need_not_hold_what_came_later() {
 }
 
 #[test]
-fn an_answer_that_overtakes_is_rejected() {
+fn out_of_order_response_is_rejected() {
     let answered = Observation::ResponseOutOfOrder {
         by: incarnation(1),
         number: 3,
@@ -320,7 +320,7 @@ fn an_answer_that_overtakes_is_rejected() {
 }
 
 #[test]
-fn a_call_for_help_is_rejected() {
+fn an_alarm_is_rejected() {
     let alarm = Observation::Alarm {
         by: "controller 1".to_owned(),
         message: "quarantined".to_owned(),
@@ -353,7 +353,7 @@ fn a_partition_that_could_have_a_leader_must_have_one() {
 }
 
 #[test]
-fn a_replay_that_leads_elsewhere_is_rejected() {
+fn replay_that_differs_from_the_image_is_rejected() {
     let (image, replayed) = (image(10, false, state(|_| {})), image(9, false, state(|_| {})));
     let converged = Observation::Converged {
         live: BTreeSet::new(),
@@ -364,7 +364,7 @@ fn a_replay_that_leads_elsewhere_is_rejected() {
 }
 
 #[test]
-fn a_request_that_begins_before_its_turn_is_rejected() {
+fn request_started_out_of_order_is_rejected() {
     let started = Observation::StartedOutOfOrder {
         by: incarnation(1),
         number: 4,
@@ -374,7 +374,7 @@ fn a_request_that_begins_before_its_turn_is_rejected() {
 }
 
 #[test]
-fn a_follower_that_joins_below_the_watermark_is_rejected() {
+fn follower_joining_the_isr_below_the_high_watermark_is_rejected() {
     let joining = |log_end| Observation::IsrExpansion {
         by: incarnation(1),
         partition: PARTITION,
@@ -417,7 +417,7 @@ fn a_controller_that_is_active_before_it_has_applied_the_log_is_rejected() {
 }
 
 #[test]
-fn a_grant_of_what_was_never_committed_is_rejected() {
+fn uncommitted_grant_is_rejected() {
     let granted = |kind| Observation::Granted {
         controller: ControllerId(1),
         grant: kind,
@@ -434,7 +434,7 @@ fn a_grant_of_what_was_never_committed_is_rejected() {
 }
 
 #[test]
-fn an_eligible_process_that_lost_what_was_acknowledged_is_rejected() {
+fn elr_member_that_lost_acknowledged_records_is_rejected() {
     let eligible = committed(&image(
         10,
         true,
@@ -516,7 +516,7 @@ fn a_committed_offset_that_goes_back_after_a_failover_is_rejected() {
 }
 
 #[test]
-fn a_committed_offset_that_was_told_counts_and_goes_with_its_topic() {
+fn fetched_offset_must_persist_until_its_topic_is_deleted() {
     let observations = [
         offset_appended("a", 4),
         offset_fetched(Some("a"), 1),
@@ -539,7 +539,7 @@ fn a_committed_offset_that_was_told_counts_and_goes_with_its_topic() {
 }
 
 #[test]
-fn damage_that_comes_to_another_disk_is_rejected() {
+fn corruption_replicated_to_another_disk_is_rejected() {
     let damaged = |broker| Observation::CorruptBatch {
         by: incarnation(broker),
         partition: PARTITION,
@@ -558,7 +558,7 @@ fn damage_that_comes_to_another_disk_is_rejected() {
 }
 
 #[test]
-fn a_hole_below_the_watermark_is_rejected() {
+fn hole_below_the_high_watermark_is_rejected() {
     let hole = Observation::Unreadable {
         by: incarnation(1),
         partition: PARTITION,
@@ -613,7 +613,7 @@ fn a_producer_whose_oldest_open_batch_is_out_of_order_is_rejected() {
 }
 
 #[test]
-fn a_directory_that_is_given_up_for_want_of_room_is_rejected() {
+fn taking_a_full_directory_offline_is_rejected() {
     let (by, reason) = (incarnation(1), "no space left".to_owned());
     let fenced = Observation::LogDirOffline { by, reason };
     let failed = |broker| Observation::DiskFailed {
@@ -641,7 +641,7 @@ fn keyed(records: &[(i64, u8, Option<u64>)]) -> Vec<KeyedBatch> {
 }
 
 #[test]
-fn a_compacted_log_that_says_something_else_than_was_written_is_rejected() {
+fn compacted_log_that_contradicts_the_writes_is_rejected() {
     let (by, partition) = (incarnation(1), PARTITION);
     let (old, new) = ((0, b'a', Some(1)), (2, b'a', Some(3)));
     let (deleted, tombstone) = ((1, b'b', Some(2)), (3, b'b', None));
@@ -720,7 +720,7 @@ fn ended(decision: TxnResult) -> Observation {
 }
 
 #[test]
-fn a_read_of_what_nobody_has_committed_is_rejected() {
+fn read_of_an_uncommitted_transaction_is_rejected() {
     let name = ["no aborted read"];
     assert_eq!(rejected_by(&[commit_requested(), record_read(0)]), [""; 0]);
     assert_eq!(rejected_by(&[record_read(0)]), name, "it is open");
@@ -732,7 +732,7 @@ fn a_read_of_what_nobody_has_committed_is_rejected() {
 }
 
 #[test]
-fn a_transaction_that_counts_in_part_is_rejected() {
+fn partially_visible_transaction_is_rejected() {
     let name = ["atomic across partitions"];
     let final_state = |seen: &[Observation]| {
         rejected_by(

@@ -46,14 +46,14 @@ fn valid_history() -> History {
 }
 
 #[test]
-fn an_honest_history_holds() {
+fn a_valid_history_passes() {
     let verdict = check(&valid_history());
     assert!(verdict.is_valid(), "{verdict}");
     assert_eq!((verdict.acknowledged, verdict.in_log), (3, 3));
 }
 
 #[test]
-fn a_record_whose_offset_was_not_told_may_stand_anywhere_and_must_stand() {
+fn record_confirmed_without_an_offset_must_exist_at_some_offset() {
     let mut history = valid_history();
     history.sends[1].outcome = Outcome::Confirmed;
     let verdict = check(&history);
@@ -82,7 +82,7 @@ fn an_acknowledged_record_that_is_gone_is_lost() {
 }
 
 #[test]
-fn a_record_at_two_offsets_is_a_duplicate_unless_its_producer_is_plain() {
+fn record_at_two_offsets_is_a_duplicate_only_for_an_idempotent_producer() {
     let mut history = valid_history();
     history.reads.push(read(FINAL, 3, "c"));
     assert_eq!(check(&history).classes(), [AnomalyClass::Duplicate]);
@@ -144,7 +144,7 @@ fn a_log_that_does_not_begin_at_its_start_has_a_hole() {
 }
 
 #[test]
-fn a_record_that_nobody_sent_is_a_phantom() {
+fn a_record_that_was_never_sent_is_a_phantom() {
     let mut history = valid_history();
     history.reads.push(read(FINAL, 3, "x"));
     assert_eq!(check(&history).classes(), [AnomalyClass::Phantom]);
@@ -161,7 +161,7 @@ fn a_record_in_the_wrong_partition_is_a_phantom_there() {
 }
 
 #[test]
-fn a_refused_record_must_not_be_read() {
+fn a_rejected_record_must_not_be_read() {
     let mut history = valid_history();
     history.sends.push(sent("d", Outcome::Refused));
     history.reads.push(read(FINAL, 3, "d"));
@@ -184,7 +184,7 @@ fn a_record_that_was_read_and_is_gone_was_rolled_back() {
 }
 
 #[test]
-fn a_reader_that_is_not_given_a_record_between_two_was_made_to_skip_it() {
+fn a_record_missing_between_two_reads_is_skipped() {
     let mut history = valid_history();
     history.reads.extend([read(EARLY, 0, "a"), read(EARLY, 2, "c")]);
     assert_eq!(check(&history).classes(), [AnomalyClass::Skipped]);
@@ -200,7 +200,7 @@ fn a_record_that_a_settled_reader_never_got_is_unseen() {
 }
 
 #[test]
-fn a_batch_of_which_a_part_is_there_is_torn() {
+fn a_partially_written_batch_is_torn() {
     let mut history = valid_history();
     history.sends[2].batch = Some(1);
     history.sends.push(Send {
@@ -236,7 +236,7 @@ fn a_history_without_acknowledgements_or_without_a_complete_reader_proves_nothin
 }
 
 #[test]
-fn the_witness_is_the_one_at_the_lowest_place() {
+fn the_example_is_the_violation_at_the_lowest_offset() {
     let mut history = valid_history();
     history.reads.truncate(1);
     let verdict = check(&history);

@@ -47,13 +47,19 @@ pub fn run_suite(report: &mut Report) {
     report.check("BC-099", topics::tombstones_wait_for_all_replicas);
     report.check("BC-101", cleaner::aborts_on_policy_change);
     report.check("BC-096 split", || {
-        test_output_line("--test compaction what_outgrows_a_segment", " 1 passed")
+        test_output_line(
+            "--test compaction output_is_split_at_the_segment_size_and_offset_limits",
+            " 1 passed",
+        )
     });
     report.check("BC-099 markers", || {
         test_output_line("--test compaction markers_of_empty", " 1 passed")
     });
     report.check("BC-100", || {
-        test_output_line("--test compaction a_reader_of_an_offset", " 1 passed")
+        test_output_line(
+            "--test compaction read_at_a_removed_offset_returns_the_next_record_unchanged",
+            " 1 passed",
+        )
     });
     report.check("BC-117", || {
         test_output_line("--lib nothing_expires_while_a_group_rebalances", " 1 passed")
@@ -66,7 +72,10 @@ pub fn run_suite(report: &mut Report) {
         test_output_line("--test compaction crashes::", " 2 passed")
     });
     report.check("sim made-up history", || {
-        test_output_line("--lib a_compacted_log_that_says", " 1 passed")
+        test_output_line(
+            "--lib compacted_log_that_contradicts_the_writes_is_rejected",
+            " 1 passed",
+        )
     });
     report.check("sim cleanings, with crashes", || {
         simulate_compaction(100, Some(vec![FaultKind::CleanerCrash]), 10)

@@ -63,7 +63,7 @@ const MUTANTS: &[Mutant] = &[
         checker: Checker::Test {
             package: "tests",
             program: "properties",
-            test: "a_batch_never_applies_without_the_one_that_it_was_decided_on",
+            test: "batch_is_skipped_without_the_batch_it_depends_on",
             message: "panicked",
         },
     },

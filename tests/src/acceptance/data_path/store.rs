@@ -54,7 +54,7 @@ pub fn cargo_tests(arguments: &[&str]) -> Result<u64> {
 }
 
 fn suite() -> Result<String> {
-    let suites = at_least("suites", cargo_tests(&["--lib", "librarys_suite"])?, 2)?;
+    let suites = at_least("suites", cargo_tests(&["--lib", "openraft_suite"])?, 2)?;
     let all = ["--lib", "--test", "controller", "quorum"];
     let tests = at_least("tests", cargo_tests(&all)?, 24)?;
     Ok(format!(

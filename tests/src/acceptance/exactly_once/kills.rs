@@ -350,7 +350,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lost_a_doubled_and_an_aborted_record_are_each_noticed() {
+    fn lost_duplicated_and_aborted_records_are_each_detected() {
         let holds = |values: &[&str]| {
             let records = values.iter().map(|value| KeyedRecord {
                 partition: 0,

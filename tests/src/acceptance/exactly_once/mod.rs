@@ -107,10 +107,13 @@ fn scenarios(report: &mut Report) {
 
 fn simulated(report: &mut Report) {
     report.check("sim made-up aborted read", || {
-        test_output_line("--lib a_read_of_what_nobody_has_committed", " 1 passed")
+        test_output_line(
+            "--lib read_of_an_uncommitted_transaction_is_rejected",
+            " 1 passed",
+        )
     });
     report.check("sim made-up torn transaction", || {
-        test_output_line("--lib a_transaction_that_counts_in_part", " 1 passed")
+        test_output_line("--lib partially_visible_transaction_is_rejected", " 1 passed")
     });
     report.check("sim with all faults", seeds);
     for mutant in mutants::ALL.iter().filter(|it| MUTANTS.contains(&it.name)) {

@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_reader_finds_does_not_make_up_for_what_another_misses() {
+    fn a_loss_on_one_source_is_not_hidden_by_another() {
         let mut account = audit(&[Outcome::Acknowledged(0), Outcome::Acknowledged(1)]);
         account.verify("all", reads(b"ab"));
         assert!(account.is_clean());
@@ -134,14 +134,14 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_stands_there_twice_is_doubled() {
+    fn a_record_stored_twice_counts_as_a_duplicate() {
         let mut account = audit(&[Outcome::Acknowledged(0), Outcome::Acknowledged(2)]);
         account.verify("all", reads(b"aab"));
         assert!(account.to_string().contains("0 lost, 1 doubled"), "{account}");
     }
 
     #[test]
-    fn what_a_client_gave_up_counts() {
+    fn client_errors_fail_the_audit() {
         let mut account = audit(&[Outcome::Acknowledged(0)]);
         account.verify("all", reads(b"a"));
         account.failed.push("timed out".to_owned());

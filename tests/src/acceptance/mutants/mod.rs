@@ -45,7 +45,7 @@ mod tests {
     }
 
     #[test]
-    fn there_are_enough_and_no_name_comes_twice() {
+    fn mutant_names_are_unique_and_at_least_twenty() {
         let names: BTreeSet<&str> = ALL.iter().map(|mutant| mutant.name).collect();
         assert_eq!(names.len(), ALL.len());
         assert!(20 <= names.len(), "{}", names.len());

@@ -238,7 +238,7 @@ pub const ALL: &[Mutant] = &[
     by_test(
         "truncate_to_wrong_epoch",
         FOLLOWER,
-        "a_diverged_follower_comes_to_hold_what_its_leader_holds",
+        "a_diverged_follower_truncates_to_a_prefix_of_the_leaders_log",
         "takes nothing off a log",
     ),
     by_test(

@@ -139,7 +139,7 @@ fn strip_error_message(line: &str) -> &str {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn of_a_refusal_its_kind_counts() {
+    fn only_the_exception_type_of_an_error_is_compared() {
         let output = "Caused by: org.apache.kafka.common.errors.InvalidRequestException: no: never";
         let kind = "Caused by: org.apache.kafka.common.errors.InvalidRequestException";
         assert_eq!(super::strip_error_message(output), kind);

@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_stands_in_a_packet_is_found() {
+    fn texts_are_found_only_within_one_packet() {
         let mut seen = CaptureResult::new(&["orders", "secret"]);
         seen.scan(b"\x00\x06orders\x00");
         seen.scan(b"secre");

@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_shows_the_newest_version_and_no_other_stays() {
+    fn put_switches_to_the_new_version_and_removes_the_old() {
         let dir = tempfile::tempdir().unwrap();
         let mut secret = Secret::mount(dir.path().join("tls")).unwrap();
         secret.put(&[("key", "one"), ("authority", "a")]).unwrap();

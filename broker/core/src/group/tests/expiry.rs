@@ -81,7 +81,7 @@ fn with_offsets(count: i32) -> Fixture {
 }
 
 #[test]
-fn offsets_outside_of_a_group_go_one_by_one_and_the_group_with_the_last() {
+fn standalone_offsets_expire_individually_and_the_group_with_the_last() {
     let mut fixture = with_offsets(1);
     fixture.advance(50);
     committed(&mut fixture, commit(1, 8));
@@ -102,7 +102,7 @@ fn offsets_outside_of_a_group_go_one_by_one_and_the_group_with_the_last() {
 }
 
 #[test]
-fn offsets_count_from_the_last_members_leaving_also_at_a_successor() {
+fn retention_starts_when_the_group_becomes_empty_even_after_failover() {
     let (mut fixture, member) = with_member(consumer("a", TOPIC));
     assert_eq!(after(&mut fixture, 497), Some(7), "its topic is read");
     fixture.leave(&[&member]);
@@ -115,7 +115,7 @@ fn offsets_count_from_the_last_members_leaving_also_at_a_successor() {
 }
 
 #[test]
-fn a_stable_group_loses_what_it_does_not_read_and_stays() {
+fn a_stable_group_expires_offsets_of_unsubscribed_topics() {
     let (mut fixture, _) = with_member(consumer("a", "another"));
 
     assert_eq!(after(&mut fixture, 100), Some(7));
@@ -140,7 +140,7 @@ fn nothing_expires_while_a_group_rebalances() {
 }
 
 #[test]
-fn members_whose_words_cannot_be_read_may_use_any_offset() {
+fn offsets_do_not_expire_when_subscriptions_cannot_be_parsed() {
     let mut malformed = consumer("a", "another");
     malformed.protocols[0].metadata = Bytes::from_static(b"?");
     let of_another_kind = JoinGroup {
@@ -153,7 +153,7 @@ fn members_whose_words_cannot_be_read_may_use_any_offset() {
 }
 
 #[test]
-fn somebody_who_is_about_to_join_finds_the_offsets() {
+fn a_pending_member_keeps_offsets_from_expiring() {
     let mut fixture = with_offsets(1);
     fixture.advance(95);
     let to = fixture.send(Request::Join(join("a", "")));
@@ -164,7 +164,7 @@ fn somebody_who_is_about_to_join_finds_the_offsets() {
 }
 
 #[test]
-fn an_offset_that_is_reset_in_an_empty_group_has_its_whole_time() {
+fn an_offset_reset_in_an_empty_group_gets_the_full_retention() {
     let (mut fixture, member) = with_member(consumer("a", TOPIC));
     fixture.leave(&[&member]);
     fixture.advance(87);
@@ -175,7 +175,7 @@ fn an_offset_that_is_reset_in_an_empty_group_has_its_whole_time() {
 }
 
 #[test]
-fn a_time_that_the_client_names_counts_instead_be_it_shorter_or_longer() {
+fn the_clients_retention_time_overrides_the_configured_one() {
     for seconds in [20, 300] {
         let mut bench = fixture();
         let retention = Some(Duration::from_secs(seconds));
@@ -193,7 +193,7 @@ fn a_time_that_the_client_names_counts_instead_be_it_shorter_or_longer() {
 }
 
 #[test]
-fn an_empty_group_without_offsets_goes_at_the_next_look() {
+fn an_empty_group_without_offsets_expires_at_the_next_check() {
     let mut bench = fixture();
     let member = bench.stable_group("a");
     bench.leave(&[&member]);
@@ -206,7 +206,7 @@ fn an_empty_group_without_offsets_goes_at_the_next_look() {
 }
 
 #[test]
-fn a_commit_that_is_being_written_is_not_overtaken() {
+fn expiry_does_not_delete_an_in_flight_commit() {
     for partition in [0, 1] {
         let mut fixture = with_offsets(1);
         fixture.advance(99);
@@ -220,7 +220,7 @@ fn a_commit_that_is_being_written_is_not_overtaken() {
 }
 
 #[test]
-fn what_could_not_be_written_away_stays_until_the_next_look() {
+fn a_failed_expiry_is_retried_at_the_next_check() {
     let mut fixture = with_offsets(1);
     fixture.advance(100);
     fixture.complete_write(0, WriteOutcome::Failed(WriteError::NotEnoughReplicas));
@@ -230,7 +230,7 @@ fn what_could_not_be_written_away_stays_until_the_next_look() {
 }
 
 #[test]
-fn a_successor_waits_a_whole_interval_for_those_who_were_joining() {
+fn a_new_coordinator_waits_a_full_interval_before_expiring() {
     let mut fixture = with_offsets(1);
     fixture.send(Request::Join(consumer("a", TOPIC)));
     fixture.advance(200);
@@ -242,7 +242,7 @@ fn a_successor_waits_a_whole_interval_for_those_who_were_joining() {
 }
 
 #[test]
-fn a_group_record_without_a_time_leaves_it_to_the_commits() {
+fn without_a_state_timestamp_expiry_uses_the_commit_timestamp() {
     let mut bench = fixture();
     bench.advance(500);
     committed(&mut bench, commit(0, 7));
@@ -258,7 +258,7 @@ fn a_group_record_without_a_time_leaves_it_to_the_commits() {
 }
 
 #[test]
-fn the_longest_retention_keeps() {
+fn the_maximum_retention_does_not_overflow() {
     let mut fixture = Fixture::new(Settings {
         offsets_retention: Duration::MAX,
         ..settings()
@@ -270,7 +270,7 @@ fn the_longest_retention_keeps() {
 }
 
 #[test]
-fn many_offsets_go_in_small_writes_and_their_group_last() {
+fn expiry_splits_tombstones_into_small_writes_with_the_group_last() {
     let mut fixture = with_offsets(5_000);
 
     fixture.advance(100);
@@ -286,7 +286,7 @@ fn many_offsets_go_in_small_writes_and_their_group_last() {
 }
 
 #[test]
-fn a_deletion_of_which_a_part_is_refused_is_refused() {
+fn a_group_deletion_fails_if_one_of_its_writes_fails() {
     let mut fixture = with_offsets(5_000);
     let to = fixture.send(Request::Delete(GROUP.into()));
 

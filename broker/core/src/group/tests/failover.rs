@@ -4,7 +4,7 @@ use super::fixture::{Fixture, GROUP, commit, join, settings};
 use crate::group::{Generation, OffsetCommit, Record, Refusal, Request};
 
 #[test]
-fn members_generation_and_offsets_outlive_the_coordinator() {
+fn members_generation_and_offsets_survive_failover() {
     let mut fixture = Fixture::new(settings());
     let (leader, follower) = fixture.stable_pair();
     fixture.send(Request::Commit(OffsetCommit {
@@ -26,7 +26,7 @@ fn members_generation_and_offsets_outlive_the_coordinator() {
 }
 
 #[test]
-fn what_was_not_committed_is_not_there() {
+fn uncommitted_writes_do_not_survive_failover() {
     let mut fixture = Fixture::new(settings());
     fixture.send(Request::Commit(commit(0, 1)));
     fixture.commit_writes();
@@ -36,7 +36,7 @@ fn what_was_not_committed_is_not_there() {
 }
 
 #[test]
-fn members_have_a_whole_session_to_come_back() {
+fn members_get_a_full_session_timeout_after_failover() {
     let mut fixture = Fixture::new(settings());
     let member = fixture.stable_group("a");
     fixture.advance(9);
@@ -51,7 +51,7 @@ fn members_have_a_whole_session_to_come_back() {
 }
 
 #[test]
-fn a_member_that_joins_again_at_the_successor_meets_its_group() {
+fn a_rejoin_after_failover_rebalances_the_existing_group() {
     let mut fixture = Fixture::new(settings());
     let (leader, follower) = fixture.stable_pair();
     let mut next = fixture.fail_over();
@@ -65,7 +65,7 @@ fn a_member_that_joins_again_at_the_successor_meets_its_group() {
 }
 
 #[test]
-fn a_tombstone_of_a_group_spares_offsets_that_came_later() {
+fn a_group_tombstone_keeps_later_offsets() {
     let mut fixture = Fixture::new(settings());
     let tombstone = Record::Group {
         group: GROUP.into(),
@@ -80,7 +80,7 @@ fn a_tombstone_of_a_group_spares_offsets_that_came_later() {
 }
 
 #[test]
-fn a_join_during_a_deletion_is_not_swept_away() {
+fn a_join_during_a_group_deletion_succeeds() {
     let mut fixture = Fixture::new(settings());
     let member = fixture.stable_group("a");
     fixture.leave(&[&member]);

@@ -7,7 +7,7 @@ use crate::group::{Generation, Protocol, Refusal, Reply, Request, Settings};
 use crate::shard::{WriteError, WriteOutcome};
 
 #[test]
-fn the_first_member_is_told_its_id_waits_for_others_and_leads() {
+fn the_first_member_gets_an_id_waits_the_initial_delay_and_leads() {
     let mut fixture = Fixture::new(settings());
 
     let (to, member) = fixture.join_member("a");
@@ -25,7 +25,7 @@ fn the_first_member_is_told_its_id_waits_for_others_and_leads() {
 }
 
 #[test]
-fn the_wait_for_others_is_prolonged_while_they_come_but_not_beyond_the_rebalance_timeout() {
+fn new_members_extend_the_initial_delay_up_to_the_rebalance_timeout() {
     let mut fixture = Fixture::new(settings());
     let short_timeout = |name: &str, member: &str| {
         Request::Join(crate::group::JoinGroup {
@@ -47,7 +47,7 @@ fn the_wait_for_others_is_prolonged_while_they_come_but_not_beyond_the_rebalance
 }
 
 #[test]
-fn a_part_is_given_when_the_assignment_is_written() {
+fn sync_responds_once_the_assignment_is_written() {
     let mut fixture = Fixture::new(settings());
     let (to, member) = fixture.join_member("a");
     fixture.advance(3);
@@ -66,7 +66,7 @@ fn a_part_is_given_when_the_assignment_is_written() {
 }
 
 #[test]
-fn an_assignment_that_cannot_be_written_is_made_again() {
+fn a_failed_assignment_write_starts_a_rebalance() {
     let mut fixture = Fixture::new(settings());
     let (to, member) = fixture.join_member("a");
     fixture.advance(3);
@@ -91,7 +91,7 @@ fn an_assignment_that_cannot_be_written_is_made_again() {
 }
 
 #[test]
-fn a_newcomer_makes_the_others_join_again_and_the_leader_stays() {
+fn a_new_member_starts_a_rebalance_and_the_leader_stays() {
     let mut fixture = Fixture::new(settings());
     let leader = fixture.stable_group("a");
 
@@ -114,7 +114,7 @@ fn a_newcomer_makes_the_others_join_again_and_the_leader_stays() {
 }
 
 #[test]
-fn who_does_not_join_again_in_time_is_out() {
+fn a_member_that_does_not_rejoin_in_time_is_removed() {
     let mut fixture = Fixture::new(settings());
     let leader = fixture.stable_group("a");
     let (new_member, id) = fixture.join_member("b");
@@ -132,7 +132,7 @@ fn who_does_not_join_again_in_time_is_out() {
 }
 
 #[test]
-fn a_silent_member_is_out_after_its_session_and_one_that_speaks_is_not() {
+fn a_member_without_heartbeats_is_removed_after_its_session_timeout() {
     let mut fixture = Fixture::new(settings());
     let member = fixture.stable_group("a");
     for _ in 0..3 {
@@ -148,7 +148,7 @@ fn a_silent_member_is_out_after_its_session_and_one_that_speaks_is_not() {
 }
 
 #[test]
-fn time_in_which_nobody_could_be_heard_is_excused() {
+fn a_coordinator_pause_does_not_expire_sessions() {
     let mut fixture = Fixture::new(settings());
     let member = fixture.stable_group("a");
 
@@ -159,7 +159,7 @@ fn time_in_which_nobody_could_be_heard_is_excused() {
 }
 
 #[test]
-fn an_id_that_is_not_used_is_forgotten() {
+fn an_unused_member_id_expires() {
     let mut fixture = Fixture::new(settings());
     let first = fixture.send(Request::Join(join("a", "")));
     let member = fixture.join_error(first).1.to_owned();
@@ -176,7 +176,7 @@ fn an_id_that_is_not_used_is_forgotten() {
 }
 
 #[test]
-fn members_that_never_ask_for_their_part_are_out() {
+fn members_that_never_sync_are_removed() {
     let mut fixture = Fixture::new(settings());
     let (to, member) = fixture.join_member("a");
     fixture.advance(3);
@@ -193,7 +193,7 @@ fn members_that_never_ask_for_their_part_are_out() {
 }
 
 #[test]
-fn the_protocol_with_the_most_votes_among_those_that_all_know_wins() {
+fn the_common_protocol_with_the_most_votes_wins() {
     let mut fixture = Fixture::new(settings());
     let knows = |name: &str, protocols: &[&str]| {
         Request::Join(crate::group::JoinGroup {
@@ -223,7 +223,7 @@ fn the_protocol_with_the_most_votes_among_those_that_all_know_wins() {
 }
 
 #[test]
-fn a_protocol_that_stands_twice_counts_once() {
+fn a_duplicate_protocol_counts_once() {
     let mut fixture = Fixture::new(settings());
     let twice = fixture.send(Request::Join(crate::group::JoinGroup {
         protocols: vec![protocol("range", "1"), protocol("range", "2")],
@@ -235,7 +235,7 @@ fn a_protocol_that_stands_twice_counts_once() {
 }
 
 #[test]
-fn a_full_group_takes_nobody() {
+fn a_full_group_rejects_new_members() {
     let mut fixture = Fixture::new(Settings {
         members_max: 1,
         ..settings()
@@ -249,7 +249,7 @@ fn a_full_group_takes_nobody() {
 }
 
 #[test]
-fn the_last_one_to_leave_ends_the_generation() {
+fn the_generation_advances_when_the_last_member_leaves() {
     let mut fixture = Fixture::new(settings());
     let member = fixture.stable_group("a");
 
@@ -269,7 +269,7 @@ fn the_last_one_to_leave_ends_the_generation() {
 }
 
 #[test]
-fn a_join_that_is_asked_again_is_answered_again() {
+fn a_repeated_join_rebalances_only_if_it_comes_from_the_leader() {
     let mut fixture = Fixture::new(settings());
     let (leader, follower) = fixture.stable_pair();
 
@@ -289,7 +289,7 @@ fn a_join_that_is_asked_again_is_answered_again() {
 }
 
 #[test]
-fn what_is_wrong_with_a_join_is_said_in_order() {
+fn join_errors_are_reported_in_order() {
     let mut fixture = Fixture::new(settings());
     let nameless = fixture.send(Request::Join(crate::group::JoinGroup {
         group: "".into(),
@@ -318,7 +318,7 @@ fn what_is_wrong_with_a_join_is_said_in_order() {
 }
 
 #[test]
-fn a_group_that_cannot_be_written_has_nobody_in_it() {
+fn a_failed_group_write_removes_all_members() {
     let mut fixture = Fixture::new(settings());
     let to = fixture.send(Request::Join(crate::group::JoinGroup {
         capabilities: LEGACY_JOIN,
@@ -336,7 +336,7 @@ fn a_group_that_cannot_be_written_has_nobody_in_it() {
 
 /// Comparing every name with every name of every member took minutes, in which no group of the lane moved.
 #[test]
-fn protocols_by_the_hundred_thousand_are_compared_at_once() {
+fn comparing_100_000_protocols_is_fast() {
     let mut fixture = Fixture::new(settings());
     let many = |first: &'static str| (0..100_000).map(move |n| protocol(&format!("{first}{n}"), "m"));
     let joins = |name: &str, protocols: Vec<Protocol>| {
@@ -358,7 +358,7 @@ fn protocols_by_the_hundred_thousand_are_compared_at_once() {
 }
 
 #[test]
-fn a_member_of_the_longest_name_gets_an_id_that_fits() {
+fn a_member_id_fits_even_with_the_longest_client_id() {
     let mut fixture = Fixture::new(settings());
     let name = "ü".repeat(16_383) + "x";
 

@@ -11,7 +11,7 @@ use crate::group::{
 use crate::shard::{WriteError, WriteOutcome};
 
 #[test]
-fn an_offset_counts_when_it_is_committed() {
+fn an_offset_is_visible_once_its_record_is_committed() {
     let mut fixture = Fixture::new(settings());
 
     let to = fixture.send(Request::Commit(commit(0, 7)));
@@ -25,7 +25,7 @@ fn an_offset_counts_when_it_is_committed() {
 }
 
 #[test]
-fn outcomes_that_come_in_another_order_count_in_that_of_the_log() {
+fn writes_apply_in_log_order_when_outcomes_arrive_out_of_order() {
     let mut fixture = Fixture::new(settings());
     fixture.send(Request::Commit(commit(0, 1)));
     let second = fixture.send(Request::Commit(commit(0, 2)));
@@ -38,7 +38,7 @@ fn outcomes_that_come_in_another_order_count_in_that_of_the_log() {
 }
 
 #[test]
-fn what_is_refused_never_counts_and_what_is_overdue_counts_once_it_is_committed() {
+fn a_failed_write_never_applies_and_a_timed_out_write_applies_once_committed() {
     let mut fixture = Fixture::new(settings());
     let refused = fixture.send(Request::Commit(commit(0, 1)));
     let overdue = fixture.send(Request::Commit(commit(1, 2)));
@@ -63,7 +63,7 @@ fn what_is_refused_never_counts_and_what_is_overdue_counts_once_it_is_committed(
 }
 
 #[test]
-fn a_stable_fetch_waits_for_what_is_being_written() {
+fn a_stable_fetch_waits_for_in_flight_writes() {
     let mut fixture = Fixture::new(settings());
     fixture.send(Request::Commit(commit(0, 7)));
 
@@ -75,7 +75,7 @@ fn a_stable_fetch_waits_for_what_is_being_written() {
 }
 
 #[test]
-fn who_may_commit_depends_on_the_group() {
+fn commit_validation_depends_on_the_group_state() {
     let mut fixture = Fixture::new(settings());
     let commits = |member: &str, generation: i32| {
         Request::Commit(OffsetCommit {
@@ -121,7 +121,7 @@ fn who_may_commit_depends_on_the_group() {
 }
 
 #[test]
-fn a_member_that_commits_lives() {
+fn a_commit_renews_the_members_session() {
     let mut fixture = Fixture::new(settings());
     let member = fixture.stable_group("a");
     for offset in 0..3 {
@@ -137,7 +137,7 @@ fn a_member_that_commits_lives() {
 }
 
 #[test]
-fn metadata_is_measured_in_units_and_refused_alone() {
+fn metadata_is_measured_in_utf16_units_and_rejected_per_offset() {
     let mut fixture = Fixture::new(settings());
     let offset = |partition, metadata: &str| CommittedOffset {
         metadata: metadata.to_owned(),
@@ -160,7 +160,7 @@ fn metadata_is_measured_in_units_and_refused_alone() {
 }
 
 #[test]
-fn a_topic_that_is_gone_takes_its_offsets_along() {
+fn deleting_a_topic_deletes_its_offsets() {
     let mut fixture = Fixture::new(settings());
     let (removed, kept) = (TopicId(Uuid(1)), TopicId(Uuid(2)));
     for (partition, topic) in [(0, removed), (1, kept)] {
@@ -186,7 +186,7 @@ fn a_topic_that_is_gone_takes_its_offsets_along() {
 /// The coordinator heard late that a topic was gone: a commit for the next one of its name was on its way into the log, and
 /// the tombstone for the old one would have come behind it, under the same key.
 #[test]
-fn what_is_being_written_for_the_next_topic_of_a_name_stays() {
+fn an_in_flight_commit_for_a_recreated_topic_is_kept() {
     let mut fixture = Fixture::new(settings());
     let (before, next) = (TopicId(Uuid(1)), TopicId(Uuid(2)));
     let of = |topic| {
@@ -206,7 +206,7 @@ fn what_is_being_written_for_the_next_topic_of_a_name_stays() {
 }
 
 #[test]
-fn what_is_being_written_for_a_topic_that_is_gone_goes_too() {
+fn an_in_flight_commit_for_a_deleted_topic_is_removed() {
     let mut fixture = Fixture::new(settings());
     let removed = TopicId(Uuid(1));
     let mut late = commit(0, 5);
@@ -220,7 +220,7 @@ fn what_is_being_written_for_a_topic_that_is_gone_goes_too() {
 }
 
 #[test]
-fn another_topic_of_the_same_name_inherits_nothing() {
+fn a_recreated_topic_inherits_no_offsets() {
     let mut fixture = Fixture::new(settings());
     let mut first = commit(0, 5);
     first.offsets[0].topic_id = Some(TopicId(Uuid(1)));
@@ -232,7 +232,7 @@ fn another_topic_of_the_same_name_inherits_nothing() {
 
 /// The metadata knew that a topic was gone, its coordinator had not heard of it yet, and told what was committed for it.
 #[test]
-fn nothing_is_told_of_a_topic_that_is_gone_before_it_is_forgotten() {
+fn offsets_of_a_deleted_topic_are_hidden_before_they_are_removed() {
     let mut fixture = Fixture::new(settings());
     let mut first = commit(0, 5);
     first.offsets[0].topic_id = Some(TopicId(Uuid(1)));
@@ -243,7 +243,7 @@ fn nothing_is_told_of_a_topic_that_is_gone_before_it_is_forgotten() {
 }
 
 #[test]
-fn only_an_empty_group_is_deleted_and_everything_of_it_goes() {
+fn only_an_empty_group_can_be_deleted_and_its_offsets_go_with_it() {
     let mut fixture = Fixture::new(settings());
     let member = fixture.stable_group("a");
     fixture.send(Request::Commit(OffsetCommit {
@@ -273,7 +273,7 @@ fn only_an_empty_group_is_deleted_and_everything_of_it_goes() {
 }
 
 #[test]
-fn a_deleted_offset_stays_away_also_where_its_commit_was_still_being_written() {
+fn deleting_an_offset_also_deletes_its_in_flight_commit() {
     let mut fixture = Fixture::new(settings());
     let delete = |partition| {
         Request::DeleteOffsets(
@@ -299,7 +299,7 @@ fn a_deleted_offset_stays_away_also_where_its_commit_was_still_being_written() {
 }
 
 #[test]
-fn everything_is_fetched_topic_by_topic() {
+fn fetching_all_offsets_groups_them_by_topic() {
     let mut fixture = Fixture::new(settings());
     for (partition, offset) in [(1, 11), (0, 10)] {
         fixture.send(Request::Commit(commit(partition, offset)));

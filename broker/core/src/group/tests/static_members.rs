@@ -24,7 +24,7 @@ fn stable(fixture: &mut Fixture) -> String {
 }
 
 #[test]
-fn a_successor_keeps_the_part_without_a_rebalance_and_the_old_id_is_fenced() {
+fn a_replacement_keeps_the_assignment_without_a_rebalance_and_fences_the_old_id() {
     let mut fixture = Fixture::new(settings());
     let old = stable(&mut fixture);
 
@@ -57,7 +57,7 @@ fn a_successor_keeps_the_part_without_a_rebalance_and_the_old_id_is_fenced() {
 }
 
 #[test]
-fn a_successor_that_cannot_skip_the_assignment_is_told_that_the_old_one_leads() {
+fn a_replacement_that_cannot_skip_assignment_sees_the_old_leader_id() {
     let mut fixture = Fixture::new(settings());
     let old = stable(&mut fixture);
 
@@ -69,7 +69,7 @@ fn a_successor_that_cannot_skip_the_assignment_is_told_that_the_old_one_leads() 
 }
 
 #[test]
-fn a_takeover_that_cannot_be_written_leaves_the_old_one_in_place() {
+fn a_failed_replacement_write_restores_the_old_member() {
     let mut fixture = Fixture::new(settings());
     let old = stable(&mut fixture);
 

@@ -42,7 +42,7 @@ fn is_unstable(fixture: &mut Fixture) -> bool {
 
 /// BC-106
 #[test]
-fn an_offset_counts_when_its_marker_is_answered_and_is_unstable_until_then() {
+fn an_offset_is_unstable_until_its_marker_is_committed() {
     let mut fixture = Fixture::new(settings());
     txn_commit(&mut fixture, 1, commit(0, 7));
     assert_eq!((fixture.fetch_offset(0), is_unstable(&mut fixture)), (None, true));
@@ -67,7 +67,7 @@ fn an_offset_counts_when_its_marker_is_answered_and_is_unstable_until_then() {
 
 /// BC-116
 #[test]
-fn of_two_offsets_the_later_record_counts_wherever_the_markers_stand() {
+fn the_later_offset_record_wins_regardless_of_marker_order() {
     let mut fixture = Fixture::new(settings());
     txn_commit(&mut fixture, 1, commit(0, 100));
     fixture.send(Request::Commit(commit(0, 50)));
@@ -93,7 +93,7 @@ fn of_two_offsets_the_later_record_counts_wherever_the_markers_stand() {
 
 /// BC-115
 #[test]
-fn a_group_with_nothing_but_staged_offsets_does_not_expire() {
+fn a_group_with_only_pending_transactional_offsets_does_not_expire() {
     let mut fixture = Fixture::new(settings());
     txn_commit(&mut fixture, 1, commit(0, 7));
     fixture.advance(8 * 24 * 3600);
@@ -104,7 +104,7 @@ fn a_group_with_nothing_but_staged_offsets_does_not_expire() {
 }
 
 #[test]
-fn what_is_deleted_meanwhile_does_not_come_back_with_the_marker() {
+fn a_marker_does_not_restore_deleted_offsets() {
     let topic = TopicId(Uuid(9));
     let deletions: [&dyn Fn(&mut Fixture); 3] = [
         &|fixture| _ = fixture.send(Request::Delete(GROUP.into())),

@@ -15,7 +15,7 @@ const NEXT: ProducerIdAndEpoch = ProducerIdAndEpoch {
 };
 
 #[test]
-fn a_new_producer_aborts_what_the_one_before_has_begun() {
+fn a_new_producer_aborts_its_predecessors_transaction() {
     let mut fixture = Fixture::new();
     let old = fixture.begin_txn();
     assert_eq!(fixture.init(None), Err(Refusal::ConcurrentTransactions));
@@ -44,7 +44,7 @@ fn a_fenced_producer_does_not_abort_the_transaction_of_its_successor() {
 }
 
 #[test]
-fn a_producer_that_fences_itself_goes_on_at_every_level() {
+fn a_producer_that_fences_itself_continues_at_every_transaction_version() {
     for level in [Zero, Two] {
         let mut fixture = Fixture::new();
         fixture.level = level;
@@ -56,7 +56,7 @@ fn a_producer_that_fences_itself_goes_on_at_every_level() {
 }
 
 #[test]
-fn a_producer_whose_transaction_timed_out_goes_on_only_at_level_two() {
+fn a_timed_out_producer_continues_only_at_transaction_version_2() {
     for (level, continues) in [(Zero, false), (Two, true)] {
         let mut fixture = Fixture::new();
         fixture.level = level;
@@ -69,7 +69,7 @@ fn a_producer_whose_transaction_timed_out_goes_on_only_at_level_two() {
 
 /// BC-107
 #[test]
-fn attempts_while_the_log_is_down_take_no_epochs() {
+fn retries_while_the_log_is_down_do_not_consume_epochs() {
     for failure in [
         WriteOutcome::Failed(WriteError::NotEnoughReplicas),
         WriteOutcome::TimedOut,
@@ -98,7 +98,7 @@ fn attempts_while_the_log_is_down_take_no_epochs() {
 }
 
 #[test]
-fn the_next_producer_id_is_in_the_decision_and_survives_its_coordinator() {
+fn the_next_producer_id_is_in_the_prepare_record_and_survives_failover() {
     let (mut fixture, producer) = Fixture::at_epoch(LAST);
     fixture.call(add(producer, &[0])).unwrap();
     assert_eq!(fixture.end(producer, Commit, Two), Ok(NEXT));
@@ -147,7 +147,7 @@ fn no_producer_is_ever_given_the_last_epoch() {
 }
 
 #[test]
-fn without_a_producer_id_at_hand_nothing_is_decided() {
+fn without_an_available_producer_id_the_state_does_not_change() {
     let (mut fixture, producer) = Fixture::at_epoch(LAST);
     fixture.next_id = None;
     fixture.call(add(producer, &[0])).unwrap();
@@ -159,7 +159,7 @@ fn without_a_producer_id_at_hand_nothing_is_decided() {
 }
 
 #[test]
-fn a_producer_id_is_taken_only_for_who_gets_it() {
+fn a_producer_id_is_consumed_only_when_it_is_assigned() {
     let mut fixture = Fixture::new();
     fixture.call(Request::List).unwrap();
     let producer = fixture.begin_txn();

@@ -11,7 +11,7 @@ use crate::transaction::{AddMode, InitProducerId, Refusal, Request, TxnNotice, T
 const ADDED: Option<Result<TxnResponse, Refusal>> = Some(Ok(TxnResponse::MissingPartitions(Vec::new())));
 
 #[test]
-fn neither_answer_nor_marker_leaves_before_the_decision_is_committed() {
+fn no_response_or_marker_is_sent_before_the_prepare_record_is_committed() {
     let mut fixture = Fixture::new();
     let producer = fixture.begin_txn();
     let to = fixture.send(end(producer, Commit, Two));
@@ -65,7 +65,7 @@ fn a_marker_is_sent_again_until_it_is_written_and_only_where_it_is_missing() {
 }
 
 #[test]
-fn the_next_coordinator_sends_all_markers_of_what_was_decided_under_its_own_epoch() {
+fn a_new_coordinator_resends_all_markers_with_its_own_epoch() {
     let mut fixture = Fixture::new();
     let producer = fixture.begin_txn();
     fixture.end(producer, Commit, Two).unwrap();
@@ -102,7 +102,7 @@ fn the_next_transaction_waits_for_the_markers_and_is_written_with_the_completion
 }
 
 #[test]
-fn it_waits_no_longer_than_is_configured() {
+fn a_deferred_request_times_out() {
     let mut fixture = Fixture::new();
     let producer = fixture.begin_txn();
     let next = fixture.end(producer, Commit, Two).unwrap();
@@ -117,7 +117,7 @@ fn it_waits_no_longer_than_is_configured() {
 
 /// Held behind the next transaction's first request, they would count for that one: it has the same epoch.
 #[test]
-fn late_requests_of_a_producer_that_keeps_its_epoch_are_not_held() {
+fn late_requests_of_a_producer_that_keeps_its_epoch_are_not_deferred() {
     let mut fixture = Fixture::new();
     let producer = fixture.begin_txn();
     fixture.end(producer, Commit, Zero).unwrap();
@@ -135,7 +135,7 @@ fn late_requests_of_a_producer_that_keeps_its_epoch_are_not_held() {
 }
 
 #[test]
-fn nobody_is_told_that_a_partition_is_added_before_that_is_committed() {
+fn add_partitions_succeeds_only_after_its_record_is_committed() {
     let mut fixture = Fixture::new();
     let producer = fixture.init(None).unwrap();
     let requested = [
@@ -158,7 +158,7 @@ fn nobody_is_told_that_a_partition_is_added_before_that_is_committed() {
 }
 
 #[test]
-fn a_completion_that_the_log_refuses_is_written_again_without_further_markers() {
+fn a_failed_complete_record_is_retried_without_resending_markers() {
     let mut fixture = Fixture::new();
     let producer = fixture.begin_txn();
     let next = fixture.end(producer, Commit, Two).unwrap();
@@ -177,7 +177,7 @@ fn a_completion_that_the_log_refuses_is_written_again_without_further_markers() 
 }
 
 #[test]
-fn a_decision_that_nobody_waited_for_counts_when_it_is_committed() {
+fn a_timed_out_prepare_write_applies_once_committed() {
     let mut fixture = Fixture::new();
     let producer = fixture.begin_txn();
     let to = fixture.send(end(producer, Commit, Two));
@@ -218,7 +218,7 @@ fn a_transaction_is_aborted_after_its_timeout_unless_an_external_coordinator_end
 }
 
 #[test]
-fn ids_that_are_not_used_go_in_batches_that_any_log_takes() {
+fn unused_transactional_ids_expire_in_small_batches() {
     let mut fixture = Fixture::new();
     for number in 0..2_000 {
         fixture.call(init(&format!("id-{number}"), None)).unwrap();

@@ -30,7 +30,7 @@ use metadata::record::{ConfigResource, LeaderChange, LeaderRecovery, PartitionCh
 use crate::fixture::{CommitMode, Fixture, settings};
 
 #[test]
-fn transcripts_come_out_as_written() {
+fn transcripts_match_their_expected_output() {
     let write = std::env::var("MILLRACE_TRANSCRIPTS").is_ok_and(|value| value == "write");
     let files = transcripts();
     assert!(files.len() >= 30, "the transcripts were not found");

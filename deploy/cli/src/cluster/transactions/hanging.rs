@@ -160,13 +160,13 @@ mod tests {
     }
 
     #[test]
-    fn what_no_coordinator_has_and_is_still_there_hangs() {
+    fn open_transaction_unknown_to_all_coordinators_is_hanging() {
         let classified = classify_one(&open_txn(5), &probe_result(&[]), &open_txns_of(&[open_txn(5)]));
         assert_eq!(classified, Some(HangingStatus::Hanging(None)));
     }
 
     #[test]
-    fn a_partition_that_its_coordinator_does_not_list_hangs() {
+    fn transaction_hangs_in_a_partition_its_coordinator_does_not_list() {
         let classified = classify_one(
             &open_txn(5),
             &probe_result(&[billing("Ongoing", &[1])]),
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_for_its_marker_does_not_hang() {
+    fn transaction_awaiting_its_marker_is_not_hanging() {
         let tracked = TxnDescription {
             producer_epoch: 1,
             ..billing("PrepareCommit", &[0])
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn what_ended_between_the_questions_does_not_hang_though_the_next_is_open() {
+    fn transaction_that_ended_between_queries_is_not_hanging() {
         let probe = probe_result(&[billing("CompleteCommit", &[])]);
         assert_eq!(classify_one(&open_txn(5), &probe, &open_txns_of(&[])), None);
         assert_eq!(
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_hangs_while_a_coordinator_is_not_heard() {
+    fn status_is_undetermined_while_a_coordinator_is_unreachable() {
         let probe = CoordinatorProbe {
             transactions: Vec::new(),
             incomplete_reason: Some("moving".to_owned()),
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_hangs_or_has_ended_while_its_leader_is_not_heard() {
+    fn status_is_undetermined_while_the_leader_is_unreachable() {
         let (reason, blocked_from) = ("silent".to_owned(), None);
         let mut later = open_txns_of(&[]);
         later

@@ -169,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_coordinator_is_asked_however_many_there_are() {
+    fn probe_ids_cover_every_coordinator_partition() {
         for count in [0, 1, 31, 50, 961, 1000] {
             let asked: Vec<i32> = probe_ids(count)
                 .iter()

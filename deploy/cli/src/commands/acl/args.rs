@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn each_operation_on_each_resource_is_a_rule() {
+    fn one_acl_is_created_per_operation_and_resource() {
         let line = "--allow User:alice --allow User:CN=b,O=Shop --to read,Describe --topic orders --topic o* --from 10.0.0.0/8";
         assert_eq!(parse_args(line).to_acls().unwrap().len(), 8);
         assert_eq!(
@@ -352,7 +352,7 @@ mod tests {
 
     /// As `kafka-acls --producer` and `--consumer` do it.
     #[test]
-    fn clients_get_what_they_need() {
+    fn producer_and_consumer_shorthands_expand_like_kafka_acls() {
         assert_eq!(
             summarize("--allow User:a --producer --topic t --transactional-id x*"),
             [
@@ -370,7 +370,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_or_does_not_fit_is_named() {
+    fn missing_or_conflicting_arguments_are_reported() {
         for (line, part) in [
             ("--to read --topic t", "missing principal"),
             ("--allow User:a --topic t", "missing operations"),
@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_that_could_never_hold_are_mistakes() {
+    fn acls_that_can_never_match_are_rejected() {
         let errors = |line: &str| parse_args(line).validation_errors().join("\n");
         assert_eq!(
             errors("--allow User:a --to read --topic t --from ::1 --from 10.1.2.3 --from fe80::/10"),
@@ -422,7 +422,7 @@ mod tests {
 
     /// `kafka-acls` asks before it does so; here it cannot be said.
     #[test]
-    fn no_words_remove_every_rule() {
+    fn remove_all_requires_a_principal_or_resource() {
         assert!(AclArgs::default().to_filters().is_err());
         let filters = parse_args("--allow User:a --to read,write --from *")
             .to_filters()
@@ -436,7 +436,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shown_of_a_rule_says_it_again() {
+    fn cli_args_round_trip() {
         for line in [
             "--allow User:alice --to read --topic orders",
             "--deny User:a --to describe-configs --cluster --from 10.0.0.0/8",

@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_told_counts_and_what_is_hidden_is_named() {
+    fn reported_values_are_parsed_and_hidden_keys_are_named() {
         let users = "User:CN=broker-1,O=Shop; User:admin";
         let all = parse_entries(&[
             config_entries(SUPER_USERS, Some(users)),

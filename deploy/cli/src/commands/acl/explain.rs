@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_told_with_the_command_that_adds_it() {
+    fn denial_suggests_the_command_that_adds_the_acl() {
         let view = evaluate(
             &test_query(None),
             &Acls::default(),
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_configured_decides_beside_the_rules() {
+    fn super_users_and_allow_everyone_apply_without_acls() {
         let nothing = Acls::default();
         for (config, part) in [
             (policy(&["User:alice"], false, None), "super.users"),
@@ -323,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn where_it_depends_on_the_address_one_is_wanted() {
+    fn host_specific_acl_requires_the_from_flag() {
         let denied = Acl {
             principal: WILDCARD_PRINCIPAL.to_owned(),
             host: "10.0.0.0/8".to_owned(),

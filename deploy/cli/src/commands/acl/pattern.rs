@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_star_at_the_end_is_how_names_begin() {
+    fn trailing_star_makes_a_prefixed_pattern() {
         for (text, is_literal, pattern_type, name, displayed, options) in [
             (
                 "orders",
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_that_could_never_hold_is_a_mistake() {
+    fn pattern_that_can_never_match_is_rejected() {
         let group = |text| ResourcePattern::parse(ResourceType::Group, text, false);
         for good in [
             topic("orders", false),

@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_count_of_records_is_a_batch_that_a_broker_takes() {
+    fn batch_is_valid_for_every_record_count() {
         let template = BatchTemplate::new(100, 16_384);
         assert!(
             140 < template.records_max() && template.records_max() < 160,
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_above_the_size_of_a_batch_goes_alone() {
+    fn record_larger_than_the_batch_size_gets_its_own_batch() {
         assert_eq!(BatchTemplate::new(20_000, 16_384).records_max(), 1);
     }
 }

@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quantiles_are_of_all_that_was_taken() {
+    fn quantiles_cover_merged_histograms() {
         let (mut item, mut other) = (LatencyHistogram::new(), LatencyHistogram::new());
         assert_eq!(item.quantiles(), None);
         (1..=900).for_each(|ms| item.record(ms * 1_000_000));

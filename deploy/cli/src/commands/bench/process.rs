@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_process_is_found_by_where_it_listens() {
+    fn process_is_found_by_its_listening_port() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
         let usage_source = UsageSource::listening_on(&[Address {
@@ -135,12 +135,12 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_no_usage() {
+    fn empty_process_list_has_no_usage() {
         assert_eq!(UsageSource::Processes(vec![]).usage(), None);
     }
 
     #[test]
-    fn a_page_of_metrics_is_read_by_its_names() {
+    fn usage_is_parsed_from_standard_process_metrics() {
         let page = "# HELP process_cpu_seconds_total x\nprocess_cpu_seconds_total 12.5\n\
                     process_resident_memory_bytes 1.048576e6\n";
         assert_eq!(

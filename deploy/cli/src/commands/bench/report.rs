@@ -206,7 +206,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_show_what_matters_of_them() {
+    fn numbers_are_rounded_and_grouped() {
         let displayed = [0.012_34, 1.234, 56.78, 1_234_567.8].map(format_number);
         assert_eq!(displayed, ["0.0123", "1.23", "56.8", "1,234,568"]);
     }

@@ -68,7 +68,7 @@ mod tests {
     const MS: u64 = 1_000_000;
 
     #[test]
-    fn a_batch_goes_when_it_is_full() {
+    fn batch_is_ready_when_full() {
         let mut schedule = Schedule::new(0, 1000.0, 50 * MS, 3);
         assert_eq!(schedule.ready_at(), 2 * MS);
         assert_eq!(schedule.take_batch(MS), None);
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_that_does_not_fill_goes_when_its_first_record_has_waited() {
+    fn partial_batch_is_ready_after_the_linger_time() {
         let mut schedule = Schedule::new(0, 1000.0, 5 * MS, 100);
         assert_eq!(schedule.ready_at(), 5 * MS);
         assert_eq!(
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_stall_held_up_is_due_when_it_was() {
+    fn records_delayed_by_a_stall_keep_their_due_times() {
         let mut schedule = Schedule::new(0, 1000.0, 0, 10);
         assert_eq!(
             schedule.take_batch(0),

@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_no_client() {
+    fn node_name_is_rejected_as_a_client() {
         let error = parse_client("broker-1").expect_err("a client could pass for a node");
         assert!(error.contains("broker-1=NAME"), "{error}");
     }

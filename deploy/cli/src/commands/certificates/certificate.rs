@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_written_as_others_read_them() {
+    fn timestamps_are_formatted_as_rfc_3339() {
         assert_eq!(
             format_timestamp(WallMs(1_830_335_400_999)),
             "2028-01-01T10:30:00Z"

@@ -141,7 +141,7 @@ mod tests {
 
     /// Each row is a stage: which steps may be taken there, and which one is next.
     #[test]
-    fn no_step_comes_before_the_one_that_makes_it_harmless() {
+    fn rotation_steps_are_rejected_out_of_order() {
         let steps = [
             RotationStep::TrustBoth,
             RotationStep::UseNew,

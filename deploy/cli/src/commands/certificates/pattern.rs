@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn one_node_has_the_names_that_are_given() {
+    fn single_node_gets_the_given_names_deduplicated() {
         assert_eq!(
             read("broker-1=broker-1.example,10.0.0.5,broker-1.example"),
             ["broker-1 broker-1.example 10.0.0.5"]
@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pattern_counts_names_and_nodes_in_step_and_shares_the_rest() {
+    fn ranges_expand_in_step_and_plain_names_are_shared() {
         assert_eq!(
             read("controller-{101..103}=c-{0..2}.ns.svc,10.0.0.{9..11},all.example"),
             [
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_with_an_example() {
+    fn invalid_node_specs_are_rejected_with_an_example() {
         for (word, text) in [
             ("broker-1", "must follow the node name, as in"),
             ("broker-1=", "is not a valid host name"),

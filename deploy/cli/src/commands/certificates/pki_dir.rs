@@ -387,7 +387,7 @@ mod tests {
 
     /// It would have been refused by everybody who checks the whole chain, from the first day on.
     #[test]
-    fn no_certificate_outlives_its_authority() {
+    fn certificate_never_outlives_its_ca() {
         let dir = tempfile::tempdir().unwrap();
         let mut pki = PkiDir::open_or_create(dir.path(), days(0), DAY * 100).unwrap();
         let orders: Subject = "orders".parse().unwrap();
@@ -399,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_is_hours_behind_takes_a_new_certificate() {
+    fn certificates_are_backdated_by_a_day() {
         let dir = tempfile::tempdir().unwrap();
         let mut pki = PkiDir::open_or_create(dir.path(), days(0), DAY * 100).unwrap();
         let orders: Subject = "orders".parse().unwrap();
@@ -409,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn one_command_at_a_time_changes_certificates() {
+    fn directory_lock_excludes_a_second_command() {
         let dir = tempfile::tempdir().unwrap();
         let first = PkiDir::open_or_create(dir.path(), days(0), DAY).unwrap();
         let second = PkiDir::open(dir.path()).unwrap_err();

@@ -106,7 +106,7 @@ mod tests {
 
     /// As an operator does it: the lines behind a configuration that was in plain text.
     #[test]
-    fn a_broker_and_a_controller_take_the_lines_as_they_are() {
+    fn generated_properties_are_valid_for_brokers_and_controllers() {
         let [broker, controller, _] = test_subjects();
         let nodes = [broker.clone(), controller.clone()];
         let own = "controller.quorum.voters=101@c:9093\ncontroller.listener.names=CONTROLLER\n\
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_is_told_where_its_files_are_for_java_and_for_librdkafka() {
+    fn client_properties_cover_java_and_librdkafka() {
         let [.., orders] = test_subjects();
         let text = render_file(&orders, Path::new("/c"), &[]);
         let pairs = ids::properties::parse_properties(&text).unwrap();

@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn names_and_addresses_are_taken_as_they_are_dialled() {
+    fn host_names_and_addresses_are_normalized() {
         assert_eq!(read("Broker-1.Example."), ["broker-1.example"]);
         assert_eq!(read("*.brokers.ns.svc"), ["*.brokers.ns.svc"]);
         assert_eq!(read("10.0.0.5"), ["10.0.0.5"]);
@@ -84,13 +84,13 @@ mod tests {
     }
 
     #[test]
-    fn localhost_is_also_what_it_stands_for() {
+    fn localhost_expands_to_the_loopback_addresses() {
         assert_eq!(read("localhost"), ["localhost", "127.0.0.1", "::1"]);
         assert_eq!(read("127.0.0.1"), ["127.0.0.1"]);
     }
 
     #[test]
-    fn what_cannot_be_dialled_is_refused() {
+    fn invalid_host_names_are_rejected() {
         for text in [
             "",
             "*",

@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_known_by_its_name_and_everybody_else_is_a_client() {
+    fn node_names_parse_as_nodes_and_other_names_as_clients() {
         let reported = |text: &str| {
             let subject: Subject = text.parse().unwrap();
             assert_eq!(subject.name(), text);
@@ -143,7 +143,7 @@ mod tests {
 
     /// A folder outside, an option, a second spelling of a node, a subject that must be escaped.
     #[test]
-    fn what_would_be_mistaken_for_something_else_is_no_name() {
+    fn ambiguous_or_unsafe_names_are_rejected() {
         for text in [
             "",
             ".",

@@ -153,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_resource_says_itself_is_told_from_what_holds_otherwise() {
+    fn overrides_are_distinguished_from_inherited_values() {
         let of = |source, sensitive| DescribeConfigsResourceResult {
             name: "k".to_owned(),
             value: None,
@@ -170,7 +170,7 @@ mod tests {
 
     /// People asked who had set it.
     #[test]
-    fn a_minimum_that_the_cluster_itself_has_set_is_said_to_be_so() {
+    fn cluster_wide_min_isr_gets_an_origin_note() {
         let minimum = DescribeConfigsResourceResult {
             name: "min.insync.replicas".to_owned(),
             config_source: 3,

@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_way_to_change_has_its_number() {
+    fn change_kinds_map_to_wire_operations() {
         let pair = |key: &str| vec![(key.to_owned(), "v".to_owned())];
         let change = ConfigChangeArgs {
             set: pair("a"),

@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_key_that_does_not_exist_is_taken_for_another() {
+    fn only_unknown_keys_get_a_suggestion() {
         let topic = ConfigTarget::Topic("orders".to_owned());
         let selected = "; did you mean retention.ms?";
         assert_eq!(suggestion(&topic, "retention.mss").as_deref(), Some(selected));

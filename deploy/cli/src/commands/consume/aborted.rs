@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn an_abort_that_began_before_the_answer_counts() {
+    fn abort_that_began_before_the_fetched_range_applies() {
         assert!(aborted_list(&[(2, 1)]).is_aborted(&records(40, 1)));
     }
 }

@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_template_puts_the_parts_where_it_says() {
+    fn template_substitutes_record_fields() {
         let template: RecordFormat = r"%t-%p@%o %T [%k] [%v] %h 100%%\t\\\n".parse().unwrap();
         let mut out = Vec::new();
         template.write(&record(), &mut out);
@@ -159,14 +159,14 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_for_nothing_is_refused() {
+    fn unknown_specifiers_and_escapes_are_rejected() {
         assert!("%x".parse::<RecordFormat>().is_err());
         assert!("50%".parse::<RecordFormat>().is_err());
         assert!(r"\q".parse::<RecordFormat>().is_err());
     }
 
     #[test]
-    fn json_tells_nothing_from_empty() {
+    fn json_distinguishes_null_from_empty() {
         let displayed = json(&record());
         assert_eq!(
             (displayed["value"].is_null(), &displayed["headers"][1]["value"]),

@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_that_is_past_the_end_begins_as_a_new_one_would() {
+    fn committed_offset_past_the_end_resets_like_a_new_group() {
         for (spec, at) in [(OffsetSpec::Latest, 9), (OffsetSpec::Earliest, 2)] {
             let mut state = PartitionPosition::new(Some(50), spec, false);
             assert!(
@@ -158,7 +158,7 @@ mod tests {
 
     /// Whoever read everything has committed an offset behind an open transaction.
     #[test]
-    fn a_group_behind_an_open_transaction_keeps_its_place() {
+    fn committed_offset_past_the_last_stable_offset_is_kept() {
         let mut state = PartitionPosition::new(Some(7), OffsetSpec::Earliest, true);
         let range = PartitionOffsets {
             start: 0,
@@ -172,7 +172,7 @@ mod tests {
 
     /// It was asked for again and again, as fast as the broker answered.
     #[test]
-    fn damage_that_no_checksum_covers_is_found() {
+    fn corruption_outside_the_checksum_is_detected() {
         let mut sound = BatchBuilder::new(Codec::None);
         sound.append(1, None, Some(b"v"), &[]);
         let sound = sound.build();

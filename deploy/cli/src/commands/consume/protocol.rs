@@ -147,13 +147,13 @@ mod tests {
     }
 
     #[test]
-    fn a_subscription_is_what_kafkas_consumers_read() {
+    fn subscription_matches_the_kafka_consumer_encoding() {
         let golden = [0, 0, 0, 0, 0, 1, 0, 1, b'a', 0xff, 0xff, 0xff, 0xff];
         assert_eq!(encode_subscription(&["a"]), golden);
     }
 
     #[test]
-    fn bytes_that_claim_more_than_they_hold_are_nothing() {
+    fn truncated_bytes_decode_as_empty() {
         assert_eq!(
             decode_subscription(&[0, 0, 0x7f, 0xff, 0xff, 0xff]),
             Vec::<String>::new()
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_members_get_one_more() {
+    fn range_assignor_gives_the_remainder_to_the_first_members() {
         let wants = |topics: &[&str]| topics.iter().map(|topic| (*topic).to_owned()).collect::<Vec<_>>();
         let members = BTreeMap::from([
             ("m1".to_owned(), wants(&["a", "b"])),
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn more_members_than_partitions_leave_some_with_nothing() {
+    fn surplus_members_get_no_partitions() {
         let members: BTreeMap<_, _> = (0..3).map(|n| (format!("m{n}"), vec!["a".to_owned()])).collect();
         let assignments = range_assign(&members, &BTreeMap::from([("a".to_owned(), 1)]));
         assert_eq!((assignments["m0"]["a"].len(), assignments["m2"].len()), (1, 0));

@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_busy_partition_does_not_hide_a_silent_one_and_a_gap_counts_from_its_beginning() {
+    fn longest_gap_is_per_partition_and_measured_from_its_start() {
         let acks = sample_acks();
         assert_eq!(acks.longest_gap(ms(300), ms(900)), (ms(500), 1));
         assert_eq!(acks.longest_gap(ms(450), ms(450)), (ms(250), 1));
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_lost_doubled_out_of_order_or_foreign_is_found() {
+    fn audit_finds_lost_duplicate_reordered_and_foreign_records() {
         let mut acks = AckLog::new(1, 2);
         (1..=2).for_each(|at| acks.record(0, ms(at)));
         let found = |read: &[u64]| {

@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_is_the_active_controller_and_the_broker_on_its_machine() {
+    fn node_loss_targets_the_active_controller_and_a_colocated_broker() {
         let loss = drill(DrillKind::NodeLoss);
         assert_eq!(
             describe_steps(loss, &test_topology(&["a", "b", "c"], &["c", "a", "b"]), 0),
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn brokers_take_turns_and_a_roll_takes_the_active_controller_last() {
+    fn brokers_rotate_and_roll_restarts_the_active_controller_last() {
         let topology = test_topology(&["a"; 3], &["a"; 3]);
         assert_eq!(
             describe_steps(drill(DrillKind::BrokerKill), &topology, 4),
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_played_is_said() {
+    fn invalid_drill_options_are_rejected() {
         let single = test_topology(&["a"], &["a"; 3]);
         assert_eq!(
             describe_steps(drill(DrillKind::Silence), &single, 0),

@@ -248,7 +248,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_is_shown_by_its_partitions_and_those_without_one() {
+    fn group_output_lists_partitions_and_idle_members() {
         let member = |id: &str, partitions: &[i32]| MemberView {
             id: id.to_owned(),
             client: "c".to_owned(),

@@ -82,7 +82,7 @@ impl FakeApi {
 }
 
 #[tokio::test]
-async fn everything_is_made_once_and_certificates_anew_when_a_third_is_left() {
+async fn secrets_are_created_once_and_certificates_renewed_with_a_third_left() {
     let api = FakeApi::default();
     let both = "r-controller-tls r-broker-tls";
     assert_eq!(
@@ -116,7 +116,7 @@ async fn everything_is_made_once_and_certificates_anew_when_a_third_is_left() {
 }
 
 #[tokio::test]
-async fn what_is_given_is_not_made() {
+async fn only_requested_secrets_are_created() {
     assert_eq!(
         FakeApi::default()
             .reconcile_on_day("--release=r --admin=root", 0)
@@ -131,7 +131,7 @@ async fn what_is_given_is_not_made() {
 }
 
 #[tokio::test]
-async fn an_authority_that_clients_trust_is_not_replaced_unasked() {
+async fn missing_ca_is_not_replaced_while_the_trust_secret_exists() {
     let api = FakeApi::default();
     api.reconcile_on_day(SECRETS_ARGS, 0).await.unwrap();
     api.0.borrow_mut().remove("secrets/r-authority");
@@ -149,7 +149,7 @@ async fn an_authority_that_clients_trust_is_not_replaced_unasked() {
 }
 
 #[tokio::test]
-async fn the_rack_is_a_label_of_the_machine_where_it_has_that() {
+async fn rack_comes_from_the_node_label_if_present() {
     let api = FakeApi::default();
     assert!(api.locate("--rack-label=zone").await.is_err());
     api.schedule_pod("192.0.2.1");
@@ -161,7 +161,7 @@ async fn the_rack_is_a_label_of_the_machine_where_it_has_that() {
 }
 
 #[tokio::test]
-async fn a_broker_on_another_machine_waits_until_its_address_is_certified() {
+async fn rescheduled_broker_waits_until_its_address_is_certified() {
     let api = FakeApi::default();
     api.put_service("NodePort", &Value::Null);
     api.reconcile_on_day(SECRETS_ARGS, 0).await.unwrap();
@@ -183,7 +183,7 @@ async fn a_broker_on_another_machine_waits_until_its_address_is_certified() {
 }
 
 #[tokio::test]
-async fn a_load_balancer_is_waited_for_unless_its_name_is_given() {
+async fn locate_waits_for_the_load_balancer_unless_a_host_is_given() {
     let api = FakeApi::default();
     api.put_service("LoadBalancer", &Value::Null);
     assert!(
@@ -210,7 +210,7 @@ async fn a_load_balancer_is_waited_for_unless_its_name_is_given() {
 }
 
 #[tokio::test]
-async fn a_controller_is_told_of_as_many_as_there_are_now() {
+async fn voters_list_follows_the_current_replica_count() {
     let (api, line) = (FakeApi::default(), "--voter=900{ordinal}@b-{ordinal}:1");
     assert!(api.locate(line).await.is_err(), "alone it would found a cluster");
     api.put("statefulsets/b", json!({ "spec": { "replicas": 2 } }));
@@ -221,7 +221,7 @@ async fn a_controller_is_told_of_as_many_as_there_are_now() {
 }
 
 #[tokio::test]
-async fn only_a_scale_down_takes_a_node_out() {
+async fn only_a_scale_down_removes_a_node() {
     let api = FakeApi::default();
     assert_eq!(scale::scaled_down(&api, "b", 3).await, Ok(None));
     for (replicas, deleted, expected) in [
@@ -237,7 +237,7 @@ async fn only_a_scale_down_takes_a_node_out() {
 }
 
 #[test]
-fn one_pod_that_runs_drains_all_of_its_own_set_that_go() {
+fn lowest_running_leaving_pod_drains_all_leaving_brokers_of_its_set() {
     let brokers = [(2, "b"), (3, "b"), (4, "b"), (5, "b"), (6, "other")].map(|(id, set)| BrokerView {
         id,
         endpoint: format!("{set}-{id}.{set}:9091"),

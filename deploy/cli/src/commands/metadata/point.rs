@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn a_state_is_told_only_where_the_history_has_it() {
+    fn seek_returns_a_state_only_where_the_history_has_it() {
         let known = [
             "10",
             "19",

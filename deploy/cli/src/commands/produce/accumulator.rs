@@ -258,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_without_a_key_stay_together_and_move_on_with_the_next_round() {
+    fn keyless_lines_stick_to_one_partition_per_drain() {
         let mut accumulator = test_accumulator(None, 3);
         let first = accumulator.drain(&mut lines(&["a", "b"]), 5).unwrap();
         let second = accumulator.drain(&mut lines(&["c"]), 5).unwrap();
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn sequences_go_on_where_the_last_batch_of_the_partition_ended() {
+    fn sequences_continue_from_the_previous_batch() {
         let mut accumulator = test_accumulator(None, 1);
         accumulator.drain(&mut lines(&["a", "b"]), 5).unwrap();
         let second = accumulator.drain(&mut lines(&["c"]), 5).unwrap();
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_without_its_key_is_named_after_those_before_it_were_sent() {
+    fn line_without_a_key_fails_after_earlier_lines_are_sent() {
         let mut accumulator = test_accumulator(Some(":"), 1);
         let mut waiting = lines(&["a:b", "nothing", "c:d"]);
         let before = accumulator.drain(&mut waiting, 5).unwrap();
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_fit_waits_for_the_next_request() {
+    fn lines_that_do_not_fit_wait_for_the_next_request() {
         let long = "x".repeat(BATCH_BYTES_MAX / 2 + 1);
         let mut accumulator = test_accumulator(None, 2);
         let mut waiting = lines(&[&long, &long, &long]);

@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stands_within_a_line_stays() {
+    fn bytes_within_a_line_are_preserved() {
         assert_eq!(
             read(b" a\rb \r\r\n\n\xc4\0", InputFormat::Text(None)).0,
             [&b" a\rb "[..], b"", b"\xc4\0"]
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_of_its_encoding_ends_the_input_behind_the_lines_before() {
+    fn malformed_input_fails_after_the_preceding_lines() {
         for bytes in [&b"\xff\xfea\0\n\0\x00\xdcb\0\n\0"[..], b"\xff\xfea\0\n\0b"] {
             let (found, ended) = read(bytes, InputFormat::Text(None));
             assert_eq!(found, [b"a"]);
@@ -174,7 +174,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn lines_are_the_same_however_they_are_saved(typed in proptest::collection::vec("[a ;Ä上😀]{0,6}", 0..6), end in "\n|\r\n|\r") {
+        fn lines_are_independent_of_encoding_and_line_ending(typed in proptest::collection::vec("[a ;Ä上😀]{0,6}", 0..6), end in "\n|\r\n|\r") {
             let text = typed.iter().fold("\u{feff}".to_owned(), |text, line| text + line + &end);
             let wide = |order: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(order).collect::<Vec<u8>>();
             for saved in [text.as_bytes(), &text.as_bytes()[3..], &wide(u16::to_le_bytes), &wide(u16::to_be_bytes)] {

@@ -183,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rate_lets_the_first_record_go_at_once_and_the_others_in_time() {
+    fn rate_limit_allows_the_first_record_immediately() {
         assert_eq!(records_due(1000, Duration::ZERO), 1);
         assert_eq!(records_due(1000, Duration::from_millis(500)), 501);
         assert_eq!(records_due(3, Duration::from_secs(10)), 31);

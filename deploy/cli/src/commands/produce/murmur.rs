@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_hash_is_that_of_kafkas_producer() {
+    fn hash_matches_the_kafka_producer() {
         let known: [(&str, i32); 4] = [
             ("21", -973_932_308),
             ("foobar", -790_332_482),

@@ -152,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_several_have_is_one_certificate_and_the_first_to_end_comes_first() {
+    fn shared_certificates_are_merged_and_sorted_by_expiry() {
         let named = |subject: &str| Some(subject.to_owned());
         let mut inventory = CertificateInventory::default();
         inventory.insert("broker 1", named("CN=ca"), 100 * DAY_MS);

@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_is_full_when_little_is_left_and_that_is_little_of_it() {
+    fn disk_is_full_below_both_the_absolute_and_relative_threshold() {
         let gib = 1 << 30;
         assert!(is_full(0, 20 << 20));
         assert!(is_full((64 << 20) - 1, 500 * gib));
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_with_broker_and_directory() {
+    fn problems_name_the_broker_and_directory() {
         let full = "broker 2: the disk of /data is full: 0 B of 20.0 MiB free";
         assert_eq!(dir(0, 20 << 20).problem().as_deref(), Some(full));
         assert_eq!(dir(10 << 20, 20 << 20).problem(), None);
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn where_the_room_is_not_told_nothing_is_said_of_it() {
+    fn unreported_disk_space_is_not_a_problem() {
         let old = DescribeLogDirsResult {
             log_dir: "/data".to_owned(),
             usable_bytes: -1,

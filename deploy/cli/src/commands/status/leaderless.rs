@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_has_all_that_is_committed_is_to_be_brought_back() {
+    fn remedy_is_to_restore_a_broker_with_all_committed_records() {
         let elr = [
             orders(0, &[1, 2], &[], Some(&[2])),
             orders(1, &[1, 2], &[], Some(&[2])),
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_leader_is_tried_where_nobody_is_known_to_have_everything() {
+    fn last_leader_is_suggested_if_no_replica_is_known_to_be_complete() {
         let mut item = orders(0, &[1, 2], &[], Some(&[]));
         item.last_leaders = Some(vec![1]);
         assert_eq!(remedy_for(&item), Remedy::TryRestore(vec![1]));
@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn the_same_brokers_in_another_order_are_one_line() {
+    fn broker_order_does_not_split_a_remedy() {
         let complete = [
             orders(0, &[2, 3], &[], Some(&[2, 3])),
             orders(1, &[2, 3], &[], Some(&[3, 2])),
@@ -215,7 +215,7 @@ mod tests {
 
     /// What could not be asked is not known to be nobody: that would be told with a way to lose data.
     #[test]
-    fn where_it_could_not_be_asked_who_may_lead_nothing_is_given_up() {
+    fn unclean_election_is_not_suggested_while_the_elr_is_unknown() {
         assert_eq!(remedy_for(&orders(0, &[], &[], None)), Remedy::Unknown);
         let mut item = orders(0, &[], &[], Some(&[]));
         item.last_leaders = Some(vec![]);
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn a_partition_that_has_a_leader_by_now_is_in_no_trouble() {
+    fn partition_that_regained_a_leader_is_dropped() {
         let view = |leader: Option<i32>| PartitionView {
             partition: 0,
             leader,
@@ -242,7 +242,7 @@ mod tests {
 
     /// An empty disk had taken the place of the one with the data. That one was put back, and nothing said what to do.
     #[test]
-    fn where_everybody_is_there_and_nobody_may_lead_the_last_way_is_told_with_its_price() {
+    fn unclean_election_is_suggested_with_its_data_loss_as_a_last_resort() {
         let mut item = orders(3, &[], &[], Some(&[]));
         item.last_leaders = Some(vec![]);
         let lines = next_steps(&[item]);
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn of_many_partitions_and_topics_the_first_are_named() {
+    fn long_partition_and_topic_lists_are_truncated() {
         let many: Vec<_> = (0..8).map(|at| orders(at, &[1], &[1], None)).collect();
         assert!(
             next_steps(&many)[0].starts_with("orders-0, orders-1, orders-2, orders-3, orders-4 and 3 more: ")

@@ -159,7 +159,7 @@ mod tests {
     /// A log lay in another directory than the assigned one, and that one failed: its partition kept a leader that could not
     /// serve it, and nothing said so.
     #[test]
-    fn what_a_leader_has_in_no_directory_is_found() {
+    fn partition_missing_from_all_of_its_leaders_directories_is_found() {
         let topics = [orders(&[Some(1), Some(1), Some(2), Some(3), None])];
         let dirs = [dir(1, &[]), dir(1, &[1, 2]), dir(2, &[0, 1])];
         assert_eq!(
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_only_just_made_is_not_told() {
+    fn newly_created_partitions_are_not_reported() {
         let before = [
             offline_logs(1, &["orders-0", "orders-1"]),
             offline_logs(2, &["orders-2"]),
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn of_many_partitions_the_first_are_named() {
+    fn long_partition_list_is_truncated() {
         let names: Vec<String> = (0..8).map(|at| format!("t-{at}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let reported = offline_logs(1, &names).problem();

@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn the_leader_says_how_far_the_others_are_behind() {
+    fn lag_comes_from_the_leaders_status() {
         let view = merge_statuses(vec![
             (at(92), Ok(reply(2, "follower", 7))),
             (at(91), Ok(reply(1, "leader", 7))),
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_of_an_older_term_does_not_lead() {
+    fn leader_of_an_older_term_is_shown_as_deposed() {
         let view = merge_statuses(vec![
             (at(91), Ok(reply(1, "leader", 6))),
             (at(92), Ok(reply(2, "follower", 7))),
@@ -361,7 +361,7 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_controller_is_named_by_what_the_leader_knows_of_its_address() {
+    fn unresponsive_controller_is_identified_by_its_address() {
         let view = merge_statuses(vec![
             (at(91), Ok(reply(1, "leader", 7))),
             (at(93), Err("refused".to_owned())),
@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn when_nobody_answers_nobody_leads() {
+    fn no_leader_is_reported_if_no_controller_responds() {
         let view = merge_statuses(vec![(at(91), Err("refused".to_owned()))]);
         assert_eq!((view.leader, view.term), (None, None));
         assert_eq!(view.controllers[0].id, None);
@@ -412,7 +412,7 @@ mod tests {
 
     /// A killed follower was shown as a follower like any other.
     #[test]
-    fn a_follower_that_its_leader_does_not_hear_is_silent() {
+    fn follower_without_a_recent_fetch_is_unresponsive() {
         assert_eq!(
             states(&view_with_fetch_times([90_000, 88_001, 43_000])),
             [
@@ -433,7 +433,7 @@ mod tests {
 
     /// Right after an election every follower was called silent.
     #[tokio::test]
-    async fn a_follower_that_a_new_leader_has_not_heard_yet_is_asked_after_again() {
+    async fn new_leader_is_polled_until_all_followers_have_fetched() {
         let looks = std::cell::Cell::new(0);
         let poll = async || {
             looks.set(looks.get() + 1);
@@ -451,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn where_no_times_are_told_nobody_is_called_silent() {
+    fn no_member_is_unresponsive_without_fetch_timestamps() {
         assert_eq!(
             states(&view_with_fetch_times([-1, -1, -1])),
             [("leader", true), ("follower", true), ("follower", true)]
@@ -460,12 +460,12 @@ mod tests {
 
     /// It was null in JSON, although the broker tells it.
     #[test]
-    fn a_quorum_is_that_of_the_brokers_cluster() {
+    fn quorum_view_carries_the_brokers_cluster_id() {
         assert_eq!(view_with_fetch_times([0, 0, 0]).cluster_id.as_deref(), Some("c"));
     }
 
     #[test]
-    fn the_addresses_that_the_broker_tells_are_shown() {
+    fn addresses_reported_by_the_broker_are_shown() {
         let view = view_with_fetch_times([0, 0, 0]);
         assert_eq!(view.controllers[1].address.as_deref(), Some("127.0.0.1:9096"));
         assert_eq!(view.controllers[2].address, None);

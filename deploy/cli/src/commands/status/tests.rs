@@ -57,7 +57,7 @@ fn status_view(limits: Option<&BTreeMap<String, usize>>, unknown: &[&str]) -> St
 }
 
 #[test]
-fn partitions_in_trouble_are_found_and_named() {
+fn unhealthy_partitions_are_reported() {
     let view = status_view(Some(&BTreeMap::from([("orders".to_owned(), 2)])), &[]);
     let partitions = view.partitions.as_ref().unwrap();
     assert_eq!(
@@ -79,7 +79,7 @@ fn partitions_in_trouble_are_found_and_named() {
 }
 
 #[test]
-fn a_topic_with_fewer_replicas_than_the_limit_needs_all_of_them() {
+fn min_isr_is_capped_at_the_replica_count() {
     let topic = |isr: &[i32]| TopicView {
         name: "orders".to_owned(),
         id: "x".to_owned(),
@@ -97,7 +97,7 @@ fn a_topic_with_fewer_replicas_than_the_limit_needs_all_of_them() {
 }
 
 #[test]
-fn what_cannot_be_asked_is_unknown_and_not_well() {
+fn failed_queries_are_reported_as_unknown_not_healthy() {
     let mut view = status_view(None, &["min.insync.replicas cannot be asked"]);
     let text = lines(&view).join("\n");
     assert!(text.contains("quorum: unknown"), "{text}");
@@ -133,7 +133,7 @@ fn controller(id: i32, state: &str, responses: bool) -> ControllerView {
 }
 
 #[test]
-fn a_silent_controller_is_trouble_and_named() {
+fn unresponsive_controller_is_a_problem() {
     let mut view = status_view(None, &[]);
     (view.brokers, view.partitions) = (Some(vec![]), None);
     view.quorum = Some(QuorumView {
@@ -151,7 +151,7 @@ fn a_silent_controller_is_trouble_and_named() {
 }
 
 #[test]
-fn a_controller_in_quarantine_is_trouble_and_named_with_the_reason() {
+fn quarantined_controller_is_a_problem_with_its_reason() {
     let mut view = status_view(None, &[]);
     (view.brokers, view.partitions) = (Some(vec![]), None);
     let held = ControllerView {
@@ -170,7 +170,7 @@ fn a_controller_in_quarantine_is_trouble_and_named_with_the_reason() {
 }
 
 #[test]
-fn of_several_directories_the_one_with_least_room_is_shown() {
+fn log_directory_with_the_least_free_space_is_shown() {
     let dir = |path: &str, usable_bytes| LogDirView {
         uncleanable: Vec::new(),
         broker: 1,
@@ -202,7 +202,7 @@ fn of_several_directories_the_one_with_least_room_is_shown() {
 
 /// Who was killed was shown as unfenced and no more until its session lapsed.
 #[test]
-fn a_broker_that_does_not_answer_is_shown_so_before_it_is_fenced() {
+fn unresponsive_broker_is_shown_before_it_is_fenced() {
     let mut view = status_view(None, &[]);
     for broker in view.brokers.iter_mut().flatten() {
         broker.answers = Some(false);
@@ -217,7 +217,7 @@ fn a_broker_that_does_not_answer_is_shown_so_before_it_is_fenced() {
 
 /// It said that nobody leads, which nobody knew.
 #[test]
-fn where_no_controller_answers_it_is_not_said_that_none_leads() {
+fn unreachable_controllers_are_not_reported_as_leaderless() {
     let mut view = status_view(None, &[]);
     (view.brokers, view.partitions) = (Some(vec![]), None);
     let quorum = |responses| QuorumView {
@@ -234,7 +234,7 @@ fn where_no_controller_answers_it_is_not_said_that_none_leads() {
 }
 
 #[test]
-fn what_a_leader_cannot_serve_is_trouble_and_named() {
+fn offline_log_on_a_leader_is_a_problem() {
     let mut view = status_view(None, &[]);
     view.unserved = vec![OfflineLogs {
         broker: 1,
@@ -251,7 +251,7 @@ fn what_a_leader_cannot_serve_is_trouble_and_named() {
 }
 
 #[test]
-fn a_healthy_cluster_has_no_trouble() {
+fn healthy_cluster_has_no_problems() {
     let mut view = status_view(None, &[]);
     view.brokers = Some(vec![]);
     view.partitions = Some(check_partitions(&[], Some(&BTreeMap::new())));
@@ -259,7 +259,7 @@ fn a_healthy_cluster_has_no_trouble() {
 }
 
 #[test]
-fn of_many_partitions_the_first_are_shown() {
+fn long_partition_table_is_truncated() {
     let problem = |number| UnhealthyPartition {
         topic: "t".to_owned(),
         partition: number,

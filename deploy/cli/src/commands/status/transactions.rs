@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_transaction_is_shown_and_not_wrong() {
+    fn long_transaction_is_shown_but_is_not_a_problem() {
         let view = seen(
             vec![(open_txn(5), HangingStatus::Tracked(billing("Ongoing", &[0])))],
             6000,
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_transaction_with_old_records_is_not_shown_to_who_may_not_see_its_id() {
+    fn short_transaction_with_old_timestamps_is_dropped_on_recheck() {
         let hidden = |offset| (open_txn(offset), HangingStatus::Undetermined("hidden".to_owned()));
         let mut view = seen(vec![hidden(5), hidden(6)], 900_000);
         view.drop_transient(&OpenTransactions {
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_surely_hangs_is_wrong_however_young_it_is() {
+    fn only_confirmed_hanging_transactions_are_problems() {
         let unsure = seen(
             vec![(open_txn(5), HangingStatus::Undetermined("moving".to_owned()))],
             900_000,

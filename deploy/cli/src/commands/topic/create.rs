@@ -123,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_created_topic_tells_what_the_broker_told() {
+    fn created_line_shows_the_details_from_the_broker() {
         let mut created = CreatedTopic {
             topic: "orders".to_owned(),
             id: Some("x".to_owned()),

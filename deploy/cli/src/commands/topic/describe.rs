@@ -113,7 +113,7 @@ mod tests {
     use crate::cluster::describe::PartitionView;
 
     #[test]
-    fn a_topic_is_described_by_one_line_and_one_for_each_partition() {
+    fn description_has_a_header_and_one_row_per_partition() {
         let partition = PartitionView {
             partition: 0,
             leader: None,

@@ -144,7 +144,7 @@ mod tests {
     use crate::cluster::transactions::open::{LookupFailure, OpenTransaction};
 
     #[test]
-    fn a_partition_shows_what_this_producer_holds_there_and_no_other() {
+    fn partition_rows_show_only_this_producers_transaction() {
         let of_another = OpenTransaction {
             at: TopicPartition::new("orders", 1),
             producer_id: 8,

@@ -115,7 +115,7 @@ mod tests {
     use crate::cluster::transactions::hanging::examples::billing;
 
     #[test]
-    fn a_commit_that_came_first_is_not_called_an_abort() {
+    fn commit_that_wins_the_race_is_not_reported_as_an_abort() {
         let after = |state| outcome(&billing("Ongoing", &[0]), &billing(state, &[]));
         assert_eq!(after("Ongoing"), None);
         assert_eq!(after("PrepareAbort"), Some(FenceOutcome::Aborting));

@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn states_are_asked_for_as_brokers_spell_them() {
+    fn state_filters_use_the_brokers_spelling() {
         assert_eq!(
             args("list --state ongoing,PREPAREABORT").states(),
             ["Ongoing", "PrepareAbort"]
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn an_id_is_whole_unless_it_ends_in_a_star() {
+    fn id_filter_is_exact_unless_it_ends_in_a_star() {
         let item = tracked_listing(billing("Ongoing", &[0]), 1, 1000);
         let through =
             ["billing", "bill*", "bill", "b.*"].map(|id| args(&format!("list --id {id}")).matches(&item));
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_ended_has_no_age() {
+    fn older_than_excludes_completed_transactions() {
         let older = args("list --older-than 1m");
         assert!(older.matches(&tracked_listing(billing("Ongoing", &[0]), 1, 61_000)));
         assert!(!older.matches(&tracked_listing(billing("Ongoing", &[0]), 1, 60_999)));
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn what_hangs_is_listed_with_the_command_that_ends_it() {
+    fn hanging_transaction_is_listed_with_its_abort_command() {
         let listed = [
             tracked_listing(billing("Ongoing", &[1, 2, 3, 4]), 2, 9000),
             hanging_listing(open_txn(5), None, 9000),

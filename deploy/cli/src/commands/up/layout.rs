@@ -398,7 +398,7 @@ mod tests {
     use host::SeededEntropy;
 
     #[test]
-    fn a_cluster_is_made_once_and_read_back() {
+    fn cluster_file_is_created_once_and_read_back() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(read_cluster(&OsDisk, dir.path()).unwrap(), None);
         let made = cluster_for(None, dir.path(), 3).unwrap();
@@ -407,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_of_size_that_was_cut_short_is_remembered_with_all_its_controllers() {
+    fn interrupted_resize_is_remembered_with_all_its_controllers() {
         let dir = tempfile::tempdir().unwrap();
         let started = [3, 5, 3, 5].map(|requested| {
             let cluster =
@@ -418,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_cluster_file_is_named() {
+    fn invalid_cluster_file_is_named_in_the_error() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("cluster.properties");
         replace_file(&OsDisk, &path, b"cluster.id=x\n").unwrap();
@@ -442,7 +442,7 @@ mod tests {
     }
 
     #[test]
-    fn a_taken_port_is_named_with_the_node_that_wants_it() {
+    fn port_in_use_is_reported_with_its_node() {
         let held = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = held.local_addr().unwrap().port();
         let args = UpArgs {

@@ -266,7 +266,7 @@ mod tests {
 
     /// After a start on data it proposed to create the topic that was there.
     #[test]
-    fn what_is_proposed_can_be_done() {
+    fn suggested_command_depends_on_whether_the_topic_exists() {
         let args = UpArgs {
             controllers: 1,
             brokers: 2,

@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_a_process_says_stands_behind_what_was_said_before() {
+    async fn node_output_is_appended_to_its_log() {
         let dir = tempfile::tempdir().unwrap();
         let node = node(dir.path());
         for _ in 0..2 {
@@ -305,7 +305,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn how_a_process_ended_is_said_in_words() {
+    async fn exit_status_is_described() {
         let failed = Command::new("/bin/sh")
             .args(["-c", "exit 2"])
             .status()

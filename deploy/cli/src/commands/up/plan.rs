@@ -506,7 +506,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_read_at_the_first_start_only_comes_too_late_afterwards() {
+    fn first_start_keys_are_ignored_on_later_starts() {
         let sets = [
             ("min.insync.replicas", "1"),
             ("num.partitions", "4"),
@@ -528,7 +528,7 @@ mod tests {
     }
 
     #[test]
-    fn more_replicas_than_there_can_be_are_told_with_the_next_step() {
+    fn unreachable_replica_counts_are_reported_with_a_fix() {
         let sets = [
             ("min.insync.replicas", "5"),
             ("default.replication.factor", "4"),
@@ -566,7 +566,7 @@ mod tests {
     }
 
     #[test]
-    fn brokers_take_the_first_ports_and_controllers_those_behind() {
+    fn brokers_get_the_first_ports_and_controllers_the_next() {
         let plan = plan(&args(3, 2, 9092, &[]));
         assert_eq!(plan.addresses(Role::Broker), "127.0.0.1:9092,127.0.0.1:9093");
         assert_eq!(
@@ -588,7 +588,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_must_suffice() {
+    fn port_range_must_fit_below_65536() {
         let errors = ClusterPlan::new(&args(3, 3, 65525, &[]), PathBuf::new(), String::new()).unwrap_err();
         assert_eq!(
             errors,
@@ -598,7 +598,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broker_is_told_all_it_must_know() {
+    fn broker_properties_are_complete() {
         let plan = plan(&args(1, 1, 9092, &[("log.segment.bytes", "2000000")]));
         let text = plan.properties(&plan.nodes[1]);
         assert_eq!(
@@ -612,7 +612,7 @@ mod tests {
     }
 
     #[test]
-    fn every_node_of_a_plan_can_read_what_it_is_told() {
+    fn every_node_accepts_its_generated_properties() {
         let plan = plan(&args(
             3,
             3,
@@ -630,7 +630,7 @@ mod tests {
     }
 
     #[test]
-    fn every_node_of_a_protected_plan_speaks_tls_and_nothing_else() {
+    fn every_listener_of_a_secure_plan_uses_tls() {
         let args = UpArgs {
             secure: true,
             ..args(3, 3, 9092, &[])
@@ -667,7 +667,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_setting_is_one_line_and_not_one_for_each_node() {
+    fn invalid_setting_is_reported_once_not_per_node() {
         let plan = plan(&args(3, 3, 9092, &[("num.partitions", "x")]));
         assert_eq!(
             plan.check(&[]).unwrap_err(),
@@ -676,7 +676,7 @@ mod tests {
     }
 
     #[test]
-    fn what_tells_nodes_apart_cannot_be_set_for_all() {
+    fn per_node_keys_cannot_be_overridden() {
         let errors = plan(&args(1, 1, 9092, &[("node.id", "5")]))
             .check(&[])
             .unwrap_err();
@@ -693,7 +693,7 @@ mod tests {
     }
 
     #[test]
-    fn a_setting_wins_over_what_a_plan_gives_by_itself() {
+    fn set_overrides_a_plan_default() {
         let plan = plan(&args(1, 3, 9092, &[("default.replication.factor", "2")]));
         let config = NodeConfig::resolve(Some(&plan.properties(&plan.nodes[1])), &[], &[]).unwrap();
         assert_eq!(config.integer("default.replication.factor"), 2);

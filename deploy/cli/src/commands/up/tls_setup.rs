@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn certificates_are_made_once_and_renewed_when_they_end_soon() {
+    fn certificates_are_created_once_and_renewed_before_expiry() {
         let dir = tempfile::tempdir().unwrap();
         let clock = SimClock::new(WallMs(1_800_000_000_000));
         let certificates = dir.path().join("certificates");
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_that_speaks_otherwise_than_the_last_one_says_so_once() {
+    fn switching_between_tls_and_plaintext_warns_once() {
         let dir = tempfile::tempdir().unwrap();
         let clock = SimClock::new(WallMs(1_800_000_000_000));
         assert_eq!(start(dir.path(), false, &clock), [""; 0]);
@@ -205,7 +205,7 @@ mod tests {
 
     /// The directory was moved, and the nodes looked for their keys where it had been.
     #[test]
-    fn a_directory_may_be_moved() {
+    fn cluster_directory_can_be_moved() {
         let dir = tempfile::tempdir().unwrap();
         let clock = SimClock::new(WallMs(1_800_000_000_000));
         let (before, after) = (dir.path().join("before"), dir.path().join("after"));

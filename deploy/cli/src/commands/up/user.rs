@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_is_drawn_once_and_found_again() {
+    fn password_is_generated_once_and_reused() {
         let dir = tempfile::tempdir().unwrap();
         let first = start(dir.path(), 1);
         assert_eq!(first.reveal().len(), 22);
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_protected_cluster_has_him() {
+    fn only_a_secure_cluster_gets_the_user() {
         let dir = tempfile::tempdir().unwrap();
         prepare(&mut plan(dir.path(), false), &SeededEntropy::new(1)).unwrap();
         assert!(!dir.path().join("users").exists());

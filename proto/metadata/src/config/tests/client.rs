@@ -12,7 +12,7 @@ fn error_lines(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_file_of_other_tools_is_taken_and_asks_for_plain_text() {
+fn unrelated_keys_are_ignored_and_plaintext_is_the_default() {
     let settings = read(
         "client.id=x\nacks=all\ngroup.id=g\nkey.serializer=a.b.C\nschema.registry.ssl.truststore.location=/x\n\
          sasl.jaas.config=whatever\nssl.truststore.location=/not/used\n",
@@ -21,7 +21,7 @@ fn a_file_of_other_tools_is_taken_and_asks_for_plain_text() {
 }
 
 #[test]
-fn a_store_and_its_passwords_are_read_and_never_shown() {
+fn stores_are_parsed_and_passwords_are_hidden() {
     let settings = read(
         "security.protocol=ssl\nssl.truststore.location=ca.p12\nssl.truststore.type=PKCS12\nssl.truststore.password=geheim\n\
          ssl.keystore.location=own.jks\nssl.keystore.password=geheim\nssl.key.password=geheim\n\
@@ -53,7 +53,7 @@ fn a_store_and_its_passwords_are_read_and_never_shown() {
 }
 
 #[test]
-fn stores_may_stand_in_the_file_itself() {
+fn stores_may_be_inline() {
     let pem = "-----BEGIN CERTIFICATE-----\\n\\\nMIIB\\n\\\n-----END CERTIFICATE-----";
     let tls = read(&format!(
         "security.protocol=SSL\nssl.truststore.type=PEM\nssl.truststore.certificates={pem}\n\
@@ -66,7 +66,7 @@ fn stores_may_stand_in_the_file_itself() {
 }
 
 #[test]
-fn brokers_are_named_as_kafkas_clients_take_them() {
+fn bootstrap_servers_parse_as_in_kafka_clients() {
     let settings = read("bootstrap.servers=a:1, [::1]:2,::1:3,SSL://b.example.:4,[fe80::1%eth0]:5");
     let named: Vec<String> = settings
         .bootstrap
@@ -83,7 +83,7 @@ fn brokers_are_named_as_kafkas_clients_take_them() {
 }
 
 #[test]
-fn what_protects_and_is_misspelt_is_named_without_its_value() {
+fn misspelt_security_key_is_reported_without_its_value() {
     assert_eq!(
         error_lines("ssl.truststore.pasword=geheim\nsecurity.protocoll=SSL\nssl.ca.location=/ca.pem\n"),
         [
@@ -96,7 +96,7 @@ fn what_protects_and_is_misspelt_is_named_without_its_value() {
 }
 
 #[test]
-fn what_is_not_spoken_is_refused_with_the_reason() {
+fn unsupported_settings_are_rejected_with_a_reason() {
     for (text, properties) in [
         (
             "security.protocol=TLS",

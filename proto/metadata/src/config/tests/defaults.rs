@@ -24,7 +24,7 @@ const OVERRIDDEN_DEFAULTS: [(&str, &str); 3] = [
 ];
 
 #[test]
-fn every_default_is_that_of_the_facts() {
+fn every_default_matches_the_kafka_table() {
     let mut differing = Vec::new();
     for row in kafka_rows() {
         let scope = match row[0] {
@@ -51,7 +51,7 @@ fn every_default_is_that_of_the_facts() {
 }
 
 #[test]
-fn every_key_of_the_facts_is_known_and_none_is_lost() {
+fn catalogue_contains_every_kafka_and_millrace_key() {
     let rows = kafka_rows();
     assert_eq!(
         rows.len(),
@@ -76,7 +76,7 @@ fn every_key_of_the_facts_is_known_and_none_is_lost() {
 }
 
 #[test]
-fn every_default_but_of_the_voters_is_allowed_by_its_own_rule() {
+fn every_default_passes_its_validator_except_the_quorum_keys() {
     let allowed_empty = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
     for scope in [Scope::Node, Scope::Topic] {
         for key in catalogue()
@@ -130,7 +130,7 @@ fn secrets_are_those_of_type_password() {
 }
 
 #[test]
-fn what_is_served_or_refused_says_what_it_is_for() {
+fn supported_and_rejected_keys_have_a_description() {
     for scope in [Scope::Node, Scope::Topic] {
         for key in catalogue().keys(scope) {
             let explained = !key.description.is_empty();
@@ -140,7 +140,7 @@ fn what_is_served_or_refused_says_what_it_is_for() {
 }
 
 #[test]
-fn no_key_that_is_only_set_at_run_time_is_taken_without_effect() {
+fn no_dynamic_only_key_is_ignored() {
     for key in catalogue()
         .keys(Scope::Node)
         .filter(|key| key.update == UpdateMode::OnlyDynamic)
@@ -154,7 +154,7 @@ fn no_key_that_is_only_set_at_run_time_is_taken_without_effect() {
 }
 
 #[test]
-fn the_page_of_keys_is_current() {
+fn the_reference_page_is_current() {
     let page = include_str!("../../../../../deploy/docs/configuration.md");
     assert!(
         page == render_reference_page(),

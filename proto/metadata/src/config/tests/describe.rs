@@ -53,7 +53,7 @@ fn owned(expected: &[(&str, &str, i8)]) -> Vec<(String, String, i8)> {
 }
 
 #[test]
-fn every_topic_configuration_is_told_with_value_source_and_type() {
+fn topic_description_has_value_source_and_type() {
     let entries = topic(
         &[("cleanup.policy", "compact"), ("segment.ms", "123456")],
         &[("min.insync.replicas", "1")],
@@ -147,7 +147,7 @@ fn overrides_of_one_broker_come_before_those_of_all() {
 }
 
 #[test]
-fn hours_of_the_file_decide_the_value_though_no_synonym_says_so() {
+fn static_retention_hours_apply_without_a_synonym() {
     let node = broker(&[("log.retention.hours", "2")]).unwrap();
     let entries = topic(&[], &[], &node);
     let retention = find(&entries, "retention.ms");
@@ -158,7 +158,7 @@ fn hours_of_the_file_decide_the_value_though_no_synonym_says_so() {
 }
 
 #[test]
-fn values_are_shown_as_understood_and_kept_as_written() {
+fn description_has_both_parsed_and_raw_value() {
     let entries = topic(
         &[("retention.ms", " 5000 "), ("preallocate", "FALSE")],
         &[],
@@ -177,7 +177,7 @@ fn values_are_shown_as_understood_and_kept_as_written() {
 }
 
 #[test]
-fn a_broker_tells_its_configuration_as_kafka_does() {
+fn broker_description_matches_kafka() {
     let node = broker(&[("auto.create.topics.enable", "true"), ("num.partitions", "1")]).unwrap();
     let entries = describe_broker(&node, &(), &());
     let properties = |name: &str| {
@@ -248,7 +248,7 @@ fn a_broker_tells_its_configuration_as_kafka_does() {
 }
 
 #[test]
-fn an_override_that_no_catalogue_knows_is_a_secret_of_no_type() {
+fn unknown_override_is_sensitive_and_untyped() {
     let all = map(&[("nonsense", "1"), ("follower.replication.throttled.rate", "5")]);
     let node = default_config();
     let entries = describe_broker(&node, &(), &all);
@@ -271,7 +271,7 @@ fn an_override_that_no_catalogue_knows_is_a_secret_of_no_type() {
 }
 
 #[test]
-fn election_timeouts_are_described_with_the_defaults_that_hold() {
+fn election_timeouts_are_described_with_millrace_defaults() {
     let node = NodeConfig::with_defaults(Role::Controller, NodeId(1));
     let described = describe_broker(&node, &(), &());
     for (key, expected) in [

@@ -10,7 +10,7 @@ const ONE: ConfigResource = ConfigResource::Broker(BrokerId(1));
 const ALL: ConfigResource = ConfigResource::ClusterDefault;
 
 #[test]
-fn keys_that_kafka_takes_up_at_run_time_can_be_set_for_one_and_for_all() {
+fn dynamic_keys_can_be_set_per_broker_and_cluster_wide() {
     for (key, value) in [
         ("message.max.bytes", "2000000"),
         ("log.retention.ms", "-2"),
@@ -25,13 +25,13 @@ fn keys_that_kafka_takes_up_at_run_time_can_be_set_for_one_and_for_all() {
 }
 
 #[test]
-fn a_key_that_no_catalogue_knows_is_kept() {
+fn unknown_key_is_accepted_as_an_override() {
     assert_eq!(validate_override(&ALL, "nonsense", "1"), Ok(()));
     assert_eq!(validate_override(&ONE, "retention.ms", "1"), Ok(()));
 }
 
 #[test]
-fn what_is_read_at_the_start_or_is_no_value_of_the_key_is_refused() {
+fn static_keys_and_invalid_values_are_rejected_as_overrides() {
     for (key, value, problem) in [
         ("log.dirs", "/x", ConfigErrorKind::OutOfRange),
         ("node.id", "9", ConfigErrorKind::OutOfRange),
@@ -78,12 +78,12 @@ fn what_is_read_at_the_start_or_is_no_value_of_the_key_is_refused() {
 }
 
 #[test]
-fn what_only_one_broker_may_have_is_refused_for_all() {
+fn keystore_location_is_rejected_as_a_cluster_default() {
     assert!(validate_override(&ALL, "ssl.keystore.location", "here").is_err());
 }
 
 #[test]
-fn a_listener_has_the_value_that_was_given_for_it_alone_wherever_that_was() {
+fn listener_value_beats_the_broker_value_in_any_layer() {
     const RATE: &str = "max.connection.creation.rate";
     let pairs = |pairs: &[(&str, &str)]| -> BTreeMap<String, String> {
         let owned = |(key, value): &(&str, &str)| ((*key).to_owned(), (*value).to_owned());
@@ -119,7 +119,7 @@ fn a_listener_has_the_value_that_was_given_for_it_alone_wherever_that_was() {
 }
 
 #[test]
-fn addresses_of_both_versions_have_limits_of_their_own() {
+fn per_ip_limits_accept_ipv4_and_ipv6() {
     let limits = parse_per_ip_limits(" 10.0.0.7:100, ::1:5,::ffff:10.0.0.8:0").expect("they are right");
     let properties: Vec<(String, u32)> = limits
         .into_iter()

@@ -32,7 +32,7 @@ fn with_password(
 }
 
 #[test]
-fn several_users_are_read_as_kafka_storage_takes_them() {
+fn several_users_parse_as_in_kafka_storage() {
     assert_eq!(read(""), Ok(Vec::new()));
     let text = "SCRAM-SHA-512=[name=alice,password=secret,iterations=8192]; SCRAM-SHA-256=[name=bob,password=\"a, b];c\"];";
     let expected = [
@@ -48,7 +48,7 @@ fn several_users_are_read_as_kafka_storage_takes_them() {
 }
 
 #[test]
-fn what_was_salted_elsewhere_is_taken_as_it_is() {
+fn salt_and_salted_password_are_used_as_given() {
     let text = "SCRAM-SHA-256=[name=alice,salt=\"c2FsdA==\",saltedpassword=cGFzc3dvcmQ=]";
     let with = InitialSecret::Salted {
         salted_password: Bytes::from_static(b"password"),
@@ -64,7 +64,7 @@ fn what_was_salted_elsewhere_is_taken_as_it_is() {
 }
 
 #[test]
-fn what_cannot_be_read_is_refused_by_its_number_and_never_shown() {
+fn invalid_entry_is_reported_by_number_without_its_value() {
     let reject = [
         ("hidden", "entry 1 has no ["),
         (
@@ -112,7 +112,7 @@ fn what_cannot_be_read_is_refused_by_its_number_and_never_shown() {
 }
 
 #[test]
-fn a_password_is_not_in_what_is_printed_for_debugging() {
+fn debug_output_hides_the_password() {
     let read = read("SCRAM-SHA-256=[name=alice,password=s3cr3t]").unwrap();
     assert!(!format!("{read:?}").contains("s3cr3t"));
 }
@@ -125,7 +125,7 @@ proptest! {
     }
 
     #[test]
-    fn no_text_brings_the_reader_down(text in "(SCRAM-SHA-256=\\[|name=|password=|[\",;\\]= ]|a){0,20}") {
+    fn no_input_makes_the_parser_panic(text in "(SCRAM-SHA-256=\\[|name=|password=|[\",;\\]= ]|a){0,20}") {
         let _ = read(&text);
     }
 }

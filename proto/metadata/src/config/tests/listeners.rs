@@ -19,7 +19,7 @@ fn single_error(errors: &[ConfigError]) -> (&str, ConfigErrorKind) {
 }
 
 #[test]
-fn a_broker_has_its_listeners_with_what_they_tell_others() {
+fn broker_listeners_have_bind_and_advertised_addresses() {
     let node = broker(&[
         (
             "listeners",
@@ -58,7 +58,7 @@ fn a_broker_has_its_listeners_with_what_they_tell_others() {
 }
 
 #[test]
-fn what_nobody_can_dial_is_never_told() {
+fn wildcard_address_is_never_advertised() {
     for provided in [
         ("advertised.listeners", "PLAINTEXT://0.0.0.0:9092"),
         ("listeners", "PLAINTEXT://0.0.0.0:9092"),
@@ -73,7 +73,7 @@ fn what_nobody_can_dial_is_never_told() {
 }
 
 #[test]
-fn broken_listeners_are_refused_by_their_key() {
+fn invalid_listener_settings_are_rejected_by_key() {
     use ConfigErrorKind::{Conflict, OutOfRange, WrongType};
     let cases = [
         ("listeners", "127.0.0.1:9092", WrongType),
@@ -117,7 +117,7 @@ fn broken_listeners_are_refused_by_their_key() {
 }
 
 #[test]
-fn one_port_serves_two_listeners_only_as_two_families_of_addresses() {
+fn two_listeners_share_a_port_only_as_ipv4_and_ipv6() {
     let map = (
         "listener.security.protocol.map",
         "PLAINTEXT:PLAINTEXT,SIX:PLAINTEXT",
@@ -132,7 +132,7 @@ fn one_port_serves_two_listeners_only_as_two_families_of_addresses() {
 }
 
 #[test]
-fn the_inter_broker_listener_is_named_once() {
+fn inter_broker_listener_and_protocol_are_mutually_exclusive() {
     let both = [
         ("inter.broker.listener.name", "PLAINTEXT"),
         ("security.inter.broker.protocol", "PLAINTEXT"),

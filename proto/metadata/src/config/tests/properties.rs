@@ -10,7 +10,7 @@ fn read(text: &str) -> Vec<(String, String)> {
 }
 
 #[test]
-fn separators_comments_and_continuations_are_those_of_java() {
+fn separators_comments_and_continuations_match_java() {
     let cases: &[(&str, &str, &str)] = &[
         ("key=value", "key", "value"),
         ("key:value", "key", "value"),
@@ -40,7 +40,7 @@ fn separators_comments_and_continuations_are_those_of_java() {
 }
 
 #[test]
-fn pairs_come_in_order_and_as_often_as_they_stand() {
+fn pairs_keep_their_order_and_duplicates() {
     let keys: Vec<String> = read("b=1\na=2\rb=3").into_iter().map(|pair| pair.0).collect();
     assert_eq!(keys, ["b", "a", "b"]);
 }
@@ -99,7 +99,7 @@ fn decimals_are_compared_by_size_and_printed_as_java_prints_them() {
 
 proptest! {
     #[test]
-    fn what_is_rendered_reads_back(key in any::<String>(), value in any::<String>()) {
+    fn rendered_property_round_trips(key in any::<String>(), value in any::<String>()) {
         prop_assert_eq!(read(&render_property(&key, &value)), [(key, value)]);
     }
 

@@ -105,7 +105,7 @@ fn differences(resource: &str, described: &[ConfigDescription], left_out: &[&str
 }
 
 #[test]
-fn a_topic_a_broker_and_the_default_of_all_are_described_as_recorded() {
+fn topic_broker_and_cluster_descriptions_match_the_recording() {
     let node = broker(&FILE).unwrap();
     let [topic, overrides, all] =
         [&TOPIC[..], &BROKER, &CLUSTER].map(|provided| pairs(provided).into_iter().collect());

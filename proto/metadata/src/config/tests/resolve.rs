@@ -30,7 +30,7 @@ fn the_command_line_wins_over_the_environment_and_both_over_the_file() {
 }
 
 #[test]
-fn of_a_key_given_twice_the_last_value_counts() {
+fn last_value_of_a_duplicate_key_wins() {
     let node = broker(&[("num.partitions", "3"), ("num.partitions", "5")]).unwrap();
     assert_eq!(node.integer("num.partitions"), 5);
 }
@@ -93,7 +93,7 @@ fn an_error_is_one_line_with_key_value_and_what_is_allowed() {
 }
 
 #[test]
-fn keys_that_are_at_odds_are_refused_by_the_one_to_mend() {
+fn conflict_is_reported_under_the_key_to_fix() {
     let cases = [
         (
             "process.roles",
@@ -129,7 +129,7 @@ fn expect_lines(cases: &[(&str, &str, ConfigErrorKind, &str)]) {
 }
 
 #[test]
-fn who_the_node_is_must_be_said() {
+fn process_roles_and_node_id_are_required() {
     let errors = NodeConfig::resolve(None, &[], &[]).unwrap_err();
     let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
     assert_eq!(
@@ -149,13 +149,13 @@ fn a_wrong_node_id_is_not_also_missing() {
 }
 
 #[test]
-fn the_older_name_of_the_node_id_is_enough() {
+fn broker_id_can_replace_node_id() {
     let node = NodeConfig::resolve(Some("process.roles=broker\nbroker.id=5\n"), &[], &[]).unwrap();
     assert_eq!(node.node_id(), NodeId(5));
 }
 
 #[test]
-fn a_variable_that_names_no_key_is_an_error() {
+fn variable_for_an_unknown_key_is_an_error() {
     let env = pairs(&[("MILLRACE_CONF_NODE_IDD", "1")]);
     let errors = NodeConfig::resolve(Some("process.roles=broker\nnode.id=1\n"), &env, &[]).unwrap_err();
     assert_eq!(
@@ -203,7 +203,7 @@ fn another_value(key: &crate::config::Key) -> String {
 }
 
 #[test]
-fn every_key_without_effect_is_taken_with_one_warning() {
+fn every_ignored_key_is_accepted_with_one_warning() {
     for key in catalogue()
         .keys(Scope::Node)
         .filter(|key| key.state == KeyState::Ignored)
@@ -222,7 +222,7 @@ fn every_key_without_effect_is_taken_with_one_warning() {
 }
 
 #[test]
-fn every_protection_is_refused_but_at_the_value_that_promises_nothing() {
+fn every_rejected_key_is_accepted_only_at_its_safe_value() {
     for key in catalogue()
         .keys(Scope::Node)
         .filter(|key| key.state == KeyState::Rejected)
@@ -269,7 +269,7 @@ fn a_secret_is_not_shown_under_a_misspelt_name_either() {
 }
 
 #[test]
-fn keys_of_one_listener_are_warned_about_or_refused_like_the_key_itself() {
+fn listener_keys_are_ignored_or_rejected_like_the_base_key() {
     let node = broker(&[("listener.name.plaintext.max.connections", "3")]).unwrap();
     assert_eq!(
         node.warnings(),
@@ -294,7 +294,7 @@ fn keys_of_one_listener_are_warned_about_or_refused_like_the_key_itself() {
 }
 
 #[test]
-fn numbers_truths_and_lists_are_read_as_kafka_reads_them() {
+fn numbers_booleans_and_lists_parse_as_in_kafka() {
     let node = broker(&[
         ("num.partitions", " +7 "),
         ("auto.create.topics.enable", "FALSE"),
@@ -307,7 +307,7 @@ fn numbers_truths_and_lists_are_read_as_kafka_reads_them() {
 }
 
 #[test]
-fn a_typical_file_of_kafka_serves_a_broker() {
+fn typical_kafka_file_configures_a_broker() {
     let file = "\
         # The identity of this node\nprocess.roles=broker\nnode.id=4\ncontroller.quorum.voters=1@ctl-1:9093,2@ctl-2:9093\n\
         listeners=PLAINTEXT://:9092\ninter.broker.listener.name=PLAINTEXT\nadvertised.listeners=PLAINTEXT://kafka-4:9092\n\
@@ -332,7 +332,7 @@ fn a_bare_node_has_every_default() {
 }
 
 #[test]
-fn both_roles_start_from_the_least_that_must_be_said() {
+fn minimal_configuration_of_each_role_has_no_warnings() {
     assert_eq!(broker(&[]).unwrap().warnings(), []);
     assert_eq!(controller(&[]).unwrap().warnings(), []);
 }

@@ -50,7 +50,7 @@ fn log_dirs_win_over_log_dir_and_the_metadata_has_its_own() {
 }
 
 #[test]
-fn a_negative_idle_time_is_never() {
+fn negative_idle_time_disables_the_timeout() {
     let node = broker(&[("connections.max.idle.ms", "-1")]).unwrap();
     assert_eq!(
         BrokerSettings::from_config(&node).unwrap().limits.idle_timeout,
@@ -59,7 +59,7 @@ fn a_negative_idle_time_is_never() {
 }
 
 #[test]
-fn election_timeouts_are_ours_unless_they_are_given() {
+fn election_timeouts_default_to_millrace_values() {
     let cases: &[(Overrides<'_>, u64, u64)] = &[
         (&[], 150, 300),
         (&[("controller.quorum.election.timeout.ms", "1000")], 1000, 2000),
@@ -94,7 +94,7 @@ fn election_timeouts_are_ours_unless_they_are_given() {
 }
 
 #[test]
-fn zero_turns_off_what_repeats() {
+fn zero_disables_periodic_tasks() {
     let node = controller(&[
         ("metadata.max.idle.interval.ms", "0"),
         ("metadata.log.max.snapshot.interval.ms", "0"),
@@ -108,7 +108,7 @@ fn zero_turns_off_what_repeats() {
 }
 
 #[test]
-fn a_file_for_the_other_program_is_refused() {
+fn configuration_for_the_other_role_is_rejected() {
     let errors = ControllerSettings::from_config(&broker(&[]).unwrap()).unwrap_err();
     assert_eq!(errors.len(), 1, "nothing else in it can be right");
     assert_eq!(
@@ -173,7 +173,7 @@ fn the_role_of_a_key_names_every_node_that_acts_on_it() {
 }
 
 #[test]
-fn what_nobody_acts_on_has_no_role() {
+fn unsupported_keys_have_no_role() {
     let idle = |key: &&Key| key.state != KeyState::Supported;
     for key in catalogue().keys(Scope::Node).filter(idle) {
         assert_eq!(key.roles, None, "{}", key.name);

@@ -40,7 +40,7 @@ fn lines(extra: &[(&str, &str)]) -> Vec<String> {
 }
 
 #[test]
-fn users_log_in_with_a_password_and_so_does_the_broker() {
+fn plain_configures_users_and_the_inter_broker_client() {
     let settings = settings(&[]).unwrap();
     assert!(!format!("{settings:?}").contains("geheim"));
     assert_eq!(settings.listeners[1].sasl, None);
@@ -63,7 +63,7 @@ fn users_log_in_with_a_password_and_so_does_the_broker() {
 }
 
 #[test]
-fn a_listener_and_a_mechanism_have_keys_of_their_own() {
+fn sasl_keys_can_be_set_per_listener_and_mechanism() {
     let defaults = inside_sasl(&[]);
     assert_eq!(
         (
@@ -99,7 +99,7 @@ fn a_listener_and_a_mechanism_have_keys_of_their_own() {
 }
 
 #[test]
-fn variables_of_the_environment_give_them_too() {
+fn listener_sasl_keys_can_be_set_by_environment_variables() {
     let variable = "MILLRACE_CONF_LISTENER_NAME_SASL_PLAINTEXT_SCRAM_SHA_512_SASL_JAAS_CONFIG";
     let jaas =
         "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"a\" password=\"b\";";
@@ -122,7 +122,7 @@ fn variables_of_the_environment_give_them_too() {
 }
 
 #[test]
-fn what_is_missing_or_wrong_is_named_with_what_to_do() {
+fn sasl_errors_name_the_key_and_the_fix() {
     let ours = "use one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER; Kafka's default, GSSAPI (Kerberos), \
      is not supported";
     for (extra, line) in [
@@ -166,7 +166,7 @@ fn what_is_missing_or_wrong_is_named_with_what_to_do() {
 }
 
 #[test]
-fn a_wrong_jaas_line_is_refused_by_its_key_and_not_shown() {
+fn invalid_jaas_config_is_rejected_without_showing_it() {
     const MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
     for (text, properties) in [
         (
@@ -213,7 +213,7 @@ fn a_jaas_line_without_listener_and_mechanism_does_nothing_as_in_kafka() {
 }
 
 #[test]
-fn brokers_log_in_as_the_listener_between_them_allows() {
+fn inter_broker_mechanism_must_be_enabled_on_the_listener() {
     let scram = "listener.name.inside.scram-sha-512.sasl.jaas.config";
     let jaas =
         "org.apache.kafka.common.security.scram.ScramLoginModule required username=\"a\" password=\"b\";";
@@ -233,7 +233,7 @@ fn brokers_log_in_as_the_listener_between_them_allows() {
 }
 
 #[test]
-fn nodes_log_in_at_controllers_as_these_listen() {
+fn controller_sasl_follows_the_controller_listener() {
     const KEY: &str = "listener.name.controller.plain.sasl.jaas.config";
     let provided = [
         ("controller.listener.names", "CONTROLLER"),
@@ -266,7 +266,7 @@ fn nodes_log_in_at_controllers_as_these_listen() {
 }
 
 #[test]
-fn who_only_dials_controllers_needs_no_certificate() {
+fn sasl_client_of_the_controllers_needs_no_certificate() {
     let provided = [
         (
             "listener.security.protocol.map",
@@ -306,7 +306,7 @@ fn with_tokens(extra: &[(&str, &str)]) -> Result<SaslServerSettings, Vec<String>
 }
 
 #[test]
-fn tokens_are_checked_as_told() {
+fn oauthbearer_keys_configure_token_validation() {
     let defaults = with_tokens(&[]).unwrap().oauth.unwrap();
     assert_eq!(defaults.jwks_url, "https://id.example/keys");
     assert!(defaults.tls.is_some_and(|tls| tls.verify_hostname));
@@ -368,7 +368,7 @@ fn tokens_are_checked_as_told() {
 const OAUTH_JAAS: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;";
 
 #[test]
-fn tokens_for_anybody_or_by_anybody_or_unsigned_need_a_word() {
+fn oauthbearer_requires_audience_issuer_and_jwks_url() {
     let issuer = "listener.name.tokens.sasl.oauthbearer.expected.issuer";
     let audience = "listener.name.tokens.oauthbearer.sasl.oauthbearer.expected.audience";
     let missing = with_tokens(&[(issuer, ""), (audience, "")]).unwrap_err();
@@ -397,7 +397,7 @@ fn tokens_for_anybody_or_by_anybody_or_unsigned_need_a_word() {
 }
 
 #[test]
-fn classes_are_only_those_of_kafka() {
+fn only_kafkas_builtin_classes_are_accepted() {
     for key in [
         "sasl.server.callback.handler.class",
         "sasl.client.callback.handler.class",
@@ -421,7 +421,7 @@ fn classes_are_only_those_of_kafka() {
 }
 
 #[test]
-fn what_is_not_given_is_refused_with_the_reason() {
+fn unsupported_sasl_features_are_rejected_with_a_reason() {
     for (key, reason) in [
         ("sasl.kerberos.service.name", "GSSAPI (Kerberos) is not supported"),
         (
@@ -462,7 +462,7 @@ fn client(text: &str) -> Result<ClientSettings, Vec<String>> {
 }
 
 #[test]
-fn a_client_logs_in_as_its_file_says() {
+fn client_sasl_settings_are_parsed() {
     let settings = client(&format!(
         "security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.jaas.config={PLAIN_JAAS}\n"
     ))
@@ -501,7 +501,7 @@ fn a_client_logs_in_as_its_file_says() {
 }
 
 #[test]
-fn what_a_client_lacks_is_named() {
+fn missing_client_sasl_keys_are_reported() {
     let sasl = "security.protocol=SASL_PLAINTEXT\n";
     for (text, properties) in [
         ("", "sasl.mechanism: missing; use one of PLAIN"),

@@ -33,7 +33,7 @@ fn error_keys(extra: &[(&str, &str)]) -> Vec<String> {
 }
 
 #[test]
-fn plain_and_protected_listeners_stand_side_by_side() {
+fn plaintext_and_tls_listeners_can_be_combined() {
     let settings = settings(&[]).unwrap();
     let tls_enabled: Vec<bool> = settings.listeners.iter().map(|one| one.tls.is_some()).collect();
     assert_eq!(tls_enabled, [false, true, true]);
@@ -52,7 +52,7 @@ fn plain_and_protected_listeners_stand_side_by_side() {
 }
 
 #[test]
-fn what_is_given_for_one_listener_holds_there_and_the_rest_for_all() {
+fn listener_tls_keys_override_the_broker_wide_keys() {
     let extra = [
         ("ssl.keystore.password", "one"),
         ("ssl.enabled.protocols", "TLSv1.3"),
@@ -83,7 +83,7 @@ fn what_is_given_for_one_listener_holds_there_and_the_rest_for_all() {
 }
 
 #[test]
-fn a_variable_can_give_the_secret_of_one_listener() {
+fn environment_variable_sets_a_listener_password() {
     let file = "process.roles=broker\nnode.id=7\ncontroller.quorum.voters=1@127.0.0.1:1\nlisteners=PLAINTEXT://:1,SSL://:2\n\
                 listener.name.ssl.ssl.keystore.location=/k\n";
     let env = [(
@@ -100,7 +100,7 @@ fn a_variable_can_give_the_secret_of_one_listener() {
 }
 
 #[test]
-fn what_cannot_be_meant_is_refused_by_its_key() {
+fn invalid_tls_settings_are_rejected_by_key() {
     let cases: [(&[(&str, &str)], &str); 7] = [
         (&[("ssl.keystore.location", "")], "ssl.keystore.location"),
         (&[("ssl.keystore.type", "DER")], "ssl.keystore.type"),
@@ -126,7 +126,7 @@ fn what_cannot_be_meant_is_refused_by_its_key() {
 }
 
 #[test]
-fn brokers_show_who_they_are_to_each_other_whatever_clients_must() {
+fn inter_broker_listener_always_requests_a_client_certificate() {
     let inter_broker = tls(&[("inter.broker.listener.name", "OUTSIDE")], 2);
     assert_eq!(inter_broker.client_auth, ClientAuth::Requested);
     let by_protocol = settings(&[("security.inter.broker.protocol", "SSL")]).unwrap();
@@ -134,7 +134,7 @@ fn brokers_show_who_they_are_to_each_other_whatever_clients_must() {
 }
 
 #[test]
-fn controllers_want_a_certificate_and_are_dialled_as_they_listen() {
+fn controller_tls_listener_requires_mutual_tls() {
     let tls_enabled = [
         ("listener.security.protocol.map", "CONTROLLER:SSL"),
         ("ssl.keystore.location", "/k"),

@@ -39,7 +39,7 @@ fn settings(topic: &[(&str, &str)], cluster: &[(&str, &str)], node: &NodeConfig)
 
 // The values that Apache Kafka 4.4.0 was seen to take and to refuse.
 #[test]
-fn values_are_taken_and_refused_as_kafka_does() {
+fn values_are_accepted_and_rejected_as_in_kafka() {
     let taken = [
         ("retention.ms", "-1"),
         ("retention.ms", " 5 "),
@@ -104,7 +104,7 @@ fn values_are_taken_and_refused_as_kafka_does() {
 }
 
 #[test]
-fn a_key_without_a_value_refuses_the_topic_before_anything_else() {
+fn missing_value_is_reported_before_other_errors() {
     let configs = [
         ("nonsense".to_owned(), Some("1".to_owned())),
         ("retention.ms".to_owned(), None),
@@ -121,7 +121,7 @@ fn a_key_without_a_value_refuses_the_topic_before_anything_else() {
 }
 
 #[test]
-fn of_a_key_given_twice_the_last_value_counts_and_stays_as_it_was_written() {
+fn last_value_of_a_duplicate_key_is_kept_verbatim() {
     let taken = validate_topic(
         &given(&[("retention.ms", "x"), ("retention.ms", " 2000 ")]),
         &default_config(),
@@ -131,7 +131,7 @@ fn of_a_key_given_twice_the_last_value_counts_and_stays_as_it_was_written() {
 }
 
 #[test]
-fn lags_of_compaction_must_agree_also_with_the_file_of_the_node() {
+fn compaction_lags_are_checked_against_node_defaults() {
     let together = given(&[("min.compaction.lag.ms", "100"), ("max.compaction.lag.ms", "10")]);
     let refusal = validate_topic(&together, &default_config()).unwrap_err();
     assert_eq!(
@@ -145,7 +145,7 @@ fn lags_of_compaction_must_agree_also_with_the_file_of_the_node() {
 }
 
 #[test]
-fn every_topic_key_that_protects_is_refused() {
+fn remote_storage_is_the_only_rejected_topic_key() {
     let security_keys = catalogue()
         .keys(Scope::Topic)
         .filter(|key| key.state == KeyState::Rejected);
@@ -179,7 +179,7 @@ fn settings_without_overrides_are_the_defaults() {
 }
 
 #[test]
-fn the_nearest_level_wins_and_hours_become_milliseconds() {
+fn most_specific_layer_wins_and_hours_become_milliseconds() {
     let node = broker(&[
         ("log.retention.hours", "2"),
         ("min.insync.replicas", "3"),
@@ -219,7 +219,7 @@ fn a_finer_unit_wins_and_a_negative_one_is_no_limit() {
 }
 
 #[test]
-fn a_stored_override_that_nobody_understands_is_passed_over() {
+fn unparsable_stored_override_is_ignored() {
     let settings = settings(
         &[("segment.bytes", "x")],
         &[("log.segment.bytes", "y")],
@@ -250,7 +250,7 @@ fn a_codec_carries_its_level() {
 }
 
 #[test]
-fn a_tiny_segment_is_for_tests_only_and_wins() {
+fn internal_segment_bytes_overrides_segment_bytes() {
     let tiny = settings(
         &[("internal.segment.bytes", "2000"), ("segment.bytes", "1048576")],
         &[],
@@ -260,7 +260,7 @@ fn a_tiny_segment_is_for_tests_only_and_wins() {
 }
 
 #[test]
-fn when_a_log_is_cleaned_is_the_topics_to_say_and_else_the_brokers() {
+fn topic_compaction_settings_override_the_brokers() {
     let node = broker(&[
         ("log.cleaner.min.cleanable.ratio", "1e-4"),
         ("log.cleaner.min.compaction.lag.ms", "5"),
@@ -294,7 +294,7 @@ fn when_a_log_is_cleaned_is_the_topics_to_say_and_else_the_brokers() {
 }
 
 #[test]
-fn the_threads_of_the_cleaner_share_its_memory_and_a_brokers_own_value_comes_first() {
+fn cleaner_threads_share_memory_and_broker_overrides_win() {
     let node = broker(&[("log.cleaner.threads", "2")]).unwrap();
     let by_default = CleanerSettings {
         threads: 2,

@@ -4,7 +4,7 @@ use super::{broker, pairs};
 use crate::config::{ClientSettings, ConfigErrorKind, NodeConfig, Scope, catalogue};
 
 #[test]
-fn every_whole_number_that_is_too_large_is_told_the_largest_that_is_taken() {
+fn integer_overflow_error_names_the_maximum() {
     let keys = [Scope::Node, Scope::Topic]
         .into_iter()
         .flat_map(|scope| catalogue().keys(scope));
@@ -29,7 +29,7 @@ fn every_whole_number_that_is_too_large_is_told_the_largest_that_is_taken() {
 }
 
 #[test]
-fn a_refusal_names_the_habit_behind_it() {
+fn errors_hint_at_common_formatting_mistakes() {
     let spelled = ["1,000", "1.000", "1e6", "1GB", "1\u{a0}000", "１２"]
         .map(|text| ("log.retention.bytes", text, "digits 0 to 9 only"));
     let others = [
@@ -45,7 +45,7 @@ fn a_refusal_names_the_habit_behind_it() {
 }
 
 #[test]
-fn quotes_around_a_text_are_kept_and_warned_of() {
+fn quotes_around_a_value_are_kept_with_a_warning() {
     let node = broker(&[("broker.rack", "\"a\"")]).unwrap();
     assert_eq!(node.text("broker.rack").unwrap(), "\"a\"");
     assert_eq!(
@@ -55,7 +55,7 @@ fn quotes_around_a_text_are_kept_and_warned_of() {
 }
 
 #[test]
-fn an_empty_variable_is_a_value_only_for_the_check_of_host_names() {
+fn empty_variable_is_unset_except_for_endpoint_identification() {
     let empty = pairs(&[
         ("MILLRACE_CONF_BROKER_RACK", ""),
         ("MILLRACE_CONF_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM", ""),
@@ -72,7 +72,7 @@ fn an_empty_variable_is_a_value_only_for_the_check_of_host_names() {
 
 /// It spoke plain text.
 #[test]
-fn a_line_from_a_web_page_protects_a_client() {
+fn non_breaking_spaces_before_a_security_key_are_ignored() {
     assert!(
         ClientSettings::parse("\u{a0}\u{a0}security.protocol=SSL")
             .unwrap()

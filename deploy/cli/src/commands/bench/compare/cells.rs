@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cells_are_chosen_by_how_their_names_begin() {
+    fn scenarios_are_selected_by_name_prefix() {
         assert_eq!(by_prefix("rf3-1k-half").unwrap(), &SCENARIOS[9..10]);
         assert_eq!(by_prefix("tls").unwrap(), &SCENARIOS[12..13]);
         assert_eq!(by_prefix("rf1").unwrap(), &SCENARIOS[..6]);

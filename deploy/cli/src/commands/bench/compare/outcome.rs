@@ -240,7 +240,7 @@ mod tests {
     use crate::commands::bench::report::Better;
 
     #[test]
-    fn the_worst_and_the_best_cell_are_named() {
+    fn summary_names_the_worst_and_best_scenario() {
         let shape = <crate::args::Cli as clap::Parser>::parse_from(["millrace", "bench"]);
         let crate::args::Command::Bench(args) = shape.command else {
             panic!("bench is bench")

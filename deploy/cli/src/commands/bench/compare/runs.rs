@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn medians_are_compared_and_the_worst_is_the_least_where_more_is_better() {
+    fn row_compares_medians_and_picks_the_worst_by_direction() {
         assert_eq!(
             row("records/s", Better::Higher, [&[1.0, 3.0], &[4.0, 90.0, 2.0], &[]]),
             "2.00 / 1.00 | 4.00 / 2.00 | 2.00 | - | -"
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn the_clients_own_cost_is_shown_and_not_judged() {
+    fn client_cpu_is_shown_but_not_compared() {
         assert_eq!(
             row("this client's CPU", Better::Lower, [&[1.0], &[2.0], &[1.0]]),
             "1.00 / 1.00 | 2.00 / 2.00 | - | 1.00 / 1.00 | -"

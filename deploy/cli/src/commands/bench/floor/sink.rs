@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_byte_of_every_request_is_written_to_each_copy_and_each_request_is_answered() {
+    fn sink_writes_every_request_to_each_copy_and_responds() {
         let dir = tempfile::tempdir().unwrap();
         let args = SinkArgs {
             dir: dir.path().to_owned(),

@@ -105,7 +105,7 @@ mod tests {
 
     /// The drill was stopped while a node was being stopped. The start found it running, and then it was gone for good.
     #[tokio::test]
-    async fn a_start_waits_for_a_stop_that_nobody_waits_for_any_more() {
+    async fn restore_waits_for_an_abandoned_stop_action() {
         let mut hook = Hook::from_program(Path::new("true")).unwrap();
         let mut stop = Command::new("cat").stdin(Stdio::piped()).spawn().unwrap();
         let until_closed = stop.stdin.take();
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_hook_that_fails_or_is_none_is_named() {
+    async fn failing_or_missing_hook_is_reported() {
         let failed = Hook::from_program(Path::new("false"))
             .unwrap()
             .inject(FaultKind::Pause, &[DrillNode::broker(2)])

@@ -38,7 +38,7 @@ fn report(gaps: &[(u16, u64)], records: RecordAudit) -> Report {
 }
 
 #[test]
-fn a_round_counts_with_its_worst_step_and_the_goal_with_the_worst_round() {
+fn round_uses_its_worst_step_and_the_goal_uses_the_worst_round() {
     let report = report(&[(1, 100), (1, 900), (2, 2100), (3, 700)], RecordAudit::default());
     assert_eq!(
         report.summary[&Phase::Gap],
@@ -69,7 +69,7 @@ fn a_lost_record_fails_the_drill() {
 }
 
 #[test]
-fn a_regression_is_more_than_a_fifth_and_more_than_the_tolerance() {
+fn regression_must_exceed_both_20_percent_and_the_tolerance() {
     let passes = |before, now| {
         let json = serde_json::to_string(&report(&[(1, before)], RecordAudit::default())).unwrap();
         let mut now = report(&[(1, now)], RecordAudit::default());
@@ -91,7 +91,7 @@ fn a_regression_is_more_than_a_fifth_and_more_than_the_tolerance() {
 }
 
 #[test]
-fn a_baseline_is_read_as_shells_save_it_and_must_be_of_the_same_drill() {
+fn baseline_accepts_shell_encodings_and_must_match_the_drill() {
     let json = serde_json::to_string_pretty(&report(&[(1, 100)], RecordAudit::default())).unwrap();
     let windows = format!("\u{feff}{}", json.replace('\n', "\r\n"));
     let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -116,7 +116,7 @@ fn a_baseline_is_read_as_shells_save_it_and_must_be_of_the_same_drill() {
 }
 
 #[test]
-fn what_the_cluster_says_stays_text_on_the_page() {
+fn html_report_escapes_text_from_the_cluster() {
     let page = html::page(&report(&[(1, 100)], RecordAudit::default()));
     assert!(!page.contains("<script") && !page.contains("<img") && page.contains("&lt;img"));
     assert_eq!(page.matches("<circle").count(), 3);
