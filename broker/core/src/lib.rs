@@ -1,9 +1,10 @@
-//! The data plane's decisions: replicas, in-sync sets, watermarks, waiters, fetching, following the metadata, groups,
-//! transactions, the broker's life, logins and the order of answers on a connection.
+//! The broker's decision logic: replicas, ISRs, high watermarks, produce waiters, fetching, metadata loading, groups,
+//! transactions, the broker lifecycle, SASL and response ordering on a connection.
 //!
-//! Every module is a step machine or a pure decision: something happened, so this must be done. The shell carries the
-//! effects out and reports back. Pure. Never here: IO, clocks, entropy, threads, async, hash order, floats, Kafka's
-//! wire types and error codes, the log's types, gRPC types. Time enters as [`time::Moment`], chance as an argument.
+//! Every module is a state machine or a pure function that turns events into effects. The shell executes the effects
+//! and reports the results. This crate must never contain I/O, clocks, entropy, threads, async code, hash ordering,
+//! floats, Kafka's wire types and error codes, the log's types or gRPC types. Time is passed in as [`time::Moment`],
+//! and randomness as an argument.
 #![deny(clippy::unwrap_used)]
 
 pub mod alter_partition;

@@ -1,14 +1,14 @@
-//! Whose log each name is. A topic and the next one of its name may lie in different lanes, and the later one may come
-//! before the earlier is known to be gone: the name goes to the later one at once, and what the earlier one still wants of
-//! its log concerns nobody.
+//! Tracks which topic ID owns each `<topic>-<partition>` directory when a topic is deleted and recreated. The two
+//! topics may be in different lanes, so the new one may appear before the old one's lane has seen the deletion. The new
+//! topic takes the name immediately, and the old topic's remaining operations on that log are ignored.
 //!
-//! Must not: touch a directory. The shell renames and removes, in the order in which it asks here.
+//! Must not: touch a directory. The shell renames and removes directories, in the order in which it calls this module.
 
 use std::collections::BTreeMap;
 
 use ids::TopicId;
 
-/// The names of the logs that this process has opened, and the topics that have them.
+/// The owning topic of each log name that this process has opened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogOwners<N: Ord>(BTreeMap<N, TopicId>);
 
@@ -18,19 +18,18 @@ impl<N: Ord> Default for LogOwners<N> {
     }
 }
 
-/// What is to be done about a log that lies under a name before a topic's log is opened under it.
+/// The kind of log found under a name before a topic's log is opened there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExistingLog {
-    /// It is this topic's: it is taken over.
+    /// The log belongs to this topic, and is reused.
     SameTopic,
-    /// The power was lost before anything was written into it: it is removed, and another one is made.
+    /// Power was lost before anything was written. The log is removed and created again.
     Uninitialized,
-    /// It is another topic's, or does not say whose: it is set aside and kept (L-22, BC-086, BC-087).
+    /// The log belongs to another topic or has no topic ID. It is renamed and kept (L-22, BC-086, BC-087).
     OtherTopic,
 }
 
-/// What a log that was found under a name is to the topic that wants the name: `found` is the topic that it says it
-/// belongs to.
+/// Classifies an existing log for the topic `expected`. `found` is the topic ID stored in the log.
 #[must_use]
 pub fn classify_existing_log(found: Option<TopicId>, is_empty: bool, expected: TopicId) -> ExistingLog {
     match found {
@@ -41,25 +40,26 @@ pub fn classify_existing_log(found: Option<TopicId>, is_empty: bool, expected: T
 }
 
 impl<N: Ord> LogOwners<N> {
-    /// Whether another topic's log is open under the name. Its lane has not heard yet that the topic is gone: its files are
-    /// to be deleted before the name is used.
+    /// Returns true if another topic's log is open under the name. That topic's lane has not seen the deletion yet, and
+    /// its files must be deleted before the name is reused.
     #[must_use]
     pub fn is_owned_by_other(&self, name: &N, by: TopicId) -> bool {
         self.0.get(name).is_some_and(|owner| *owner != by)
     }
 
-    /// Whether any topic's log was opened under the name.
+    /// Returns true if any topic's log was opened under the name.
     #[must_use]
     pub fn contains(&self, name: &N) -> bool {
         self.0.contains_key(name)
     }
 
-    /// A topic's log was opened, or made, under the name.
+    /// Records that a topic's log was opened or created under the name.
     pub fn claim(&mut self, name: N, topic: TopicId) {
         self.0.insert(name, topic);
     }
 
-    /// A topic's log is to be deleted. Whether the files under the name are its own; else they are a later topic's.
+    /// Releases the name of a log that is being deleted. Returns true if the files belong to this topic, and false if
+    /// they belong to a newer one.
     #[must_use]
     pub fn release(&mut self, name: &N, topic: TopicId) -> bool {
         let is_own = !self.is_owned_by_other(name, topic);
@@ -69,7 +69,7 @@ impl<N: Ord> LogOwners<N> {
         is_own
     }
 
-    /// Whether the name is still this topic's: no later one has taken it.
+    /// Returns true unless a newer topic has taken the name.
     #[must_use]
     pub fn is_owned_by(&self, name: &N, topic: TopicId) -> bool {
         !self.is_owned_by_other(name, topic)

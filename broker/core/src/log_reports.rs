@@ -1,22 +1,24 @@
-//! Of which logs a broker tells the controller with each heartbeat, so that an unclean election takes the best one and knows its
-//! price.
+//! Selects the logs that a broker reports in each heartbeat, so that an unclean election can pick the best log and
+//! count the records it loses.
 
 use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 
-/// As many as fit into a heartbeat with room to spare.
+/// A limit that fits comfortably into a heartbeat.
 const LEADERLESS_MAX: usize = 100_000;
-/// These only make a count better, and there are many of them whenever a topic of two replicas is rolled.
+/// A lower limit: these reports only improve a count, and a rolling restart produces many of them for topics with two
+/// replicas.
 const SOLE_ISR_MAX: usize = 10_000;
 
-/// Its replicas without a leader, and those that it leads with nobody else in sync.
+/// Returns the broker's leaderless partitions, and those that it leads as the only ISR member.
 pub fn partitions_to_report(image: &Image, me: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
     leaderless(image, me)
         .take(LEADERLESS_MAX)
         .chain(sole_isr_partitions(image, me).take(SOLE_ISR_MAX))
 }
 
-/// Whether the controller may be waiting for what `after` makes it say, or would not hear it if this broker died next.
+/// Returns true if `after` requires a report that the controller may be waiting for, or that would be lost if this
+/// broker failed next.
 #[must_use]
 pub fn needs_immediate_report(before: &Image, after: &Image, me: BrokerId) -> bool {
     let is_awaited =

@@ -8,39 +8,37 @@ use ids::{LeaderEpoch, Offset};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogStart(pub Offset);
 
-/// Where the next record will be written. An empty log has `start == end`.
+/// The offset of the next record to be written. An empty log has `start == end`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogEnd(pub Offset);
 
-/// Everything below is held by every in-sync replica and may be shown to consumers.
+/// The high watermark. Every in-sync replica has the records below it, and consumers may read them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HighWatermark(pub Offset);
 
-/// A leader epoch and the offset that follows its last record: an answer of the epoch history (L-51).
+/// A leader epoch and the offset after its last record: the result of a leader epoch cache lookup (L-51).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "OffsetAndEpoch")]
 pub struct EpochEndOffset {
-    /// The largest epoch of the history that is not above the one asked for.
+    /// The largest known epoch that is not above the requested one.
     pub epoch: LeaderEpoch,
     /// Exclusive end of that epoch.
     pub end: Offset,
 }
 
-/// What the core must know of a log, in offsets.
+/// The offsets of a log that the core needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "LogOffsetSnapshot")]
 pub struct LogOffsets {
-    /// First readable offset.
     pub start: LogStart,
-    /// Where the next record goes.
     pub end: LogEnd,
-    /// The watermark as last saved or learned; never above `end`.
+    /// The last checkpointed or learned high watermark. Never above `end`.
     pub high_watermark: HighWatermark,
 }
 
 impl LogOffsets {
-    /// The facts of a log as the disk has them. A saved watermark that lies outside of the log (the tail was lost, or
-    /// the start has moved since) is brought back into it.
+    /// Returns the offsets of a log recovered from disk. The checkpointed high watermark is clamped to the log, because
+    /// the tail may have been lost or the start may have moved.
     #[must_use]
     pub fn recovered(start: LogStart, end: LogEnd, checkpointed: HighWatermark) -> Self {
         assert!(

@@ -1,29 +1,32 @@
-//! Whether the next broker may go: only when every partition that counts on this one has it in sync. Whoever takes brokers away
-//! one at a time, with or without their disks, then never takes the last copy of anything that had more than one.
+//! Broker readiness: the next broker may be restarted only when this one is in the ISR of every partition that depends
+//! on it. Removing brokers one at a time, with or without their disks, then never removes the last copy of replicated
+//! data.
 
 use std::fmt;
 
 use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 
-/// How many partitions are named.
+/// The maximum number of partitions listed by name.
 const MAX_LISTED: usize = 3;
 
-/// The replicas of a broker that are counted on, and are not in sync.
+/// The replicas of a broker that should be in the ISR but are not.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OutOfSyncReplicas {
     pub count: usize,
-    /// So many of them have no leader to catch up with. They count: another broker may hold their last copy.
+    /// The number of them without a leader to catch up with. They count too, because another broker may have their last
+    /// copy.
     leaderless: usize,
     examples: Vec<String>,
 }
 
 impl OutOfSyncReplicas {
-    /// Those of a broker, if there are any. Nobody counts on a replica that a reassignment is still adding.
+    /// Returns the broker's out-of-sync replicas, if it has any. Replicas that a reassignment is still adding are
+    /// ignored.
     #[must_use]
     pub fn for_broker(image: &Image, broker: BrokerId) -> Option<OutOfSyncReplicas> {
         let mut found = OutOfSyncReplicas::default();
-        // Both come in order, so that nothing is looked up while all is well.
+        // Both iterators are sorted, so a healthy broker needs no lookups.
         let mut isr = image.lookup().with_isr_member(broker).peekable();
         for id in image.lookup().assigned_to(broker) {
             while isr.next_if(|other| *other < id).is_some() {}

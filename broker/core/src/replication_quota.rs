@@ -1,7 +1,9 @@
-//! How fast replicas outside of the ISR are copied, at one end of one broker (Q-5, F-16).
+//! The replication throttle for replicas outside the ISR, on the leader side or the follower side of one broker (Q-5,
+//! F-16).
 //!
-//! Time earns bytes, a second's worth at most; whoever finds some left takes what one fetch gives, and the next waits until that
-//! is paid. Must not count or hold back replicas that are in sync: producers wait for those.
+//! This is a token bucket that holds at most one second of bytes. A fetch that finds any tokens may take its full size,
+//! and the next fetch waits until that debt is paid. Must not count or throttle in-sync replicas, because producers
+//! wait for them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,25 +14,25 @@ use metadata::record::ConfigResource;
 
 const MICROS: i128 = 1_000_000;
 
-/// A partition, and the follower that it is copied to.
+/// A partition and the follower that it is replicated to.
 pub type ThrottledReplica = (PartitionId, BrokerId);
 
-/// One end's throttle.
+/// The leader-side or follower-side replication throttle.
 #[derive(Clone, Debug, Default)]
 #[doc(alias = "ReplicationQuotaManager")]
 pub struct ReplicationQuota {
-    /// Bytes a second.
+    /// Bytes per second.
     rate: u64,
-    /// The partitions for which it holds here; `None` is all of the topic.
+    /// The throttled partitions on this broker. `None` means all partitions of the topic.
     throttled_partitions: BTreeMap<TopicId, Option<BTreeSet<PartitionIndex>>>,
-    /// Millionths of bytes that were left when the last were taken.
+    /// The tokens left at the last update, in millionths of a byte.
     tokens: Option<(i128, Moment)>,
-    /// Where the leader's log ended then, for each copy.
+    /// The leader's log end offset at each replica's last fetch.
     leader_ends: BTreeMap<ThrottledReplica, Offset>,
 }
 
 impl ReplicationQuota {
-    /// Takes over what is configured for this broker. `own` is the rate of its file.
+    /// Applies the dynamic configuration for this broker. `own` is the rate from its configuration file.
     pub fn configure(&mut self, image: &Image, me: BrokerId, keys: ThrottleKeys, own: i64) {
         let layers = [ConfigResource::Broker(me), ConfigResource::ClusterDefault];
         let given = layers
@@ -55,13 +57,13 @@ impl ReplicationQuota {
             .retain(|(partition, _), _| self.throttled_partitions.contains_key(&partition.topic));
     }
 
-    /// Whether it holds for nothing.
+    /// Returns true if no partition is throttled.
     #[must_use]
     pub fn is_disabled(&self) -> bool {
         self.throttled_partitions.is_empty()
     }
 
-    /// Whether it holds for this copy.
+    /// Returns true if the throttle applies to this replica.
     #[must_use]
     pub fn is_throttled(&self, image: &Image, (partition, follower): ThrottledReplica) -> bool {
         let listed = self.throttled_partitions.get(&partition.topic);
@@ -74,8 +76,9 @@ impl ReplicationQuota {
             .is_some_and(|state| !state.isr.contains(&follower))
     }
 
-    /// Whether a copy that it covers, and that has come so far, must wait while `promised` bytes are about to be taken. One that
-    /// got everything last time does not: it is about to join, and the watermark waits for it.
+    /// Returns true if a throttled replica that fetches at `from` must wait, given `pending_bytes` that are about to be
+    /// recorded. A replica that got everything in its last fetch never waits: it is about to join the ISR, and the high
+    /// watermark waits for it.
     #[must_use]
     pub fn is_quota_exceeded(
         &self,
@@ -88,7 +91,7 @@ impl ReplicationQuota {
             && self.leader_ends.get(&replica).is_none_or(|end| from < *end)
     }
 
-    /// So much was copied, of a log that ends there.
+    /// Records `bytes` replicated from a log that ends at `end`.
     pub fn record(&mut self, replica: ThrottledReplica, bytes: u64, end: Offset, now: Moment) {
         self.tokens = Some((self.tokens(now) - i128::from(bytes) * MICROS, now));
         self.leader_ends.insert(replica, end);
@@ -104,7 +107,7 @@ impl ReplicationQuota {
     }
 }
 
-/// The partitions that a list names together with this broker.
+/// Returns the partitions that a throttled replica list assigns to this broker, or `None` for all.
 fn parse_throttled_replicas(list: &str, me: BrokerId) -> Option<BTreeSet<PartitionIndex>> {
     let own = |entry: &str| {
         let (partition, broker) = entry.trim().split_once(':')?;

@@ -1,4 +1,4 @@
-//! Builders for tests: small clusters, in the domain's words.
+//! Test builders for small clusters, partitions and logs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,6 +20,7 @@ use crate::replica::{IsrEligibility, MinIsr, ReplicaAssignment, ReplicaRegistrat
 
 pub const TOPIC: TopicId = TopicId(Uuid(0x0123_4567_89ab_4def_8123_4567_89ab_cdef));
 
+/// Returns the ID of a partition of the test topic.
 pub fn partition(index: i32) -> PartitionId {
     PartitionId {
         topic: TOPIC,
@@ -27,11 +28,12 @@ pub fn partition(index: i32) -> PartitionId {
     }
 }
 
+/// Returns the moment this many milliseconds after the start.
 pub fn at(milliseconds: u64) -> Moment {
     Moment::from_start(Duration::from_millis(milliseconds))
 }
 
-/// An empty start, this end, this watermark.
+/// Returns the offsets of a log that starts at 0.
 pub fn log(end: i64, high_watermark: i64) -> LogOffsets {
     LogOffsets {
         start: LogStart(Offset(0)),
@@ -40,12 +42,13 @@ pub fn log(end: i64, high_watermark: i64) -> LogOffsets {
     }
 }
 
+/// Converts numbers to broker IDs.
 pub fn brokers(ids: &[i32]) -> Vec<BrokerId> {
     ids.iter().copied().map(BrokerId).collect()
 }
 
-/// `orders-0` on the brokers `replicas`, all in sync, seen by `me`; leader epoch 5, partition epoch 9. The registered
-/// epoch of broker n is 100 + n.
+/// Returns the assignment of `orders-0` on broker `me`, with all `replicas` in sync, leader epoch 5 and partition
+/// epoch 9. Broker n has broker epoch 100 + n.
 pub fn assignment(me: i32, leader: Option<i32>, replicas: &[i32], min_isr: usize) -> ReplicaAssignment {
     let registered = |id: &i32| {
         let epoch = BrokerEpoch(100 + i64::from(*id));
@@ -70,6 +73,7 @@ pub fn assignment(me: i32, leader: Option<i32>, replicas: &[i32], min_isr: usize
     }
 }
 
+/// Returns a partition at epoch 0 with all replicas in sync.
 pub fn partition_state(leader: Option<i32>, replicas: &[i32]) -> Partition {
     Partition {
         replicas: brokers(replicas),
@@ -87,7 +91,7 @@ pub fn partition_state(leader: Option<i32>, replicas: &[i32]) -> Partition {
 }
 
 impl ReplicaAssignment {
-    /// With another state, one partition epoch later.
+    /// Changes the partition state and increments the partition epoch.
     pub fn with_state(mut self, change: impl FnOnce(&mut Partition)) -> Self {
         let state = Arc::make_mut(&mut self.state);
         state.epoch = state.epoch.next();
@@ -95,14 +99,14 @@ impl ReplicaAssignment {
         self
     }
 
-    /// With this broker in another standing; the partition's state is as before.
+    /// Changes a broker's ISR eligibility, leaving the partition state unchanged.
     pub fn with_eligibility(mut self, broker: i32, eligibility: IsrEligibility) -> Self {
         self.registrations.get_mut(&BrokerId(broker)).unwrap().eligibility = eligibility;
         self
     }
 }
 
-/// A cluster whose brokers 1 to `brokers` are unfenced; broker n has the epoch n - 1.
+/// Returns a cluster of the unfenced brokers 1 to `brokers`. Broker n has broker epoch n - 1.
 pub fn cluster(brokers: i32) -> Image {
     let mut image = Image::default();
     for id in 1..=brokers {
@@ -133,13 +137,14 @@ fn registered(id: i32, epoch: BrokerEpoch) -> BrokerRegistered {
     }
 }
 
+/// Replays records into an image.
 pub fn replay(image: &mut Image, records: impl IntoIterator<Item = Record>) {
     for record in records {
         image.replay(&record).unwrap();
     }
 }
 
-/// The topic `orders`; each partition led by the first of its replicas.
+/// Adds the topic `orders`. The first replica of each partition is its leader.
 pub fn with_orders(mut image: Image, partitions: &[&[i32]]) -> Image {
     replay(
         &mut image,
@@ -159,7 +164,7 @@ pub fn with_orders(mut image: Image, partitions: &[&[i32]]) -> Image {
     image
 }
 
-/// The same image after a change of one partition of `orders`.
+/// Returns the image after a change to one partition of `orders`.
 pub fn changed(image: &Image, index: i32, change: impl FnOnce(&mut PartitionChanged)) -> Image {
     let mut image = image.clone();
     let mut record = PartitionChanged::new(partition(index));
@@ -168,14 +173,14 @@ pub fn changed(image: &Image, index: i32, change: impl FnOnce(&mut PartitionChan
     image
 }
 
-/// The same image after partition `index` got this leader.
+/// Returns the image after a leader change of partition `index`.
 pub fn led_by(image: &Image, index: i32, leader: i32) -> Image {
     changed(image, index, |record| {
         record.leader = Some(LeaderChange::To(BrokerId(leader)))
     })
 }
 
-/// The same image after a broker was fenced.
+/// Returns the image after a broker is fenced.
 pub fn fenced(image: &Image, broker: i32) -> Image {
     let mut image = image.clone();
     let epoch = image.brokers[&BrokerId(broker)].epoch;
@@ -190,7 +195,7 @@ pub fn fenced(image: &Image, broker: i32) -> Image {
     image
 }
 
-/// The same image after a value was set.
+/// Returns the image after a configuration value is set.
 pub fn configured(image: &Image, resource: ConfigResource, key: &str, value: &str) -> Image {
     let mut image = image.clone();
     let record = Record::ConfigChanged {
@@ -202,7 +207,7 @@ pub fn configured(image: &Image, resource: ConfigResource, key: &str, value: &st
     image
 }
 
-/// A batch of one record.
+/// Returns a batch with one record.
 #[allow(dead_code, reason = "used below")]
 pub fn batch(term: u64, base_offset: i64, record: Record) -> MetadataBatch {
     MetadataBatch {

@@ -1,5 +1,5 @@
-//! Each planted defect breaks the law that guards against it, so the checks in `properties.rs` can fail. Runs with
-//! `--features mutants`; each test owns the one mutant that is selected meanwhile.
+//! Checks that each mutant violates the invariant that guards against it, which shows that the tests in `properties.rs`
+//! can fail. Run with `--features mutants`. Only one test selects a mutant at a time.
 #![cfg(feature = "mutants")]
 
 mod model;
@@ -13,7 +13,7 @@ use proptest::test_runner::{TestError, TestRunner};
 
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
 
-/// The first failure that a law reports while `mutant` is alive.
+/// Returns the first failure of a property while `mutant` is selected.
 fn first_failure<S: Strategy>(
     mutant: &str,
     strategy: &S,

@@ -1,4 +1,4 @@
-//! The laws of the data plane, over random histories.
+//! Property tests of replication and request ordering over random histories.
 
 mod model;
 
@@ -9,7 +9,7 @@ use model::log::{Log, Record};
 use model::{World, actions, connection};
 use proptest::prelude::*;
 
-/// Plants the fault that the environment names, if any.
+/// Selects the mutant that `MILLRACE_MUTANT` names, if any.
 fn select_mutant() {
     #[cfg(feature = "mutants")]
     if let Ok(name) = std::env::var("MILLRACE_MUTANT") {
@@ -17,8 +17,8 @@ fn select_mutant() {
     }
 }
 
-/// A log that begins with `common` and goes on under epochs of its own: of two that part, one leads in the even and one
-/// in the odd ones.
+/// Returns a log that starts with `common` and continues in its own epochs. Of two diverging logs, one uses even epochs
+/// and the other odd ones.
 fn diverged_log(common: &[Record], steps: &[u8], own: i32) -> Log {
     let mut log = Log::default();
     common.iter().for_each(|record| log.append(*record));
@@ -31,7 +31,7 @@ fn diverged_log(common: &[Record], steps: &[u8], own: i32) -> Log {
     log
 }
 
-/// Cuts a follower back as its leader's answers tell, until the histories agree; how often it was cut.
+/// Truncates a follower according to the leader's responses until the logs match. Returns the number of truncations.
 fn truncate_to_leader(follower: &mut Log, leader: &Log) -> Result<usize, String> {
     for truncations in 0.. {
         let Some(last) = follower.last_epoch() else {
@@ -63,7 +63,7 @@ fn truncate_to_leader(follower: &mut Log, leader: &Log) -> Result<usize, String>
     unreachable!("a log is cut only as long as there is something to cut")
 }
 
-/// So many cases at least; `PROPTEST_CASES` asks for more.
+/// Runs at least this many cases. `PROPTEST_CASES` can raise the number.
 fn config(cases: u32) -> ProptestConfig {
     let configured = ProptestConfig::default();
     ProptestConfig {
@@ -76,8 +76,8 @@ fn config(cases: u32) -> ProptestConfig {
 proptest! {
     #![proptest_config(config(400))]
 
-    /// F-22 to F-35 together: whatever happens, an in-sync replica holds all that was ever shown, what was shown never
-    /// changes, and healed replicas come to hold the same log, all of it committed.
+    /// F-22 to F-35: every in-sync replica has every record that was ever visible, visible records never change, and
+    /// after healing all replicas have the same fully committed log.
     #[test]
     fn committed_records_are_never_lost_and_logs_converge(min_isr in 1..3usize, script in actions(80)) {
         let mut world = World::new(min_isr);
@@ -87,8 +87,8 @@ proptest! {
         world.heal_and_converge().map_err(TestCaseError::fail)?;
     }
 
-    /// F-23: a follower whose history parts from its leader's is cut back, however often epochs changed on both sides,
-    /// until it holds a beginning of what the leader holds, and never loses what both have.
+    /// F-23: after any sequence of epoch changes, a diverged follower truncates to a prefix of the leader's log, and
+    /// never loses records that both have.
     #[test]
     fn a_diverged_follower_truncates_to_a_prefix_of_the_leaders_log(
         common in prop::collection::vec(0..2u8, 0..6),
@@ -114,7 +114,8 @@ proptest! {
         );
     }
 
-    /// A-12 as ruled: answers leave in order, a barrier stands alone, no batch overtakes another, nothing is forgotten.
+    /// responses are sent in order, a barrier runs alone, no batch overtakes another, and every request
+    /// completes.
     #[test]
     fn a_connection_keeps_its_order(script in connection::script(120)) {
         connection::check(&script).map_err(TestCaseError::fail)?;

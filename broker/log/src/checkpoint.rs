@@ -1,7 +1,7 @@
-//! Kafka's small text files: checkpoints, `partition.metadata`, the clean-shutdown marker.
+//! Kafka's small text files: checkpoints, `partition.metadata` and the clean shutdown marker.
 //!
-//! Pure text in and out, with the exact bytes that Kafka writes and reads (L-1, L-3, L-4, L-5). A file that cannot be
-//! understood is `None`: each caller knows what a missing one means. Must not: touch the disk.
+//! Formats and parses the exact bytes that Kafka uses (L-1, L-3, L-4, L-5). A file that cannot be parsed gives `None`,
+//! and each caller decides what a missing file means. Must not: touch the disk.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -14,14 +14,13 @@ use ids::{IncarnationId, LeaderEpoch, Offset, TopicId};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "CleanShutdownFileHandler")]
 pub struct CleanShutdown {
-    /// Epoch of the last broker process that served from here and shut down; `None` if it did not say.
+    /// The epoch of the last broker process that served from this directory, if the marker has one.
     pub broker_epoch: Option<i64>,
-    /// The processes since then that were stopped before they heard of an epoch of their own, the last one last. Kafka
-    /// does not write them.
+    /// Later processes that stopped before they received a broker epoch, oldest first. Kafka does not write this field.
     pub unserved: Vec<IncarnationId>,
 }
 
-/// `topic partition offset` per line.
+/// Formats an offset checkpoint, with `topic partition offset` on each line.
 pub(crate) fn format_offsets(offsets: &BTreeMap<TopicPartition, Offset>) -> String {
     let mut text = format!("0\n{}\n", offsets.len());
     for (partition, offset) in offsets {
@@ -42,7 +41,7 @@ pub(crate) fn parse_offsets(text: &str) -> Option<BTreeMap<TopicPartition, Offse
     })
 }
 
-/// `epoch startOffset` per line.
+/// Formats a leader epoch checkpoint, with `epoch startOffset` on each line.
 pub(crate) fn format_epochs(entries: &[EpochEntry]) -> String {
     let mut text = format!("0\n{}\n", entries.len());
     for entry in entries {
@@ -63,9 +62,9 @@ pub(crate) fn parse_epochs(text: &str) -> Option<Vec<EpochEntry>> {
     })
 }
 
-/// Version line, count line, then exactly that many entries.
+/// Parses a version line, a count line, and exactly that many entries.
 fn parse_lines<T, C: FromIterator<T>>(text: &str, entry: impl Fn(&str) -> Option<T>) -> Option<C> {
-    // A line that was cut off could still look like an entry, with a smaller number.
+    // A truncated line could still parse as an entry with a smaller number.
     let mut lines = text.strip_suffix('\n')?.split('\n');
     if lines.next()? != "0" {
         return None;
@@ -100,7 +99,7 @@ pub(crate) fn format_clean_shutdown(marker: &CleanShutdown) -> String {
     format!("{{\"version\":0,\"brokerEpoch\":{epoch}{unserved}}}")
 }
 
-/// Reads what [`format_clean_shutdown`] writes. A marker that says nothing else, as an old Kafka leaves it, still is one.
+/// Parses the output of [`format_clean_shutdown`]. An empty marker, as old Kafka versions write it, is valid too.
 pub(crate) fn parse_clean_shutdown(text: &str) -> CleanShutdown {
     CleanShutdown {
         broker_epoch: json_field(text, "brokerEpoch").and_then(parse_epoch),
@@ -110,7 +109,7 @@ pub(crate) fn parse_clean_shutdown(text: &str) -> CleanShutdown {
     }
 }
 
-/// What stands behind `"key":`.
+/// Returns the text after `"key":`.
 fn json_field<'a>(text: &'a str, key: &str) -> Option<&'a str> {
     let (_, rest) = text.split_once(&format!("\"{key}\""))?;
     rest.trim_start().strip_prefix(':').map(str::trim_start)
@@ -122,7 +121,7 @@ fn parse_epoch(value: &str) -> Option<i64> {
     digits.parse().ok().filter(|epoch| 0 <= *epoch)
 }
 
-/// The ids of a list; those that are none are left out.
+/// Parses a list of incarnation IDs, skipping invalid entries.
 fn parse_unserved(value: &str) -> Vec<IncarnationId> {
     let list = value.strip_prefix('[').and_then(|rest| rest.split_once(']'));
     let ids = list.map(|(ids, _)| ids.split(',')).into_iter().flatten();

@@ -1,23 +1,23 @@
-//! What a topic's configuration means to its log.
+//! The topic configuration that applies to a log.
 //!
-//! Must not: know key names or synonyms; the catalogue does.
+//! Must not: know key names or synonyms; the configuration catalogue does.
 
 use std::time::Duration;
 
 use host::WallMs;
 use wire::codec::Codec;
 
-/// Which time the records of a topic carry.
+/// The timestamp type of a topic's records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "TimestampType")]
 pub enum TimestampKind {
-    /// What the producer wrote (`message.timestamp.type=CreateTime`).
+    /// The producer's timestamp (`message.timestamp.type=CreateTime`).
     CreateTime,
-    /// When the leader appended (`LogAppendTime`).
+    /// The time of the leader's append (`LogAppendTime`).
     LogAppendTime,
 }
 
-/// How batches are stored (`compression.type` and the levels).
+/// The compression of stored batches (`compression.type` and the levels).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "BrokerCompressionType")]
 pub enum StoredCompression {
@@ -25,7 +25,7 @@ pub enum StoredCompression {
     Producer,
     /// Never compressed.
     Uncompressed,
-    /// gzip at a level 1..=9, or −1 for the library's own.
+    /// gzip at a level 1..=9, or −1 for the library's default.
     Gzip(i32),
     /// snappy in the framing of Kafka's Java client.
     Snappy,
@@ -36,7 +36,7 @@ pub enum StoredCompression {
 }
 
 impl StoredCompression {
-    /// The codec that the topic wants; `None` if it takes what came.
+    /// Returns the topic's codec, or `None` if it keeps the producer's.
     pub(crate) fn codec(self) -> Option<Codec> {
         match self {
             StoredCompression::Producer => None,
@@ -58,46 +58,45 @@ impl StoredCompression {
     }
 }
 
-/// What may remove records (`cleanup.policy`).
+/// A topic's `cleanup.policy`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CleanupPolicy {
-    /// Age and size.
+    /// Delete segments by age and size.
     Delete,
-    /// A newer record with the same key.
+    /// Delete records that have a newer record with the same key.
     Compact,
-    /// Both.
     CompactAndDelete,
-    /// Only a raised log start.
+    /// Delete only records below the log start offset.
     None,
 }
 
 impl CleanupPolicy {
-    /// Whether records must have keys.
+    /// Returns true if the log is compacted, so that records must have keys.
     pub fn compacts(self) -> bool {
         matches!(self, CleanupPolicy::Compact | CleanupPolicy::CompactAndDelete)
     }
 
-    /// Whether age and size delete segments (L-32).
+    /// Returns true if segments are deleted by age and size (L-32).
     pub fn deletes(self) -> bool {
         matches!(self, CleanupPolicy::Delete | CleanupPolicy::CompactAndDelete)
     }
 }
 
-/// When a log whose policy compacts is cleaned, and of what. `Default` gives Kafka's defaults.
+/// The compaction settings of a log. `Default` gives Kafka's defaults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CompactionConfig {
     /// `min.cleanable.dirty.ratio`, in millionths.
     pub min_dirty_ppm: u32,
     /// `min.compaction.lag.ms`.
     pub min_lag_ms: u64,
-    /// `max.compaction.lag.ms`; `None` is for ever.
+    /// `max.compaction.lag.ms`; `None` is unlimited.
     pub max_lag_ms: Option<u64>,
     /// `delete.retention.ms`.
     pub delete_retention_ms: u64,
 }
 
 impl CompactionConfig {
-    /// From when on a tombstone may go that is first cleaned at `time` (L-38).
+    /// Returns when a tombstone that is first cleaned at `time` may be removed (L-38).
     pub(crate) fn delete_horizon(&self, time: WallMs) -> WallMs {
         WallMs(time.0.saturating_add_unsigned(self.delete_retention_ms))
     }
@@ -121,7 +120,7 @@ pub struct LogConfig {
     pub segment_bytes: u32,
     /// A segment is rolled when its records span more than this (`segment.ms`).
     pub segment_ms: u64,
-    /// A random part of this is taken off `segment_ms`, per segment (`segment.jitter.ms`).
+    /// A random amount up to this is subtracted from `segment_ms` for each segment (`segment.jitter.ms`).
     pub segment_jitter_ms: u64,
     /// Bytes between two index entries (`index.interval.bytes`).
     pub index_interval_bytes: u32,
@@ -131,29 +130,30 @@ pub struct LogConfig {
     pub max_message_bytes: u32,
     /// `message.timestamp.type`.
     pub timestamp_type: TimestampKind,
-    /// How far behind the broker's clock a record may be (`message.timestamp.before.max.ms`).
+    /// The maximum age of a record's timestamp by the broker's clock (`message.timestamp.before.max.ms`).
     pub timestamp_before_max_ms: u64,
-    /// How far ahead of the broker's clock a record may be (`message.timestamp.after.max.ms`).
+    /// The maximum lead of a record's timestamp over the broker's clock (`message.timestamp.after.max.ms`).
     pub timestamp_after_max_ms: u64,
     /// `compression.type`.
     pub compression: StoredCompression,
     /// `cleanup.policy`.
     pub cleanup: CleanupPolicy,
-    /// Counts where that compacts.
+    /// Applies only if `cleanup` compacts.
     pub compaction: CompactionConfig,
     /// Records after which an append waits for a sync (`flush.messages`); `u64::MAX` is never.
     pub flush_messages: u64,
-    /// How long something may stay unsynced (`flush.ms`); `None` leaves it to the operating system.
+    /// The maximum time that data may stay unsynced (`flush.ms`); `None` leaves it to the operating system.
     pub flush_interval: Option<Duration>,
-    /// `retention.ms`; `None` keeps for ever.
+    /// `retention.ms`; `None` is unlimited.
     pub retention_ms: Option<u64>,
     /// `retention.bytes`; `None` is no limit.
     pub retention_bytes: Option<u64>,
-    /// How long the files of a segment stay after retention (`file.delete.delay.ms`).
+    /// The delay before the files of a deleted segment are removed (`file.delete.delay.ms`).
     pub file_delete_delay: Duration,
-    /// When an idle producer is forgotten (`producer.id.expiration.ms`).
+    /// The time after which an idle producer expires (`producer.id.expiration.ms`).
     pub producer_id_expiration_ms: u64,
-    /// Largest size to which one batch may decompress (`max.decompressed.message.bytes`): a few bytes could fill memory.
+    /// The maximum decompressed size of one batch (`max.decompressed.message.bytes`). Without it, a few bytes could
+    /// fill memory.
     pub max_decompressed_bytes: u32,
 }
 

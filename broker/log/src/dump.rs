@@ -1,7 +1,7 @@
-//! A segment file as text, for people: the batches, their records, their contents.
+//! Dumps a segment file as text: its batches, their records and their contents.
 //!
-//! The lines are those of Kafka's own dump tool, so that the two can be compared. Must not: need a log, an index or the
-//! file's neighbours.
+//! The format is that of Kafka's dump tool, so that the outputs can be compared. Must not: need a log, an index or any
+//! other file.
 
 use std::io::{self, Write};
 use std::path::Path;
@@ -15,43 +15,42 @@ use crate::log::record_timestamp;
 use crate::producer_state::increment_sequence;
 use crate::segment::{BatchScanner, ReadAhead, ScanError};
 
-/// How much is told.
+/// The level of detail of a dump.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Detail {
     /// One line per batch.
     Batches,
-    /// And one per record.
+    /// One line per batch and per record.
     Records,
-    /// With keys and values, as text.
+    /// Also keys and values, as text.
     Contents,
 }
 
-/// What was found on the way.
+/// The totals of a dump.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DumpSummary {
-    /// Whole batches.
+    /// Complete batches.
     pub batches: u64,
-    /// Records in them, as far as they could be read.
+    /// Readable records.
     pub records: u64,
-    /// Batches whose checksum does not fit, or whose records cannot be read.
+    /// Batches with a wrong checksum or unreadable records.
     pub bad_batches: u64,
-    /// Bytes behind the last whole batch.
+    /// Bytes after the last complete batch.
     pub trailing_bytes: u64,
 }
 
-/// What a segment ends with that is no whole batch.
+/// Bytes at the end of a segment that do not form a complete batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CorruptTail {
-    /// How many bytes.
     pub bytes: u64,
-    /// What is wrong with them.
     pub reason: String,
 }
 
-/// Shows every whole batch of a segment file with its position, in order; gives what stands behind the last one.
+/// Visits each complete batch of a segment file with its position, in order. Returns any invalid bytes after the last
+/// batch.
 ///
 /// # Errors
-/// The disk's, and those of `show`.
+/// I/O errors, and errors from `visit`.
 pub fn for_each_batch(
     disk: &dyn Disk,
     path: &Path,
@@ -79,14 +78,14 @@ pub fn for_each_batch(
 /// Writes a segment file as text.
 ///
 /// # Errors
-/// The disk's, and those of `out`. Damage is told in the text and in the summary.
+/// I/O errors of the disk or of `out`. Corruption is reported in the text and in the summary instead.
 pub fn dump_segment(
     disk: &dyn Disk,
     path: &Path,
     detail: Detail,
     out: &mut dyn Write,
 ) -> io::Result<DumpSummary> {
-    // Before anything is written: a file that is not there has no heading.
+    // Open the file first, so that a missing file prints no heading.
     disk.open(path, OpenMode::Read)?;
     writeln!(out, "Dumping {}", path.display())?;
     let name = path
@@ -152,7 +151,7 @@ fn write_batch(
     Ok(())
 }
 
-/// Whether all of them could be read.
+/// Writes the records of a batch. Returns true if all were readable.
 fn write_records(
     batch: &Batch,
     detail: Detail,
@@ -247,7 +246,7 @@ fn timestamp_type_name(batch: &Batch) -> &'static str {
     }
 }
 
-/// Far above any batch that a log accepts.
+/// The decompressed size limit, far above any batch that a log accepts.
 const MAX_BODY_BYTES: usize = 1024 * 1024 * 1024;
 
 #[cfg(test)]

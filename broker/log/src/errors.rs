@@ -1,6 +1,6 @@
-//! What can go wrong: refusals (the caller is wrong or late) and faults (the machine failed).
+//! The errors of the log: refusals (the request is invalid or stale) and faults (I/O failed).
 //!
-//! Must not: choose Kafka's error codes; the broker does that in one place, from these types.
+//! Must not: choose Kafka's error codes; the broker maps these types to codes in one place.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,49 +8,42 @@ use std::path::{Path, PathBuf};
 use crate::types::{CoordinatorEpoch, ProducerEpoch};
 use ids::{Offset, ProducerId};
 
-/// The machine failed.
+/// An I/O failure or data corruption.
 #[derive(Debug, thiserror::Error)]
 #[doc(alias = "KafkaStorageException")]
 pub enum LogFault {
-    /// No space left. Nothing was appended; the next append tries again.
+    /// The disk is full. Nothing was appended, and the next append tries again.
     #[error("no space left for {}", path.display())]
     DiskFull {
         /// The file that could not grow.
         path: PathBuf,
     },
-    /// The machine ran out of something else: descriptors, memory. Nothing is broken, and the next attempt may succeed.
+    /// Another resource ran out, such as file descriptors or memory. Nothing is damaged, and a retry may succeed.
     #[error("cannot {operation} {}: {source}", path.display())]
     Exhausted {
-        /// What was tried.
         operation: &'static str,
-        /// On what.
         path: PathBuf,
-        /// What the operating system said.
         source: io::Error,
     },
-    /// Any other error of the disk.
+    /// Any other I/O error.
     #[error("cannot {operation} {}: {source}", path.display())]
     Io {
-        /// What was tried, such as `append to`.
+        /// The attempted operation, such as `append to`.
         operation: &'static str,
-        /// On what.
         path: PathBuf,
-        /// What the operating system said.
         source: io::Error,
     },
-    /// Bytes on the disk are not what was written there.
+    /// The data on disk differs from what was written.
     #[error("{} is damaged at byte {position}: {reason}", path.display())]
     Corrupt {
-        /// The file.
         path: PathBuf,
         /// Byte position of the damage.
         position: u64,
-        /// What is wrong with it.
         reason: String,
     },
 }
 
-/// No descriptor left for the process, for the machine, and no buffer: the standard library has no names for them.
+/// EMFILE, ENFILE and ENOBUFS, for which the standard library has no `ErrorKind`.
 const EXHAUSTION_ERRNOS: [i32; 3] = [24, 23, 105];
 
 fn is_exhaustion(error: &io::Error) -> bool {
@@ -61,13 +54,13 @@ fn is_exhaustion(error: &io::Error) -> bool {
 }
 
 impl LogFault {
-    /// Whether the log directory cannot be used any more. What ran out comes back, and damaged bytes concern one log; of any
-    /// other error nobody knows what it leaves (L-55).
+    /// Returns true if the log directory is no longer usable. Exhausted resources come back, and corruption affects one
+    /// log. Any other error leaves the directory in an unknown state (L-55).
     pub fn is_log_dir_failure(&self) -> bool {
         matches!(self, LogFault::Io { .. })
     }
 
-    /// The file or directory that it is about.
+    /// Returns the affected file or directory.
     pub fn path(&self) -> &Path {
         match self {
             LogFault::DiskFull { path }
@@ -77,13 +70,13 @@ impl LogFault {
         }
     }
 
-    /// Whether something ran out, room included: whoever was refused may ask again.
+    /// Returns true if disk space, memory or file descriptors ran out. The caller may retry.
     pub fn is_retriable(&self) -> bool {
         matches!(self, LogFault::DiskFull { .. } | LogFault::Exhausted { .. })
     }
 
-    /// A sync of this log failed before, and no later one can vouch for what is there. That it did was told then; this is
-    /// over when the log is saved again.
+    /// Returns the error for a log whose earlier sync failed, so that later syncs prove nothing. The original failure
+    /// has already been reported. The condition ends when the unsynced data is rewritten.
     pub(crate) fn needs_rewrite(dir: &Path) -> LogFault {
         LogFault::Exhausted {
             operation: "sync",
@@ -120,82 +113,71 @@ impl LogFault {
     }
 }
 
-/// Why a cleaning ended before it was done.
+/// The reason why a compaction pass ended early.
 #[derive(Debug, thiserror::Error)]
 pub enum CleaningError {
-    /// Its log, or whoever cleans, does not want it any more.
+    /// The log or the cleaner cancelled the pass.
     #[error("compaction was cancelled")]
     Cancelled,
-    /// It would have taken the last room of the disk.
+    /// The pass would have used the last free disk space.
     #[error("not enough disk space for a cleaned segment next to the old one")]
     DiskFull,
-    /// A compressed record would take more memory than a cleaning has.
+    /// A decompressed record would exceed the memory limit of the pass.
     #[error(
         "a record before offset {before} decompresses to {size_bytes} bytes, more than the {limit_bytes} that \
              log.cleaner.dedupe.buffer.size allows"
     )]
     RecordTooLarge {
-        /// The end of its batch.
+        /// The end offset of the record's batch.
         before: Offset,
-        /// Decompressed.
+        /// The decompressed size.
         size_bytes: u64,
-        /// What a cleaning may take.
         limit_bytes: u64,
     },
-    /// A client gave one offset to more records than a cleaning has room for.
+    /// A client gave one offset to more records than fit in the offset map.
     #[error("offset {at} has more keys than fit in log.cleaner.dedupe.buffer.size")]
-    TooManyKeys {
-        /// That offset.
-        at: Offset,
-    },
-    /// The machine failed, or the log is damaged.
+    TooManyKeys { at: Offset },
+    /// An I/O failure, or a corrupt log.
     #[error(transparent)]
     Fault(#[from] LogFault),
 }
 
-/// Why one record of a batch was refused (R-26).
+/// The error of one record in a batch (R-26).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordError {
-    /// Place of the record within its batch, from 0.
+    /// The index of the record in its batch, from 0.
     pub batch_index: i32,
     pub reason: InvalidRecord,
 }
 
-/// What is wrong with a record.
+/// The reason why a record is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidRecord {
     /// A compacted topic needs keys (R-20).
     #[error("a compacted topic does not accept a record without a key")]
     MissingKey,
-    /// Too far from the broker's clock (R-21).
+    /// The timestamp is too far from the broker's clock (R-21).
     #[error("timestamp {actual} is outside the allowed range {oldest} to {newest}")]
-    TimestampOutOfRange {
-        /// The record's time.
-        actual: i64,
-        /// Oldest accepted.
-        oldest: i64,
-        /// Newest accepted.
-        newest: i64,
-    },
-    /// A client claims that the broker set the time (R-22).
+    TimestampOutOfRange { actual: i64, oldest: i64, newest: i64 },
+    /// A client set the timestamp type to LogAppendTime (R-22).
     #[error("only the broker may set the timestamp type LogAppendTime")]
     InvalidTimestampType,
 }
 
 impl InvalidRecord {
-    /// Whether the batch's error is the one about timestamps (R-26).
+    /// Returns true if this record makes the batch fail with a timestamp error (R-26).
     pub fn is_timestamp_error(&self) -> bool {
         !matches!(self, InvalidRecord::MissingKey)
     }
 }
 
-/// Why a batch was not appended. The names of the variants follow the rules of the produce path.
+/// The reason why a batch was not appended. The variants follow the rules of the produce path.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AppendRefusal {
-    /// The payload holds no whole batch (R-5).
+    /// The payload has no complete batch (R-5).
     #[error("the request contains no complete record batch")]
     NoBatch,
-    /// The payload holds more than one whole batch (R-5).
+    /// The payload has more than one complete batch (R-5).
     #[error("the request contains more than one record batch for a partition")]
     MultipleBatches,
     /// A batch of a format before version 2 (R-5, R-35).
@@ -206,40 +188,27 @@ pub enum AppendRefusal {
     },
     /// The client set a base offset (R-14).
     #[error("the batch has base offset {actual}, but it must be 0")]
-    BaseOffsetNotZero {
-        /// What it set.
-        actual: i64,
-    },
+    BaseOffsetNotZero { actual: i64 },
     /// Larger than `max.message.bytes` (R-15).
     #[error("the batch has {size_bytes} bytes, but max.message.bytes is {limit_bytes}")]
     BatchTooLarge {
         /// As received.
         size_bytes: u64,
-        /// The limit.
         limit_bytes: u64,
     },
-    /// Header or checksum wrong (R-5, R-16).
+    /// The header or the checksum is invalid (R-5, R-16).
     #[error("corrupt batch: {reason}")]
-    Corrupt {
-        /// What is wrong.
-        reason: &'static str,
-    },
-    /// Counts, deltas or records do not agree with each other (R-17).
+    Corrupt { reason: &'static str },
+    /// The counts, deltas or records are inconsistent (R-17).
     #[error("malformed batch: {reason}")]
-    Malformed {
-        /// What is wrong.
-        reason: &'static str,
-    },
+    Malformed { reason: &'static str },
     /// Only brokers write control batches (R-18).
     #[error("clients may not write control batches")]
     ControlBatch,
-    /// A producer id without a sequence (R-19).
+    /// The batch has a producer ID but no sequence number (R-19).
     #[error("the batch has producer ID {producer} but no sequence number")]
-    MissingSequence {
-        /// The id.
-        producer: ProducerId,
-    },
-    /// zstd from a client too old to read it back (R-6).
+    MissingSequence { producer: ProducerId },
+    /// The batch uses zstd, but the client's request version does not support it (R-6).
     #[error("zstd compression requires a newer Produce request version")]
     ZstdUnsupported,
     /// Codec number 5 to 7 (R-36).
@@ -248,19 +217,16 @@ pub enum AppendRefusal {
         /// Bits 0 to 2 of the attributes.
         id: u8,
     },
-    /// The compressed part cannot be decompressed, or only to more than the limit (R-36).
+    /// The records cannot be decompressed, or exceed the decompressed size limit (R-36).
     #[error("records cannot be decompressed: {reason}")]
-    DecompressionFailed {
-        /// What the codec said.
-        reason: String,
-    },
-    /// Some records of the batch are refused, and with them the whole batch (R-20, R-21, R-22, R-26).
+    DecompressionFailed { reason: String },
+    /// Some records are invalid, so the whole batch is rejected (R-20, R-21, R-22, R-26).
     #[error("{} records are invalid", records.len())]
     InvalidRecords {
-        /// Every refused record, in order.
+        /// The invalid records, in order.
         records: Vec<RecordError>,
     },
-    /// Larger than a segment may be (R-23).
+    /// Larger than `segment.bytes` (R-23).
     #[error("the batch has {size_bytes} bytes, but segment.bytes is {limit_bytes}")]
     RecordListTooLarge {
         /// Size as it would be stored.
@@ -268,84 +234,68 @@ pub enum AppendRefusal {
         /// `segment.bytes`.
         limit_bytes: u64,
     },
-    /// A newer incarnation of the producer has written (T-3).
+    /// A newer epoch of the producer has written to the log (T-3).
     #[error("epoch {actual} of producer {producer} is stale; the current epoch is {current}")]
     StaleProducerEpoch {
-        /// The id.
         producer: ProducerId,
-        /// The newest known.
         current: ProducerEpoch,
-        /// The batch's.
         actual: ProducerEpoch,
     },
-    /// A gap or a step back in a producer's sequence (T-4).
+    /// The producer's sequence numbers have a gap or go backwards (T-4).
     #[error("sequence number {actual} of producer {producer} is out of order; the last one was {current:?}")]
     OutOfOrderSequence {
-        /// The id.
         producer: ProducerId,
-        /// Last sequence known; `None` if nothing was written in this epoch.
+        /// The last sequence number, or `None` if nothing was written in this epoch.
         current: Option<i32>,
-        /// First sequence of the batch.
+        /// The batch's first sequence number.
         actual: i32,
     },
     /// A batch outside a transaction while the producer has one open here (T-7).
     #[error("producer {producer} cannot write outside a transaction while it has one open")]
-    TransactionOpen {
-        /// The id.
-        producer: ProducerId,
-    },
-    /// A marker has come since the coordinator was asked: the records would begin a transaction that nobody ends (T-20).
+    TransactionOpen { producer: ProducerId },
+    /// A marker arrived after verification, so the records would start a hanging transaction (T-20).
     #[error("the transaction of producer {producer} has already ended")]
-    TransactionEnded {
-        /// The id.
-        producer: ProducerId,
-    },
-    /// The coordinator was asked under another leadership, which cannot tell what markers came since.
+    TransactionEnded { producer: ProducerId },
+    /// The transaction was verified in another leader epoch, so markers since then are unknown.
     #[error("the transaction was verified in another leader epoch")]
     StaleGuard,
     /// A newer coordinator has written a marker for this producer (T-27).
     #[error("coordinator epoch {actual} is stale; the current epoch is {current}")]
     StaleCoordinatorEpoch {
-        /// The newest known.
         current: CoordinatorEpoch,
-        /// The marker's.
         actual: CoordinatorEpoch,
     },
-    /// A fetched batch does not continue this log (R-37).
+    /// A fetched batch does not start at the log end offset (R-37).
     #[error("the batch starts at offset {actual}, but the log end offset is {log_end}")]
     NotAtLogEnd {
-        /// Where this log ends.
         log_end: Offset,
         /// The batch's base offset.
         actual: Offset,
     },
 }
 
-/// An append failed.
+/// The error of an append.
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError {
-    /// The batch is at fault. Nothing was written.
+    /// The batch is invalid. Nothing was written.
     #[error(transparent)]
     Rejected(#[from] AppendRefusal),
-    /// The machine is at fault. Nothing was appended.
+    /// I/O failed. Nothing was appended.
     #[error(transparent)]
     Fault(#[from] LogFault),
 }
 
-/// Why nothing was read.
+/// The error of a read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The offset is not in the log (L-44).
     #[error("offset {requested} is outside the log's range {log_start} to {log_end}")]
     OffsetOutOfRange {
-        /// What was asked for.
         requested: Offset,
-        /// First offset that can be read.
         log_start: Offset,
-        /// Offset behind the last record.
         log_end: Offset,
     },
-    /// The machine is at fault.
+    /// I/O failed.
     #[error(transparent)]
     Fault(#[from] LogFault),
 }

@@ -1,6 +1,6 @@
-//! The machine that logs live on, and the files that they have there: how they are called, opened, replaced and removed.
+//! The host that stores logs, and helpers that name, open, replace and remove their files.
 //!
-//! Must not: know what is in a file.
+//! Must not: know the contents of a file.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -12,25 +12,24 @@ use host::{Disk, Entropy, File, OpenMode};
 use crate::errors::LogFault;
 use ids::Offset;
 
-/// Largest of Kafka's small text files that is read: 100,000 partitions with long names stay below.
+/// The size limit for Kafka's small text files. It is enough for 100,000 partitions with long names.
 const MAX_CHECKPOINT_BYTES: u64 = 64 * 1024 * 1024;
 
-/// Says whose a partition's directory is.
+/// The file with the topic ID of a partition directory.
 pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
-/// Says where each leader epoch began.
+/// The file with the start offset of each leader epoch.
 pub(crate) const EPOCH_CHECKPOINT: &str = "leader-epoch-checkpoint";
 
-/// What a file is called, behind its own name, while a cleaning writes it; once that is whole; and when it is to go (L-2).
+/// The suffixes of a file that compaction is writing, of one that is complete, and of one that is to be deleted (L-2).
 pub(crate) const CLEANED: &str = ".cleaned";
 pub(crate) const SWAP: &str = ".swap";
 pub(crate) const DELETED: &str = ".deleted";
 
-/// The machine that logs live on.
+/// The disk and the entropy source that logs use.
 #[derive(Clone)]
 pub struct LogHost {
-    /// Where the files are.
     pub disk: Arc<dyn Disk>,
-    /// Where the jitter of rolls comes from.
+    /// The source of segment roll jitter.
     pub entropy: Arc<dyn Entropy>,
 }
 
@@ -42,19 +41,19 @@ impl fmt::Debug for LogHost {
     }
 }
 
-/// The name of a segment's file: its base offset in 20 digits, and what it is (L-2).
+/// Returns the name of a segment file: its base offset in 20 digits, and a suffix (L-2).
 pub(crate) fn file_name(base: Offset, suffix: &str) -> String {
     format!("{:020}{suffix}", base.0)
 }
 
-/// A path with something behind its name.
+/// Appends a suffix to a path.
 pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut path = path.as_os_str().to_owned();
     path.push(suffix);
     path.into()
 }
 
-/// The offset in a file name of the given suffix.
+/// Parses the offset from a file name with the given suffix.
 pub(crate) fn parse_file_name(name: &str, suffix: &str) -> Option<Offset> {
     let digits = name.strip_suffix(suffix)?;
     if digits.len() != 20 || !digits.bytes().all(|b| b.is_ascii_digit()) {
@@ -63,13 +62,13 @@ pub(crate) fn parse_file_name(name: &str, suffix: &str) -> Option<Offset> {
     digits.parse().ok().map(Offset)
 }
 
-/// A file that is opened when it is needed, and can be given back.
+/// A file that is opened on demand and can be closed again.
 #[derive(Debug)]
 pub(crate) struct LazyFile {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     open: Mutex<Option<Arc<dyn File>>>,
-    /// Its name is another file's. Set and asked under the lock.
+    /// True if another file has taken this name. Accessed only under the lock.
     is_retired: AtomicBool,
 }
 
@@ -83,7 +82,7 @@ impl LazyFile {
         }
     }
 
-    /// This file, open, as it is called once it was renamed to `path`.
+    /// Returns this open file under the `path` that it will be renamed to.
     pub(crate) fn renamed(&self, path: PathBuf) -> Result<LazyFile, LogFault> {
         Ok(LazyFile {
             open: Mutex::new(Some(self.get()?)),
@@ -91,14 +90,14 @@ impl LazyFile {
         })
     }
 
-    /// Another file is about to get its name: who has it open goes on, nobody opens it any more.
+    /// Prevents further opens, because another file is about to take this name. Existing handles stay valid.
     pub(crate) fn retire(&self) {
         let mut open = self.open.lock().expect("no thread panics while it opens a file");
         *open = None;
         self.is_retired.store(true, Ordering::Relaxed);
     }
 
-    /// The same file with a handle of its own.
+    /// Returns the same file with a separate handle.
     pub(crate) fn duplicate(&self) -> LazyFile {
         LazyFile::new(self.disk.clone(), self.path.clone())
     }
@@ -107,23 +106,23 @@ impl LazyFile {
         &self.path
     }
 
-    /// The handle; the file must exist.
+    /// Returns the handle. The file must exist.
     pub(crate) fn get(&self) -> Result<Arc<dyn File>, LogFault> {
         self.get_with(OpenMode::Write)
     }
 
-    /// The handle; the file is created if needed.
+    /// Returns the handle, creating the file if needed.
     pub(crate) fn get_or_create(&self) -> Result<Arc<dyn File>, LogFault> {
         self.get_with(OpenMode::CreateOrWrite)
     }
 
-    /// A handle that is not kept here, unless there is one: for whoever goes through all files of a log.
+    /// Returns the cached handle, or opens one without caching it. Use it to scan all files of a log.
     pub(crate) fn get_uncached(&self) -> Result<Arc<dyn File>, LogFault> {
         let open = self.open.lock().expect("no thread panics while it opens a file");
         open.clone().map_or_else(|| self.open_file(OpenMode::Read), Ok)
     }
 
-    /// Its first bytes.
+    /// Reads the first `size_bytes` of the file.
     pub(crate) fn read_prefix(&self, size_bytes: usize) -> Result<Vec<u8>, LogFault> {
         let mut bytes = vec![0; size_bytes];
         if 0 < size_bytes {
@@ -155,19 +154,19 @@ impl LazyFile {
             .is_some()
     }
 
-    /// Closes the handle as soon as nobody else uses it.
+    /// Drops the cached handle. The file closes when its last user drops it.
     pub(crate) fn release(&self) {
         *self.open.lock().expect("no thread panics while it opens a file") = None;
     }
 
-    /// Removes the file, if it is there.
+    /// Removes the file if it exists.
     pub(crate) fn remove(&self) -> Result<(), LogFault> {
         self.release();
         remove_if_exists(&*self.disk, &self.path)
     }
 }
 
-/// Replaces a file as a whole for every process on this machine; durable only after a sync.
+/// Replaces a file atomically for all processes on this host. The change is durable only after a sync.
 pub(crate) fn replace_unsynced(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> Result<(), LogFault> {
     let temporary = with_suffix(path, ".tmp");
     let write = || {
@@ -187,7 +186,7 @@ pub(crate) fn remove_if_exists(disk: &dyn Disk, path: &Path) -> Result<(), LogFa
     }
 }
 
-/// All of a small file; `None` if there is none.
+/// Reads a small file. Returns `None` if it does not exist.
 pub(crate) fn read_if_exists(host: &LogHost, path: &Path) -> Result<Option<Vec<u8>>, LogFault> {
     match host.disk.read_file(path, MAX_CHECKPOINT_BYTES) {
         Ok(bytes) => Ok(Some(bytes)),
@@ -196,7 +195,7 @@ pub(crate) fn read_if_exists(host: &LogHost, path: &Path) -> Result<Option<Vec<u
     }
 }
 
-/// The same as text; `None` also where it is none.
+/// Reads a small text file. Returns `None` if it does not exist or is not UTF-8.
 pub(crate) fn read_text(host: &LogHost, path: &Path) -> Result<Option<String>, LogFault> {
     let bytes = read_if_exists(host, path)?;
     Ok(bytes.and_then(|bytes| String::from_utf8(bytes).ok()))

@@ -1,29 +1,27 @@
-//! Which leader epoch began where: the history by which diverging logs find their common point.
+//! The leader epoch cache: the start offset of each leader epoch, from which diverging logs find their common prefix.
 //!
-//! Epochs and start offsets both only grow. Must not: know who led.
+//! Both epochs and start offsets only increase. Must not: know which broker was the leader.
 
 use ids::{LeaderEpoch, Offset};
 
-/// The first offset that was written in an epoch.
+/// A leader epoch and its start offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EpochEntry {
-    /// The epoch.
     pub epoch: LeaderEpoch,
-    /// Where it began.
     pub start: Offset,
 }
 
-/// Answer to "where did this epoch end" (L-51).
+/// The result of looking up the end offset of an epoch (L-51).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "OffsetAndEpoch")]
 pub enum EpochEnd {
-    /// The history does not reach that epoch.
+    /// The cache is empty, or the requested epoch is newer than its latest one.
     Undefined,
-    /// The largest epoch up to the asked one, and the offset behind its last record.
+    /// The largest epoch up to the requested one, and the offset after its last record.
     At {
-        /// That epoch; the asked one itself if it is older than the history.
+        /// The requested epoch itself if it is older than all cached epochs.
         epoch: LeaderEpoch,
-        /// Where the next epoch begins, or the log end.
+        /// The start offset of the next epoch, or the log end offset.
         end: Offset,
     },
 }
@@ -36,7 +34,7 @@ pub struct LeaderEpochCache {
 }
 
 impl LeaderEpochCache {
-    /// A history from entries in any order; what contradicts growth is dropped as in [`LeaderEpochCache::assign`].
+    /// Builds a cache from entries in any order. Conflicting entries are dropped as in [`LeaderEpochCache::assign`].
     pub fn from_entries(entries: impl IntoIterator<Item = EpochEntry>) -> LeaderEpochCache {
         let mut cache = LeaderEpochCache::default();
         for entry in entries {
@@ -45,17 +43,17 @@ impl LeaderEpochCache {
         cache
     }
 
-    /// All entries, oldest first.
+    /// Returns all entries, oldest first.
     pub fn entries(&self) -> &[EpochEntry] {
         &self.entries
     }
 
-    /// The newest epoch.
+    /// Returns the newest epoch.
     pub fn latest(&self) -> Option<LeaderEpoch> {
         self.entries.last().map(|entry| entry.epoch)
     }
 
-    /// The epoch in which the record at `offset` was written.
+    /// Returns the epoch in which the record at `offset` was written.
     pub fn epoch_for_offset(&self, offset: Offset) -> Option<LeaderEpoch> {
         self.entries
             .iter()
@@ -64,8 +62,8 @@ impl LeaderEpochCache {
             .map(|entry| entry.epoch)
     }
 
-    /// Notes that `epoch` begins at `start`. Entries of the same or a later epoch, or at or behind `start`, are
-    /// wrong by that and go (L-52). Returns whether anything changed.
+    /// Records that `epoch` starts at `start`. Removes conflicting entries: those of the same or a later epoch, and
+    /// those at or after `start` (L-52). Returns whether anything changed.
     pub fn assign(&mut self, epoch: LeaderEpoch, start: Offset) -> EpochChange {
         if self.latest() == Some(epoch) && self.entries.last().is_some_and(|last| last.start <= start) {
             return EpochChange::None;
@@ -76,7 +74,7 @@ impl LeaderEpochCache {
         EpochChange::Changed
     }
 
-    /// Forgets what began at or behind `end`.
+    /// Removes the epochs that start at or after `end`.
     pub fn truncate_from_end(&mut self, end: Offset) -> EpochChange {
         let before = self.entries.len();
         self.entries.retain(|entry| entry.start < end);
@@ -87,7 +85,7 @@ impl LeaderEpochCache {
         }
     }
 
-    /// Forgets what ended before `start`; the epoch that covers `start` begins there now.
+    /// Removes the epochs that ended before `start`, and moves the start of the epoch that covers `start` there.
     pub fn truncate_from_start(&mut self, start: Offset) -> EpochChange {
         let covering = self.entries.iter().rposition(|entry| entry.start <= start);
         let Some(covering) = covering else {
@@ -101,12 +99,12 @@ impl LeaderEpochCache {
         EpochChange::Changed
     }
 
-    /// Forgets everything.
+    /// Removes all entries.
     pub fn clear(&mut self) {
         self.entries.clear();
     }
 
-    /// Where `epoch` ended in a log that ends at `log_end` (L-51).
+    /// Returns the end offset of `epoch` in a log that ends at `log_end` (L-51).
     pub fn end_offset_for(&self, epoch: LeaderEpoch, log_end: Offset) -> EpochEnd {
         let Some(latest) = self.latest() else {
             return EpochEnd::Undefined;
@@ -128,13 +126,11 @@ impl LeaderEpochCache {
     }
 }
 
-/// Whether an [`LeaderEpochCache`] has to be written to disk again.
+/// The effect of an operation on a [`LeaderEpochCache`]. A changed cache must be written to disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum EpochChange {
-    /// It is as it was.
     None,
-    /// It is not.
     Changed,
 }
 

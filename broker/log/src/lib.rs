@@ -1,22 +1,21 @@
-//! Durable ordered batches: the log of one partition in Kafka's own files, over [`host::Disk`].
+//! Durable, ordered record batches: the log of one partition in Kafka's file formats, over [`host::Disk`].
 //!
-//! One owner mutates a [`Log`]; any number of readers use its [`ReadView`], which never waits for the owner.
-//! A [`LogDir`] is the directory that the partitions' directories lie in, with its lock, identity, checkpoints
-//! and clean-shutdown marker. Everything here is synchronous; what must not run on the owner's thread is handed
-//! out as a [`SyncJob`] or a [`CleaningPass`].
+//! One owner mutates a [`Log`]. Any number of readers use its [`ReadView`], which never waits for the owner. A
+//! [`LogDir`] contains the partition directories, and has a lock, an identity, checkpoints and a clean shutdown marker.
+//! Everything is synchronous. Work that must not run on the owner's thread is handed out as a [`SyncJob`] or a
+//! [`CleaningPass`].
 //!
-//! From the top down, and imports run down only:
+//! The modules, from the top down; each imports only from those below it:
 //!
-//! - `dir/`: the directory of many logs; `glance` and `dump` look at logs from outside;
-//! - `recovery/`: opening a log, whatever the last process left;
-//! - `log/`: appending, rolling, cutting, deleting, moving and syncing; reading without the owner;
-//! - `cleaner/`: compaction, away from the owner;
-//! - `producer_state/`: who wrote what, and the transactions that are open or were aborted;
+//! - `dir/`: a log directory; `summary` and `dump` inspect logs from outside;
+//! - `recovery/`: opening a log, whatever state the last process left;
+//! - `log/`: appending, rolling, truncating, deleting, moving, syncing and reading;
+//! - `cleaner/`: compaction, off the owner's thread;
+//! - `producer_state/`: producer sequences, and open and aborted transactions;
 //! - `segment/`: the files of one segment;
-//! - `epochs`, `checkpoint`, `files`, `config`, `errors`, `types`: what all of them speak of.
+//! - `leader_epoch_cache`, `checkpoint`, `files`, `config`, `errors`, `types`: shared basics.
 //!
-//! What must never be in it: replicas, in-sync sets, requests, error codes, async, a clock or a file system of
-//! its own.
+//! This crate must never contain replicas, ISRs, requests, error codes, async code, or its own clock or file system.
 #![deny(clippy::unwrap_used)]
 
 mod checkpoint;

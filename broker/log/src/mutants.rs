@@ -1,7 +1,7 @@
-//! Planted faults, so that the checks of this project can show that they catch them. Compiled only with the cargo
-//! feature `mutants`, and inert until one is selected.
+//! Mutants: deliberate defects that show that this project's checks catch them. They are compiled only with the cargo
+//! feature `mutants`, and do nothing until one is selected.
 //!
-//! Never part of a release, and never a way to change behaviour that is meant.
+//! They are never part of a release, and never a way to change intended behaviour.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -19,7 +19,7 @@ static OLD_SEGMENTS_GO_FIRST: AtomicBool = AtomicBool::new(false);
 static ABORTED_NOT_INDEXED_AGAIN: AtomicBool = AtomicBool::new(false);
 static STABLE_PAST_OPEN_TRANSACTION: AtomicBool = AtomicBool::new(false);
 
-/// Switches a fault on for the life of the process. False when this crate has none of that name.
+/// Enables a mutant for the life of the process. Returns false if this crate has none of that name.
 #[must_use]
 pub fn select(name: &str) -> bool {
     let fault = match name {
@@ -42,67 +42,67 @@ pub fn select(name: &str) -> bool {
     true
 }
 
-/// A batch that repeats one in the log is appended again (breaks T-2).
+/// A duplicate batch is appended again (breaks T-2).
 pub(crate) fn duplicate_sequence_accepted() -> bool {
     DUPLICATE_SEQUENCE_ACCEPTED.load(Ordering::Relaxed)
 }
 
-/// A log that is opened knows nobody who wrote to it before (breaks L-21).
+/// An opened log has no state for its earlier producers (breaks L-21).
 pub(crate) fn producer_state_not_rebuilt() -> bool {
     PRODUCER_STATE_NOT_REBUILT.load(Ordering::Relaxed)
 }
 
-/// An orderly stop keeps the last batch of each producer, and no other that may come again (breaks T-10).
+/// A clean shutdown keeps only the last batch of each producer, although earlier ones may be resent (breaks T-10).
 pub(crate) fn orderly_stop_keeps_one_batch() -> bool {
     ORDERLY_STOP_KEEPS_ONE_BATCH.load(Ordering::Relaxed)
 }
 
-/// What a process reads that starts after a kill counts as written, though a sync of it may have failed (breaks L-17).
+/// After an unclean shutdown, readable data counts as durable although its sync may have failed (breaks L-17).
 pub(crate) fn unsynced_trusted_after_restart() -> bool {
     UNSYNCED_TRUSTED_AFTER_RESTART.load(Ordering::Relaxed)
 }
 
-/// A disk without room is taken for one that failed (breaks L-55).
+/// A full disk is treated as a failed disk (breaks L-55).
 pub(crate) fn full_disk_is_broken() -> bool {
     FULL_DISK_IS_BROKEN.load(Ordering::Relaxed)
 }
 
-/// Keys are known by three bits, so that one supersedes another (breaks L-37).
+/// Keys are hashed to three bits, so that different keys supersede each other (breaks L-37).
 pub(crate) fn keys_taken_for_one() -> bool {
     KEYS_TAKEN_FOR_ONE.load(Ordering::Relaxed)
 }
 
-/// A tombstone goes at its first cleaning, whoever has not seen it yet (breaks L-38).
+/// The first compaction pass removes a tombstone, even if consumers have not seen it (breaks L-38).
 pub(crate) fn tombstones_go_at_once() -> bool {
     TOMBSTONES_GO_AT_ONCE.load(Ordering::Relaxed)
 }
 
-/// The last batch of a producer goes like any other (breaks L-40).
+/// Compaction removes a producer's last batch like any other (breaks L-40).
 pub(crate) fn last_batch_of_producer_cleaned() -> bool {
     LAST_BATCH_OF_PRODUCER_CLEANED.load(Ordering::Relaxed)
 }
 
-/// What is not committed supersedes what is (breaks L-35).
+/// Uncommitted records supersede committed ones (breaks L-35).
 pub(crate) fn cleaned_past_watermark() -> bool {
     CLEANED_PAST_WATERMARK.load(Ordering::Relaxed)
 }
 
-/// A cleaned segment takes the place of the old ones before it is durable (breaks L-42).
+/// A cleaned segment replaces the old ones before it is durable (breaks L-42).
 pub(crate) fn cleaned_segment_not_synced() -> bool {
     CLEANED_SEGMENT_NOT_SYNCED.load(Ordering::Relaxed)
 }
 
-/// The old segments lose their names before the cleaned one is known to be whole (breaks L-42).
+/// The old segments are renamed before the cleaned one is marked complete (breaks L-42).
 pub(crate) fn old_segments_go_first() -> bool {
     OLD_SEGMENTS_GO_FIRST.load(Ordering::Relaxed)
 }
 
-/// Recovery empties the index of aborted transactions and does not fill it again (breaks L-9).
+/// Recovery empties the transaction index and does not rebuild it (breaks L-9).
 pub(crate) fn aborted_not_indexed_again() -> bool {
     ABORTED_NOT_INDEXED_AGAIN.load(Ordering::Relaxed)
 }
 
-/// Readers of what is committed are let past a transaction that is open (breaks F-7).
+/// `read_committed` consumers can read past an open transaction (breaks F-7).
 pub(crate) fn stable_past_open_transaction() -> bool {
     STABLE_PAST_OPEN_TRANSACTION.load(Ordering::Relaxed)
 }

@@ -1,8 +1,8 @@
-//! Where one segment ended and the next one began, noted until the earlier one is durable.
+//! Roll markers: files that record a segment roll until the earlier segment is durable.
 //!
-//! A power loss may leave the later segment and only a part of the earlier one. That looks like a gap that compaction or a tool
-//! left, in which nothing is missing. The note tells them apart: its name is there whenever that of the later segment is.
-//! Must not: outlive the sync that it waits for by more than one start.
+//! A power loss may keep the later segment but only part of the earlier one. That looks like a harmless gap from
+//! compaction or a tool. The marker tells the two cases apart, because it exists whenever the later segment does. Must
+//! not: outlive its sync by more than one startup.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use crate::files::{file_name, remove_if_exists};
 use crate::segment::Segment;
 use ids::Offset;
 
-/// Kafka does not look at such a file, and earlier versions of this program remove it at their start.
+/// Kafka ignores files with this suffix, and earlier versions of Millrace remove them at startup.
 pub(crate) const ROLL_MARKER: &str = ".joint.tmp";
 
-/// A segment is about to begin at `base`, up to which the one before holds records that are not durable.
+/// Creates the marker for a new segment at `base`, whose predecessor has unsynced records up to that offset.
 pub(crate) fn create(disk: &dyn Disk, dir: &Path, base: Offset) -> Result<(), LogFault> {
     let path = dir.join(file_name(base, ROLL_MARKER));
     disk.open(&path, OpenMode::CreateOrWrite)
@@ -25,7 +25,8 @@ pub(crate) fn create(disk: &dyn Disk, dir: &Path, base: Offset) -> Result<(), Lo
         .map_err(LogFault::io("create", &path))
 }
 
-/// What lies between the two offsets became durable. A note that cannot be removed does no harm: nothing is missing before it.
+/// Removes the markers between two offsets that became durable. A leftover marker is harmless, because no records are
+/// missing before it.
 pub(crate) fn remove_synced(
     disk: &dyn Disk,
     dir: &Path,

@@ -1,5 +1,6 @@
-//! The way of in-sync proposals to the controller: one request on its way per broker, everything that waits goes with
-//! the next, and a proposal is never given up, for it may have been carried out (R3.56).
+//! Queue of AlterPartition requests to the controller (Kafka's `AlterPartitionManager`). A broker has one request in
+//! flight, and the next request carries all queued ISR proposals. A proposal is never abandoned, because the controller
+//! may already have applied it (R3.56).
 
 #[cfg(test)]
 mod tests;
@@ -11,23 +12,23 @@ use ids::{Moment, PartitionId};
 
 use crate::replica::IsrProposal;
 
-/// After a request failed as a whole it is sent again so much later (R3.56).
+/// The delay before a failed request is retried (R3.56).
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
-/// Proposals of this broker's leaders.
+/// The ISR proposals of the partitions that this broker leads.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AlterPartitionManager {
     unsent: BTreeMap<PartitionId, IsrProposal>,
     in_flight: BTreeMap<PartitionId, IsrProposal>,
-    /// What was answered last, and when it was sent: the same proposal again is a retry.
+    /// The proposals of the last completed request, which was sent at `sent_at`. An identical proposal is a retry.
     completed: BTreeMap<PartitionId, IsrProposal>,
     sent_at: Moment,
     not_before: Moment,
 }
 
 impl AlterPartitionManager {
-    /// A leader proposes. A newer proposal of a partition replaces one that was not sent yet. One that was refused just
-    /// now is not sent again at once: what refused it needs a moment to change.
+    /// Queues a proposal, replacing an unsent one for the same partition. A proposal that was just rejected backs off
+    /// first, because the cause of the rejection needs time to change.
     pub fn submit(&mut self, proposal: IsrProposal) {
         if self.completed.get(&proposal.partition) == Some(&proposal) {
             self.not_before = self.not_before.max(self.sent_at.after(RETRY_BACKOFF));
@@ -35,12 +36,12 @@ impl AlterPartitionManager {
         self.unsent.insert(proposal.partition, proposal);
     }
 
-    /// The partition is led here no longer: nothing more is asked for it.
+    /// Drops the unsent proposal of a partition that this broker no longer leads.
     pub fn cancel(&mut self, partition: PartitionId) {
         self.unsent.remove(&partition);
     }
 
-    /// The next request, if one is due: everything that waits. None while one is on its way.
+    /// Returns all queued proposals as the next request, or `None` if no request is due or one is in flight.
     #[must_use]
     pub fn next_request(&mut self, now: Moment) -> Option<Vec<IsrProposal>> {
         if !self.in_flight.is_empty() || self.unsent.is_empty() || now < self.not_before {
@@ -51,19 +52,19 @@ impl AlterPartitionManager {
         Some(self.in_flight.values().cloned().collect())
     }
 
-    /// When [`Self::next_request`] is due; nothing if nothing waits, or a request is on its way.
+    /// Returns when [`Self::next_request`] is due, or `None` if nothing is queued or a request is in flight.
     #[must_use]
     pub fn next_send(&self) -> Option<Moment> {
         (self.in_flight.is_empty() && !self.unsent.is_empty()).then_some(self.not_before)
     }
 
-    /// Every partition of the request has its answer; the shell gives each to its replica.
+    /// Marks the in-flight request as completed. The shell passes each partition's result to its replica.
     pub fn completed(&mut self) {
         self.completed = std::mem::take(&mut self.in_flight);
     }
 
-    /// The request failed as a whole: refused at the top, not active, or lost. It goes out again, except where a newer
-    /// proposal has come meanwhile.
+    /// Requeues the in-flight request after a top-level error, an inactive controller or a lost response. A newer
+    /// proposal for the same partition takes precedence.
     pub fn on_request_failed(&mut self, now: Moment) {
         for (partition, proposal) in std::mem::take(&mut self.in_flight) {
             self.unsent.entry(partition).or_insert(proposal);

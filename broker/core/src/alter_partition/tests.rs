@@ -1,4 +1,4 @@
-//! Claims about the way of proposals to the controller, one test each (R3.56).
+//! Tests of the AlterPartition request queue (R3.56).
 
 use ids::{LeaderEpoch, PartitionEpoch};
 
@@ -46,8 +46,8 @@ fn a_failed_request_is_retried_after_50_ms() {
     );
 }
 
-/// A leader proposes the same again when it was refused for a passing reason (F-33), and a follower that is not eligible
-/// is proposed again with its next fetch: neither may become a tight loop.
+/// A leader repeats a proposal after a retriable error (F-33), and proposes an ineligible follower again on each fetch.
+/// Neither may become a tight loop.
 #[test]
 fn a_repeated_proposal_backs_off_before_it_is_sent_again() {
     let mut manager = AlterPartitionManager::default();

@@ -1,4 +1,4 @@
-//! A shard of either kind, and what goes into it and comes out.
+//! Wrappers that give group shards and transaction shards one set of requests, replies, records and effects.
 
 use ids::ProducerId;
 
@@ -7,27 +7,23 @@ use crate::group::{self, TxnCommit, TxnWrite};
 use crate::shard::{ReplyId, WriteId};
 use crate::transaction::{self, MarkerRequest, TxnMarker, TxnNotice, TxnResult};
 
-/// What the shell configures.
+/// The configuration of both coordinator types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// For groups.
     pub groups: group::Settings,
-    /// For transactions.
     pub transactions: transaction::Settings,
 }
 
-/// What one partition of an internal topic adds up to.
+/// The state built from one partition of `__consumer_offsets` or `__transaction_state`.
 #[derive(Clone, Debug)]
 #[doc(alias = "CoordinatorShard")]
 pub enum Shard {
-    /// Of `__consumer_offsets`.
     Groups(Box<group::Shard>),
-    /// Of `__transaction_state`.
     Transactions(Box<transaction::Shard>),
 }
 
 impl Shard {
-    /// One that has read nothing yet.
+    /// Creates an empty shard.
     #[must_use]
     pub fn new(kind: CoordinatorType, settings: Settings) -> Self {
         match kind {
@@ -38,7 +34,7 @@ impl Shard {
         }
     }
 
-    /// Takes in a record from the log, with the producer in whose transaction it was written.
+    /// Replays a record from the log. `producer` is set if the record was written in a transaction.
     pub fn replay(&mut self, record: Record, producer: Option<ProducerId>) {
         match (self, record, producer) {
             (Self::Groups(shard), Record::Group(record), None) => shard.replay(record),
@@ -50,14 +46,14 @@ impl Shard {
         }
     }
 
-    /// Takes in a marker from the log.
+    /// Replays a transaction marker from the log.
     pub fn replay_marker(&mut self, producer: ProducerId, txn_result: TxnResult) {
         if let Self::Groups(shard) = self {
             shard.replay_marker(producer, txn_result);
         }
     }
 
-    /// How many groups, or transactional ids, there are.
+    /// Returns the number of groups or transactional IDs.
     #[must_use]
     pub fn count(&self) -> usize {
         match self {
@@ -67,56 +63,49 @@ impl Shard {
     }
 }
 
-/// A question to a post.
+/// A request to a coordinator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// About a group.
     Group(group::Request),
-    /// About a transactional id.
     Transaction(transaction::Request),
 }
 
-/// Its answer, of the same kind.
+/// The reply to a [`Request`] of the same variant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// About a group.
     Group(group::Reply),
-    /// About a transactional id.
     Transaction(transaction::Reply),
 }
 
-/// One record of an internal topic.
+/// A record of `__consumer_offsets` or `__transaction_state`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
-    /// Of `__consumer_offsets`.
     Group(group::Record),
-    /// Of `__transaction_state`.
     Transaction(transaction::Record),
 }
 
-/// What one write appends.
+/// The contents of one write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WriteEntry {
-    /// Records, which may share their batch with those of other writes.
+    /// Records that may share a batch with the records of other writes.
     Records(Vec<Record>),
-    /// Records of a producer's transaction, in a batch of their own.
+    /// Offsets committed in a transaction. They need a batch of their own.
     TxnOffsets(TxnCommit, Vec<Record>),
-    /// The end of one.
+    /// The marker that ends a transaction.
     Marker(TxnMarker),
 }
 
-/// What must be done.
+/// An action for the shell to execute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Append this, in the order of the writes, and say what became of it.
+    /// Append the entry in write order, and report the outcome.
     Append(WriteId, WriteEntry),
-    /// Answer.
     Reply(ReplyId, Reply),
-    /// Write markers, and say of each partition once what became of it.
+    /// Write transaction markers, and report the result once for each partition.
     WriteMarkers(MarkerRequest),
-    /// Tell the operator of a group.
+    /// Log that a group's offsets have expired.
     Expired(group::ExpiredOffsets),
-    /// Tell the operator of transactions.
+    /// Log a transaction event.
     Notice(TxnNotice),
 }
 

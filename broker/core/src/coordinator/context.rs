@@ -1,13 +1,15 @@
-//! A coordinator's post: one partition of an internal topic under one leadership, from the first look into its log
-//! until that leadership is over.
+//! Coordinator state for one partition of `__consumer_offsets` or `__transaction_state` during one leader epoch:
+//! loading, active or failed.
 //!
 //! ```text
-//!  Posts::follow ─► Lead ─► Loading ── read, and committed up to there ──► Serving
-//!                              └────── it cannot be read ────────────────► Broken
+//!  apply_image ─► Elect ─► Loading ── log read and committed to its end ──► Active
+//!                             └────── log cannot be read ─────────────────► Failed
 //! ```
-//! A post serves only after everything in its log is read and committed: what a former leader acknowledged may lie above
-//! the watermark that this one knows of. Until then it says so: an offset that was committed is never unknown (BC-005).
-//! Must not: read a log, or know who waits for an answer.
+//! A coordinator serves only after its whole log is read and committed, because records that a former leader
+//! acknowledged may be above this leader's high watermark. Until then it reports that it is loading, so a committed
+//! offset is never reported as unknown (BC-005).
+//!
+//! Must not: read a log, or know which clients wait for a response.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,21 +28,19 @@ use crate::shard::{Now, ReplyId, WriteError, WriteId, WriteOutcome};
 use crate::transaction::{MarkerResult, TransactionVersion};
 use crate::{group, transaction};
 
-/// A pause of a coordinator's shell that is no accident of scheduling.
+/// The shortest delay of the shell that counts as a pause rather than as scheduling jitter.
 const MIN_PAUSE: Duration = Duration::from_millis(500);
 
-/// Why a coordinator gives no answer (G-1).
+/// The reason why a coordinator cannot handle a request (G-1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CoordinatorUnavailable {
-    /// Another broker coordinates this.
+    /// Another broker is the coordinator for this key.
     NotCoordinator,
-    /// The log is being read.
     LoadInProgress,
-    /// The log cannot be read.
     LoadFailed,
 }
 
-/// One partition of an internal topic that this broker leads.
+/// The coordinator of one internal topic partition that this broker leads.
 #[derive(Clone, Debug)]
 pub struct CoordinatorContext {
     leader_epoch: LeaderEpoch,
@@ -50,9 +50,9 @@ pub struct CoordinatorContext {
 #[derive(Clone, Debug)]
 enum ContextState {
     Loading {
-        /// What there was when it began.
+        /// The metadata image when loading started.
         image: Arc<Image>,
-        /// Topics that have gone since.
+        /// Topics deleted since loading started.
         deleted_topics: BTreeSet<TopicId>,
     },
     Failed,
@@ -60,7 +60,7 @@ enum ContextState {
 }
 
 impl CoordinatorContext {
-    /// A post whose log is about to be read; these topics there are.
+    /// Creates a context in the loading state. `image` lists the topics that exist now.
     #[must_use]
     pub fn new(leader_epoch: LeaderEpoch, image: Arc<Image>) -> Self {
         let deleted = BTreeSet::new();
@@ -73,14 +73,14 @@ impl CoordinatorContext {
         }
     }
 
-    /// Under which leadership.
+    /// Returns the leader epoch of this coordinator.
     #[must_use]
     pub fn leader_epoch(&self) -> LeaderEpoch {
         self.leader_epoch
     }
 
-    /// Its log is read and committed, or cannot be read. First of all, what was committed for topics that are no more is
-    /// forgotten, and transactions that were decided are finished.
+    /// Finishes loading; `shard` is `None` if the log could not be read. Before serving, the coordinator removes
+    /// offsets of deleted topics and completes prepared transactions.
     #[must_use]
     pub fn on_loaded(&mut self, shard: Option<Shard>, at: Now) -> Vec<Effect> {
         let ContextState::Loading {
@@ -112,7 +112,7 @@ impl CoordinatorContext {
         effects
     }
 
-    /// Before it is asked, and before a tick: see [`transaction::Shard::provide_producer_id`].
+    /// Calls [`transaction::Shard::provide_producer_id`]. Call it before each request and each tick.
     pub fn provide_producer_id(
         &mut self,
         image: &Image,
@@ -128,10 +128,10 @@ impl CoordinatorContext {
         }
     }
 
-    /// A client asks.
+    /// Handles a client request.
     ///
     /// # Errors
-    /// When it does not serve, or not that.
+    /// [`CoordinatorUnavailable`] if the coordinator is not active, or the request is for the other coordinator type.
     pub fn handle_request(
         &mut self,
         to: ReplyId,
@@ -151,7 +151,7 @@ impl CoordinatorContext {
         }
     }
 
-    /// What became of a write of this leadership.
+    /// Handles the outcome of a write made in this leader epoch.
     #[must_use]
     pub fn on_write_completed(&mut self, write: WriteId, outcome: WriteOutcome, at: Now) -> Vec<Effect> {
         match self.shard() {
@@ -165,7 +165,7 @@ impl CoordinatorContext {
         }
     }
 
-    /// What became of markers that this leadership asked for.
+    /// Handles the result of markers requested in this leader epoch.
     #[must_use]
     pub fn on_markers_written(&mut self, marker_result: MarkerResult, at: Now) -> Vec<Effect> {
         match self.shard() {
@@ -176,7 +176,7 @@ impl CoordinatorContext {
         }
     }
 
-    /// These topics are no more.
+    /// Removes the offsets of deleted topics, or remembers the topics until loading finishes.
     #[must_use]
     pub fn on_topics_deleted(&mut self, deleted: &BTreeSet<TopicId>, at: Now) -> Vec<Effect> {
         match &mut self.state {
@@ -192,7 +192,7 @@ impl CoordinatorContext {
         Vec::new()
     }
 
-    /// Time has passed, and nothing that came before waits.
+    /// Runs the timers that are due. Call it only when no earlier event is queued.
     #[must_use]
     pub fn tick(&mut self, at: Now) -> Vec<Effect> {
         let is_due = self.is_due(at.now);
@@ -203,7 +203,7 @@ impl CoordinatorContext {
         }
     }
 
-    /// When [`Self::tick`] is due.
+    /// Returns when [`Self::tick`] is due.
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
         match &self.state {
@@ -213,13 +213,13 @@ impl CoordinatorContext {
         }
     }
 
-    /// Whether that is now.
+    /// Returns true if [`Self::tick`] is due now.
     #[must_use]
     pub fn is_due(&self, now: Moment) -> bool {
         self.next_tick().is_some_and(|due| due <= now)
     }
 
-    /// The shell did not run for so long: that time was no member's silence.
+    /// Postpones group timers after a pause of the shell, so that the pause does not expire member sessions.
     pub fn postpone_timers(&mut self, pause: Duration) {
         if let Some(Shard::Groups(shard)) = self.shard() {
             shard.postpone_timers(pause);
@@ -238,31 +238,30 @@ fn convert_effects(effects: Vec<impl Into<Effect>>) -> Vec<Effect> {
     effects.into_iter().map(Into::into).collect()
 }
 
-/// How late a shell is that should have gone on at `expected`, if that is a pause to be excused.
+/// Returns how late the shell is compared with `expected`, if the delay is long enough to count as a pause.
 #[must_use]
 pub fn detect_pause(expected: Moment, now: Moment) -> Option<Duration> {
     Some(now.since(expected)).filter(|late| MIN_PAUSE <= *late)
 }
 
-/// Whether this replica leads under this epoch, and not merely the image says so.
+/// Returns true if the local replica, and not only the metadata image, is the leader in this epoch.
 #[must_use]
 pub fn is_leader_in_epoch(view: &ReplicaView, leader_epoch: LeaderEpoch) -> bool {
     view.leader_epoch == leader_epoch && matches!(view.serving, ServingState::Leader { .. })
 }
 
-/// Whether a part of a log is committed.
+/// The commit status of a log prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CommitStatus {
-    /// It is.
     Committed,
-    /// Replicas lack it.
+    /// Some in-sync replicas do not have it yet.
     Pending,
-    /// The leadership is over: only the next one will know.
+    /// The leader epoch has ended. Only the next leader can know the result.
     LeadershipLost,
 }
 
-/// Whether everything below `end` is committed, which a leadership may say of its own log only. To be asked again
-/// whenever the watermark or the role moves.
+/// Returns whether everything below `end` is committed. The result is valid only within the same leader epoch. Check
+/// again whenever the high watermark or the role changes.
 #[must_use]
 pub fn commit_status(
     view: &ReplicaView,
@@ -280,8 +279,8 @@ pub fn commit_status(
     }
 }
 
-/// Up to where the log of a post is read: to its end. Nothing comes behind it meanwhile, for only the leader appends, and
-/// whoever would ask it to is what is being loaded.
+/// Returns the offset up to which a coordinator loads its log: the log end offset. Nothing is appended meanwhile,
+/// because only the loading coordinator writes to this log.
 #[must_use]
 pub fn load_end_offset(log: LogOffsets) -> Offset {
     if mutants::is_selected(Mutant::OffsetsLoadedToWatermark) {
@@ -290,7 +289,8 @@ pub fn load_end_offset(log: LogOffsets) -> Offset {
     log.end.0
 }
 
-/// What the end of its wait means to a write that is in the log: it counts as soon as it is committed, whoever still waits.
+/// Converts the outcome of a replication wait. The write is already in the log, so it takes effect once it is
+/// committed, even if no client is still waiting.
 #[must_use]
 pub fn write_outcome_for(wait: WaitOutcome) -> WriteOutcome {
     match wait {
@@ -299,7 +299,7 @@ pub fn write_outcome_for(wait: WaitOutcome) -> WriteOutcome {
     }
 }
 
-/// Why nothing was appended (G-2).
+/// Converts the reason why an append was rejected (G-2).
 #[must_use]
 pub fn write_error_for(reason: ProduceRefusal) -> WriteError {
     match reason {
@@ -308,22 +308,22 @@ pub fn write_error_for(reason: ProduceRefusal) -> WriteError {
     }
 }
 
-/// A post that this broker takes up, or gives up.
+/// A coordinator role that this broker gains or loses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CoordinatorChange {
-    /// It does not lead the partition any longer, or under another epoch.
+    /// This broker no longer leads the partition, or leads it in another epoch.
     Resign(PartitionId),
-    /// It leads from now on.
+    /// This broker has become the leader.
     Elect(CoordinatorType, PartitionId, LeaderEpoch),
 }
 
-/// The posts that this broker has taken up.
+/// The coordinator partitions that this broker leads.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CoordinatorContexts(BTreeMap<PartitionId, (CoordinatorType, LeaderEpoch)>);
 
 impl CoordinatorContexts {
-    /// What the image changes, in order. `leads` says whether the storage has taken up a leadership: one that is behind
-    /// will be there with one of the next images.
+    /// Returns the changes that `image` causes, in order. `is_leader` tells whether storage has already become leader
+    /// in that epoch. If it has not, the coordinator is elected with a later image.
     #[must_use]
     pub fn apply_image(
         &mut self,

@@ -1,7 +1,7 @@
-//! What coordinators of every kind are to a shell: a [`CoordinatorContext`] for each partition of their internal topics that this broker leads,
-//! which is loaded, asked, and told what became of its writes.
+//! The interface between the shell and both coordinator types. Each internal topic partition that this broker leads has
+//! a [`CoordinatorContext`], which the shell loads and then feeds with requests and write outcomes.
 //!
-//! Decisions are [`crate::group`]'s and [`crate::transaction`]'s. Must not: make one, or read a log.
+//! The logic is in [`crate::group`] and [`crate::transaction`]. Must not: make their decisions, or read a log.
 
 mod any_shard;
 mod context;

@@ -1,4 +1,4 @@
-//! Which partition of an internal topic a key belongs to, and who coordinates it.
+//! Maps a group ID or transactional ID to its internal topic partition and its coordinator.
 
 use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::{Image, Partition};
@@ -9,20 +9,18 @@ pub const GROUP_METADATA_TOPIC: &str = "__consumer_offsets";
 /// The internal topic of the transaction coordinator.
 pub const TRANSACTION_STATE_TOPIC: &str = "__transaction_state";
 
-/// What a coordinator coordinates.
+/// The type of a coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CoordinatorType {
-    /// Groups and their offsets.
     Groups,
-    /// Transactional ids.
     Transactions,
 }
 
 impl CoordinatorType {
-    /// All of them.
+    /// All coordinator types.
     pub const ALL: [Self; 2] = [Self::Groups, Self::Transactions];
 
-    /// What operators call its coordinator.
+    /// Returns the name that operators use for this coordinator type.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -31,7 +29,7 @@ impl CoordinatorType {
         }
     }
 
-    /// Its internal topic.
+    /// Returns the name of the coordinator's internal topic.
     #[must_use]
     pub fn topic(self) -> &'static str {
         match self {
@@ -41,7 +39,8 @@ impl CoordinatorType {
     }
 }
 
-/// The partition that a group or a transactional id belongs to, if its topic exists: its leader is the coordinator.
+/// Returns the partition of a group ID or transactional ID, if the internal topic exists. The partition's leader is the
+/// coordinator.
 #[must_use]
 pub fn coordinator_partition<'a>(
     image: &'a Image,
@@ -58,22 +57,22 @@ pub fn coordinator_partition<'a>(
     topic.partitions.get(&index).map(|partition| (id, &**partition))
 }
 
-/// The partition of `key` among `count`: Java's `String.hashCode` over UTF-16 units, its absolute value, the rest.
-/// Nothing if there are no partitions.
+/// Returns the partition of `key`: the absolute value of Java's `String.hashCode` (over UTF-16 units) modulo `count`.
+/// Returns `None` if there are no partitions.
 #[must_use]
 pub fn partition_for(key: &str, count: i32) -> Option<i32> {
     let hash = key.encode_utf16().fold(0i32, |hash, unit| {
         hash.wrapping_mul(31).wrapping_add(i32::from(unit))
     });
-    // Java has no absolute value of the least number; Kafka takes 0 for it.
+    // `i32::MIN` has no absolute value; Kafka uses 0 for it.
     hash.checked_abs()
         .unwrap_or(0)
         .checked_rem(count)
         .filter(|_| 0 < count)
 }
 
-/// The partition under whose post a key is looked for here, if the image says that it is coordinated here. Where there is
-/// no such post yet, it is about to be loaded.
+/// Returns the partition of `key` if the image makes this broker its coordinator. If that partition has no context yet,
+/// it is about to be loaded.
 #[must_use]
 pub fn local_coordinator_partition(
     image: &Image,

@@ -1,4 +1,4 @@
-//! A post from the first look into its log to the end of its leadership, and which posts there are.
+//! Tests of a coordinator context from loading to resignation, and of coordinator elections.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ fn fetch_offsets(context: &mut CoordinatorContext) -> Result<Vec<Effect>, Coordi
     context.handle_request(ReplyId(1), request, Now::default())
 }
 
-/// A shard in whose log an offset of this topic is.
+/// Returns a shard whose log contains an offset of this topic.
 fn shard_with(topic: TopicId) -> Shard {
     let mut fixture = Fixture::new(settings());
     let mut request = commit(0, 7);
@@ -84,7 +84,7 @@ fn loading_removes_offsets_of_deleted_topics() {
     assert_eq!(load(&Arc::default(), &[]), 1, "it had gone before");
 }
 
-/// The record of an offset with an end of its own has no place for the topic's id.
+/// The record format for an offset with an explicit expiry time has no topic ID field.
 #[test]
 fn an_offset_without_a_topic_id_is_removed_with_its_topic() {
     let load = |image: Image| {

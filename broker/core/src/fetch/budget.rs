@@ -1,36 +1,36 @@
-//! How many bytes each partition of a fetch may give, and whether the answer goes out at once (F-10 to F-12).
+//! Byte limits of a fetch: how much each partition may return, and whether to respond immediately (F-10 to F-12).
 
 use std::time::Duration;
 
-/// A size on the wire that must not be negative, and is.
+/// A size in a request that is negative but must not be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("invalid negative size: {0} bytes")]
 pub struct NegativeSize(pub i32);
 
-/// The sizes of one fetch request.
+/// The size limits of one fetch request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchLimits {
-    /// The request's own limit, in bytes; absent before Fetch had one.
+    /// The request's limit in bytes. Old Fetch versions have none.
     pub request_max: Option<u64>,
     /// `fetch.max.bytes`.
     pub broker_max: u64,
-    /// What the quota of the reader leaves, in bytes.
+    /// The bytes that the client's quota still allows.
     pub quota_max: u64,
-    /// How much must be there before the answer goes out.
+    /// The minimum number of bytes to wait for before responding.
     pub min_bytes: u64,
 }
 
-/// What one partition may give.
+/// The byte limit for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionLimit {
-    /// Up to so many bytes, but at least one whole batch, however large: nothing has been found so far, and a reader
-    /// must always get on (F-11).
+    /// Up to this many bytes, but at least one whole batch of any size. Applies while the response is empty, so that
+    /// the client always makes progress (F-11).
     OneBatchOrUpTo(u64),
-    /// Up to so many bytes; nothing at all if the first batch does not fit (F-11).
+    /// Up to this many bytes, or nothing if the first batch does not fit (F-11).
     UpTo(u64),
 }
 
-/// What has been used of a request's bytes. Partitions ask in the order in which they are read.
+/// The bytes used and remaining in one fetch request. Partitions draw on it in the order in which they are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchBudget {
     remaining: u64,
@@ -38,17 +38,17 @@ pub struct FetchBudget {
     bytes_read: u64,
 }
 
-/// What was found over all partitions, besides bytes.
+/// The result of reading all partitions, apart from the byte count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadOutcome {
-    /// Nothing that the reader must know before more records come.
+    /// Nothing needs to be reported before more records arrive.
     Normal,
     /// Some partition has an error, a diverging epoch or a preferred replica.
     RespondImmediately,
 }
 
 impl FetchBudget {
-    /// The whole budget of a request (F-10).
+    /// Creates the full budget of a request (F-10).
     #[must_use]
     pub fn new(sizes: FetchLimits) -> Self {
         let max = sizes
@@ -63,10 +63,10 @@ impl FetchBudget {
         }
     }
 
-    /// What the next partition may give, given its own limit.
+    /// Returns the limit for the next partition, given that partition's own limit.
     ///
     /// # Errors
-    /// [`NegativeSize`]: the partition is answered with an error of its own (F-10).
+    /// [`NegativeSize`]: the response has an error for this partition only (F-10).
     pub fn next_partition(&self, partition_max: i32) -> Result<PartitionLimit, NegativeSize> {
         let limit = u64::try_from(partition_max).map_err(|_| NegativeSize(partition_max))?;
         let limit = limit.min(self.remaining);
@@ -77,7 +77,7 @@ impl FetchBudget {
         })
     }
 
-    /// A partition gave so many bytes. The first one may give more than is left.
+    /// Records the bytes read from a partition. Only the first partition with records may exceed the budget.
     pub fn consume(&mut self, bytes: u64) {
         assert!(
             self.bytes_read == 0 || bytes <= self.remaining,
@@ -87,19 +87,20 @@ impl FetchBudget {
         self.bytes_read += bytes;
     }
 
-    /// Bytes given so far.
+    /// Returns the bytes read so far.
     #[must_use]
     pub fn bytes_read(&self) -> u64 {
         self.bytes_read
     }
 
-    /// How much must be there before a waiting fetch is answered.
+    /// Returns the number of bytes that completes a delayed fetch.
     #[must_use]
     pub fn min_bytes(&self) -> u64 {
         self.min_bytes
     }
 
-    /// Whether the answer goes out at once (F-12); else it waits until more comes, or `max_wait` is over.
+    /// Returns true if the response should be sent now (F-12). Otherwise the fetch waits for more data or until
+    /// `max_wait` has passed.
     #[must_use]
     pub fn should_respond_now(&self, max_wait: Duration, partitions: usize, outcome: ReadOutcome) -> bool {
         max_wait.is_zero()

@@ -1,5 +1,5 @@
-//! When a fetch that waits is answered (F-13), and what wakes it (F-14). On waking, the partitions are read again;
-//! here it is only decided whether that is worth it.
+//! Decides when a delayed fetch completes (F-13) and which events wake it (F-14), like Kafka's `DelayedFetch`. The
+//! shell reads the partitions again on completion; this module only decides whether that is worthwhile.
 
 use ids::{LeaderEpoch, Offset, PartitionId};
 
@@ -7,79 +7,71 @@ use super::FetchIsolation;
 use crate::offsets::EpochEndOffset;
 use crate::replica::{ReplicaView, ServingState};
 
-/// A place in a log, precise enough to count bytes between two of them.
+/// A position in a log, precise enough to count the bytes between two positions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "LogOffsetMetadata")]
 pub struct LogPosition {
-    /// The record.
     pub offset: Offset,
-    /// The segment that holds it, by its base offset.
+    /// The base offset of the segment.
     pub segment: Offset,
     /// Byte position within the segment.
     pub byte: u64,
 }
 
-/// One partition of a fetch that waits, as it was when the wait began.
+/// One partition of a delayed fetch, as it was when the wait started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "FetchPartitionStatus")]
 #[doc(alias = "DelayedFetch")]
 pub struct DelayedFetchPartition {
-    /// Which partition.
     pub partition: PartitionId,
-    /// From where it is read.
+    /// The position to read from.
     pub from: LogPosition,
-    /// Up to which end.
     pub bound: FetchIsolation,
-    /// At most so many bytes count (the request's limit for the partition).
+    /// The request's byte limit for this partition.
     pub max_bytes: u64,
-    /// The leadership under which the wait began.
+    /// The leader epoch when the wait started.
     pub leader_epoch: LeaderEpoch,
-    /// Whether it was read at the leader.
     pub at_leader: AtLeader,
 }
 
-/// Where a read was served.
+/// The role of the replica that served a read: leader (`Yes`) or follower (`No`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AtLeader {
-    /// By the leader.
     Yes,
-    /// By a follower.
     No,
 }
 
-/// What a partition looks like on waking.
+/// The state of a partition when a delayed fetch wakes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PartitionSnapshot<'a> {
-    /// The replica; absent if it has left this broker.
+    /// `None` if the replica is no longer on this broker.
     pub view: Option<&'a ReplicaView>,
-    /// Where the reader's bound is now.
+    /// The current end of what the client may read.
     pub bound: LogPosition,
-    /// The reader's history leaves ours here.
+    /// Set if the client's log diverges from the local log.
     pub diverging: Option<EpochEndOffset>,
-    /// Whether the reader's traffic is held back at the moment: it then gets nothing and does not end the wait (F-16).
+    /// A throttled replica gets no data and does not complete the fetch (F-16).
     pub throttled: Throttled,
 }
 
-/// Whether a replica's traffic is held back (F-16).
+/// The replication throttle state of a fetching replica (F-16).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Throttled {
-    /// It is.
     Yes,
-    /// It is not.
     No,
 }
 
-/// What one partition adds to a waiting fetch.
+/// The contribution of one partition to a delayed fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionReadiness {
-    /// Answer now: the reader must be told something.
+    /// Respond now, because the client must be notified of a change.
     CompleteNow,
-    /// So many bytes are there.
+    /// This many bytes are available.
     Bytes(u64),
 }
 
 impl DelayedFetchPartition {
-    /// Looks at the partition again (F-13).
+    /// Checks the partition again (F-13).
     #[must_use]
     pub fn readiness(&self, now: &PartitionSnapshot<'_>) -> PartitionReadiness {
         let Some(view) = now.view else {
@@ -92,13 +84,13 @@ impl DelayedFetchPartition {
             return PartitionReadiness::CompleteNow;
         }
         if now.bound.offset < self.from.offset {
-            return PartitionReadiness::CompleteNow; // The log was truncated below the reader.
+            return PartitionReadiness::CompleteNow; // The log was truncated below the fetch offset.
         }
         if now.throttled == Throttled::Yes {
             return PartitionReadiness::Bytes(0);
         }
         if self.from.segment < now.bound.segment {
-            return PartitionReadiness::CompleteNow; // A segment was rolled: at least the rest of the old one is there.
+            return PartitionReadiness::CompleteNow; // A segment was rolled, so at least the rest of the old segment is available.
         }
         if now.bound.offset == self.from.offset {
             return PartitionReadiness::Bytes(0);
@@ -107,7 +99,7 @@ impl DelayedFetchPartition {
     }
 }
 
-/// Whether a waiting fetch is answered, given what each of its partitions adds and the least that it waits for (F-13).
+/// Returns true if a delayed fetch can complete, given the readiness of its partitions and its minimum bytes (F-13).
 #[must_use]
 pub fn can_complete(partitions: impl IntoIterator<Item = PartitionReadiness>, min: u64) -> bool {
     let mut bytes: u64 = 0;
@@ -120,18 +112,17 @@ pub fn can_complete(partitions: impl IntoIterator<Item = PartitionReadiness>, mi
     min <= bytes
 }
 
-/// What happened to a log.
+/// A log event that may wake delayed fetches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WakeReason {
-    /// It grew.
     Appended,
-    /// The watermark moved, here or as the leader said.
+    /// The high watermark moved, on the leader or on a follower that learned it from the leader.
     HighWatermarkMoved,
-    /// Role, leader or epoch changed, or the replica left.
+    /// The role, leader or leader epoch changed, or the replica was removed.
     RoleChanged,
 }
 
-/// Whether a fetch that waits for a bound must look again after that (F-14).
+/// Returns true if a delayed fetch with this isolation must be checked again after the event (F-14).
 #[must_use]
 pub fn should_wake(wake: WakeReason, bound: FetchIsolation) -> bool {
     match (wake, bound) {

@@ -1,58 +1,53 @@
-//! Which offset a client is told when it asks for the end of a log, or for the record of a time (L-48, L-49, L-50).
+//! Decides which offset ListOffsets returns for the latest offset or for a timestamp (L-48, L-49, L-50).
 
 use super::IsolationLevel;
 use crate::offsets::{LogEnd, LogOffsets};
 use ids::Offset;
 
-/// Who asks for an offset.
+/// The sender of a ListOffsets request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ListOffsetsCaller {
-    /// A consumer.
     Consumer(IsolationLevel),
-    /// A replica, or a tool that looks at one (L-50).
+    /// A replica, or a tool that inspects one (L-50).
     Replica,
 }
 
-/// A new leader cannot tell yet: its watermark lies before its leadership, so that a consumer would see the end of the
-/// log go back (L-49).
+/// A new leader's high watermark is still below the start of its epoch. Returning it could make the log end appear to
+/// move backwards to a consumer (L-49).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the high watermark {high_watermark} has not reached the start offset {epoch_start} of the current \
  leader epoch"
 )]
 pub struct OffsetNotAvailable {
-    /// The watermark.
     pub high_watermark: Offset,
-    /// Where the leadership begins.
     pub epoch_start: Offset,
 }
 
-/// A leader's log, as the answer depends on it.
+/// The offsets of a leader's log that ListOffsets depends on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderLog {
-    /// Its offsets.
     pub log: LogOffsets,
-    /// First offset of the present leadership.
+    /// The first offset of the current leader epoch.
     pub epoch_start: LogEnd,
-    /// End of what belongs to no open transaction.
     pub last_stable_offset: Offset,
 }
 
 impl LeaderLog {
-    /// The end of the log for this asker.
+    /// Returns the latest offset that the caller may see.
     ///
     /// # Errors
-    /// [`OffsetNotAvailable`] for consumers, as long as the watermark lags behind the leadership.
+    /// [`OffsetNotAvailable`] for consumers while the high watermark is below the start of the leader epoch.
     pub fn latest_offset(&self, caller: ListOffsetsCaller) -> Result<Offset, OffsetNotAvailable> {
         self.check_offset_available(caller)?;
         Ok(self.last_fetchable_offset(caller))
     }
 
-    /// What of a lookup by time is told: nothing of what the asker may not read yet (L-48).
+    /// Filters the result of a timestamp lookup, hiding offsets that the caller may not read yet (L-48).
     ///
     /// # Errors
-    /// [`OffsetNotAvailable`] for consumers whose lookup ended beyond what they may read, as long as the watermark lags
-    /// behind the leadership.
+    /// [`OffsetNotAvailable`] for consumers whose lookup found no readable offset while the high watermark is below the
+    /// start of the leader epoch.
     pub fn offset_for_timestamp(
         &self,
         caller: ListOffsetsCaller,

@@ -1,5 +1,5 @@
-//! Reading: who may read what at this replica, how far, and whether the histories agree. Decides over offsets only;
-//! must not touch records.
+//! Fetch validation: which clients may read at this replica, up to which offset, and whether their logs diverge. Works
+//! on offsets only. Must not touch records.
 
 mod budget;
 mod delayed_fetch;
@@ -21,145 +21,117 @@ use crate::mutants::{self, Mutant};
 use crate::offsets::{EpochEndOffset, LogEnd, LogStart};
 use crate::replica::{ReplicaAssignment, ReplicaRegistration, ReplicaView, ServingState};
 
-/// Who reads.
+/// The sender of a fetch request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FetchClient {
-    /// A consumer.
     Consumer {
-        /// Whether it can be sent to another replica, and so may also read at a follower (F-4).
+        /// A consumer with client metadata can be redirected, so it may also read from a follower (F-4).
         client_metadata: ClientMetadata,
-        /// How far it may see.
         isolation: IsolationLevel,
     },
     /// A replica of the partition (F-1).
     Follower {
-        /// Which broker.
         id: BrokerId,
-        /// Which incarnation; old versions do not tell.
+        /// The broker epoch. Old Fetch versions do not carry it.
         epoch: Option<BrokerEpoch>,
     },
 }
 
-/// What a consumer's request tells of it (F-4).
+/// The presence of client metadata in a consumer's request (F-4).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientMetadata {
-    /// A request that carries client metadata: Fetch from version 11 on.
+    /// Fetch version 11 or later.
     Present,
-    /// An older request, or one that only the leader may answer.
+    /// An older request, or one that only the leader may serve.
     Absent,
 }
 
-/// How far a consumer may see.
+/// A consumer's `isolation.level`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IsolationLevel {
-    /// Up to the watermark.
+    /// Reads up to the high watermark.
     ReadUncommitted,
-    /// Up to the first open transaction.
+    /// Reads up to the last stable offset.
     ReadCommitted,
 }
 
-/// The end of what a reader may see, exclusive (F-7).
+/// The exclusive upper bound of what a client may read (F-7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FetchIsolation {
-    /// Followers see everything.
+    /// For followers.
     LogEnd,
-    /// Consumers see what is committed.
+    /// For `read_uncommitted` consumers.
     HighWatermark,
-    /// Or what is committed and belongs to no open transaction.
+    /// For `read_committed` consumers.
     LastStable,
 }
 
-/// What a request claims to know of a partition.
+/// The leader epoch and topic ID that a request expects a partition to have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExpectedPartition {
-    /// The leader epoch the client believes in; absent: no claim (F-3).
+    /// `None` skips the check (F-3).
     pub leader_epoch: Option<LeaderEpoch>,
-    /// The identity under which it asks; absent below Fetch version 13.
+    /// `None` below Fetch version 13.
     pub topic: Option<TopicId>,
 }
 
-/// Who leads, as evidence in a refusal (F-6, KIP-951).
+/// The current leader, returned with an error (F-6, KIP-951).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderHint {
-    /// Nobody, if absent.
+    /// `None` if the partition has no leader.
     pub leader: Option<BrokerId>,
-    /// In which epoch; that of the last leadership while nobody leads.
+    /// The current leader epoch, or the last one if there is no leader.
     pub epoch: LeaderEpoch,
 }
 
-/// Why nothing is read.
+/// The reason why a fetch is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FetchRefusal {
-    /// The identity is not that of the topic held here (F-2).
+    /// The request's topic ID differs from the replica's (F-2).
     #[error("the request has topic ID {given}, but the replica has topic ID {current}")]
-    InconsistentTopicId {
-        /// Held here.
-        current: TopicId,
-        /// Asked for.
-        given: TopicId,
-    },
-    /// The log cannot be used.
+    InconsistentTopicId { current: TopicId, given: TopicId },
     #[error("the log is offline")]
     LogOffline,
-    /// The client's epoch is over (F-3).
+    /// The client's leader epoch is older than the current one (F-3).
     #[error("leader epoch {given} is fenced; the current leader epoch is {}", hint.epoch)]
-    FencedLeaderEpoch {
-        /// As given.
-        given: LeaderEpoch,
-        /// Who leads.
-        hint: LeaderHint,
-    },
-    /// The client knows of a later leadership than this broker does (F-3).
+    FencedLeaderEpoch { given: LeaderEpoch, hint: LeaderHint },
+    /// The client's leader epoch is newer than this broker's (F-3).
     #[error("leader epoch {given} is newer than this broker's leader epoch {current}")]
     UnknownLeaderEpoch {
-        /// As given.
         given: LeaderEpoch,
-        /// Known here.
         current: LeaderEpoch,
     },
-    /// This replica may not serve this reader (F-4).
+    /// Only the leader may serve this client (F-4).
     #[error("this broker is not the leader; the leader is {:?} in leader epoch {}", hint.leader, hint.epoch)]
-    NotLeader {
-        /// Who leads.
-        hint: LeaderHint,
-    },
-    /// The reader holds no replica (F-5). Which error it is told depends on whether it gave an epoch.
+    NotLeader { hint: LeaderHint },
+    /// The fetching broker is not a replica (F-5). The error code depends on whether it sent a leader epoch.
     #[error("broker {reader} is not a replica of the partition")]
     NotAReplica {
-        /// Who reads.
         reader: BrokerId,
-        /// The leader epoch it gave.
         given: Option<LeaderEpoch>,
-        /// Who leads.
         hint: LeaderHint,
     },
-    /// A former incarnation reads (F-29).
+    /// The fetch comes from an earlier incarnation of the broker (F-29).
     #[error("broker epoch {given} is stale; the registered epoch is {current}")]
     StaleBrokerEpoch {
-        /// Registered.
         current: BrokerEpoch,
-        /// As given.
         given: BrokerEpoch,
-        /// Who leads.
         hint: LeaderHint,
     },
-    /// The offset lies outside of the log, or its epoch has no end here (L-44, F-22).
+    /// The offset is outside the log, or the local log has no end offset for its epoch (L-44, F-22).
     #[error("offset {requested} is outside the log's range {}..{end}", start.0)]
     OffsetOutOfRange {
-        /// Asked for.
         requested: Offset,
-        /// Log start.
         start: LogStart,
-        /// Log end.
         end: LogEnd,
     },
 }
 
-/// Checks a read before it is done (F-2 to F-7): how far may this reader see? The checks stand in Kafka's order: the
-/// identity, the epoch, who may serve, who reads.
+/// Validates a fetch and returns how far the client may read (F-2 to F-7). The checks run in Kafka's order: topic ID,
+/// leader epoch, replica role, client.
 ///
 /// # Errors
-/// The first check that fails, with evidence.
+/// The first check that fails.
 pub fn validate_fetch(
     view: &ReplicaView,
     assignment: &ReplicaAssignment,
@@ -210,8 +182,7 @@ pub fn validate_fetch(
     }
 }
 
-/// Compares the leader epoch that a client believes in with the one known here (F-3). Comes before the question who
-/// leads.
+/// Compares the client's leader epoch with the local one (F-3). This check precedes the leadership check.
 ///
 /// # Errors
 /// [`FetchRefusal::FencedLeaderEpoch`] or [`FetchRefusal::UnknownLeaderEpoch`].
@@ -241,7 +212,7 @@ fn check_broker_epoch(
     }
 }
 
-/// Whether a log may be read from an offset (L-44).
+/// Checks that an offset is within the log (L-44).
 ///
 /// # Errors
 /// [`FetchRefusal::OffsetOutOfRange`].
@@ -256,13 +227,13 @@ pub fn check_offset_range(requested: Offset, start: LogStart, end: LogEnd) -> Re
     Ok(())
 }
 
-/// Compares the reader's history with ours (F-22). `last_fetched` is the epoch of the reader's last record, `found` our
-/// history's answer for it (L-51). Gives where the reader's history leaves ours; it must then be sent no records, and
-/// its fetch does not count.
+/// Returns the epoch and offset at which the client's log diverges from the local log, if it does (F-22).
+/// `last_fetched` is the epoch of the client's last record, and `found` is the local end offset for that epoch (L-51).
+/// A diverging client must get no records, and its fetch must not count as progress.
 ///
 /// # Errors
-/// [`FetchRefusal::OffsetOutOfRange`] if our history has no answer, or the offset lies before the log: that is checked
-/// before the histories are compared.
+/// [`FetchRefusal::OffsetOutOfRange`] if `found` is `None` or the offset is below the log start offset. Both are
+/// checked before divergence.
 pub fn diverging_epoch(
     last_fetched: LeaderEpoch,
     requested: Offset,

@@ -1,11 +1,11 @@
-//! Reading at a replica in the consumer's own rack (KIP-392, F-44 to F-46).
+//! Fetching from a follower in the consumer's rack (KIP-392, F-44 to F-46), like Kafka's `RackAwareReplicaSelector`.
 //!
 //! ```text
 //!  consumer ── Fetch, rack b ──► leader, rack a ── "read at 2", no records ──► consumer ── Fetch ──► follower 2, rack b
-//!                                   └── the watermark, as soon as it moves ──────────────────────────►┘
+//!                                   └── the high watermark, as soon as it moves ─────────────────────►┘
 //! ```
-//! Nothing here is asked where no selector is configured. Must not: count for the watermark or for the in-sync set; the
-//! replica keeps its own account for those.
+//! This module is unused unless a replica selector is configured. Must not: affect the high watermark or the ISR; the
+//! replica tracks follower progress for those itself.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use ids::{BrokerId, LeaderEpoch, Offset};
 use crate::offsets::{HighWatermark, LogStart};
 use crate::replica::{FollowerFetch, IsrEligibility, ReplicaAssignment};
 
-/// The followers of one partition, as those who answer their fetches know them.
+/// The followers of one partition, as the fetch path sees them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "RackAwareReplicaSelector")]
 pub struct ReplicaSelector(BTreeMap<BrokerId, FollowerView>);
@@ -23,12 +23,12 @@ pub struct ReplicaSelector(BTreeMap<BrokerId, FollowerView>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct FollowerView {
     last_fetch: FollowerFetch,
-    /// What this incarnation was told last under this leadership.
+    /// The high watermark last sent to this incarnation in this leader epoch.
     sent_high_watermark: Option<HighWatermark>,
 }
 
 impl ReplicaSelector {
-    /// A follower's fetch was read without an error and without divergence.
+    /// Records a follower fetch that was read without error or divergence.
     pub fn on_follower_fetch(&mut self, follower: BrokerId, fetch: FollowerFetch) {
         let continues = |view: &&FollowerView| {
             view.last_fetch.leader_epoch == fetch.leader_epoch
@@ -48,7 +48,7 @@ impl ReplicaSelector {
         );
     }
 
-    /// That fetch is answered with this watermark.
+    /// Records the high watermark sent in the response to that fetch.
     pub fn record_sent_high_watermark(
         &mut self,
         follower: BrokerId,
@@ -62,8 +62,8 @@ impl ReplicaSelector {
         }
     }
 
-    /// Whether a follower holds committed records that it does not know to be so. Its fetch must not wait then, for its
-    /// consumers would wait as long (F-14).
+    /// Returns true if a follower has records that it does not yet know to be committed. Its fetch must then not be
+    /// delayed, because its consumers would wait just as long (F-14).
     #[must_use]
     pub fn needs_high_watermark(&self, follower: BrokerId, high_watermark: HighWatermark) -> bool {
         self.0.get(&follower).is_some_and(|view| {
@@ -72,8 +72,9 @@ impl ReplicaSelector {
         })
     }
 
-    /// Where a consumer that wants to read `from` there is sent; nowhere if it is served here (F-44, F-45). `start` is that
-    /// of the log here; `is_near` says whether a broker is in the consumer's rack, and can be reached by it.
+    /// Returns the replica that a consumer should read `from` at, or `None` to serve it locally (F-44, F-45). `start`
+    /// is the local log start offset. `is_in_client_rack` tells whether a broker is in the consumer's rack and
+    /// reachable by it.
     #[must_use]
     pub fn preferred_read_replica(
         &self,
@@ -84,7 +85,8 @@ impl ReplicaSelector {
     ) -> Option<BrokerId> {
         let state = &assignment.state;
         if !assignment.is_local_leader() {
-            // What fell out of sync may get nothing new for long, and a client asks the leader again only after minutes.
+            // A replica outside the ISR may get no data for a long time, and clients go back to the leader only after
+            // minutes.
             return state.leader.filter(|_| !state.isr.contains(&assignment.me));
         }
         if from < start.0 || is_in_client_rack(assignment.me) {
@@ -98,7 +100,7 @@ impl ReplicaSelector {
             let holds = last.log_start.0 <= from && from <= last.fetch_offset.0;
             (serves && holds && is_in_client_rack(*id)).then_some((*id, last.fetch_offset))
         });
-        // Of equals the first replica, which is another broker from one partition to the next.
+        // Ties go to the first replica in the assignment, which varies between partitions.
         candidates.min_by_key(|(_, end)| Reverse(*end)).map(|(id, _)| id)
     }
 }
@@ -124,7 +126,7 @@ mod tests {
         }
     }
 
-    /// Broker 2 holds 4 to 10, broker 3 holds 0 to 8.
+    /// Broker 2 has offsets 4 to 10, and broker 3 has 0 to 8.
     fn followers() -> ReplicaSelector {
         let mut followers = ReplicaSelector::default();
         followers.on_follower_fetch(BrokerId(2), follower_fetch(4, 10));
@@ -136,7 +138,7 @@ mod tests {
         assignment(1, Some(1), &[1, 3, 2], 1)
     }
 
-    /// Where a consumer is sent in whose rack these brokers are, by a log that starts at 2.
+    /// Returns the preferred replica for a consumer in the rack of `same_rack`. The local log starts at 2.
     fn preferred_replica(assignment: &ReplicaAssignment, from: i64, same_rack: &[i32]) -> Option<i32> {
         let is_in_client_rack = |broker: BrokerId| same_rack.contains(&broker.0);
         let preferred = followers().preferred_read_replica(

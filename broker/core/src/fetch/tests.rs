@@ -1,4 +1,4 @@
-//! Claims about reading, one test each.
+//! Tests of fetch validation, budgets, delayed fetches and ListOffsets.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ const NO_EXPECTATION: ExpectedPartition = ExpectedPartition {
     leader_epoch: None,
     topic: None,
 };
-/// What broker 1 leads in, and who leads.
+/// The current leader and leader epoch.
 const HINT: LeaderHint = LeaderHint {
     leader: Some(BrokerId(1)),
     epoch: LeaderEpoch(5),
@@ -42,7 +42,7 @@ fn expecting_epoch(epoch: i32) -> ExpectedPartition {
     }
 }
 
-/// What broker `me` answers; broker 1 leads replicas 1, 2, 3 in epoch 5.
+/// Validates a fetch at broker `me`. Broker 1 leads replicas 1, 2 and 3 in epoch 5.
 fn validate_at(
     me: i32,
     reader: FetchClient,
@@ -91,7 +91,7 @@ fn a_different_topic_id_is_rejected() {
     );
 }
 
-/// F-3: the epoch comes before the question who leads.
+/// F-3: the leader epoch is checked before leadership.
 #[test]
 fn the_leader_epoch_is_checked_before_leadership() {
     for me in [1, 2] {
@@ -165,7 +165,7 @@ fn an_offline_log_rejects_fetches() {
     );
 }
 
-/// L-44: both ends of the log are in range, and what lies between watermark and log end is empty, not an error.
+/// L-44: both ends of the log are in range. A read between the high watermark and the log end is empty, not an error.
 #[test]
 fn only_offsets_outside_of_the_log_are_out_of_range() {
     let (start, end) = (LogStart(Offset(5)), LogEnd(Offset(9)));
@@ -235,7 +235,7 @@ fn the_first_partition_with_records_may_exceed_the_budget_and_no_other() {
     assert_eq!(budget.next_partition(-1), Err(NegativeSize(-1)), "F-10 [L]");
 }
 
-/// F-10: the least of request, broker and quota.
+/// F-10: the minimum of the request, broker and quota limits.
 #[test]
 fn the_smallest_limit_applies_and_caps_min_bytes() {
     let sizes = FetchLimits {
@@ -266,8 +266,8 @@ fn a_fetch_responds_immediately_when_it_has_no_reason_to_wait() {
 }
 
 proptest! {
-    /// F-11: whatever the partitions hold, the answer stays within the budget, but for the first batch of the first
-    /// partition that has one; and some records come if there are any and the budget is not empty.
+    /// F-11: a response stays within the budget, except for the first batch of the first non-empty partition. It
+    /// contains some records if any exist and the budget is not zero.
     #[test]
     fn a_response_stays_within_its_budget(
         max in 1..500u64,
@@ -294,7 +294,7 @@ proptest! {
     }
 }
 
-// --- waiting -----------------------------------------------------------------------------------------------------
+// --- delayed fetches ---
 
 fn position(offset: i64, segment: i64, byte: u64) -> LogPosition {
     LogPosition {
@@ -428,7 +428,7 @@ fn followers_wake_on_appends_and_consumers_on_the_watermark() {
     assert!(should_wake(WakeReason::RoleChanged, FetchIsolation::LogEnd));
 }
 
-// --- ListOffsets -------------------------------------------------------------------------------------------------
+// --- ListOffsets ---
 
 fn leader_log(high_watermark: i64) -> LeaderLog {
     LeaderLog {

@@ -1,4 +1,4 @@
-//! All fetch sessions of a broker, and who gives way when there are too many (F-20).
+//! The fetch session cache of a broker and its eviction policy (F-20).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,73 +10,68 @@ use super::{
 };
 use ids::Moment;
 
-/// A session that was not used for so long gives way to anyone; one that is older than this may give way to one that
-/// is bigger (F-20).
+/// Any new session may evict a session that has been idle this long. A larger session may evict one that is this old
+/// (F-20).
 const EVICTION_AGE: Duration = Duration::from_secs(120);
 
-/// For each slot the cache holds so many partitions, in whichever sessions: what a reader names is remembered whether
-/// it exists or not, so that the number of sessions alone bounds no memory.
+/// The partition limit of the cache per slot, shared by all sessions. Sessions also cache partitions that do not exist,
+/// so a limit on the number of sessions alone would not bound memory.
 const PARTITIONS_PER_SLOT: usize = 500;
 
-/// Why a session cannot be continued; a session that there is stays as it is (F-18).
+/// The reason why an incremental fetch is rejected. An existing session is left unchanged (F-18).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SessionRefusal {
-    /// There is no such session, or it gave way just now (70).
+    /// The session does not exist, or was just evicted (error 70).
     #[error("fetch session {0:?} was not found")]
     NotFound(SessionId),
-    /// It is at another request (71).
+    /// The session expects another epoch (error 71).
     #[error("fetch session {session:?} expects epoch {expected:?}, but the request has {given:?}")]
     InvalidEpoch {
         session: SessionId,
-        /// Expected.
         expected: SessionEpoch,
-        /// As given.
         given: SessionEpoch,
     },
-    /// It names topics the other way (106).
+    /// The request uses topic names and the session topic IDs, or the reverse (error 106).
     #[error("fetch session {session:?} identifies topics {expected:?}, but the request does not")]
     TopicIdError {
         session: SessionId,
-        /// As it began.
         expected: TopicNaming,
     },
 }
 
-/// Who reads in a session: followers displace consumers (F-20).
+/// Eviction priority: followers evict consumers (F-20).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Priority {
     Consumer,
     Follower,
 }
 
-/// What one request reads, and how its answer is put together.
+/// The partitions that one request reads, and how its response is built.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FetchContext {
-    /// Every partition is answered; there is no session.
+    /// No session. The response lists every partition.
     Sessionless {
         /// In request order.
         partitions: Vec<(PartitionKey, PartitionFetchParams)>,
     },
-    /// Every partition is answered, and remembered in this new session.
+    /// A new session. The response lists every partition, and the session caches them.
     Full {
-        /// The new session.
         session: SessionId,
         /// In request order.
         partitions: Vec<(PartitionKey, PartitionFetchParams)>,
     },
-    /// What is new is answered.
+    /// An existing session. The response lists only partitions that changed.
     Incremental {
-        /// The session.
         session: SessionId,
-        /// In the session's order.
+        /// In session order.
         partitions: Vec<(PartitionKey, PartitionFetchParams)>,
     },
-    /// The session was left without partitions and is closed: the answer is empty and names no session (F-18).
+    /// The session has no partitions left and is closed. The response is empty and has no session ID (F-18).
     Closed,
 }
 
 impl FetchContext {
-    /// What to read, in order.
+    /// Returns the partitions to read, in order.
     #[must_use]
     pub fn partitions(&self) -> &[(PartitionKey, PartitionFetchParams)] {
         match self {
@@ -87,7 +82,7 @@ impl FetchContext {
         }
     }
 
-    /// The session to name in the answer.
+    /// Returns the session ID for the response.
     #[must_use]
     pub fn session(&self) -> Option<SessionId> {
         match self {
@@ -97,39 +92,33 @@ impl FetchContext {
     }
 }
 
-/// One fetch request, as the cache must know it.
+/// The parts of a fetch request that the cache needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionFetchRequest {
-    /// What it wants of the cache.
     pub session_request: SessionRequest,
-    /// How it names topics.
     pub naming: TopicNaming,
-    /// Who reads.
     pub reader: ReaderKind,
-    /// Partitions it lists.
     pub partitions: Vec<(PartitionKey, PartitionFetchParams)>,
-    /// Partitions it no longer wants.
+    /// Partitions to remove from the session.
     pub forgotten: Vec<PartitionKey>,
 }
 
-/// Who sends a fetch request.
+/// The sender of a fetch request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReaderKind {
-    /// A consumer.
     Consumer,
-    /// A follower.
     Follower,
 }
 
-/// All sessions of a broker.
+/// All fetch sessions of a broker.
 #[derive(Clone, Debug)]
 pub struct FetchSessionCache {
     /// `max.incremental.fetch.session.cache.slots`.
     slots: usize,
-    /// How many partitions all sessions together may hold.
+    /// The partition limit of all sessions together.
     partitions_max: usize,
     entries: BTreeMap<SessionId, Entry>,
-    /// How many sessions had to give way, ever.
+    /// The total number of evicted sessions.
     evictions: u64,
 }
 
@@ -142,7 +131,7 @@ struct Entry {
 }
 
 impl FetchSessionCache {
-    /// A cache of so many sessions.
+    /// Creates a cache for up to `slots` sessions.
     #[must_use]
     pub fn new(slots: usize) -> Self {
         Self {
@@ -153,11 +142,10 @@ impl FetchSessionCache {
         }
     }
 
-    /// Finds out what a request reads. `fresh` is a random number for the case that a session begins; the nearest free
-    /// id from there on is taken.
+    /// Resolves a request into the partitions to read. A new session gets the first free ID at or after `random_id`.
     ///
     /// # Errors
-    /// A [`SessionRefusal`]: the whole request is answered with it.
+    /// A [`SessionRefusal`], which fails the whole request.
     pub fn new_context(
         &mut self,
         request: SessionFetchRequest,
@@ -240,7 +228,8 @@ impl FetchSessionCache {
         id
     }
 
-    /// Whether there is room for one more of so many partitions, if need be by evicting others (F-20).
+    /// Makes space for a new session of `size` partitions, evicting others if needed. Returns false if it cannot
+    /// (F-20).
     fn try_evict(&mut self, new_priority: Priority, size: usize, now: Moment) -> bool {
         if self.slots == 0 || self.partitions_max < size {
             return false;
@@ -259,7 +248,7 @@ impl FetchSessionCache {
         true
     }
 
-    /// Who gives way to a newcomer, if anybody must.
+    /// Returns the session to evict for a new one, if there is one.
     fn eviction_candidate(&self, new_priority: Priority, size: usize, now: Moment) -> Option<SessionId> {
         let idle = self
             .entries
@@ -271,8 +260,8 @@ impl FetchSessionCache {
         }
     }
 
-    /// The least session among those that a newcomer may displace, if the newcomer is not less than it: followers come
-    /// before consumers, then size counts.
+    /// Returns the lowest-ranked evictable session, unless the new session ranks lower. Followers rank above consumers,
+    /// then larger above smaller.
     fn evictable_by(&self, new_priority: Priority, size: usize, now: Moment) -> Option<SessionId> {
         let is_evictable = |entry: &Entry| {
             let is_old = EVICTION_AGE < now.since(entry.created_at);
@@ -321,7 +310,7 @@ impl FetchSessionCache {
         entry.used_at = now;
         let grew = size_before < session.len();
         if grew && self.partitions_max < self.partition_count() {
-            // As if it had been evicted: its reader begins anew, and finds out there whether others give way to it.
+            // Treat it as an eviction. The client creates a new session, which may then evict others.
             self.entries.remove(&id);
             self.evictions += 1;
             return Err(SessionRefusal::NotFound(id));
@@ -337,8 +326,8 @@ impl FetchSessionCache {
         })
     }
 
-    /// Takes note of one partition's answer and says whether the answer lists it (F-19). `name` is that of its topic,
-    /// asked for until there is one.
+    /// Records one partition's result and returns whether the response includes it (F-19). `name` supplies the topic
+    /// name, and is called until it returns one.
     pub fn record_response(
         &mut self,
         context: &FetchContext,
@@ -358,7 +347,7 @@ impl FetchSessionCache {
         }
     }
 
-    /// What the topic of a partition was called in a session.
+    /// Returns the topic name that a session cached for a partition.
     #[must_use]
     pub fn topic_name(&self, session: SessionId, key: &PartitionKey) -> Option<Arc<str>> {
         self.entries
@@ -370,25 +359,25 @@ impl FetchSessionCache {
             .clone()
     }
 
-    /// How many sessions there are, for the metric.
+    /// Returns the number of sessions.
     #[must_use]
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Whether there are none.
+    /// Returns true if there are no sessions.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// How many partitions all sessions hold, for the metric.
+    /// Returns the number of partitions in all sessions.
     #[must_use]
     pub fn partition_count(&self) -> usize {
         self.entries.values().map(|entry| entry.session.len()).sum()
     }
 
-    /// How many sessions had to give way, ever, for the metric.
+    /// Returns the total number of evicted sessions.
     #[must_use]
     pub fn evictions(&self) -> u64 {
         self.evictions

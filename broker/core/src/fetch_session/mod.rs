@@ -1,7 +1,7 @@
-//! Fetch sessions (KIP-227): what a reader said in earlier requests, so that it need not say it again, and what it was
-//! told, so that it is told only what is new (F-18 to F-21).
+//! Incremental fetch sessions (KIP-227). A session caches a client's earlier requests and responses, so that later ones
+//! carry only changes (F-18 to F-21).
 //!
-//! Holds names and numbers; must not read, and must not know the wire.
+//! Holds only names and numbers. Must not read logs or know the wire format.
 
 mod cache;
 #[cfg(test)]
@@ -15,49 +15,45 @@ use ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
 pub use self::cache::{FetchContext, FetchSessionCache, ReaderKind, SessionFetchRequest, SessionRefusal};
 use crate::offsets::{HighWatermark, LogStart};
 
-/// Names a session. Never 0: that means none.
+/// A fetch session ID. Never 0, which means no session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionId(pub i32);
 
-/// Counts the requests of a session, from 1; after the largest comes 1 again (F-18).
+/// The request counter of a session. It starts at 1 and wraps to 1 (F-18).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionEpoch(pub i32);
 
 impl SessionEpoch {
-    /// Of the first request after the one that created the session.
+    /// The epoch of the first incremental request.
     pub const FIRST: Self = Self(1);
 
-    /// The epoch of the request after this.
+    /// Returns the epoch of the next request.
     #[must_use]
     pub fn next_epoch(self) -> Self {
         Self(self.0.checked_add(1).unwrap_or(1))
     }
 }
 
-/// What a request wants of the cache.
+/// The session operation that a fetch request asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SessionRequest {
-    /// A full request without a session; the one named is dropped.
+    /// A full request without a session. The session `close` is removed.
     Sessionless {
-        /// To be dropped.
         close: Option<SessionId>,
     },
-    /// A full request that begins a session; the one named is dropped.
+    /// A full request that creates a session. The session `close` is removed.
     Create {
-        /// To be dropped.
         close: Option<SessionId>,
     },
-    /// An incremental request.
     Incremental {
-        /// Which session.
         session: SessionId,
-        /// The request's epoch.
         epoch: SessionEpoch,
     },
 }
 
 impl SessionRequest {
-    /// From the two numbers as they stand in a request: id 0 is none; epoch -1 ends, 0 begins, others continue.
+    /// Decodes a request's session ID and epoch. ID 0 means no session. Epoch -1 closes a session, 0 creates one, and
+    /// any other continues one.
     #[must_use]
     pub fn from_id_and_epoch(id: i32, epoch: i32) -> Self {
         let named = (id != 0).then_some(SessionId(id));
@@ -72,95 +68,79 @@ impl SessionRequest {
     }
 }
 
-/// How a request names topics; a session keeps to one way (F-18's error 106).
+/// The way a request identifies topics. A session uses only one way (F-18, error 106).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TopicNaming {
-    /// By name: Fetch below version 13.
+    /// Fetch below version 13.
     ByName,
-    /// By identity.
     ById,
 }
 
-/// A topic as a request names it. An identity that is not known yet stays as it is and is looked up each time (F-21).
+/// A topic as a request identifies it. An unknown topic ID is kept and resolved again on each request (F-21).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TopicKey {
-    /// By identity.
     Id(TopicId),
-    /// By name.
     Name(Arc<str>),
 }
 
-/// A partition as a request names it.
+/// A partition as a request identifies it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct PartitionKey {
-    /// The topic.
     pub topic: TopicKey,
-    /// The partition.
     pub index: PartitionIndex,
 }
 
-/// What a request says of one partition.
+/// The fetch parameters of one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PartitionFetchParams {
-    /// From where.
     pub offset: Offset,
-    /// How much at most; a negative size is answered with an error of its own (F-10).
+    /// A negative size causes an error for this partition only (F-10).
     pub max_bytes: i32,
-    /// The leader epoch the reader believes in.
+    /// The leader epoch that the client expects.
     pub leader_epoch: Option<LeaderEpoch>,
-    /// Epoch of the reader's last record.
+    /// The epoch of the client's last record.
     pub last_fetched_epoch: Option<LeaderEpoch>,
-    /// Where a follower's log starts.
+    /// A follower's log start offset.
     pub log_start: Option<LogStart>,
 }
 
-/// What is answered for one partition, as far as the session must know.
+/// The parts of one partition's response that the session needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionReadResult {
-    /// It was read.
     Read {
-        /// Whether records come with it.
         records: RecordsPresent,
-        /// The watermark told.
         high_watermark: HighWatermark,
-        /// The log start told.
         log_start: LogStart,
-        /// Something else that must be told: a preferred replica, a diverging epoch.
         hint: ResponseHint,
     },
-    /// It has an error.
     Failed,
 }
 
-/// Whether an answer carries records.
+/// The presence of records in a partition's response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordsPresent {
-    /// It does.
     Yes,
-    /// It does not.
     No,
 }
 
-/// Whether an answer carries news besides records and offsets.
+/// Information in a partition's response besides records and offsets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResponseHint {
-    /// No.
     None,
-    /// Another replica should be asked (F-45).
+    /// The client should fetch from this replica (F-45).
     PreferredReplica(BrokerId),
-    /// The histories differ (F-22).
+    /// The client's log diverges (F-22).
     Diverging,
 }
 
-/// One session.
+/// One fetch session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchSession {
     naming: TopicNaming,
-    /// Of the next request.
+    /// The epoch expected in the next request.
     epoch: SessionEpoch,
-    /// By name; each knows its place in the order.
     partitions: BTreeMap<PartitionKey, CachedPartition>,
-    /// The order in which they are read: who got records goes to the back (F-11).
+    /// The read order. A partition that returned records moves to the back (F-11).
     order: BTreeMap<u64, PartitionKey>,
     next_position: u64,
 }
@@ -168,10 +148,10 @@ pub struct FetchSession {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct CachedPartition {
     position: u64,
-    /// What its topic was called when its identity was first known: that outlives the topic (F-21).
+    /// The topic's name when its ID was first resolved. It is kept after the topic is deleted (F-21).
     name: Option<Arc<str>>,
     params: PartitionFetchParams,
-    /// What the reader was told last; unknown before the first answer and after an error.
+    /// The value last sent to the client. `None` before the first response and after an error.
     high_watermark: Option<HighWatermark>,
     log_start: Option<LogStart>,
 }
@@ -189,7 +169,7 @@ impl FetchSession {
         session
     }
 
-    /// Takes in what an incremental request adds, changes and forgets.
+    /// Applies the additions, changes and removals of an incremental request.
     fn update(&mut self, params: Vec<(PartitionKey, PartitionFetchParams)>, forgotten: &[PartitionKey]) {
         for (key, params) in params {
             match self.partitions.get_mut(&key) {
@@ -221,13 +201,13 @@ impl FetchSession {
         position
     }
 
-    /// Partitions in the order in which they are to be read.
+    /// Returns the partitions in read order.
     pub fn in_order(&self) -> impl Iterator<Item = (&PartitionKey, &PartitionFetchParams)> {
         self.order.values().map(|key| (key, &self.partitions[key].params))
     }
 
-    /// Takes note of what a partition is answered, and says whether an incremental answer must list it (F-19). Full
-    /// answers list everything, and take note all the same.
+    /// Records a partition's result and returns whether an incremental response must include it (F-19). Full responses
+    /// include everything but record their results too.
     fn record_response(
         &mut self,
         key: &PartitionKey,
@@ -245,14 +225,14 @@ impl FetchSession {
             hint,
         } = result
         else {
-            // Once it recovers, that must be told, even if nothing has moved since.
+            // The client must be notified when the error clears, even if no offset has moved.
             cached.high_watermark = None;
             return ResponseInclusion::Included;
         };
         let moved = cached.high_watermark != Some(high_watermark) || cached.log_start != Some(log_start);
         cached.high_watermark = Some(high_watermark);
         cached.log_start = Some(log_start);
-        // The answer that begins a session leaves the order as it was asked for.
+        // The response that creates a session keeps the request's order.
         if records == RecordsPresent::Yes && self.epoch != SessionEpoch::FIRST {
             let old_position = cached.position;
             self.order.remove(&old_position);
@@ -270,24 +250,23 @@ impl FetchSession {
         }
     }
 
-    /// How many partitions it holds.
+    /// Returns the number of partitions in the session.
     #[must_use]
     pub fn len(&self) -> usize {
         self.partitions.len()
     }
 
-    /// Whether it holds none.
+    /// Returns true if the session has no partitions.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.partitions.is_empty()
     }
 }
 
-/// Whether an answer lists a partition.
+/// The decision to include a partition in a response or to omit it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResponseInclusion {
-    /// It does.
     Included,
-    /// There is nothing new to tell.
+    /// Nothing has changed since the last response.
     Omitted,
 }

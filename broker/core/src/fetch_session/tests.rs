@@ -1,4 +1,4 @@
-//! Claims about fetch sessions, one test each.
+//! Tests of fetch sessions.
 
 use super::*;
 use crate::testing::{TOPIC, at};
@@ -73,7 +73,7 @@ fn indexes(context: &FetchContext) -> Vec<i32> {
     context.partitions().iter().map(|(key, _)| key.index.0).collect()
 }
 
-/// 4.3, the table: the two numbers of a request.
+/// The session ID and epoch of a request select the session operation.
 #[test]
 fn session_id_and_epoch_determine_the_request_kind() {
     let named = Some(SessionId(7));
@@ -128,7 +128,7 @@ fn a_session_keeps_its_partitions_and_increments_its_epoch() {
     assert_eq!(SessionEpoch(i32::MAX).next_epoch(), SessionEpoch(1));
 }
 
-/// F-18 [L]: a session error leaves the session as it was.
+/// F-18: a session error leaves the session unchanged.
 #[test]
 fn a_rejected_request_leaves_the_session_unchanged() {
     let mut cache = FetchSessionCache::new(10);
@@ -176,7 +176,7 @@ fn a_session_without_partitions_is_closed() {
     assert!(cache.is_empty());
 }
 
-/// F-18 [L]: and an empty full request creates one all the same.
+/// F-18: a full request creates a session even if it has no partitions.
 #[test]
 fn a_full_request_replaces_the_session_it_names() {
     let mut cache = FetchSessionCache::new(10);
@@ -253,7 +253,7 @@ fn an_incremental_response_lists_only_changed_partitions() {
     }
 }
 
-/// F-11: who got records is read last the next time.
+/// F-11: a partition that returned records is read last next time.
 #[test]
 fn partitions_that_got_records_go_to_the_back() {
     let mut cache = FetchSessionCache::new(10);
@@ -287,7 +287,7 @@ fn a_session_id_in_use_is_not_reused() {
 
 const OLD: u64 = 120_001;
 
-/// F-20: a refusal is not an error.
+/// F-20: failing to create a session is not an error.
 #[test]
 fn a_full_cache_responds_without_a_session() {
     let mut cache = FetchSessionCache::new(1);
@@ -348,7 +348,7 @@ fn a_larger_session_evicts_an_old_smaller_one() {
     );
 }
 
-/// F-20: the number of sessions bounds no memory while each may be of any size.
+/// F-20: a limit on the number of sessions does not bound memory if sessions can have any size.
 #[test]
 fn sessions_together_hold_a_bounded_number_of_partitions() {
     let many = |from: i32, count: i32| (from..from + count).collect::<Vec<_>>();
@@ -389,7 +389,7 @@ fn sessions_together_hold_a_bounded_number_of_partitions() {
     assert_eq!((cache.partition_count(), cache.evictions()), (900, 1));
 }
 
-/// F-20: who may displace a session for its slot may displace as many as it needs for its partitions.
+/// F-20: a session that may evict another for its slot may evict as many as its partitions need.
 #[test]
 fn a_large_follower_session_evicts_several_consumers() {
     let half = (0..500).collect::<Vec<_>>();

@@ -1,4 +1,4 @@
-//! Groups as administrators see them (G-54, G-57, G-58).
+//! DescribeGroups, ListGroups and DeleteGroups (G-54, G-57, G-58).
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use super::tombstones;
 use super::types::{OffsetKey, ReplyId};
 
 impl ClassicGroup {
-    /// What it is. Members' own words and the protocol are shown while it is stable.
+    /// Describes the group. Member metadata and the protocol are included only while the group is stable.
     pub(super) fn describe(&self) -> GroupDescription {
         let stable = self
             .protocol
@@ -33,7 +33,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Its line in a list.
+    /// Returns the group's entry for ListGroups.
     pub(super) fn listing(&self) -> GroupListing {
         GroupListing {
             group: self.id.clone(),
@@ -42,7 +42,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Writes that the group is no more, offsets first.
+    /// Writes tombstones for the group's offsets, and then for the group.
     pub(super) fn delete(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId) {
         if self.state != GroupState::Empty {
             ctx.reply(to, Reply::Delete(Err(Refusal::NonEmptyGroup)));

@@ -1,4 +1,4 @@
-//! What a group needs around it while it decides, and the writes that are under way.
+//! The events, effects and in-flight writes of a group shard, and the context in which a group handles an event.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -16,7 +16,7 @@ use super::types::{Generation, GroupId, InstanceId, MemberId, Now, ReplyId, Writ
 use crate::shard::{Timers, WriteOutcome};
 use crate::transaction::TxnMarker;
 
-/// What the shell configures.
+/// The configuration of the group coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "GroupCoordinatorConfig")]
 pub struct Settings {
@@ -32,89 +32,86 @@ pub struct Settings {
     pub offset_metadata_units_max: usize,
     /// `offsets.retention.minutes`
     pub offsets_retention: Duration,
-    /// `offsets.retention.check.interval.ms`; longer than nothing.
+    /// `offsets.retention.check.interval.ms`; greater than zero.
     pub expiry_interval: Duration,
 }
 
-/// Something that happened.
+/// An input to a group shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A client asks.
     Request(ReplyId, Request),
-    /// A write ended, or nobody can wait for it any longer.
+    /// A write completed or timed out.
     WriteCompleted(WriteId, WriteOutcome),
-    /// These topics are no more.
     TopicsDeleted(BTreeSet<TopicId>),
-    /// Time has passed, and nothing that came before waits.
+    /// Timers may be due. Sent only when no earlier event is queued.
     Tick,
 }
 
-/// What must be done.
+/// An action for the shell to execute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Append these together, in the order of the writes, and say what became of it.
+    /// Append these records atomically and in write order, and report the outcome.
     Append {
-        /// Its name.
         write: WriteId,
-        /// What to append.
         records: Vec<Record>,
-        /// In whose transaction.
+        /// Set if the write belongs to a transaction.
         transactional: Option<TxnWrite>,
     },
-    /// Answer.
-    Reply { to: ReplyId, reply: Reply },
-    /// Tell the operator.
+    Reply {
+        to: ReplyId,
+        reply: Reply,
+    },
+    /// Log that offsets have expired.
     Expired(ExpiredOffsets),
 }
 
-/// What of a group has had its time, and is being written away.
+/// The expired offsets of a group, for which tombstones are being written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpiredOffsets {
     pub group: GroupId,
-    /// How many offsets.
+    /// The number of expired offsets.
     pub offsets: usize,
-    /// The group itself goes too.
+    /// True if the group is deleted too.
     pub group_deleted: bool,
 }
 
-/// What a write is to a producer's transaction.
+/// The role of a write in a producer's transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TxnWrite {
-    /// Its records are a part of it.
+    /// The records are offsets committed in the transaction.
     Offsets(TxnCommit),
-    /// It has no records, and ends it.
+    /// The write has no records and ends the transaction.
     Marker(TxnMarker),
 }
 
-/// What a timer is for.
+/// The timers of a group shard.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Timer {
-    /// A member, or an id that was handed out, was silent for too long.
+    /// The session timeout of a member or a pending member ID.
     Session(GroupId, MemberId),
-    /// Members had their time to join.
+    /// The end of the join phase.
     Join(GroupId),
-    /// Members had their time to ask for their assignment.
+    /// The deadline for SyncGroup requests.
     Sync(GroupId),
-    /// It is time to look for offsets and groups that have expired.
+    /// The periodic check for expired offsets and groups.
     Expiry,
 }
 
-/// What a group does when a write is settled.
+/// The action to run when a write completes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum AfterWrite {
-    /// Nothing.
     Nothing,
-    /// The next write goes on with the same decision, and the last of them carries its answer.
+    /// The operation continues in the next write. Its last write carries the reply.
     Continue,
-    /// A group is new.
+    /// The write creates a group.
     GroupCreated(GroupId),
-    /// The leader has assigned.
+    /// The write stores the leader's assignment.
     Assigned {
         group: GroupId,
         generation: Generation,
         assignments: Vec<(MemberId, Bytes)>,
     },
-    /// A static member has come back under another id.
+    /// The write stores a static member's new member ID.
     StaticMemberReplaced {
         group: GroupId,
         instance: InstanceId,
@@ -125,21 +122,21 @@ pub(super) enum AfterWrite {
     },
 }
 
-/// A write under way.
+/// An in-flight write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct PendingWrite {
     pub id: WriteId,
     pub records: Vec<Record>,
     pub transactional: Option<TxnWrite>,
     pub after_write: Option<AfterWrite>,
-    /// Answers that are given when it is committed.
+    /// Replies to send once the write is committed.
     pub replies: Vec<(ReplyId, Reply)>,
-    /// Questions that are answered as soon as it is settled, however.
+    /// OffsetFetch requests to serve once the write completes, whatever its outcome.
     pub deferred_fetches: Vec<(ReplyId, OffsetFetch)>,
     pub outcome: Option<WriteOutcome>,
 }
 
-/// The writes under way, oldest first. They are settled in their order, which is that of the log.
+/// The in-flight writes, oldest first. They complete in this order, which is the log order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct PendingWrites {
     pub queue: VecDeque<PendingWrite>,
@@ -166,19 +163,19 @@ impl PendingWrites {
         self.last_id
     }
 
-    /// The write that ends the decision which this one is a part of.
+    /// Returns the last write of the operation that write `id` belongs to.
     pub fn last_part(&mut self, id: WriteId) -> Option<&mut PendingWrite> {
         let mut behind = self.queue.iter_mut().filter(|write| id.0 < write.id.0);
         behind.find(|write| write.after_write != Some(AfterWrite::Continue))
     }
 
-    /// A write by its name.
+    /// Returns the write with this ID.
     pub fn get(&mut self, id: WriteId) -> Option<&mut PendingWrite> {
         self.queue.iter_mut().find(|write| write.id == id)
     }
 }
 
-/// What a shard has beside its groups.
+/// The state of a shard apart from its groups.
 #[derive(Clone, Debug)]
 pub(super) struct ShardServices {
     pub settings: Settings,
@@ -188,7 +185,7 @@ pub(super) struct ShardServices {
 }
 
 impl ShardServices {
-    /// What a group needs for one decision.
+    /// Returns the context for handling one event.
     pub fn context<'a>(&'a mut self, out: &'a mut Vec<Effect>, at: Now) -> GroupContext<'a> {
         GroupContext {
             settings: &self.settings,
@@ -202,7 +199,7 @@ impl ShardServices {
     }
 }
 
-/// What a group needs around it while it decides.
+/// The shard state that a group uses while it handles one event.
 pub(super) struct GroupContext<'a> {
     pub settings: &'a Settings,
     pub timers: &'a mut Timers<Timer>,
@@ -210,27 +207,27 @@ pub(super) struct GroupContext<'a> {
     pub writes: &'a mut PendingWrites,
     pub effects: &'a mut Vec<Effect>,
     pub at: Now,
-    /// The last write that this decision asked for.
+    /// The last write made for this event.
     pub last_write: Option<WriteId>,
 }
 
 impl GroupContext<'_> {
-    /// Answers.
+    /// Sends a reply.
     pub fn reply(&mut self, to: ReplyId, reply: Reply) {
         self.effects.push(Effect::Reply { to, reply });
     }
 
-    /// Refuses a join; `member` is the id that the answer carries.
+    /// Rejects a JoinGroup request. `member` is the member ID in the response.
     pub fn reject_join(&mut self, to: ReplyId, reason: Refusal, member: MemberId) {
         self.reply(to, Reply::Join(Err(JoinGroupError { reason, member })));
     }
 
-    /// Appends.
+    /// Appends records outside a transaction.
     pub fn append(&mut self, records: Vec<Record>, after_write: AfterWrite) -> WriteId {
         self.append_as_leader(None, records, after_write)
     }
 
-    /// Appends what may be a part of a transaction.
+    /// Appends records, optionally as part of a transaction.
     pub fn append_as_leader(
         &mut self,
         transactional: Option<TxnWrite>,
@@ -247,7 +244,7 @@ impl GroupContext<'_> {
         write
     }
 
-    /// Answers when everything that this decision wrote is committed; at once if it wrote nothing.
+    /// Sends a reply once this event's writes are committed, or immediately if there are none.
     pub fn reply_when_written(&mut self, to: ReplyId, reply: Reply) {
         match self.last_write.and_then(|write| self.writes.get(write)) {
             Some(write) => write.replies.push((to, reply)),

@@ -1,7 +1,7 @@
-//! Offsets that nobody has used for long are forgotten, and groups of which nothing is left (G-25, G-55).
+//! Expiry of unused offsets and of empty groups (G-25, G-55).
 //!
-//! Every time that counts stands in a record, so that a successor counts on where this coordinator stopped.
-//! Must not: take an offset that a member may still go by (BC-117).
+//! Every timestamp that expiry depends on is stored in a record, so a new coordinator continues where the old one
+//! stopped. Must not: expire an offset that a member may still use (BC-117).
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,13 +14,13 @@ use super::subscription;
 use super::tombstones::{self, PendingOffsets};
 use super::types::GroupId;
 
-/// Sets the time of the next look.
+/// Schedules the next expiry check.
 pub(super) fn schedule_expiration(ctx: &mut GroupContext<'_>) {
     let next = ctx.at.now.after(ctx.settings.expiry_interval);
     ctx.timers.set(Timer::Expiry, next);
 }
 
-/// Writes tombstones for everything whose time is over. What cannot be written now is found again by the next look.
+/// Writes tombstones for expired offsets and groups. If a write fails, the next check finds them again.
 pub(super) fn expire_offsets<'a>(ctx: &mut GroupContext<'_>, groups: impl Iterator<Item = &'a ClassicGroup>) {
     let pending = tombstones::pending(ctx);
     let records = ctx.writes.queue.iter().flat_map(|write| &write.records);
@@ -50,7 +50,7 @@ pub(super) fn expire_offsets<'a>(ctx: &mut GroupContext<'_>, groups: impl Iterat
     schedule_expiration(ctx);
 }
 
-/// Nobody is in it, and nobody has been given an id to come back with.
+/// Returns true if the group has no members and no pending member IDs.
 fn has_no_members(group: &ClassicGroup) -> bool {
     group.state == GroupState::Empty && group.pending_join_members.is_empty()
 }
@@ -65,14 +65,14 @@ fn expired_offsets(ctx: &GroupContext<'_>, group: &ClassicGroup, pending: &Pendi
     });
     expired
         .map(|((topic, partition), _)| (group.id.clone(), topic.clone(), *partition))
-        // A tombstone behind a commit that is being written would take that away.
+        // A tombstone written after an in-flight commit would delete that commit.
         .filter(|key| !pending.contains_key(key))
         .map(tombstones::for_offset)
         .collect()
 }
 
-/// The topics that the group reads, and since when it has had no members if it has none. Nothing where any offset may be in
-/// use: while it rebalances, and where its members' words cannot be read (G-26).
+/// Returns the subscribed topics and, for an empty group, the time when it became empty. Returns `None` if any offset
+/// may be in use: during a rebalance, or if the subscriptions cannot be parsed (G-26).
 fn subscription_state(group: &ClassicGroup) -> Option<(BTreeSet<&[u8]>, Option<i64>)> {
     if has_no_members(group) {
         return Some((BTreeSet::new(), Some(group.state_timestamp_ms)));
@@ -83,8 +83,8 @@ fn subscription_state(group: &ClassicGroup) -> Option<(BTreeSet<&[u8]>, Option<i
     None
 }
 
-/// When an offset that nobody reads goes. One that was committed to a group without members, as a reset is, has its whole
-/// time as well: Kafka would count from the last member's leaving, and might take it a moment later.
+/// Returns when an unused offset expires. An offset committed to an empty group, such as a reset, gets the full
+/// retention too. Kafka counts from when the last member left, and could expire it a moment later.
 fn expiration_ms(value: &OffsetValue, unused_since_ms: Option<i64>, retention: Duration) -> i64 {
     let from = unused_since_ms.map_or(value.commit_timestamp_ms, |since| {
         since.max(value.commit_timestamp_ms)

@@ -1,16 +1,16 @@
 //! The group coordinator: classic groups and committed offsets of one partition of `__consumer_offsets`.
 //!
-//! A [`Shard`] takes a [`Request`] or what became of a write, changes the groups' membership, and says what must be
-//! appended and answered. Membership between two rebalances is soft: it is only written when a rebalance ends. Offsets
-//! count when their record is committed, in the order of the log, so that nobody ever reads one that could be lost.
-//! Those of a transaction are staged until its marker is committed too. A successor gets everything by [`Shard::replay`].
+//! A [`Shard`] takes a [`Request`] or a write outcome, updates group membership, and returns what to append and what to
+//! reply. Membership changes stay in memory until a rebalance ends. Offsets take effect in log order once their record
+//! is committed, so no client reads an offset that could be lost. Transactional offsets stay pending until their marker
+//! is committed too. A new coordinator rebuilds everything with [`Shard::replay`].
 //!
 //! ```text
 //!   Request ─► step ─► Append(write, records) ──► the shell writes them
 //!                 └──► Reply                        │
-//!   Written(write, outcome) ─► settle, in order ◄───┘  ─► replay(record), Reply
+//!   WriteCompleted ─► complete in log order ◄───────┘  ─► replay(record), Reply
 //! ```
-//! Must not: know Kafka's requests, codes or versions, draw chance, or look at a clock.
+//! Must not: know Kafka's requests, error codes or versions, use randomness, or read a clock.
 
 mod admin;
 mod classic;

@@ -1,4 +1,4 @@
-//! OffsetCommit, OffsetFetch and OffsetDelete (G-42 to G-53), and what the end of a topic means for its offsets (G-56).
+//! OffsetCommit, OffsetFetch and OffsetDelete (G-42 to G-53), and the removal of offsets of deleted topics (G-56).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use super::types::{GroupId, ReplyId, TopicName};
 use super::{subscription, tombstones};
 
 impl ClassicGroup {
-    /// Whether this commit may be made (G-45). A producer need not name a member, nor wait for a rebalance (G-49).
+    /// Validates a commit (G-45). A transactional commit needs no member ID and does not wait for a rebalance (G-49).
     pub(super) fn validate_offset_commit(
         &self,
         commit: &OffsetCommit,
@@ -40,7 +40,7 @@ impl ClassicGroup {
     }
 }
 
-/// Writes a commit that is admitted; offsets whose metadata is too long are refused one by one (G-47).
+/// Writes a validated commit. Offsets whose metadata is too long are rejected individually (G-47).
 pub(super) fn commit(
     ctx: &mut GroupContext<'_>,
     to: ReplyId,
@@ -73,7 +73,7 @@ pub(super) fn commit(
 }
 
 fn is_metadata_size_valid(settings: &Settings, offset: &CommittedOffset) -> bool {
-    // No text has more units than bytes.
+    // A string never has more UTF-16 units than UTF-8 bytes.
     offset.metadata.len() <= settings.offset_metadata_units_max
         || offset.metadata.encode_utf16().count() <= settings.offset_metadata_units_max
 }
@@ -99,7 +99,7 @@ fn offset_record(
     }
 }
 
-/// What is committed, of a group that may not exist (G-50, G-51).
+/// Returns the committed offsets of a group, which need not exist (G-50, G-51).
 pub(super) fn fetch(
     group: Option<&ClassicGroup>,
     pending_offsets: &PendingTxnOffsets,
@@ -129,7 +129,7 @@ fn committed_offsets(group: Option<&ClassicGroup>, fetch: OffsetFetch) -> Vec<Fe
     let topic = |topic: super::request::OffsetFetchTopic| {
         let partition = |index: i32| {
             let current = offsets.get(&(topic.name.clone(), index));
-            // Of a topic that is gone, or of another one of its name, nothing is told, though it may not be forgotten yet.
+            // Hide offsets of a deleted or recreated topic even before their tombstones are written.
             let is_valid = |current: &&OffsetValue| current.topic.is_none() || current.topic == topic.id;
             (index, current.filter(is_valid).cloned())
         };
@@ -158,7 +158,7 @@ fn all_offsets(offsets: &BTreeMap<(TopicName, i32), OffsetValue>) -> Vec<Fetched
     topics
 }
 
-/// Forgets offsets of topics that no member reads (G-53), also those that are still being written.
+/// Deletes offsets of topics that no member subscribes to (G-53), including in-flight commits.
 pub(super) fn delete(
     ctx: &mut GroupContext<'_>,
     group: &ClassicGroup,
@@ -187,8 +187,8 @@ pub(super) fn delete(
     Ok(results)
 }
 
-/// Forgets the offsets of topics that are gone. What is being written counts as written: a commit for the next topic of a
-/// name stands under the same key, and a tombstone behind it would take it away.
+/// Deletes the offsets of deleted topics. In-flight commits count as written: a commit for a recreated topic has the
+/// same key, and a later tombstone would delete it.
 pub(super) fn delete_topic_offsets<'a>(
     ctx: &mut GroupContext<'_>,
     groups: impl Iterator<Item = &'a ClassicGroup>,

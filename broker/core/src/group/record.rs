@@ -1,4 +1,4 @@
-//! What a group leaves behind, as typed records: the shell writes them in Kafka's formats.
+//! The typed records of the group coordinator. The shell encodes them in Kafka's formats.
 
 use bytes::Bytes;
 use ids::TopicId;
@@ -11,23 +11,19 @@ pub enum Record {
     /// A group with its members.
     Group {
         group: GroupId,
-        /// What it is.
         value: Option<GroupValue>,
     },
     /// A committed offset.
     Offset {
         group: GroupId,
-        /// Of which topic.
         topic: TopicName,
-        /// Of which partition.
         partition: i32,
-        /// What was committed.
         value: Option<OffsetValue>,
     },
 }
 
 impl Record {
-    /// Whose it is.
+    /// Returns the ID of the record's group.
     #[must_use]
     pub fn group(&self) -> &GroupId {
         let (Self::Group { group, .. } | Self::Offset { group, .. }) = self;
@@ -39,38 +35,29 @@ impl Record {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "GroupMetadataValue")]
 pub struct GroupValue {
-    /// What kind of clients; empty while there was none.
+    /// The protocol type, such as `consumer`. Empty if the group has never had a member.
     pub protocol_type: String,
-    /// Its generation.
     pub generation: Generation,
-    /// The protocol that the members agreed on.
+    /// The selected protocol.
     pub protocol: Option<String>,
-    /// Who leads.
     pub leader: Option<MemberId>,
-    /// Since when it is in this state, in ms since 1970.
+    /// The time of the last state change, in ms since 1970.
     pub state_timestamp_ms: Option<i64>,
-    /// Who belongs to it.
     pub members: Vec<MemberValue>,
 }
 
 /// A member of a classic group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberValue {
-    /// Its name.
     pub member: MemberId,
-    /// Its own name, if it is static.
+    /// Set for a static member.
     pub instance: Option<InstanceId>,
-    /// What its client calls itself.
     pub client_id: String,
-    /// Where it is.
     pub client_host: String,
-    /// How long a rebalance may wait for it, in ms.
     pub rebalance_timeout_ms: i32,
-    /// How long it may be silent, in ms.
     pub session_timeout_ms: i32,
-    /// What it said of itself for the protocol that was agreed on.
+    /// The member's metadata for the selected protocol.
     pub subscription: Bytes,
-    /// What the leader gave it.
     pub assignment: Bytes,
 }
 
@@ -79,16 +66,15 @@ pub struct MemberValue {
 #[doc(alias = "OffsetAndMetadata")]
 #[doc(alias = "OffsetCommitValue")]
 pub struct OffsetValue {
-    /// The next record to be read.
+    /// The offset of the next record to consume.
     pub offset: i64,
-    /// Epoch of the leader that the last one was read from.
+    /// The leader epoch of the last consumed record.
     pub leader_epoch: Option<i32>,
-    /// The client's own words.
     pub metadata: String,
-    /// When it was committed, in ms since 1970.
+    /// The commit time, in ms since 1970.
     pub commit_timestamp_ms: i64,
-    /// When it shall go, where the client said so, in ms since 1970.
+    /// The expiry time in ms since 1970, if the client set a retention time.
     pub expire_timestamp_ms: Option<i64>,
-    /// The topic, so that another one of its name does not inherit it.
+    /// The topic ID, which keeps a recreated topic from inheriting the offset.
     pub topic: Option<TopicId>,
 }

@@ -1,4 +1,4 @@
-//! From records to groups: what a new leader reads, and what a committed write changes.
+//! Applies records to groups: when a new leader loads the log, and when a write is committed.
 
 use std::collections::BTreeMap;
 
@@ -16,8 +16,8 @@ use crate::mutants::{Mutant, is_selected};
 use crate::transaction::TxnResult;
 
 impl Shard {
-    /// Takes in a record from the log, before anybody is served. Records come in the order of the log. Compaction leaves
-    /// only the last of each key, so none may count on another: a group's may stand anywhere among those of its offsets.
+    /// Replays a record while the shard loads. Records come in log order. Compaction keeps only the last record of each
+    /// key, so no record may depend on another: a group record may appear anywhere among its offset records.
     pub fn replay(&mut self, record: Record) {
         match record {
             Record::Offset { .. } if is_selected(Mutant::OffsetsNotLoaded) => {}
@@ -47,12 +47,12 @@ impl Shard {
         }
     }
 
-    /// Takes in a record of a transaction from the log.
+    /// Replays a transactional offset record.
     pub fn replay_txn_offset(&mut self, producer: ProducerId, record: Record) {
         self.add_txn_offset(producer, record, 0);
     }
 
-    /// Takes in a marker.
+    /// Replays a transaction marker.
     pub fn replay_marker(&mut self, producer: ProducerId, mut txn_result: TxnResult) {
         if is_selected(Mutant::AbortedOffsetsCount) {
             txn_result = TxnResult::Commit;
@@ -64,8 +64,8 @@ impl Shard {
         }
     }
 
-    /// Everything is read, and the leader begins to serve: members have a whole session to come back (G-24). Nothing
-    /// expires at once either, for no record tells of those who were just joining.
+    /// Finishes loading. Members get a full session timeout to reconnect (G-24). Offsets do not expire immediately
+    /// either, because members that were joining left no record.
     pub fn on_loaded(&mut self, at: Now) {
         let mut out = Vec::new();
         let mut ctx = self.services.context(&mut out, at);
@@ -77,8 +77,9 @@ impl Shard {
         expiry::schedule_expiration(&mut ctx);
     }
 
-    /// An offset with an end of its own is written without the id of its topic (G-48). It gets that of the topic which has
-    /// the name, or one that no topic has, so that it goes with its topic like any other (G-56).
+    /// Fills in missing topic IDs. An offset with an explicit expiry time is stored without one (G-48). It gets the ID
+    /// of the current topic of that name, or an ID that no topic has, so that it is deleted with its topic like any
+    /// other offset (G-56).
     pub(crate) fn resolve_topic_ids(&mut self, image: &Image) {
         for ((name, _), value) in self.groups.values_mut().flat_map(|group| &mut group.offsets) {
             value.topic.get_or_insert_with(|| {
@@ -88,7 +89,7 @@ impl Shard {
         }
     }
 
-    /// A write of this shard is committed.
+    /// Applies a committed write of this shard.
     pub(super) fn apply_committed_write(
         &mut self,
         records: Vec<Record>,
@@ -108,7 +109,7 @@ impl Shard {
         }
     }
 
-    /// What a record says of membership is known already.
+    /// Applies a committed record. Its membership changes are already in memory.
     fn apply_committed(&mut self, record: Record, at: Now) {
         match record {
             Record::Offset { .. } => self.replay_offset(record, at.wall_ms),
@@ -124,7 +125,7 @@ impl Shard {
                 let Some(current) = self.groups.get_mut(&group) else {
                     return;
                 };
-                // Somebody may have joined since, or come with offsets.
+                // A member may have joined since, or offsets may have been committed.
                 current.is_persisted = !current.offsets.is_empty()
                     || self.services.txn_offsets.keys_for_group(&group).next().is_some();
                 if current.state == GroupState::Empty && !current.is_persisted {
@@ -159,7 +160,7 @@ impl Shard {
         }
     }
 
-    /// A group of which something is in the log; a simple one if that is all.
+    /// Returns a group that has a record in the log, creating a simple (offsets-only) group if needed.
     fn get_or_create_persisted_group(&mut self, group: GroupId, wall_ms: i64) -> &mut ClassicGroup {
         let current = self.groups.entry(group.clone());
         let current = current.or_insert_with(|| ClassicGroup::new(group, wall_ms));
@@ -225,7 +226,7 @@ fn member_from_record(value: MemberValue, protocol: &str) -> ClassicGroupMember 
         },
         session_timeout_ms: value.session_timeout_ms,
         rebalance_timeout_ms: value.rebalance_timeout_ms,
-        // Only the words for the protocol that was agreed on are written.
+        // The record stores metadata only for the selected protocol.
         protocols: vec![Protocol {
             name: protocol.to_owned(),
             metadata: value.subscription,

@@ -1,4 +1,4 @@
-//! What a shard answers: Kafka's responses without their wire form.
+//! The replies of a group shard: Kafka's responses without their wire format.
 
 use std::collections::BTreeSet;
 
@@ -13,131 +13,105 @@ use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
 /// A topic's committed offsets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchedTopic {
-    /// Its name.
     pub name: TopicName,
-    /// Partition and what is committed, in the order asked, or in that of the partitions.
+    /// Each partition with its committed offset, in request order or else in partition order.
     pub partitions: Vec<(i32, Option<OffsetValue>)>,
-    /// Those of them of which nothing is told while a transaction is open (G-51).
+    /// Partitions whose offsets are withheld because a transaction is open (G-51).
     pub unstable: BTreeSet<i32>,
 }
 
-/// A member of the next generation.
+/// The result of a successful JoinGroup request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinGroupResult {
-    /// The generation.
     pub generation: Generation,
-    /// What kind of clients.
     pub protocol_type: String,
-    /// The protocol that all agreed on.
+    /// The selected protocol.
     pub protocol: String,
-    /// Who assigns.
     pub leader: MemberId,
-    /// Who was asked for.
     pub member: MemberId,
-    /// Whether the leader keeps the assignment that there is.
+    /// True if the leader must keep the existing assignment.
     pub skip_assignment: bool,
-    /// All members, for the leader.
+    /// All members. Empty unless the recipient is the leader.
     pub members: Vec<JoinedMember>,
 }
 
-/// A member as the leader sees it.
+/// A member in the leader's JoinGroup response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinedMember {
-    /// Its name.
     pub member: MemberId,
-    /// Its own name.
     pub instance: Option<InstanceId>,
-    /// What it says of itself for the protocol.
+    /// The member's metadata for the selected protocol.
     pub metadata: Bytes,
 }
 
-/// Not a member.
+/// The result of a rejected JoinGroup request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinGroupError {
     pub reason: Refusal,
-    /// The id that the answer carries.
+    /// The member ID to return in the response.
     pub member: MemberId,
 }
 
-/// A member's part.
+/// The result of a successful SyncGroup request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyncGroupResult {
-    /// What kind of clients.
     pub protocol_type: String,
-    /// The protocol.
     pub protocol: String,
-    /// What the leader gave it.
     pub assignment: Bytes,
 }
 
-/// A group as administrators see it.
+/// A group in a DescribeGroups response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupDescription {
-    /// Its state.
     pub state: GroupState,
-    /// What kind of clients.
     pub protocol_type: String,
-    /// The protocol, while it is stable.
+    /// Empty unless the group is stable.
     pub protocol: String,
-    /// Its members.
     pub members: Vec<DescribedMember>,
 }
 
-/// A member as administrators see it.
+/// A member in a DescribeGroups response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedMember {
-    /// Its name.
     pub member: MemberId,
-    /// Its own name.
     pub instance: Option<InstanceId>,
-    /// Its client.
     pub client: ClientInfo,
-    /// What it says of itself, while the group is stable.
+    /// Empty unless the group is stable.
     pub metadata: Bytes,
-    /// What it was given.
     pub assignment: Bytes,
 }
 
-/// A group in a list.
+/// A group in a ListGroups response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupListing {
-    /// Its name.
     pub group: GroupId,
-    /// What kind of clients.
     pub protocol_type: String,
-    /// Its state.
     pub state: GroupState,
 }
 
-/// What a shard answers.
+/// The reply of a group shard to a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// To a join.
     Join(Result<JoinGroupResult, JoinGroupError>),
-    /// To a sync.
     Sync(Result<SyncGroupResult, Refusal>),
-    /// To a heartbeat.
     Heartbeat(Result<(), Refusal>),
-    /// To a leave: one result for each member, in their order.
+    /// One result per member, in request order.
     Leave(Result<Vec<Result<(), Refusal>>, Refusal>),
-    /// To a commit: one result for each offset, in their order.
+    /// One result per offset, in request order.
     Commit(Result<Vec<Result<(), Refusal>>, Refusal>),
-    /// To a marker, when what it commits can be fetched (BC-106).
+    /// Sent once the offsets that the marker commits can be fetched (BC-106).
     CompleteTxn(Result<(), Refusal>),
-    /// To a fetch.
     Fetch(Vec<FetchedTopic>),
-    /// To a description; nothing if there is no such group.
+    /// `None` if the group does not exist.
     Describe(Option<GroupDescription>),
-    /// To a list.
     List(Vec<GroupListing>),
-    /// To a deletion.
     Delete(Result<(), Refusal>),
-    /// To a deletion of offsets: one result for each, in their order.
+    /// One result per offset, in request order.
     DeleteOffsets(Result<Vec<Result<(), Refusal>>, Refusal>),
 }
 
 impl Reply {
-    /// The same answer after what follows from it could not be written. What needs no write stays as it is.
+    /// Returns this reply as it must be after its write failed. Replies that need no write are unchanged.
     #[must_use]
     pub(super) fn with_write_error(self, reason: Refusal) -> Self {
         match self {

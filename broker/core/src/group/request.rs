@@ -1,4 +1,4 @@
-//! What a shard is asked: Kafka's requests without their wire form.
+//! The requests to a group shard: Kafka's requests without their wire format.
 
 use std::time::Duration;
 
@@ -9,197 +9,164 @@ use super::refusal::Refusal;
 use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
 use crate::transaction::{ProducerIdAndEpoch, TxnMarker, VerificationToken};
 
-/// A question to a shard.
+/// A request to a group shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Become a member, or stay one in the next generation.
     Join(JoinGroup),
-    /// Hand in, or fetch, the assignment of a generation.
     Sync(SyncGroup),
-    /// Still there.
     Heartbeat(GroupHeartbeat),
-    /// Leave for good.
     Leave(LeaveGroup),
-    /// Remember offsets.
     Commit(OffsetCommit),
-    /// Remember offsets if a transaction commits.
+    /// Commits offsets as part of a transaction.
     TxnCommit(TxnCommit, OffsetCommit),
-    /// A transaction ends.
+    /// Writes the marker that ends a transaction.
     CompleteTxn(TxnMarker),
-    /// Give offsets back.
     Fetch(OffsetFetch),
-    /// What is this group?
     Describe(GroupId),
-    /// Which groups are there?
     List,
-    /// Forget a group that is empty.
+    /// Deletes an empty group.
     Delete(GroupId),
-    /// Forget what a group has committed in these partitions.
+    /// Deletes a group's offsets for these partitions.
     DeleteOffsets(GroupId, Vec<(TopicName, i32)>),
 }
 
-/// A protocol that a member knows, and what it says of itself for it.
+/// A protocol that a member supports, with the member's metadata for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Protocol {
-    /// Its name.
     pub name: String,
     /// Bytes that only clients read (G-26).
     pub metadata: Bytes,
 }
 
-/// Who a client is.
+/// The client ID and host of a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClientInfo {
-    /// What it calls itself.
     pub id: String,
-    /// Where it is.
     pub host: String,
 }
 
-/// What JoinGroup versions differ in.
+/// The features that depend on the JoinGroup version.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct JoinCapabilities {
-    /// A newcomer is told its id first and joins with it then (from 4 on, KIP-394).
+    /// A new member first gets its ID and then joins with it (version 4 and later, KIP-394).
     pub requires_known_member_id: bool,
-    /// A leader can be told that nothing is to be assigned (from 9 on).
+    /// The leader can be instructed to skip assignment (version 9 and later).
     pub supports_skip_assignment: bool,
 }
 
-/// JoinGroup.
+/// A JoinGroup request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinGroup {
-    /// Which group.
     pub group: GroupId,
-    /// Who; empty for a newcomer.
+    /// Empty for a new member.
     pub member: MemberId,
-    /// Its own name, if it is static.
+    /// Set for a static member.
     pub instance: Option<InstanceId>,
-    /// Its client.
     pub client: ClientInfo,
-    /// How long it may be silent, in ms as the client said.
     pub session_timeout_ms: i32,
-    /// How long a rebalance may wait for it, in ms as the client said; not checked (G-6).
+    /// Not validated (G-6).
     pub rebalance_timeout_ms: i32,
-    /// What kind of client.
     pub protocol_type: String,
-    /// What it can do, best first.
+    /// In order of preference.
     pub protocols: Vec<Protocol>,
-    /// What its version can do.
     pub capabilities: JoinCapabilities,
-    /// A text that no other newcomer gets, for its id.
+    /// A unique string from which a new member's ID is built.
     pub member_id_suffix: String,
 }
 
-/// SyncGroup.
+/// A SyncGroup request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyncGroup {
-    /// Which group.
     pub group: GroupId,
     pub member: MemberId,
-    /// Its own name, if it is static.
     pub instance: Option<InstanceId>,
-    /// In which generation.
     pub generation: Generation,
-    /// What kind of client, where the version says so.
+    /// `None` in older request versions.
     pub protocol_type: Option<String>,
-    /// Which protocol was agreed on, where the version says so.
+    /// `None` in older request versions.
     pub protocol: Option<String>,
-    /// Who gets what; only the leader's counts.
+    /// Ignored unless the sender is the leader.
     pub assignments: Vec<(MemberId, Bytes)>,
 }
 
-/// Heartbeat.
+/// A Heartbeat request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupHeartbeat {
-    /// Which group.
     pub group: GroupId,
     pub member: MemberId,
-    /// Its own name, if it is static.
     pub instance: Option<InstanceId>,
-    /// In which generation.
     pub generation: Generation,
 }
 
-/// LeaveGroup.
+/// A LeaveGroup request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaveGroup {
-    /// Which group.
     pub group: GroupId,
-    /// Who; a static one may be named by its own name alone.
+    /// A static member may be identified by its instance ID alone.
     pub members: Vec<(MemberId, Option<InstanceId>)>,
 }
 
-/// OffsetCommit.
+/// An OffsetCommit request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetCommit {
-    /// Which group.
     pub group: GroupId,
-    /// Who; empty outside of a group.
+    /// Empty for a commit from outside the group.
     pub member: MemberId,
-    /// Its own name, if it is static.
     pub instance: Option<InstanceId>,
-    /// In which generation; below 0 outside of a group.
+    /// Negative for a commit from outside the group.
     pub generation: Generation,
-    /// What is refused where there is no such group: a version's own code (G-44).
+    /// The error to return if the group does not exist. It depends on the request version (G-44).
     pub unknown_group_error: Refusal,
-    /// How long the offsets shall be kept, where the client says so.
+    /// The retention time, if the client set one.
     pub retention: Option<Duration>,
-    /// What to remember.
     pub offsets: Vec<CommittedOffset>,
 }
 
-/// The transaction of a TxnOffsetCommit.
+/// The transaction of a TxnOffsetCommit request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TxnCommit {
     pub producer: ProducerIdAndEpoch,
-    /// None where nobody verifies (T-20).
+    /// `None` if transaction verification is off (T-20).
     pub guard: Option<VerificationToken>,
 }
 
 /// One offset of a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommittedOffset {
-    /// Which topic.
     pub topic: TopicName,
-    /// The same, if it is known.
+    /// The topic's ID, if known.
     pub topic_id: Option<TopicId>,
-    /// Which partition.
     pub partition: i32,
-    /// The next record to be read.
+    /// The offset of the next record to consume.
     pub offset: i64,
-    /// Epoch of the leader that the last one was read from.
+    /// The leader epoch of the last consumed record.
     pub leader_epoch: Option<i32>,
-    /// The client's own words.
     pub metadata: String,
 }
 
-/// What a fetch of offsets may see.
+/// The `require_stable` option of an OffsetFetch request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OffsetStability {
-    /// What is committed now.
+    /// Return the offsets that are committed now.
     Any,
-    /// The same, after everything that is being written, and not what an open transaction may still change (G-2, G-51).
+    /// Wait for in-flight writes, and withhold offsets that an open transaction may still change (G-2, G-51).
     RequireStable,
 }
 
-/// OffsetFetch.
+/// An OffsetFetch request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetFetch {
-    /// Which group.
     pub group: GroupId,
-    /// Of what; everything if nothing is said.
+    /// `None` requests all topics.
     pub topics: Option<Vec<OffsetFetchTopic>>,
-    /// What it may see.
     pub stability: OffsetStability,
 }
 
-/// A topic whose offsets are asked for.
+/// A topic in an OffsetFetch request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetFetchTopic {
-    /// Its name.
     pub name: TopicName,
-    /// The topic that has this name now.
+    /// The ID of the topic that currently has this name.
     pub id: Option<TopicId>,
-    /// Which of its partitions.
     pub partitions: Vec<i32>,
 }

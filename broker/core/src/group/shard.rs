@@ -1,4 +1,4 @@
-//! The shard: finds the group, lets it decide, settles writes in the order of the log.
+//! The group shard: routes each request to its group and completes writes in log order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -28,7 +28,7 @@ pub struct Shard {
 }
 
 impl Shard {
-    /// A shard without groups.
+    /// Creates a shard without groups.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self {
@@ -42,7 +42,7 @@ impl Shard {
         }
     }
 
-    /// Takes an event in, and says what must be done.
+    /// Handles an event and returns the effects to execute.
     #[must_use]
     pub fn step(&mut self, event: Event, at: Now) -> Vec<Effect> {
         let mut out = Vec::new();
@@ -58,18 +58,18 @@ impl Shard {
         out
     }
 
-    /// When [`Event::Tick`] is due.
+    /// Returns when [`Event::Tick`] is due.
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
         self.services.timers.next_deadline()
     }
 
-    /// The shell did not run for so long: that time was nobody's silence.
+    /// Postpones all timers after a pause of the shell, so that the pause does not expire sessions.
     pub fn postpone_timers(&mut self, pause: Duration) {
         self.services.timers.postpone(pause);
     }
 
-    /// The topics that offsets are held for.
+    /// Returns the topics that have committed or pending offsets.
     #[must_use]
     pub fn topics(&self) -> BTreeSet<TopicId> {
         let offsets = self.groups.values().flat_map(|group| group.offsets.values());
@@ -80,7 +80,7 @@ impl Shard {
             .collect()
     }
 
-    /// How many groups there are.
+    /// Returns the number of groups.
     #[must_use]
     pub fn group_count(&self) -> usize {
         self.groups.len()
@@ -153,7 +153,7 @@ impl Shard {
         if group.is_removable() {
             self.groups.remove(&name);
         } else if is_new && ctx.last_write.is_none() {
-            // Written at once, so that the group is there for everybody.
+            // Write the group immediately so that it is visible to all clients.
             let record = group.empty_group_record();
             ctx.append(vec![record], AfterWrite::GroupCreated(name));
         }
@@ -169,7 +169,7 @@ impl Shard {
     ) {
         let mut ctx = self.services.context(out, at);
         let validated = match self.groups.get(&commit.group) {
-            // Outside of a group nobody has to be known (G-44).
+            // A commit from outside a group needs no existing group (G-44).
             None if commit.generation.0 < 0 => Ok(()),
             None => Err(commit.unknown_group_error),
             Some(group) => group.validate_offset_commit(&commit, txn_commit),
@@ -218,7 +218,7 @@ impl Shard {
         }
     }
 
-    /// Writes are settled in the order of the log, however their outcomes come in.
+    /// Completes writes in log order, whatever order their outcomes arrive in.
     fn on_write_completed(&mut self, out: &mut Vec<Effect>, at: Now, id: WriteId, outcome: WriteOutcome) {
         let Some(write) = self.services.writes.get(id) else {
             return;
@@ -238,7 +238,7 @@ impl Shard {
         }
     }
 
-    /// Nobody waits for this write any longer; when it is committed it counts all the same.
+    /// Fails the requests that wait for a write. The write still takes effect if it is committed later.
     fn on_write_timeout(&mut self, out: &mut Vec<Effect>, at: Now, id: WriteId) {
         let Some(write) = self.services.writes.get(id) else {
             return;
@@ -285,7 +285,7 @@ impl Shard {
         let name = match &after_write {
             AfterWrite::Nothing => return,
             AfterWrite::Continue => {
-                // Whoever asked must not hear that all is done because the rest of it is.
+                // The client must not see success just because the later writes succeed.
                 if let (Err(reason), Some(last)) = (result, ctx.writes.last_part(id)) {
                     fail_replies(ctx.effects, std::mem::take(&mut last.replies), reason);
                 }
@@ -348,7 +348,7 @@ fn fail_replies(out: &mut Vec<Effect>, replies: Vec<(ReplyId, Reply)>, reason: R
     }));
 }
 
-/// A group that members speak to must have a name (G-6), and be there.
+/// Returns the group of a member's request. The group ID must not be empty (G-6), and the group must exist.
 fn find_group<'a>(
     groups: &'a mut BTreeMap<GroupId, ClassicGroup>,
     name: &GroupId,
@@ -359,7 +359,7 @@ fn find_group<'a>(
     groups.get_mut(name).ok_or(Refusal::UnknownMember)
 }
 
-/// What is wrong with a join whatever its group is (G-6).
+/// Runs the JoinGroup checks that do not depend on the group (G-6).
 fn validate_join(settings: &Settings, join: &JoinGroup) -> Result<(), Refusal> {
     if join.group.is_empty() {
         return Err(Refusal::InvalidGroupId);

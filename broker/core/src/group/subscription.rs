@@ -1,4 +1,4 @@
-//! Which topics a group reads, by what its members say of themselves (G-26).
+//! Parses the topics that a group subscribes to from its members' metadata (G-26).
 
 use std::collections::BTreeSet;
 
@@ -6,14 +6,14 @@ use bytes::Buf as _;
 
 use super::classic::ClassicGroup;
 
-/// The kind of clients whose words can be read.
+/// The only protocol type whose member metadata can be parsed.
 pub(super) const CONSUMER_PROTOCOL_TYPE: &str = "consumer";
 
-/// The names of the topics; `None` where that cannot be told, and any may be among them.
+/// Returns the subscribed topic names, or `None` if they are unknown and any topic may be subscribed.
 pub(super) fn subscribed_topics(group: &ClassicGroup) -> Option<BTreeSet<&[u8]>> {
     let mut all = BTreeSet::new();
     for member in group.members.values() {
-        // One that waits for the next generation may not speak what was agreed on in this one.
+        // A member that waits for the next generation may not support the current protocol.
         let selected = group.protocol.as_ref()?;
         let protocol = member
             .protocols
@@ -24,7 +24,7 @@ pub(super) fn subscribed_topics(group: &ClassicGroup) -> Option<BTreeSet<&[u8]>>
     Some(all)
 }
 
-/// Every version of a subscription begins with its topics.
+/// Parses the topic list, with which every subscription version starts.
 fn parse_topics(mut bytes: &[u8]) -> Option<Vec<&[u8]>> {
     let _version = bytes.try_get_i16().ok()?;
     let count = u32::try_from(bytes.try_get_i32().ok()?).ok()?;

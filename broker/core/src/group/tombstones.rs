@@ -1,6 +1,7 @@
-//! Records that take offsets and groups away. There may be any number of them at once, and a log takes no batch of any size.
+//! Tombstones for offsets and groups. Any number may be needed at once, so they are split to fit the log's batch size
+//! limit.
 //!
-//! Must not: decide what goes.
+//! Must not: decide what to delete.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,7 @@ use super::record::{OffsetValue, Record};
 use super::types::{GroupId, OffsetKey};
 use crate::shard;
 
-/// The newest of what is being written for each key, or waits for its marker.
+/// The newest value of each key that is in flight or waits for its transaction marker.
 pub(super) type PendingOffsets = BTreeMap<OffsetKey, Option<OffsetValue>>;
 
 pub(super) fn pending(ctx: &GroupContext<'_>) -> PendingOffsets {
@@ -43,7 +44,7 @@ pub(super) fn for_group(group: GroupId) -> Record {
     Record::Group { group, value: None }
 }
 
-/// Appends them in their order, in as many writes as it takes.
+/// Appends tombstones in order, in as many writes as needed.
 pub(super) fn append(ctx: &mut GroupContext<'_>, tombstones: Vec<Record>) {
     let mut parts = shard::split_into_batches(tombstones, name_bytes)
         .into_iter()

@@ -1,7 +1,7 @@
-//! Offsets that were committed in a transaction, until its marker (G-49, G-51).
+//! Transactional offsets that wait for their marker (G-49, G-51).
 //!
-//! Of two offsets for one partition the one counts whose record stands later in the log, wherever their markers stand: that is
-//! the one that compaction keeps (BC-116). Must not: know what is committed.
+//! Of two offsets for one partition, the one whose record is later in the log wins, regardless of marker order, because
+//! compaction keeps that record (BC-116). Must not: know the committed offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,15 +11,16 @@ use super::record::OffsetValue;
 use super::types::{GroupId, OffsetKey, TopicName};
 use crate::transaction::TxnResult;
 
-/// What the open transactions of a shard have staged.
+/// The offsets of a shard's open transactions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PendingTxnOffsets {
-    /// In the order of the log; without its value where a later record counts already.
+    /// In log order. The value is `None` if a later record has superseded it.
     by_key: BTreeMap<OffsetKey, Vec<(ProducerId, Option<OffsetValue>)>>,
     by_producer: BTreeMap<ProducerId, BTreeSet<OffsetKey>>,
 }
 
 impl PendingTxnOffsets {
+    /// Adds a pending offset, replacing the producer's earlier one for this key.
     pub fn insert(&mut self, producer: ProducerId, key: OffsetKey, value: OffsetValue) {
         self.by_producer.entry(producer).or_default().insert(key.clone());
         let pending_offsets = self.by_key.entry(key).or_default();
@@ -27,7 +28,7 @@ impl PendingTxnOffsets {
         pending_offsets.push((producer, Some(value)));
     }
 
-    /// An offset was committed behind all that is staged for it.
+    /// Supersedes all pending offsets of a key after a later non-transactional commit.
     pub fn supersede(&mut self, key: &OffsetKey) {
         self.by_key
             .get_mut(key)
@@ -36,12 +37,12 @@ impl PendingTxnOffsets {
             .for_each(|(_, value)| *value = None);
     }
 
-    /// An offset was deleted: no marker brings it back (BC-115).
+    /// Removes the pending offsets of a deleted key, so that no marker restores it (BC-115).
     pub fn remove(&mut self, key: &OffsetKey) {
         self.by_key.remove(key);
     }
 
-    /// A marker has come. Gives what counts from now on.
+    /// Applies a transaction marker. Returns the offsets that take effect.
     pub fn complete(&mut self, producer: ProducerId, txn_result: TxnResult) -> Vec<(OffsetKey, OffsetValue)> {
         let mut committed = Vec::new();
         for key in self.by_producer.remove(&producer).unwrap_or_default() {
@@ -68,11 +69,12 @@ impl PendingTxnOffsets {
         committed
     }
 
+    /// Returns true if an open transaction has an offset for this key.
     pub fn contains(&self, key: &OffsetKey) -> bool {
         self.by_key.contains_key(key)
     }
 
-    /// What is staged for a group.
+    /// Returns the keys of a group's pending offsets.
     pub fn keys_for_group<'a>(&'a self, group: &'a GroupId) -> impl Iterator<Item = &'a OffsetKey> {
         let from = self
             .by_key
@@ -80,7 +82,7 @@ impl PendingTxnOffsets {
         from.map(|(key, _)| key).take_while(move |key| key.0 == *group)
     }
 
-    /// Each key with the newest that may yet count for it.
+    /// Returns each key with its newest pending value.
     pub fn latest(&self) -> impl Iterator<Item = (&OffsetKey, Option<&OffsetValue>)> {
         self.by_key
             .iter()

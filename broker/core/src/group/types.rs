@@ -1,34 +1,34 @@
-//! Names and numbers that groups are made of.
+//! Identifier types of the group coordinator.
 
 pub use crate::shard::TopicName;
 use crate::shard::name;
 pub(super) use crate::shard::{Now, ReplyId, WriteId};
 
 name!(
-    /// A group's name. The empty one is a group like any other for those who only commit (G-43).
+    /// A group ID. The empty ID is valid for clients that only commit offsets (G-43).
     GroupId
 );
 name!(
-    /// A member's name, given by the coordinator. A client that has none yet sends the empty one.
+    /// A member ID, assigned by the coordinator. A client that has none yet sends the empty ID.
     MemberId
 );
 name!(
-    /// A static member's own name, which survives its restarts.
+    /// The `group.instance.id` of a static member, which survives its restarts.
     InstanceId
 );
 
-/// What an offset is written under.
+/// The key of an offset record.
 pub(super) type OffsetKey = (GroupId, TopicName, i32);
 
-/// How often a group has agreed on its members and who leads them.
+/// A group's generation, which increases with each completed rebalance.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Generation(pub i32);
 
 impl Generation {
-    /// The one after it.
+    /// Returns the next generation.
     #[must_use]
     pub fn next(self) -> Self {
-        // After two billion rebalances it begins again.
+        // Wraps to 1 after `i32::MAX` rebalances.
         Self(self.0.checked_add(1).unwrap_or(1))
     }
 }

@@ -1,5 +1,5 @@
-//! Where the leader is, told to clients in errors (KIP-951), and the short hold of a Produce that comes before the news
-//! of the move it is about.
+//! Leader hints in error responses (KIP-951), and the short delay of a Produce request that arrives before this broker
+//! learns that it is the new leader.
 
 #[cfg(test)]
 mod tests;
@@ -12,11 +12,11 @@ use metadata::record::Endpoint;
 
 use crate::fetch::LeaderHint;
 
-/// How long a Produce may wait for the news that this broker leads. A client learns of a move from whichever broker
-/// hears first; the others follow within a round trip of the controllers.
+/// The time that a Produce request may wait for metadata that makes this broker the leader. A client learns of a leader
+/// change from the first broker to see it. The other brokers follow within one controller round trip.
 pub const MAX_PRODUCE_DELAY: Duration = Duration::from_millis(50);
 
-/// Who leads a partition, as the image has it.
+/// Returns the leader of a partition according to the image.
 #[must_use]
 pub fn leader_hint(image: &Image, partition: PartitionId) -> Option<LeaderHint> {
     let state = image.partition(partition)?;
@@ -26,7 +26,7 @@ pub fn leader_hint(image: &Image, partition: PartitionId) -> Option<LeaderHint> 
     })
 }
 
-/// Where a broker is reached under a listener, and on which rack; a hint names only what is there (F-6, A-20).
+/// Returns a broker's endpoint for a listener, and its rack. A hint includes only endpoints that exist (F-6, A-20).
 #[must_use]
 pub fn leader_endpoint<'a>(
     image: &'a Image,
@@ -37,26 +37,24 @@ pub fn leader_endpoint<'a>(
     Some((broker.endpoint(listener)?, broker.rack.as_deref()))
 }
 
-/// What becomes of a Produce for a partition that this broker does not lead.
+/// The handling of a Produce request for a partition that this broker may not lead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProduceRouting {
-    /// Wait for the next image, but not beyond this moment; then ask again.
+    /// Wait for the next image, at most until `until`, and then decide again.
     Delay {
-        /// When waiting ends.
         until: Moment,
     },
-    /// Refuse, naming who leads.
+    /// Reject the request with a leader hint.
     Reject(LeaderHint),
-    /// The image has no such partition.
     UnknownPartition,
-    /// This broker leads: go on.
+    /// This broker is the leader.
     Accept,
 }
 
-/// Decides about a Produce that arrived at `arrived`, at the time `now`. It is held only where a move to this broker is
-/// possible and would be news: `me` may be elected, and nothing newer is known than that another leads, or nobody.
-/// A broker that was deposed itself already has the news, and sends the client on at once: `deposed` is the last
-/// leader epoch it led.
+/// Routes a Produce request that arrived at `arrived`. The request is delayed only if this broker could have become the
+/// leader without knowing it yet, that is, if `me` is in the ISR or ELR. A broker that has just lost leadership already
+/// has the newest metadata, and redirects the client immediately. `last_led_epoch` is the last epoch in which it was
+/// leader.
 #[must_use]
 pub fn route_produce(
     image: &Image,
@@ -74,7 +72,7 @@ pub fn route_produce(
     }
     let until = arrived.after(MAX_PRODUCE_DELAY);
     let electable = state.isr.contains(&me) || state.elr.contains(&me);
-    // Epochs count leaderships: if ours was the one before this, the move away from us is the news.
+    // If this broker led the previous epoch, it already knows of the latest leader change.
     let has_newer_metadata =
         last_led_epoch.is_some_and(|ours| state.leader_epoch <= ours.next() && state.leader.is_some());
     if electable && !has_newer_metadata && now < until {

@@ -1,4 +1,4 @@
-//! Claims about hints and holds, one test each (KIP-951).
+//! Tests of leader hints and delayed Produce requests (KIP-951).
 
 use ids::LeaderEpoch;
 
@@ -23,7 +23,7 @@ fn a_hint_names_leader_epoch_and_endpoint() {
     assert_eq!(leader_endpoint(&image, BrokerId(3), "SSL"), None);
 }
 
-/// The client heard of the move before this broker did.
+/// The client learned of the leader change before this broker did.
 #[test]
 fn a_produce_that_arrives_before_the_new_metadata_is_delayed_for_50_ms() {
     let image = with_orders(cluster(3), &[&[1, 2, 3]]);
@@ -47,7 +47,7 @@ fn a_produce_that_arrives_before_the_new_metadata_is_delayed_for_50_ms() {
     );
 }
 
-/// The old leader knows better than its client, and a detour of 50 ms would lengthen every failover.
+/// The old leader has newer metadata than its client, and a 50 ms delay would lengthen every failover.
 #[test]
 fn a_former_leader_rejects_a_produce_immediately() {
     let image = led_by(&with_orders(cluster(3), &[&[2, 1, 3]]), 0, 1);

@@ -1,24 +1,26 @@
-//! The mark that an orderly end leaves for the next process (R1.15).
+//! The marker that a clean shutdown leaves for the next process (R1.15).
 
 use ids::{BrokerEpoch, IncarnationId};
 
-/// What a broker that ends in order leaves in its directories; the next process brings it to the controller (R1.15).
+/// The marker that a broker writes to its log directories on a clean shutdown. The next process sends it to the
+/// controller (R1.15).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "CleanShutdownFileHandler")]
 pub struct CleanShutdownMarker {
-    /// Of the last process that served from these directories.
+    /// The broker epoch of the last process that served from these directories.
     pub epoch: BrokerEpoch,
-    /// The processes since then that were stopped before they heard of an epoch of their own, the last one last. Each
-    /// may still come to be registered, when its controller gets to it; it led nothing and was in no in-sync set.
+    /// Later processes that stopped before they received a broker epoch, oldest first. The controller may still
+    /// register any of them. None of them led a partition or was in an ISR.
     pub unserved: Vec<IncarnationId>,
 }
 
-/// As many processes are remembered. One that is not merely counts as one after a kill.
+/// The number of such processes to remember. A forgotten one is merely treated as an unclean shutdown.
 const UNSERVED_MAX: usize = 16;
 
 impl CleanShutdownMarker {
-    /// The mark of process `me`, which found the mark `found`: with its `own` epoch or, where it heard of none and so has
-    /// served nothing, the one that it found. Nothing where nobody knows what lies there.
+    /// Returns the marker that process `me` writes. It has the process's `own` epoch. A process without an epoch has
+    /// served nothing, so it extends the marker that it `found`. Returns `None` if there is neither, because the state
+    /// of the logs is then unknown.
     #[must_use]
     pub fn for_shutdown(
         own: Option<BrokerEpoch>,

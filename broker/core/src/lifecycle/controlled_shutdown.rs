@@ -7,13 +7,13 @@ use ids::Moment;
 use super::effect::{Effect, StopCause};
 use super::{BrokerLifecycle, BrokerState};
 
-/// A controlled shutdown takes no longer than this (R1.27).
+/// The maximum duration of a controlled shutdown (R1.27).
 const CONTROLLED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(300);
-/// Controllers that are there may be silent no longer than this: another one leads by then, if it can, and whoever stops a
-/// container kills it after ten seconds.
+/// The maximum wait for a controller response during shutdown. A healthy quorum elects a new leader within this time,
+/// and container runtimes kill a process after ten seconds.
 const SHUTDOWN_RESPONSE_TIMEOUT: Duration = Duration::from_secs(6);
-/// Requests to stop that come so soon after the first are the same one: a launcher that is killed makes the kernel send it
-/// once for each of its threads.
+/// Shutdown requests within this time of the first are duplicates. When a launcher is killed, the kernel sends the
+/// signal once for each of its threads.
 const SHUTDOWN_SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
 
 impl BrokerLifecycle {
@@ -40,7 +40,7 @@ impl BrokerLifecycle {
         }
     }
 
-    /// The active controller is there, and is asked again at `again_at`: only from then on can it be silent.
+    /// Extends the response deadline after the active controller responded. The timeout counts from `next_request_at`.
     pub(super) fn extend_response_deadline(&mut self, next_request_at: Moment) {
         if let BrokerState::ShuttingDown {
             response_deadline, ..

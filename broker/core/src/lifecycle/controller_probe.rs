@@ -1,35 +1,34 @@
-//! Whether any controller is left for a broker that leaves. One that is lost has successors, and they are waited for; where
-//! nothing listens at any controller's address, all were stopped, and nobody will let the broker go.
+//! Detects during shutdown whether any controller is left. The broker waits for the successor of a failed controller.
+//! If nothing listens at any controller's address, all controllers were stopped and none can approve the shutdown.
 
 use std::time::Duration;
 
 use ids::Moment;
 
-/// How often it is looked.
+/// The time between probes.
 const PROBE_INTERVAL: Duration = Duration::from_millis(250);
-/// For so long nobody may be there: controllers that are restarted are back by then.
+/// The time for which all controllers may be unreachable. Restarted controllers are back within it.
 const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What a look at the addresses of all controllers showed.
+/// The result of probing the addresses of all controllers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProbeOutcome {
-    /// Something listens at one at least, whether it answers or not.
+    /// At least one address accepts connections, whether or not it responds.
     Reachable,
-    /// Nothing listens anywhere.
+    /// No address accepts connections.
     Unreachable,
 }
 
-/// What is known of it.
+/// The state of controller probing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ControllerProbe {
-    /// A look that has no result yet.
     in_flight: bool,
     next_at: Option<Moment>,
     unreachable_since: Option<Moment>,
 }
 
 impl ControllerProbe {
-    /// Whether to look now, for want of a session.
+    /// Starts a probe if one is due, and returns true if it did. Call it only while there is no session.
     pub fn start_if_due(&mut self, now: Moment) -> bool {
         let is_due = !self.in_flight && self.next_at.is_none_or(|next_at| next_at <= now);
         if is_due {
@@ -39,12 +38,12 @@ impl ControllerProbe {
         is_due
     }
 
-    /// When to look next, if there is no session then.
+    /// Returns when the next probe is due, if there is still no session then.
     pub fn next_tick(&self) -> Option<Moment> {
         self.next_at.filter(|_| !self.in_flight)
     }
 
-    /// Takes in what was seen. Returns whether all are gone for good.
+    /// Records a probe result. Returns true once all controllers have been unreachable for the whole timeout.
     pub fn on_result(&mut self, outcome: ProbeOutcome, now: Moment) -> bool {
         self.in_flight = false;
         match outcome {
@@ -57,7 +56,7 @@ impl ControllerProbe {
             .is_some_and(|since| since.after(UNREACHABLE_TIMEOUT) <= now)
     }
 
-    /// One answered a session.
+    /// Resets the timeout after a controller accepted a session.
     pub fn reset(&mut self) {
         self.unreachable_since = None;
     }

@@ -1,67 +1,62 @@
-//! What a broker must do in the course of its life.
+//! The effects of the broker lifecycle.
 
 use ids::{ControllerId, DirectoryId};
 
 use super::event::BrokerHeartbeat;
 
-/// What must be done, in order.
+/// An action for the shell to execute, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Open a session: with this controller if it is named, else with the next in the list.
+    /// Open a session with the given controller, or with the next one in the list.
     OpenSession(Option<ControllerId>),
-    /// Drop the session.
     CloseSession,
-    /// Look whether anything listens at the address of any controller; report [`super::Event::ControllersProbed`].
+    /// Check whether any controller address accepts connections, and report [`super::Event::ControllersProbed`].
     ProbeControllers,
-    /// Ask to be registered.
+    /// Send a registration request.
     Register,
-    /// Send a heartbeat.
     Heartbeat(BrokerHeartbeat),
-    /// Caught up: recover the logs and start the lanes; report [`super::Event::LogsRecovered`].
+    /// The broker has caught up. Recover the logs, start the lanes, and report [`super::Event::LogsRecovered`].
     RecoverLogs,
-    /// Unfenced for the first time: serve clients.
+    /// The broker is unfenced for the first time. Start serving clients.
     Serve,
-    /// The controller fenced this broker, or took that back.
+    /// The controller fenced or unfenced this broker.
     Fenced(Fencing),
-    /// Another incarnation holds the id, or an operator removed it: a human must look (R1.12).
+    /// Another incarnation has this broker ID, or an operator unregistered it. An operator must investigate (R1.12).
     Orphaned,
-    /// A last word, so that the end of the session is not taken for a crash.
+    /// Send a goodbye, so that the controller does not treat the end of the session as a crash.
     Goodbye,
-    /// Close the logs, write the clean-shutdown mark, end the process (R1.15, R1.16).
+    /// Close the logs, write the clean shutdown marker, and exit (R1.15, R1.16).
     Stop(StopCause),
 }
 
-/// Whether the broker is fenced, as the controller told last.
+/// The broker's fencing state, as last reported by the controller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fencing {
-    /// It is.
     Fenced,
-    /// It is not.
     Unfenced,
 }
 
-/// Why a broker stops.
+/// The reason why a broker stops.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StopCause {
-    /// The controller let it go.
+    /// The controller approved the shutdown.
     Released,
-    /// It held nothing yet that would have to be handed over.
+    /// The broker had no leadership to transfer yet.
     NothingToHandOver,
-    /// The controller did not let it go in time (R1.27).
+    /// The controller did not approve the shutdown in time (R1.27).
     ShutdownTimedOut,
-    /// No controller answered within a session timeout, or all have been gone for a moment, so nobody is there to let it go
-    /// (R1.27).
+    /// No controller responded within a session timeout, or all controllers were briefly unreachable, so none can
+    /// approve the shutdown (R1.27).
     NoControllerAnswers,
-    /// It was asked to stop again while it waited to be let go.
+    /// A second shutdown request arrived while the broker waited for approval.
     AskedAgain,
-    /// Its registration is gone, so nobody can let it go.
+    /// The broker's registration is gone, so no controller can approve the shutdown.
     Orphaned,
-    /// It could not register in time.
     RegistrationTimedOut,
-    /// It must not register.
+    /// The controller permanently rejected the registration.
     RegistrationRefused(String),
     /// A failed directory could not be reported in time (R1.14).
     DirectoryFailureNotReported(DirectoryId),
-    /// None of its log directories works any more (L-55).
+    /// All log directories have failed (L-55).
     EveryDirectoryFailed,
 }

@@ -1,4 +1,4 @@
-//! What happens to a broker in its life, and what it and the controller tell each other.
+//! The events of the broker lifecycle, and the messages that the broker and the controller exchange.
 
 use std::collections::BTreeSet;
 
@@ -6,97 +6,87 @@ use ids::{BrokerEpoch, ControllerId, DirectoryId, MetadataOffset};
 
 use super::controller_probe::ProbeOutcome;
 
-/// What a broker asks of the controller with a heartbeat (R1.24).
+/// The state that a broker requests in a heartbeat (R1.24).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DesiredState {
-    /// To stay fenced: it is not ready.
+    /// The broker is not ready.
     StayFenced,
-    /// To be, or stay, unfenced.
     BeUnfenced,
-    /// To leave in order.
+    /// The broker requests a controlled shutdown.
     ShutDown,
 }
 
-/// A heartbeat.
+/// A broker heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerHeartbeat {
-    /// This incarnation.
     pub epoch: BrokerEpoch,
-    /// Everything below is applied by every lane; absent before the first publish (R1.11).
+    /// Every lane has applied the metadata below this offset. `None` before the first image is published (R1.11).
     pub applied_end: Option<MetadataOffset>,
-    /// What is asked for.
     pub desired_state: DesiredState,
-    /// Every directory that failed since the start (R1.14).
+    /// All log directories that have failed since startup (R1.14).
     pub offline_directories: BTreeSet<DirectoryId>,
-    /// Every directory whose disk has no room now.
+    /// All log directories whose disk is currently full.
     pub full_directories: BTreeSet<DirectoryId>,
 }
 
-/// Why the controller refuses a registration or a heartbeat.
+/// The reason why the controller rejects a registration or a heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LifecycleRefusal {
-    /// It is not the active one.
+    /// The controller is not the active one.
     NotActive {
-        /// Who is, as far as it knows.
+        /// The active controller, if known.
         active: Option<ControllerId>,
     },
-    /// The registration is another incarnation's, or gone (R1.21).
+    /// The registration belongs to another incarnation, or no longer exists (R1.21).
     StaleBrokerEpoch,
-    /// A live process holds the id.
+    /// A running process has this broker ID.
     DuplicateRegistration,
-    /// Never to be cured by asking again: another cluster, an impossible registration, a missing feature.
+    /// A retry cannot succeed: wrong cluster, invalid registration or missing feature.
     Fatal(String),
-    /// Anything else.
+    /// Any other error.
     Unexpected,
 }
 
-/// The controller's answer to a heartbeat (R1.23).
+/// The controller's response to a heartbeat (R1.23).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HeartbeatResult {
     /// The broker has applied its own registration.
     pub is_caught_up: bool,
-    /// The broker is fenced.
     pub is_fenced: bool,
-    /// The broker may stop now.
+    /// The controller approves the shutdown.
     pub should_shut_down: bool,
 }
 
-/// What happened.
+/// An input to the broker lifecycle.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A session stream is open.
     SessionOpened,
-    /// It ended without being asked to, or could not be opened.
+    /// The session stream closed unexpectedly, or could not be opened.
     SessionClosed,
-    /// The controller took the registration.
+    /// The controller accepted the registration.
     Registered(BrokerEpoch),
-    /// The controller refused what was asked last.
+    /// The controller rejected the last request.
     Rejected(LifecycleRefusal),
-    /// The controller answered a heartbeat.
     HeartbeatResponse(HeartbeatResult),
-    /// The controller ended the session, being no longer active.
+    /// The controller closed the session because it is no longer active.
     ControllerMoved(Option<ControllerId>),
-    /// The metadata come with the word that another controller is active now.
+    /// The metadata stream reports a new active controller.
     ActiveControllerChanged(ControllerId),
-    /// Every lane has applied the metadata below this.
+    /// Every lane has applied the metadata below this offset.
     Applied(MetadataOffset),
-    /// Another broker waits until this one has applied that it leaves (R1.25): the controller must hear of it now, not
-    /// with the next heartbeat.
+    /// A broker in controlled shutdown waits for this broker to apply that change (R1.25). Report the applied offset
+    /// now instead of with the next regular heartbeat.
     PeerShuttingDown,
-    /// The next heartbeat has something to say that the controller may be waiting for.
+    /// The next heartbeat carries information that the controller may be waiting for.
     HeartbeatNeeded,
-    /// The first image is published, the logs are recovered, every lane is ready.
+    /// The first image is published, the logs are recovered, and every lane is ready.
     LogsRecovered,
-    /// A log directory failed.
     DirectoryFailed(DirectoryId),
-    /// The disks of these log directories have no room, and all others have.
+    /// The disks of exactly these log directories are full.
     DirectoriesFull(BTreeSet<DirectoryId>),
-    /// Every log directory failed.
     EveryDirectoryFailed,
-    /// The process is asked to stop. Once more: not to wait for the controller any longer.
+    /// A shutdown was requested. A second request stops the wait for the controller.
     ShutdownRequested,
-    /// What the look for controllers showed.
     ControllersProbed(ProbeOutcome),
-    /// Time has passed.
     Tick,
 }

@@ -1,11 +1,12 @@
-//! The life of a broker, from its registration to its orderly end (R1.10 to R1.16, R1.24 to R1.27).
+//! The broker lifecycle, from registration to controlled shutdown (R1.10 to R1.16, R1.24 to R1.27), like Kafka's
+//! `BrokerLifecycleManager`.
 //!
 //! ```text
 //!  Registering ─► CatchingUp ─► Recovering ─► Unfencing ─► Running ─► ShuttingDown ─► Stopped
 //! ```
 //!
-//! At any time one question at most is open: a registration or a heartbeat (R1.13). The session with the active
-//! controller comes and goes beneath; losing it changes nothing but where the next question is asked.
+//! At most one request is in flight: a registration or a heartbeat (R1.13). The session with the active controller may
+//! close and reopen at any time. That changes only where the next request is sent.
 
 mod clean_shutdown;
 mod controlled_shutdown;
@@ -30,23 +31,24 @@ pub use self::effect::{Effect, Fencing, StopCause};
 pub use self::event::{BrokerHeartbeat, DesiredState, Event, HeartbeatResult, LifecycleRefusal};
 use self::session::{CompletedRequest, ControllerSession};
 
-/// While catching up, heartbeats ask often whether it is enough (R1.10).
+/// The heartbeat interval while the broker catches up (R1.10).
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(10);
-/// The first "not yet" during a shutdown is asked again soon: leaders move fast (R1.27). From then on the pause
-/// doubles: the others report at once that they have applied the moves, so the next question may well be the last.
+/// The first retry delay during a controlled shutdown. It is short because leadership moves quickly (R1.27). It then
+/// doubles: other brokers report the moves as soon as they apply them, so the next retry is likely to be the last.
 const FIRST_SHUTDOWN_RETRY: Duration = Duration::from_millis(50);
-/// The longest such pause (R1.27).
+/// The maximum retry delay during a controlled shutdown (R1.27).
 const SHUTDOWN_RETRY_MAX: Duration = Duration::from_secs(2);
-/// An id that is still held is asked for again so soon: a broken stream of the old process frees it (R1.9).
+/// The retry delay while another process has this broker ID. The ID is released when that process's stream breaks
+/// (R1.9).
 const DUPLICATE_REGISTRATION_BACKOFF: Duration = Duration::from_millis(500);
 
-/// Configured times.
+/// The intervals and timeouts of the broker lifecycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LifecycleConfig {
     /// `broker.heartbeat.interval.ms`.
     pub heartbeat_interval: Duration,
-    /// `broker.session.timeout.ms`. Whoever was not heard for so long is fenced by whichever controller is active, so a
-    /// shutdown that no controller answers need not take longer.
+    /// `broker.session.timeout.ms`. The active controller fences a broker after this time without a heartbeat, so a
+    /// shutdown without a controller response need not take longer.
     pub session_timeout: Duration,
     /// `initial.broker.registration.timeout.ms`.
     pub registration_timeout: Duration,
@@ -54,40 +56,37 @@ pub struct LifecycleConfig {
     pub directory_failure_timeout: Duration,
 }
 
-/// Where a broker is in its life.
+/// The lifecycle state of a broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BrokerState {
-    /// Asks for its epoch, until this moment.
+    /// Waiting for a broker epoch.
     Registering {
-        /// When it gives up.
         deadline: Moment,
     },
-    /// Waits until it has applied its own registration.
+    /// Waiting until the broker has applied its own registration.
     CatchingUp(BrokerEpoch),
-    /// Its logs are being recovered.
+    /// Recovering the logs.
     Recovering(BrokerEpoch),
-    /// Waits to be trusted.
+    /// Waiting to be unfenced.
     Unfencing(BrokerEpoch),
-    /// Serves.
+    /// Serving clients.
     Running(BrokerEpoch, Fencing),
-    /// Hands its leaderships over.
+    /// Waiting for the controller to move leadership away.
     ShuttingDown {
-        /// This incarnation.
         epoch: BrokerEpoch,
-        /// When it stops anyway.
+        /// The broker stops at this time in any case.
         deadline: Moment,
-        /// When it stops unless a controller answers before.
+        /// The broker stops at this time unless a controller responds first.
         response_deadline: Moment,
-        /// From when on another request to stop is a second one.
+        /// A shutdown request from this time on counts as a second request.
         debounce_until: Moment,
-        /// How often it was told "not yet".
+        /// The number of responses that did not approve the shutdown.
         retries: u32,
     },
-    /// It has stopped.
     Stopped,
 }
 
-/// Whether a broker other than `me` hands its leaderships over, and so waits for what the others have applied.
+/// Returns true if a broker other than `me` is in controlled shutdown, and so waits for the others to apply metadata.
 #[must_use]
 pub fn is_peer_shutting_down(image: &Image, me: BrokerId) -> bool {
     let is_shutting_down = |(id, broker): (&BrokerId, &Arc<Broker>)| {
@@ -96,7 +95,7 @@ pub fn is_peer_shutting_down(image: &Image, me: BrokerId) -> bool {
     image.brokers.iter().any(is_shutting_down)
 }
 
-/// A broker's life.
+/// The lifecycle state machine of a broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "BrokerLifecycleManager")]
 pub struct BrokerLifecycle {
@@ -105,14 +104,14 @@ pub struct BrokerLifecycle {
     session: ControllerSession,
     probe: ControllerProbe,
     applied: Option<MetadataOffset>,
-    /// With the moment of failure while it is not reported.
+    /// The failed log directories. `unreported_failure` has the time of a failure that is not reported yet.
     offline_directories: BTreeSet<DirectoryId>,
     full_directories: BTreeSet<DirectoryId>,
     unreported_failure: Option<(DirectoryId, Moment)>,
 }
 
 impl BrokerLifecycle {
-    /// A process that starts. Ask it with [`Event::Tick`] to begin.
+    /// Creates the lifecycle of a starting process. Send it [`Event::Tick`] to start.
     #[must_use]
     pub fn new(config: LifecycleConfig, now: Moment) -> Self {
         Self {
@@ -129,13 +128,13 @@ impl BrokerLifecycle {
         }
     }
 
-    /// Where the broker is in its life.
+    /// Returns the current state.
     #[must_use]
     pub fn phase(&self) -> &BrokerState {
         &self.phase
     }
 
-    /// This incarnation, once registered.
+    /// Returns the broker epoch, once the broker is registered.
     #[must_use]
     pub fn epoch(&self) -> Option<BrokerEpoch> {
         match &self.phase {
@@ -148,7 +147,7 @@ impl BrokerLifecycle {
         }
     }
 
-    /// When [`Event::Tick`] is due next.
+    /// Returns when the next [`Event::Tick`] is due.
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
         let deadline = match &self.phase {
@@ -173,7 +172,7 @@ impl BrokerLifecycle {
         due.into_iter().flatten().min()
     }
 
-    /// Takes in one event.
+    /// Handles an event and returns the effects to execute.
     #[must_use]
     pub fn step(&mut self, event: Event, now: Moment) -> Vec<Effect> {
         if self.phase == BrokerState::Stopped {
@@ -218,13 +217,13 @@ impl BrokerLifecycle {
                 self.session.schedule_immediately(now);
                 Vec::new()
             }
-            // Others can lead, and need not wait for this one.
+            // Report it now, so that other replicas can lead and stop waiting for this one.
             Event::DirectoriesFull(full) => {
                 self.full_directories = full;
                 self.session.schedule_immediately(now);
                 Vec::new()
             }
-            // Nothing is left that it could serve or hand over: the goodbye moves what it leads at once.
+            // Nothing is left to serve or transfer. The goodbye moves leadership immediately.
             Event::EveryDirectoryFailed => self.stop(StopCause::EveryDirectoryFailed),
             Event::ShutdownRequested => self.on_shutdown_requested(now),
             Event::ControllersProbed(outcome) => self.on_probe_result(outcome, now),
@@ -237,7 +236,7 @@ impl BrokerLifecycle {
     }
 
     fn on_probe_result(&mut self, outcome: ProbeOutcome, now: Moment) -> Vec<Effect> {
-        // What was seen before there was a session again says nothing.
+        // Ignore a probe result from before the session was reopened.
         let outcome = if self.needs_controller_probe() {
             outcome
         } else {
@@ -249,12 +248,12 @@ impl BrokerLifecycle {
         }
     }
 
-    /// Whether it waits to be let go and has no session for that.
+    /// Returns true if the broker waits for shutdown approval but has no session.
     fn needs_controller_probe(&self) -> bool {
         matches!(self.phase, BrokerState::ShuttingDown { .. }) && !self.session.is_open()
     }
 
-    /// Asks the next question if it is due and there is a session to ask it in.
+    /// Sends the next request if it is due and a session is open.
     fn maybe_send_request(&mut self, now: Moment) -> Vec<Effect> {
         let mut effects = self.session.poll(now, self.config.heartbeat_interval);
         if self.needs_controller_probe() && self.probe.start_if_due(now) {
@@ -299,7 +298,7 @@ impl BrokerLifecycle {
         }
         let next_request_at = now.after(self.config.heartbeat_interval);
         self.session.schedule_request(next_request_at);
-        // One that is not active can let nobody go, so its word is none.
+        // An inactive controller cannot approve a shutdown, so its response does not count.
         if !matches!(refusal, LifecycleRefusal::NotActive { .. }) {
             self.extend_response_deadline(next_request_at);
         }

@@ -1,4 +1,4 @@
-//! The session beneath a broker's life: one stream to one controller, one question at a time.
+//! The broker's session with a controller: one stream, with one request in flight at a time.
 
 use std::time::Duration;
 
@@ -6,25 +6,25 @@ use ids::{ControllerId, Moment};
 
 use super::effect::Effect;
 
-/// Streams are opened no more often than this; one that lasted longer is replaced at once.
+/// The minimum time between opening streams. A stream that lasted longer is replaced immediately.
 const REOPEN_BACKOFF: Duration = Duration::from_millis(100);
-/// Where a controller names the active one, that is tried so soon: two that name each other must not be asked in a
-/// tight loop.
+/// The delay before following a redirect. It prevents a tight loop when two controllers redirect to each other.
 const REDIRECT_BACKOFF: Duration = Duration::from_millis(20);
-/// A controller that is said to be replaced has so long to show that it is the successor itself.
+/// The time that the connected controller has to respond, and so show that it is active, after a change of the active
+/// controller is reported.
 const FAILOVER_GRACE: Duration = Duration::from_millis(200);
 
-/// Where the next question is asked, and when.
+/// The stream to the controller, and the time of the next request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ControllerSession {
     stream: StreamState,
-    /// When the next question is due.
+    /// The time when the next request is due.
     next_at: Moment,
-    /// When a stream was opened last.
+    /// The time when the last stream was opened.
     opened_at: Moment,
-    /// Something happened that must be told at once, also if a question is open just now.
+    /// True if a change must be reported as soon as the in-flight request, if any, completes.
     urgent: bool,
-    /// Where to go, and when, unless an answer comes before.
+    /// The controller to switch to, and when, unless a response arrives first.
     successor: Option<(ControllerId, Moment)>,
 }
 
@@ -44,14 +44,15 @@ enum StreamState {
     },
 }
 
-/// What was asked, now answered.
+/// A request whose response has arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CompletedRequest {
-    /// How many failed directories it told of.
+    /// The number of failed directories that the request reported.
     pub offline: usize,
 }
 
 impl ControllerSession {
+    /// Creates a session that opens its first stream at `now`.
     pub fn new(now: Moment) -> Self {
         Self {
             stream: StreamState::None {
@@ -65,6 +66,7 @@ impl ControllerSession {
         }
     }
 
+    /// Returns when the session next needs a tick.
     pub fn next_tick(&self, interval: Duration) -> Moment {
         let due = match self.stream {
             StreamState::None { open_at, .. } => open_at,
@@ -75,8 +77,8 @@ impl ControllerSession {
         self.successor.map_or(due, |(_, at)| due.min(at))
     }
 
-    /// Opens a stream when one is due, and gives up one whose answer is overdue: a controller that hangs must not take
-    /// the broker's session with it (R1.12).
+    /// Opens a stream when one is due, and closes a stream whose response is overdue. A hung controller must not make
+    /// the broker's session expire (R1.12).
     pub fn poll(&mut self, now: Moment, interval: Duration) -> Vec<Effect> {
         let mut effects = match self.successor.take_if(|(_, at)| *at <= now) {
             Some((active, _)) => self.redirect(Some(active), now),
@@ -102,6 +104,7 @@ impl ControllerSession {
         effects
     }
 
+    /// Records that the stream is open, which makes the next request due.
     pub fn on_opened(&mut self, now: Moment) {
         if matches!(self.stream, StreamState::Opening { .. }) {
             self.stream = StreamState::Idle;
@@ -109,6 +112,7 @@ impl ControllerSession {
         }
     }
 
+    /// Records that the stream has closed, and schedules a new one.
     pub fn on_closed(&mut self, now: Moment) {
         if !matches!(self.stream, StreamState::None { .. }) {
             let open_at = now.max(self.opened_at.after(REOPEN_BACKOFF));
@@ -119,7 +123,7 @@ impl ControllerSession {
         }
     }
 
-    /// Goes to the controller that is said to be active, or without a name to the next one.
+    /// Switches to the given active controller, or to the next controller if none is given.
     pub fn redirect(&mut self, active: Option<ControllerId>, now: Moment) -> Vec<Effect> {
         let pause = if active.is_some() {
             REDIRECT_BACKOFF
@@ -134,13 +138,14 @@ impl ControllerSession {
         vec![Effect::CloseSession]
     }
 
-    /// A controller that fell silent ends no session, so whoever is at the other end is asked now, and left unless it answers.
+    /// Sends a request now, and switches to `active` unless it gets a response. An unresponsive controller does not
+    /// close its sessions.
     pub fn expect_active(&mut self, active: ControllerId, now: Moment) {
         self.successor = Some((active, now.after(FAILOVER_GRACE)));
         self.schedule_immediately(now);
     }
 
-    /// Whether a controller is at the other end.
+    /// Returns true if a stream to a controller is open.
     pub fn is_open(&self) -> bool {
         matches!(
             self.stream,
@@ -148,10 +153,12 @@ impl ControllerSession {
         )
     }
 
+    /// Returns true if the stream is idle and the next request is due.
     pub fn is_due(&self, now: Moment) -> bool {
         self.stream == StreamState::Idle && self.next_at <= now
     }
 
+    /// Records that a request was sent, reporting `offline` failed directories.
     pub fn on_request_sent(&mut self, now: Moment, offline: usize) {
         assert!(
             self.stream == StreamState::Idle,
@@ -161,8 +168,8 @@ impl ControllerSession {
         self.urgent = false;
     }
 
-    /// What was asked has its answer; nothing if nothing was asked. The next question is due at once unless said
-    /// otherwise.
+    /// Completes the in-flight request, or returns `None` if there is none. The next request is due immediately unless
+    /// it is rescheduled.
     pub fn on_response(&mut self, now: Moment) -> Option<CompletedRequest> {
         let StreamState::AwaitingResponse { offline, .. } = self.stream else {
             return None;
@@ -173,13 +180,14 @@ impl ControllerSession {
         Some(CompletedRequest { offline })
     }
 
+    /// Schedules the next request, unless an urgent one is due.
     pub fn schedule_request(&mut self, moment: Moment) {
         if !self.urgent {
             self.next_at = moment;
         }
     }
 
-    /// The next question is due now; one that is open is answered first (R1.13).
+    /// Makes the next request due now. An in-flight request completes first (R1.13).
     pub fn schedule_immediately(&mut self, now: Moment) {
         self.urgent = true;
         self.next_at = self.next_at.min(now);

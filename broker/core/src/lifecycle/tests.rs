@@ -1,4 +1,4 @@
-//! A broker's life as transcripts: what happens on the left, what the broker does on the right.
+//! Tests of the broker lifecycle. Each step pairs an event with the expected effects.
 
 use ids::Uuid;
 use ids::{ControllerId, IncarnationId};
@@ -82,7 +82,7 @@ impl Fixture {
         self.0.next_tick().unwrap()
     }
 
-    /// Serves since 100 ms; the next heartbeat is due at 2100 ms.
+    /// Returns a broker that has been serving since 100 ms. Its next heartbeat is due at 2100 ms.
     fn running() -> Self {
         let mut fixture = Self::start();
         fixture.step(0, Event::Tick);
@@ -150,7 +150,7 @@ fn a_broker_starts_step_by_step() {
     assert_eq!(fixture.due(), at(5001));
 }
 
-/// R1.13: what happens while a question is open is told right after its answer.
+/// R1.13: a change during an in-flight request is reported right after the response.
 #[test]
 fn only_one_request_is_in_flight() {
     let mut fixture = Fixture::start();
@@ -173,7 +173,7 @@ fn only_one_request_is_in_flight() {
     );
 }
 
-/// R1.9: an id that is still held is asked for again until it is free, or time is over.
+/// R1.9: registration is retried until the broker ID is free or the timeout expires.
 #[test]
 fn a_duplicate_registration_is_retried_until_the_timeout() {
     let mut fixture = Fixture::start();
@@ -214,7 +214,7 @@ fn a_fatal_registration_error_stops_the_broker() {
     );
 }
 
-/// The session moves; the broker stays what it is.
+/// The session moves to another controller, and the broker's state is unchanged.
 #[test]
 fn an_inactive_controller_redirects_to_the_active_one() {
     let mut fixture = Fixture::running();
@@ -242,7 +242,7 @@ fn an_inactive_controller_redirects_to_the_active_one() {
     assert_eq!(fixture.step(2201, Event::Tick), "open");
 }
 
-/// A controller that hangs keeps its sockets open; its silence must not cost the session.
+/// A hung controller keeps its sockets open. That must not make the broker's session expire.
 #[test]
 fn a_heartbeat_timeout_switches_to_another_controller() {
     let mut fixture = Fixture::running();
@@ -284,7 +284,7 @@ fn a_fenced_broker_asks_to_be_unfenced() {
     );
 }
 
-/// R1.24, R1.27: 50 ms after the first "not yet", then after twice the time each, at most 2 s.
+/// R1.24, R1.27: the first retry comes after 50 ms, and the delay then doubles up to 2 s.
 #[test]
 fn a_controlled_shutdown_retries_until_it_is_approved() {
     let mut fixture = Fixture::running();
@@ -325,7 +325,8 @@ fn a_controlled_shutdown_retries_until_it_is_approved() {
     );
 }
 
-/// R1.25: a broker that leaves waits for what the others have applied; they must not wait for their next heartbeat.
+/// R1.25: a broker in controlled shutdown waits for the others' applied offsets, so they must report before their next
+/// regular heartbeat.
 #[test]
 fn the_applied_offset_is_reported_immediately_while_a_peer_shuts_down() {
     let mut fixture = Fixture::running();
@@ -336,7 +337,7 @@ fn the_applied_offset_is_reported_immediately_while_a_peer_shuts_down() {
         fixture.step(2200, Event::PeerShuttingDown),
         "heartbeat BeUnfenced applied=40"
     );
-    // While a question is open, the news follow its answer.
+    // While a request is in flight, the report follows its response.
     assert_eq!(fixture.step(2201, Event::Applied(MetadataOffset(41))), "");
     assert_eq!(fixture.step(2201, Event::PeerShuttingDown), "");
     assert_eq!(
@@ -345,7 +346,7 @@ fn the_applied_offset_is_reported_immediately_while_a_peer_shuts_down() {
     );
 }
 
-/// R1.27: no longer than five minutes, even with a controller that answers.
+/// R1.27: a shutdown takes at most five minutes, even if the controller responds.
 #[test]
 fn an_unapproved_shutdown_times_out_after_five_minutes() {
     let mut fixture = Fixture::running();
@@ -362,8 +363,8 @@ fn an_unapproved_shutdown_times_out_after_five_minutes() {
     );
 }
 
-/// R1.27: brokers whose controllers were gone for good waited for them five minutes, and held their ports meanwhile.
-/// A quorum that can has a leader long before six seconds are over. After nine, containers were killed that had ten.
+/// R1.27: a broker whose controllers are gone must not hold its ports for five minutes. A healthy quorum has a leader
+/// well within six seconds. Nine seconds is too long for a container with a ten-second grace period.
 #[test]
 fn a_shutdown_that_no_controller_answers_ends_after_six_seconds() {
     let mut fixture = Fixture::running();
@@ -382,8 +383,8 @@ fn a_shutdown_that_no_controller_answers_ends_after_six_seconds() {
     );
 }
 
-/// Everything is stopped at once, as when a machine shuts down: brokers waited a session timeout for controllers that were
-/// gone, and were killed before they had closed their logs.
+/// When everything stops at once, as on a host shutdown, a broker that waits a session timeout for its controllers is
+/// killed before it has closed its logs.
 #[test]
 fn a_shutdown_without_any_controller_left_ends_soon() {
     let nobody = || Event::ControllersProbed(ProbeOutcome::Unreachable);
@@ -398,7 +399,7 @@ fn a_shutdown_without_any_controller_left_ends_soon() {
     assert_eq!(fixture.step(3202, nobody()), "goodbye, stop NoControllerAnswers");
 }
 
-/// A quorum that has lost its leader, or all of it for a blink, comes back and lets the broker go.
+/// A quorum that briefly lost its leader, or all its members, comes back and approves the shutdown.
 #[test]
 fn a_shutdown_waits_for_controllers_that_come_back() {
     let mut fixture = Fixture::running();
@@ -435,7 +436,7 @@ fn a_shutdown_waits_for_controllers_that_come_back() {
     );
 }
 
-/// Controllers without a majority do answer, and can let nobody go.
+/// Controllers without a majority respond, but cannot approve a shutdown.
 #[test]
 fn a_response_from_an_inactive_controller_does_not_extend_a_shutdown() {
     let mut fixture = Fixture::running();
@@ -448,7 +449,7 @@ fn a_response_from_an_inactive_controller_does_not_extend_a_shutdown() {
     );
 }
 
-/// Also where it is asked less often than a session may be silent: what is not asked cannot be answered.
+/// The response timeout counts from the next request, even if requests are further apart than the timeout.
 #[test]
 fn a_shutdown_goes_on_while_the_controller_answers() {
     let mut fixture = Fixture::running();
@@ -470,8 +471,8 @@ fn a_shutdown_goes_on_while_the_controller_answers() {
     );
 }
 
-/// Whoever asks twice does not want to wait; what this broker leads moves with its goodbye. The kernel says it several times
-/// at once where a launcher with many threads is killed: that is one request.
+/// A second shutdown request skips the wait, and the goodbye moves leadership. Killing a multithreaded launcher makes
+/// the kernel send several signals at once, which count as one request.
 #[test]
 fn a_second_shutdown_request_stops_the_broker_immediately() {
     let mut fixture = Fixture::running();
@@ -487,7 +488,7 @@ fn a_second_shutdown_request_stops_the_broker_immediately() {
     assert_eq!(fixture.0.next_tick(), None);
 }
 
-/// R1.12: unlike Kafka's, an orphan stops when it is told to, for nobody is left to let it go.
+/// R1.12: unlike in Kafka, an orphaned broker stops on request, because no controller can approve its shutdown.
 #[test]
 fn an_orphaned_broker_reports_it_and_stops_on_request() {
     let mut fixture = Fixture::running();
@@ -517,7 +518,7 @@ fn a_broker_that_is_not_serving_yet_stops_immediately() {
     assert_eq!(fixture.0.next_tick(), None);
 }
 
-/// R1.14: told at once and with every heartbeat; not being able to tell for 30 s is the end.
+/// R1.14: a failure is reported immediately and in every heartbeat. The broker stops if it cannot report it for 30 s.
 #[test]
 fn a_failed_directory_must_be_reported_in_time() {
     let directory = DirectoryId(Uuid(900));
@@ -544,15 +545,15 @@ fn a_failed_directory_must_be_reported_in_time() {
     );
 }
 
-/// Writes wait for a replica on a full disk until the controller knows: a change is told at once, and the state again and
-/// again, for the next controller knows nothing of it.
+/// Writes wait for a replica on a full disk until the controller knows of it. So a change is reported immediately, and
+/// every heartbeat repeats the state for the benefit of a new controller.
 #[test]
 fn a_full_disk_is_reported_when_it_starts_while_it_lasts_and_when_it_ends() {
     let mut fixture = Fixture::running();
     let full = Event::DirectoriesFull([DirectoryId(Uuid(900))].into());
     let fencing = "heartbeat BeUnfenced applied=nothing full=1";
     assert_eq!(fixture.step(1000, full), fencing);
-    // While that has no answer: told next.
+    // A change during an in-flight heartbeat is reported in the next one.
     assert_eq!(fixture.step(1001, Event::DirectoriesFull(BTreeSet::new())), "");
     let over = fixture.respond(1002, CatchUp::Done, Fencing::Unfenced, Shutdown::Pending);
     assert_eq!(over, "heartbeat BeUnfenced applied=nothing");
@@ -563,7 +564,7 @@ fn a_full_disk_is_reported_when_it_starts_while_it_lasts_and_when_it_ends() {
     assert_eq!(fixture.step(3001, Event::Tick), fencing);
 }
 
-/// L-55: a broker without a disk that works is no use to anybody, whatever it is doing.
+/// L-55: a broker without a working disk stops, whatever state it is in.
 #[test]
 fn a_broker_whose_every_directory_failed_stops_with_a_goodbye() {
     let end = "goodbye, stop EveryDirectoryFailed";
@@ -580,7 +581,8 @@ fn a_broker_whose_every_directory_failed_stops_with_a_goodbye() {
     assert_eq!(fixture.step(1, Event::EveryDirectoryFailed), end);
 }
 
-/// R1.15: whoever served leaves its own mark; whoever never heard of an epoch leaves the one it found, and its name.
+/// R1.15: a process that served writes its own marker. One that never got an epoch keeps the marker it found and adds
+/// its incarnation ID.
 #[test]
 fn a_process_that_never_served_keeps_the_marker_and_adds_its_incarnation() {
     let process = |id: u128| IncarnationId(Uuid(id));
@@ -604,7 +606,7 @@ fn a_process_that_never_served_keeps_the_marker_and_adds_its_incarnation() {
     assert_eq!(many.unserved, expected, "the last ones");
 }
 
-/// A controller that has fallen silent ends no session, and the next heartbeat was overdue only after four seconds.
+/// An unresponsive controller does not close the session, and a heartbeat would time out only after four seconds.
 #[test]
 fn a_replaced_controller_is_dropped_unless_it_responds() {
     let replaced = Event::ActiveControllerChanged(ControllerId(2));

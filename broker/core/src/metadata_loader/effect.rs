@@ -1,4 +1,4 @@
-//! What following the metadata asks to have done.
+//! The effects of the metadata loader.
 
 use std::sync::Arc;
 
@@ -9,56 +9,50 @@ use metadata::snapshot::SnapshotHeader;
 
 use super::event::StreamId;
 
-/// What must be done.
+/// An action for the shell to execute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Open a stream, at the controller after the one asked last.
+    /// Open a stream to the next controller in the list.
     Open {
-        /// The name of the new stream.
         stream: StreamId,
-        /// The offset wanted next.
+        /// The first offset to fetch.
         next_offset: MetadataOffset,
-        /// Term of the last batch held.
+        /// The term of the last replayed batch.
         last_term: Term,
     },
-    /// Drop this stream.
-    Close { stream: StreamId },
-    /// The cluster's id is known now; the first word of the first stream.
+    Close {
+        stream: StreamId,
+    },
+    /// The first message of the first stream supplied the cluster ID.
     ClusterIdLearned(String),
-    /// Act on a newer image.
+    /// Apply a newer image.
     Publish {
-        /// The one published before; empty at first.
+        /// The previously published image; empty at first.
         before: Arc<Image>,
-        /// The one to act on from now on.
         after: Arc<Image>,
     },
-    /// Every lane has applied everything below: heartbeats may say so (R1.11).
+    /// Every lane has applied everything below this offset, so heartbeats may report it (R1.11).
     Applied(MetadataOffset),
-    /// The active controller, as the followed one knows it, is another.
+    /// The stream's controller reports a different active controller.
     ActiveController(ControllerId),
-    /// It has taken over from one that was known: the session may still be with that one.
+    /// The active controller replaced a known one, to which the session may still be connected.
     ActiveControllerChanged(ControllerId),
-    /// The history that this broker acted on is not the cluster's: a human must look.
+    /// The metadata that this broker applied is not part of the cluster's history. An operator must investigate.
     LineageDiffers {
-        /// What was held.
+        /// The position of the broker's image.
         current: SnapshotHeader,
     },
-    /// This broker cannot go on.
+    /// Stop the broker.
     Stop(LoaderFault),
 }
 
-/// Why following cannot go on.
+/// A fatal error of the metadata loader.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LoaderFault {
-    /// A controller of another cluster answered.
+    /// The controller belongs to another cluster.
     #[error("the controller belongs to cluster {given}, but this broker belongs to cluster {expected}")]
-    ClusterIdMismatch {
-        /// Ours.
-        expected: String,
-        /// Theirs.
-        given: String,
-    },
-    /// A committed record makes no sense here: another release, or a damaged log.
+    ClusterIdMismatch { expected: String, given: String },
+    /// A committed record cannot be replayed: it comes from another release, or the log is damaged.
     #[error(transparent)]
     Replay(#[from] ReplayError),
 }

@@ -1,92 +1,77 @@
-//! What a stream of metadata brings, and what else happens to who follows it.
+//! The events of the metadata loader, including the messages of a metadata stream.
 
 use ids::{ControllerId, MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
 use metadata::record::Record;
 use metadata::snapshot::SnapshotHeader;
 
-/// Names one stream; later ones are higher, and what still comes from an earlier one is ignored.
+/// The ID of a metadata stream. Later streams have higher IDs, and messages from earlier streams are ignored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StreamId(pub u64);
 
-/// Whether the server's history contains the position that was asked for.
+/// The result of looking for the broker's position in the controller's history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lineage {
-    /// It does.
+    /// The history contains the position.
     Same,
-    /// It does not: what this broker holds was never committed there. A whole snapshot follows.
+    /// The broker's metadata was never committed on that controller. A full snapshot follows.
     Differs,
 }
 
-/// A piece of a snapshot.
+/// A chunk of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotChunk {
-    /// What the whole stands for.
+    /// The header of the whole snapshot.
     pub header: SnapshotHeader,
-    /// Records in dump order.
+    /// Records in snapshot order.
     pub records: Vec<Record>,
-    /// Whether more follow.
     pub position: ChunkPosition,
 }
 
-/// Where a piece stands in its snapshot.
+/// The position of a chunk in its snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChunkPosition {
-    /// More follow.
     Intermediate,
-    /// It is the last.
     Last,
 }
 
-/// What happened.
+/// An input to the metadata loader.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// The first word of a stream.
+    /// The first message of a stream.
     Hello {
-        /// Which stream.
         stream: StreamId,
-        /// The server's cluster.
         cluster_id: String,
-        /// Whether it knows our position.
         lineage: Lineage,
     },
-    /// A piece of a snapshot, which replaces everything.
+    /// A chunk of a snapshot, which replaces the whole image.
     Snapshot {
-        /// Which stream.
         stream: StreamId,
-        /// The piece.
         chunk: SnapshotChunk,
     },
     /// A committed batch.
     Batch {
-        /// Which stream.
         stream: StreamId,
-        /// The batch.
         batch: MetadataBatch,
     },
-    /// How far the server is.
+    /// The controller's progress.
     Progress {
-        /// Which stream.
         stream: StreamId,
-        /// Everything below is committed and was sent.
+        /// Everything below this offset is committed and has been sent.
         committed_end: MetadataOffset,
-        /// In which term.
         term: Term,
-        /// Who is active, as far as the server knows.
+        /// The active controller, as far as the stream's controller knows.
         active: Option<ControllerId>,
     },
     /// The stream ended, or could not be opened.
     Closed {
-        /// Which stream.
         stream: StreamId,
     },
-    /// A lane has carried out everything that a published image asks of it.
+    /// A lane has fully applied a published image.
     LaneApplied {
-        /// Which lane.
         lane: usize,
         /// The image's next offset.
         next_offset: MetadataOffset,
     },
-    /// Time has passed.
     Tick,
 }

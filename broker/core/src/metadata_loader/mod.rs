@@ -1,12 +1,12 @@
-//! Following the metadata: what the controllers have committed becomes the image that this broker acts on.
+//! The metadata loader: replays what the controllers have committed into the image that this broker uses.
 //!
 //! ```text
-//!  Batch, Snapshot ─► image (replayed) ─► Publish ─► lanes ─► LaneApplied ─► Applied (what heartbeats tell)
+//!  Batch, Snapshot ─► image (replayed) ─► Publish ─► lanes ─► LaneApplied ─► Applied (sent in heartbeats)
 //! ```
 //!
-//! Laws: an image is published only between batches, only once everything that was committed at the start is in it, and
-//! never with a lower offset than the one before. A position counts as applied only when every lane has acknowledged
-//! it. Must not decide what a change means.
+//! Invariants: an image is published only between batches, only once it contains everything that was committed at
+//! startup, and never with a lower offset than the previous one. An offset counts as applied only when every lane has
+//! acknowledged it. Must not decide what a change means.
 
 mod effect;
 mod event;
@@ -28,49 +28,49 @@ pub use self::effect::{Effect, LoaderFault};
 pub use self::event::{ChunkPosition, Event, Lineage, SnapshotChunk, StreamId};
 use crate::mutants::{self, Mutant};
 
-/// After so many idle intervals without progress another controller is tried: each of them brings a no-op at least.
+/// The number of idle intervals without progress after which the loader tries another controller. Each interval
+/// produces at least a no-op record.
 const IDLE_INTERVALS_MAX: u32 = 3;
 
-/// Streams are opened no more often than this; one that lasted longer is replaced at once.
+/// The minimum time between opening streams. A stream that lasted longer is replaced immediately.
 const REOPEN_BACKOFF: Duration = Duration::from_millis(100);
 
-/// How far the broker follows the metadata.
+/// The state machine that loads metadata from the controllers.
 #[derive(Clone, Debug)]
 pub struct MetadataLoader {
     /// `metadata.max.idle.interval.ms`.
     idle_interval: Duration,
-    /// Who follows, if its registration must be waited for.
+    /// Set if publishing must wait for this process's registration.
     incarnation: Option<(BrokerId, IncarnationId)>,
     cluster_id: Option<String>,
-    /// Everything that was replayed.
+    /// The image with everything replayed so far.
     image: Arc<Image>,
-    /// What the lanes act on.
+    /// The image that the lanes use.
     published: Arc<Image>,
-    /// What had been committed when it was asked for the first time; nothing is published before that is replayed
-    /// (R5.51).
+    /// The first committed end offset that a controller reported. Nothing is published until it is reached (R5.51).
     initial_committed_end: Option<MetadataOffset>,
     stream: StreamState,
     last_stream: StreamId,
     opened_at: Moment,
-    /// When the committed metadata last grew, as seen from here.
+    /// The time when the loader last saw the committed metadata grow.
     progress_at: Moment,
     committed_end: MetadataOffset,
     term: Term,
     active: Option<ControllerId>,
-    /// Next offset that each lane has acknowledged.
+    /// The next offset that each lane has acknowledged.
     lanes: Vec<MetadataOffset>,
     applied: MetadataOffset,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum StreamState {
-    /// None; to be opened at that moment.
+    /// No stream. One is opened at `open_at`.
     None { open_at: Moment },
-    /// Asked for; nothing has come yet.
+    /// The stream was requested, but no message has arrived.
     Opening,
-    /// Batches come.
+    /// Receiving batches.
     Open,
-    /// A snapshot comes; batches come after it.
+    /// Receiving a snapshot, which batches then follow.
     Loading {
         header: SnapshotHeader,
         records: Vec<Record>,
@@ -78,7 +78,7 @@ enum StreamState {
 }
 
 impl MetadataLoader {
-    /// A broker that holds nothing: `cluster_id` is what its disk says. Ask it with [`Event::Tick`] to begin.
+    /// Creates a loader with an empty image. `cluster_id` is the ID stored on disk. Send it [`Event::Tick`] to start.
     #[must_use]
     pub fn new(
         cluster_id: Option<String>,
@@ -105,33 +105,33 @@ impl MetadataLoader {
         }
     }
 
-    /// The process that follows. Nothing is published to it before the image has its registration (R1.10): an older
-    /// image may still call this broker the leader, on the word of a process whose log had more than this one's.
+    /// Delays publishing until the image contains this process's registration (R1.10). An older image may still list
+    /// this broker as leader, based on an earlier process whose log had more records.
     #[must_use]
     pub fn with_incarnation(mut self, me: BrokerId, incarnation: IncarnationId) -> Self {
         self.incarnation = Some((me, incarnation));
         self
     }
 
-    /// What the lanes act on.
+    /// Returns the image that the lanes use.
     #[must_use]
     pub fn published(&self) -> &Arc<Image> {
         &self.published
     }
 
-    /// Everything below has been applied by every lane.
+    /// Returns the offset below which every lane has applied the metadata.
     #[must_use]
     pub fn applied(&self) -> MetadataOffset {
         self.applied
     }
 
-    /// The committed end that the controllers have told of, for the lag.
+    /// Returns the committed end offset that the controllers reported, for computing the lag.
     #[must_use]
     pub fn committed_end(&self) -> MetadataOffset {
         self.committed_end
     }
 
-    /// When [`Event::Tick`] is due next.
+    /// Returns when the next [`Event::Tick`] is due.
     #[must_use]
     pub fn next_tick(&self) -> Moment {
         match self.stream {
@@ -140,7 +140,7 @@ impl MetadataLoader {
         }
     }
 
-    /// Takes in one event.
+    /// Handles an event and returns the effects to execute.
     #[must_use]
     pub fn step(&mut self, event: Event, now: Moment) -> Vec<Effect> {
         let stream = match &event {
@@ -195,7 +195,7 @@ impl MetadataLoader {
         if self.stream == StreamState::Opening {
             self.stream = StreamState::Open;
         }
-        // A controller that answers has the whole time to show that the metadata moves.
+        // A controller that responds gets the full timeout to show progress.
         self.progress_at = now;
         if lineage == Lineage::Differs && !self.image.is_empty() {
             effects.push(Effect::LineageDiffers {
@@ -234,7 +234,7 @@ impl MetadataLoader {
 
     fn on_batch(&mut self, batch: &MetadataBatch, now: Moment) -> Vec<Effect> {
         if matches!(self.stream, StreamState::Loading { .. }) {
-            return self.reopen(now); // A snapshot that never ended.
+            return self.reopen(now); // The snapshot was never completed.
         }
         let mut next = Image::clone(&self.image);
         match next.apply(batch, batch.decided_in_term) {
@@ -248,7 +248,7 @@ impl MetadataLoader {
                 effects.extend(self.publish());
                 effects
             }
-            // It is in a snapshot already.
+            // A snapshot already contains this batch.
             Ok(ReplayOutcome::Skipped(SkipReason::OtherOffset { held: current, given }))
                 if given < current =>
             {
@@ -259,7 +259,7 @@ impl MetadataLoader {
         }
     }
 
-    /// Only a planted fault does so: replays the first half of a batch.
+    /// Replays the first half of a batch. Only a mutant calls this.
     fn replay_half(&mut self, batch: &MetadataBatch) -> bool {
         let mut half = Image::clone(&self.image);
         let records = &batch.records[..batch.records.len() / 2];
@@ -295,7 +295,7 @@ impl MetadataLoader {
         effects
     }
 
-    /// Whether the image has the registration of the process that follows.
+    /// Returns true if the image contains this process's registration.
     fn has_own_registration(&self) -> bool {
         self.incarnation.is_none_or(|(me, incarnation)| {
             let registered = self.image.brokers.get(&me);
@@ -303,7 +303,7 @@ impl MetadataLoader {
         })
     }
 
-    /// Publishes the newest image, unless that is not allowed yet or would go back.
+    /// Publishes the newest image, unless it is too early or the offset would decrease.
     fn publish(&mut self) -> Vec<Effect> {
         let caught_up = self
             .initial_committed_end

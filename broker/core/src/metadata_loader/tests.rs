@@ -1,4 +1,4 @@
-//! Claims about following the metadata, one test each.
+//! Tests of the metadata loader.
 
 use metadata::snapshot::snapshot_records;
 use proptest::prelude::*;
@@ -8,7 +8,7 @@ use crate::testing::{at, batch, cluster, with_orders};
 
 const IDLE: Duration = Duration::from_millis(500);
 
-/// A follower whose first stream is open.
+/// Returns a loader whose first stream is open.
 fn open_loader(lanes: usize) -> MetadataLoader {
     let mut loader = MetadataLoader::new(None, NonZeroUsize::new(lanes).unwrap(), IDLE, at(0));
     let opened = Effect::Open {
@@ -46,7 +46,7 @@ fn progress(stream: u64, end: i64) -> Event {
     }
 }
 
-/// Next offsets of what was published.
+/// Returns the next offsets before and after each publication.
 fn published(effects: &[Effect]) -> Vec<(i64, i64)> {
     let of = |effect: &Effect| match effect {
         Effect::Publish { before, after } => Some((before.next_offset.0, after.next_offset.0)),
@@ -76,7 +76,7 @@ fn snapshot(stream: u64, image: &Image, next_offset: i64, term: u64) -> Vec<Even
     ]
 }
 
-/// R5.51: early states are history; to act on them would create topics that are long gone.
+/// R5.51: applying early images would create topics that were deleted long ago.
 #[test]
 fn nothing_is_published_before_the_initial_committed_end_is_reached() {
     let mut loader = open_loader(1);
@@ -92,7 +92,7 @@ fn nothing_is_published_before_the_initial_committed_end_is_reached() {
     );
 }
 
-/// A position is applied when every lane has acknowledged it.
+/// An offset is applied when every lane has acknowledged it.
 #[test]
 fn the_applied_offset_is_that_of_the_slowest_lane() {
     let mut loader = open_loader(2);
@@ -114,7 +114,7 @@ fn the_applied_offset_is_that_of_the_slowest_lane() {
     assert_eq!(loader.applied(), MetadataOffset(2));
 }
 
-/// R5.56: a broker that is behind the log start gets the whole state.
+/// R5.56: a broker that is behind the log start offset gets a full snapshot.
 #[test]
 fn a_snapshot_replaces_everything_and_is_published_as_one() {
     let mut loader = open_loader(1);
@@ -131,7 +131,7 @@ fn a_snapshot_replaces_everything_and_is_published_as_one() {
     );
 }
 
-/// Another lineage is an alarm, and the broker never goes back.
+/// A different lineage raises an alarm, and the published offset never decreases.
 #[test]
 fn another_lineage_raises_an_alarm_and_no_lower_offset_is_published() {
     let mut loader = open_loader(1);
@@ -165,13 +165,13 @@ fn another_lineage_raises_an_alarm_and_no_lower_offset_is_published() {
     assert_eq!(loader.published().brokers.len(), 2);
 }
 
-/// Three idle intervals without progress.
+/// The loader switches after three idle intervals without progress.
 #[test]
 fn the_loader_switches_controllers_without_progress() {
     let mut loader = open_loader(1);
     let _ = loader.step(progress(1, 0), at(2));
     let _ = loader.step(noop(1, 0), at(100));
-    // Cut off from its leader, it goes on saying what it knows.
+    // A controller that is partitioned from its leader keeps reporting the same offset.
     let _ = loader.step(progress(1, 1), at(200));
     let _ = loader.step(progress(1, 1), at(1600));
     assert_eq!(loader.next_tick(), at(1700));
@@ -229,7 +229,7 @@ fn a_controller_of_another_cluster_stops_the_broker() {
     );
 }
 
-/// R0.9, R5.51: a broker that cannot follow must not go on with what it had.
+/// R0.9, R5.51: a broker that cannot replay metadata must not continue with a stale image.
 #[test]
 fn a_record_that_cannot_be_replayed_stops_the_broker() {
     let mut loader = open_loader(1);
@@ -245,8 +245,8 @@ fn a_record_that_cannot_be_replayed_stops_the_broker() {
     assert!(matches!(effects[..], [Effect::Stop(LoaderFault::Replay(_))]));
 }
 
-/// A broker that lost power and came back before anybody noticed was still the leader in the newest image, and led on
-/// with a log that had lost its end (told first by the simulator). R1.10.
+/// R1.10: a broker that restarts after a power loss, before it is fenced, is still the leader in the newest image. It
+/// must not lead with a log that has lost its tail.
 #[test]
 fn nothing_is_published_before_the_brokers_own_registration() {
     let (me, mine) = (BrokerId(1), IncarnationId(ids::Uuid(7)));
@@ -274,7 +274,8 @@ fn nothing_is_published_before_the_brokers_own_registration() {
 }
 
 proptest! {
-    /// Whatever streams do, publications go up, and each begins where the one before ended.
+    /// For any stream behaviour, published offsets never decrease, and each publication starts where the previous one
+    /// ended.
     #[test]
     fn published_offsets_are_contiguous_and_never_decrease(script in prop::collection::vec((0..6u8, 0..12i64), 1..80)) {
         let mut loader = open_loader(1);

@@ -1,8 +1,9 @@
-//! The order of things on one connection. Answers leave in the order of the requests. Produce behind Produce overlaps
-//! its waiting; every other request is a barrier: it starts when everything before it is answered, and nothing behind
-//! it starts before it is. Kafka's own order, one request at a time, is a switch.
+//! Request ordering on one connection. Responses are sent in request order. Consecutive Produce requests may wait for
+//! replication at the same time. Every other request is a barrier: it starts once all earlier responses are sent, and
+//! no later request starts until its own response is sent. A setting restores Kafka's behaviour of one request at a
+//! time.
 //!
-//! Must not know what requests say, nor hold their bytes.
+//! Must not know the contents of requests, or hold their bytes.
 
 #[cfg(test)]
 mod tests;
@@ -11,31 +12,30 @@ use std::collections::VecDeque;
 
 use crate::mutants::{self, Mutant};
 
-/// Names a request of a connection: its place in the order of arrival.
+/// The ID of a request: its position in the connection's arrival order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId(pub u64);
 
-/// Whether requests of a connection may overlap.
+/// The pipelining mode of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pipelining {
-    /// Kafka's order: one request at a time, muted until its answer is sent.
+    /// Kafka's behaviour: one request at a time. The connection is muted until the response is sent.
     None,
-    /// Produce behind Produce, as far as the limits go.
+    /// Consecutive Produce requests overlap, within these limits.
     Produce(PipelineLimits),
 }
 
-/// How much may be pending before reading stops.
+/// The limits on pending requests, at which the broker stops reading the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PipelineLimits {
-    /// Requests.
     pub requests: usize,
-    /// Bytes of their frames.
+    /// The total size of the pending frames.
     pub bytes: usize,
 }
 
 impl Default for PipelineLimits {
-    /// 16 requests: three times what an idempotent producer keeps in flight. 64 MiB: a few requests of the largest
-    /// size that clients send by default; one request may always be pending, however large.
+    /// 16 requests is three times what an idempotent producer keeps in flight. 64 MiB is a few requests of the largest
+    /// size that clients send by default. One request of any size may always be pending.
     fn default() -> Self {
         Self {
             requests: 16,
@@ -44,63 +44,62 @@ impl Default for PipelineLimits {
     }
 }
 
-/// What a request is to the order.
+/// The ordering class of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestKind {
-    /// It may wait beside others of its kind, once it has appended.
+    /// May wait alongside other Produce requests once it has appended.
     Produce,
-    /// Anything else.
+    /// Any other request.
     Barrier,
 }
 
-/// What a request ended with.
+/// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestOutcome {
-    /// An answer is ready to be sent.
+    /// A response is ready to send.
     Respond,
     /// There is nothing to send (acks=0, F-39).
     NoResponse,
-    /// The connection must close, after earlier answers are sent (an error on acks=0, F-39; what cannot be answered).
+    /// Close the connection after earlier responses are sent. Used for an error with acks=0 (F-39), and when no
+    /// response is possible.
     Close,
 }
 
-/// What happened on the connection.
+/// An event on the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A whole request was read.
+    /// A complete request was read.
     Arrived {
-        /// What it is to the order.
         kind: RequestKind,
-        /// Bytes of its frame.
+        /// The size of the frame.
         bytes: usize,
     },
-    /// A Produce has appended, or had refused, everything on all its partitions; verification included.
+    /// A Produce request has finished verification, and has been appended or rejected on all its partitions.
     Appended(RequestId),
-    /// A request ended.
     Completed(RequestId, RequestOutcome),
-    /// The answer of a request is written out, and any throttling of it is over.
+    /// A response has been written, and its throttle time has passed.
     Sent(RequestId),
 }
 
-/// What must be done, in order.
+/// An action for the shell to execute, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Hand the request to its handler.
+    /// Pass the request to its handler.
     Start(RequestId),
-    /// Write its answer out, behind those before.
+    /// Write the request's response after the earlier ones.
     Send(RequestId),
-    /// Close the connection. Nothing follows.
+    /// Close the connection. No effect follows.
     Close,
 }
 
-/// One connection.
+/// The request pipeline of one connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pipeline {
     pipelining: Pipelining,
     /// Pending requests in the order of arrival.
     pending: VecDeque<PendingRequest>,
     next: RequestId,
-    /// The answer that left last; they leave in order.
+    /// The request whose response was sent last.
     last_sent: Option<RequestId>,
     closed: bool,
 }
@@ -113,23 +112,23 @@ struct PendingRequest {
     stage: RequestStage,
 }
 
-/// How far a request is.
+/// The progress of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum RequestStage {
-    /// Read, and nothing more.
+    /// Read, but not started.
     Queued,
-    /// At its handler.
+    /// Passed to its handler.
     Started,
-    /// Appended; waits for the in-sync replicas.
+    /// Appended, and waiting for the in-sync replicas.
     Appended,
-    /// Ended; waits for those before it.
+    /// Completed, and waiting for earlier requests.
     Completed(RequestOutcome),
-    /// Its answer is being written.
+    /// The response is being written.
     Sending,
 }
 
 impl Pipeline {
-    /// A fresh connection.
+    /// Creates the pipeline of a new connection.
     #[must_use]
     pub fn new(pipelining: Pipelining) -> Self {
         Self {
@@ -141,7 +140,8 @@ impl Pipeline {
         }
     }
 
-    /// Whether the shell may read another request. Asked after each step; while it may not, bytes wait in the socket.
+    /// Returns true if the shell may read another request. Check it after each step. While it is false, bytes stay in
+    /// the socket.
     #[must_use]
     pub fn can_read_request(&self) -> bool {
         let closes = self
@@ -165,19 +165,19 @@ impl Pipeline {
         }
     }
 
-    /// The name that the next arriving request gets.
+    /// Returns the ID that the next request will get.
     #[must_use]
     pub fn next_request(&self) -> RequestId {
         self.next
     }
 
-    /// How many requests are read and not answered.
+    /// Returns the number of requests that were read but have no response yet.
     #[must_use]
     pub fn pending(&self) -> usize {
         self.pending.len()
     }
 
-    /// Takes in one event. Events of a closed connection change nothing.
+    /// Handles an event and returns the effects to execute. A closed connection ignores events.
     #[must_use]
     pub fn step(&mut self, event: Event) -> Vec<Effect> {
         if self.closed {
@@ -194,7 +194,7 @@ impl Pipeline {
                 self.next = RequestId(self.next.0 + 1);
             }
             Event::Appended(id) => {
-                // A request may have ended already: nothing to wait for.
+                // The request may already have completed.
                 if let Some(pending) = self.find(id)
                     && pending.stage == RequestStage::Started
                 {
@@ -229,7 +229,7 @@ impl Pipeline {
         self.pending.iter_mut().find(|pending| pending.id == id)
     }
 
-    /// Sends what has ended at the head of the line.
+    /// Sends the responses of the completed requests at the head of the queue.
     fn send(&mut self) -> Vec<Effect> {
         let mut effects = Vec::new();
         while let Some(first) = self
@@ -251,7 +251,7 @@ impl Pipeline {
                 RequestOutcome::NoResponse => {
                     self.pending.remove(first);
                 }
-                // Answers before it must be out first: the shell reports them sent one by one.
+                // Earlier responses must be written first. The shell reports each of them as sent.
                 RequestOutcome::Close if first == 0 => {
                     self.closed = true;
                     self.pending.clear();
@@ -264,7 +264,7 @@ impl Pipeline {
         effects
     }
 
-    /// Starts what may start now.
+    /// Starts the requests that may start now.
     fn start(&mut self) -> Vec<Effect> {
         let mut effects = Vec::new();
         while let Some(at) = self
@@ -281,10 +281,10 @@ impl Pipeline {
         effects
     }
 
-    /// Whether the request at `at` may start, given what is before it. Everything before it has been started.
+    /// Returns true if the request at `at` may start. All earlier requests have started.
     fn can_start(&self, at: usize) -> bool {
         let before = || self.pending.iter().take(at);
-        // Nothing starts behind a request that will close the connection.
+        // No request starts after one that will close the connection.
         if before().any(|earlier| earlier.stage == RequestStage::Completed(RequestOutcome::Close)) {
             return false;
         }
@@ -295,7 +295,7 @@ impl Pipeline {
         if kind == RequestKind::Barrier || self.pipelining == Pipelining::None {
             return at == 0;
         }
-        // On no partition may a later batch overtake an earlier one: all of the earlier are in their logs.
+        // A later batch must not overtake an earlier one on any partition, so all earlier ones must be appended.
         before().all(|earlier| {
             earlier.kind == RequestKind::Produce
                 && matches!(

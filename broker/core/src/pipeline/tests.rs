@@ -1,4 +1,4 @@
-//! Claims about one connection, one test each. The laws over random histories stand in `tests/properties.rs`.
+//! Tests of the request pipeline. Property tests are in `tests/properties.rs`.
 
 use super::*;
 
@@ -17,7 +17,7 @@ fn arrive(pipeline: &mut Pipeline, kind: RequestKind) -> Vec<Effect> {
     pipeline.step(Event::Arrived { kind, bytes: 10 })
 }
 
-/// A-12, as ruled: the second batch is appended while the first still waits for its replicas, and answers keep order.
+/// the second batch is appended while the first waits for replication, and responses stay in order.
 #[test]
 fn a_produce_overlaps_the_wait_of_the_one_before() {
     let mut pipeline = pipelined();
@@ -40,7 +40,7 @@ fn a_produce_overlaps_the_wait_of_the_one_before() {
     );
 }
 
-/// a client that asks for metadata behind a Produce sees what came of the Produce.
+/// a Metadata request that follows a Produce request sees its effects.
 #[test]
 fn any_other_request_is_a_barrier() {
     let mut pipeline = pipelined();
@@ -91,7 +91,7 @@ fn reading_stops_at_either_limit_and_resumes_below_it() {
     );
 }
 
-/// F-39 [L]: an error on acks=0 closes the connection, and earlier requests are answered before.
+/// F-39: an error with acks=0 closes the connection after earlier responses are sent.
 #[test]
 fn a_close_waits_until_earlier_responses_are_sent() {
     let mut pipeline = pipelined();
@@ -118,7 +118,7 @@ fn a_close_waits_until_earlier_responses_are_sent() {
     );
 }
 
-/// F-39: a good acks=0 is never answered, and holds up nobody.
+/// F-39: a successful acks=0 request gets no response and blocks no other request.
 #[test]
 fn a_request_without_a_response_does_not_block_the_next() {
     let mut pipeline = pipelined();
@@ -130,7 +130,7 @@ fn a_request_without_a_response_does_not_block_the_next() {
     );
 }
 
-/// the switch restores Kafka's order.
+/// without pipelining, the order is Kafka's.
 #[test]
 fn without_pipelining_nothing_is_read_until_the_response_is_sent() {
     let mut pipeline = Pipeline::new(Pipelining::None);

@@ -1,5 +1,5 @@
-//! Producing: who may append, and how long an answer waits for the in-sync replicas. Waiters are released by events,
-//! never by asking again. Must not know records.
+//! The produce path: when an append is allowed, and how long a response waits for the in-sync replicas. Events release
+//! waiters; nothing polls. Must not know records.
 
 #[cfg(test)]
 mod tests;
@@ -8,84 +8,79 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 
-/// What a producer wants to be told.
+/// The producer's `acks` setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acks {
-    /// `0`: nothing (F-39).
+    /// `0`: no response (F-39).
     None,
-    /// `1`: that the leader has appended (F-40).
+    /// `1`: respond once the leader has appended (F-40).
     Leader,
-    /// `-1`: that every in-sync replica has it (F-41).
+    /// `-1`: respond once every in-sync replica has the batch (F-41).
     All,
 }
 
-/// Why a batch is not appended.
+/// The reason why a batch is not appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProduceRefusal {
-    /// Another broker leads, or nobody.
+    /// Another broker is the leader, or there is none.
     #[error("this broker is not the leader; the leader is {leader:?} in leader epoch {epoch}")]
     NotLeader {
-        /// Who does, as far as is known here.
         leader: Option<BrokerId>,
-        /// In which epoch.
         epoch: LeaderEpoch,
     },
     /// The log cannot be used.
     #[error("the log is offline")]
     LogOffline,
-    /// acks=all cannot be kept.
+    /// The ISR is too small for acks=all.
     #[error("the ISR has {isr} replicas, but min.insync.replicas requires {required}")]
     NotEnoughReplicas {
-        /// In sync now.
+        /// The current ISR size.
         isr: usize,
         /// Effective `min.insync.replicas`.
         required: usize,
     },
 }
 
-/// Names one partition's part of a request that waits; the shell draws them, each once.
+/// The ID of one partition's wait in a request. The shell generates unique IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WaiterId(pub u64);
 
-/// How a wait for the in-sync replicas ended.
+/// The outcome of a wait for the in-sync replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WaitOutcome {
-    /// Every in-sync replica has it.
+    /// Every in-sync replica has the records.
     Replicated,
-    /// The in-sync set fell below its minimum after the append; the data stays (F-41).
+    /// The ISR fell below its minimum size after the append. The data stays in the log (F-41).
     NotEnoughReplicasAfterAppend,
     /// This broker no longer leads (F-38).
     NotLeader {
-        /// Who does, as far as is known here.
         leader: Option<BrokerId>,
-        /// In which epoch.
         epoch: LeaderEpoch,
     },
-    /// The log went offline.
     LogOffline,
-    /// The partition left this broker, or its topic was deleted.
+    /// The partition was removed from this broker, or its topic was deleted.
     PartitionRemoved,
-    /// The producer's time is over; the data stays (F-41).
+    /// The request timed out. The data stays in the log (F-41).
     TimedOut,
 }
 
-/// The waiters of one partition, by the offset that must be covered by the watermark.
+/// The waiters of one partition, ordered by the offset that the high watermark must reach.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Waiters {
     by_offset: BTreeSet<(Offset, WaiterId)>,
-    /// The same once more: while the watermark stands still, thousands may time out at once.
+    /// An index by waiter: while the high watermark is stalled, thousands may time out at once.
     offsets: BTreeMap<WaiterId, Offset>,
 }
 
 impl Waiters {
-    /// Waits until the watermark reaches `required`, the offset after the last one produced.
+    /// Adds a waiter for the high watermark to reach `required`, the offset after the last produced record.
     pub fn add(&mut self, waiter: WaiterId, required: Offset) {
         let before = self.offsets.insert(waiter, required);
         assert!(before.is_none(), "a waiter is added only once");
         self.by_offset.insert((required, waiter));
     }
 
-    /// Takes out those that the watermark covers, in offset order.
+    /// Removes and returns the waiters that the high watermark covers, in offset order.
     pub fn release(&mut self, high_watermark: Offset) -> Vec<WaiterId> {
         let still_waiting = self
             .by_offset
@@ -97,7 +92,7 @@ impl Waiters {
         released.into_iter().map(|(_, waiter)| waiter).collect()
     }
 
-    /// Takes out all of them.
+    /// Removes and returns all waiters.
     pub fn drain(&mut self) -> Vec<WaiterId> {
         self.offsets.clear();
         std::mem::take(&mut self.by_offset)
@@ -106,28 +101,28 @@ impl Waiters {
             .collect()
     }
 
-    /// Forgets one whose request is answered already.
+    /// Removes a waiter whose request has already completed.
     pub fn remove(&mut self, waiter: WaiterId) {
         if let Some(required) = self.offsets.remove(&waiter) {
             self.by_offset.remove(&(required, waiter));
         }
     }
 
-    /// How many wait.
+    /// Returns the number of waiters.
     #[must_use]
     pub fn len(&self) -> usize {
         self.by_offset.len()
     }
 
-    /// Whether nobody waits.
+    /// Returns true if there are no waiters.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.by_offset.is_empty()
     }
 }
 
-/// A request that waits for all of its partitions (F-42). Partitions that failed on append are not waited for, and
-/// the shell keeps their answers; here stand only those that were appended and wait.
+/// A produce request that waits for all its appended partitions (F-42). Partitions whose append failed are not tracked
+/// here; the shell keeps their results.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "DelayedProduce")]
 pub struct PendingProduce {
@@ -136,17 +131,16 @@ pub struct PendingProduce {
     outcomes: BTreeMap<PartitionId, WaitOutcome>,
 }
 
-/// Whether a request can be answered.
+/// The completion status of a produce request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProduceStatus {
-    /// Some partition still waits.
     Waiting,
-    /// Every partition has its outcome: [`PendingProduce::into_outcomes`] gives them.
+    /// Every partition has an outcome; see [`PendingProduce::into_outcomes`].
     Complete,
 }
 
 impl PendingProduce {
-    /// A request that nothing waits for yet and that must be answered by `deadline`.
+    /// Creates a request without waiters that must complete by `deadline`.
     #[must_use]
     pub fn with_deadline(deadline: Moment) -> Self {
         Self {
@@ -156,19 +150,19 @@ impl PendingProduce {
         }
     }
 
-    /// One more partition of the request waits. A partition that stands twice in a request waits for the later (F-42).
+    /// Adds a partition to wait for. If a request lists a partition twice, the later entry applies (F-42).
     pub fn wait_for(&mut self, waiter: WaiterId, partition: PartitionId) {
         self.waiting.retain(|_, waiting| *waiting != partition);
         self.waiting.insert(waiter, partition);
     }
 
-    /// When the request must be answered.
+    /// Returns the time by which the request must complete.
     #[must_use]
     pub fn deadline(&self) -> Moment {
         self.deadline
     }
 
-    /// A replica reports the outcome of a wait. Outcomes of waiters that are not waited for are ignored.
+    /// Records the outcome of a wait. Unknown waiters are ignored.
     pub fn on_completed(&mut self, waiter: WaiterId, outcome: WaitOutcome) -> ProduceStatus {
         if let Some(partition) = self.waiting.remove(&waiter) {
             self.outcomes.insert(partition, outcome);
@@ -176,8 +170,8 @@ impl PendingProduce {
         self.status()
     }
 
-    /// Looks at the time: past the deadline, what still waits is timed out. Gives the waiters that their replicas must
-    /// forget.
+    /// Times out the remaining waiters if the deadline has passed. Returns them, so that the caller can remove them
+    /// from their replicas.
     pub fn expire(&mut self, now: Moment) -> Vec<(PartitionId, WaiterId)> {
         if now < self.deadline {
             return Vec::new();
@@ -190,7 +184,7 @@ impl PendingProduce {
             .collect()
     }
 
-    /// Whether the request can be answered: at once if nothing waits (F-42).
+    /// Returns the status. A request without waiters is complete (F-42).
     #[must_use]
     pub fn status(&self) -> ProduceStatus {
         if self.waiting.is_empty() {
@@ -200,7 +194,7 @@ impl PendingProduce {
         }
     }
 
-    /// What became of each partition that waited.
+    /// Returns the outcome of each partition that waited.
     #[must_use]
     pub fn into_outcomes(self) -> BTreeMap<PartitionId, WaitOutcome> {
         assert!(

@@ -1,4 +1,4 @@
-//! Claims about waits, one test each.
+//! Tests of produce waiters.
 
 use super::*;
 use crate::testing::{at, partition};
@@ -26,7 +26,7 @@ fn a_removed_waiter_is_not_released() {
     assert!(waiters.is_empty());
 }
 
-/// F-42: the answer comes when the last partition has its outcome.
+/// F-42: a request completes when its last partition has an outcome.
 #[test]
 fn a_request_waits_for_all_of_its_partitions() {
     let mut pending = PendingProduce::with_deadline(at(1000));
@@ -53,7 +53,7 @@ fn a_request_without_waiters_completes_immediately() {
     );
 }
 
-/// F-41: at the deadline, those that still wait are timed out, and the others keep their outcome.
+/// F-41: at the deadline, waiting partitions time out and the others keep their outcome.
 #[test]
 fn only_partitions_that_still_wait_time_out() {
     let mut pending = PendingProduce::with_deadline(at(1000));
@@ -77,7 +77,7 @@ fn only_partitions_that_still_wait_time_out() {
     assert_eq!(outcomes[&partition(1)], WaitOutcome::TimedOut);
 }
 
-/// F-42 [L]: of a partition that stands twice in a request, the later counts, and there is one answer.
+/// F-42: if a request lists a partition twice, the later entry applies and there is one result.
 #[test]
 fn a_duplicate_partition_waits_for_its_later_entry() {
     let mut pending = PendingProduce::with_deadline(at(1000));

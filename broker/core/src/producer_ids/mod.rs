@@ -1,5 +1,5 @@
-//! Producer ids: handed out one by one from blocks that the controller gives (T-12). The next block is asked for
-//! before the present one is used up, so that nobody waits for it.
+//! Hands out producer IDs from blocks that the controller allocates (T-12). The next block is requested before the
+//! current one runs out, so that clients do not wait for it.
 
 #[cfg(test)]
 mod tests;
@@ -8,31 +8,30 @@ use std::time::Duration;
 
 use ids::{Moment, ProducerId};
 
-/// How long to wait after the controller refused, or could not be asked.
+/// The delay before a failed block request is retried.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
-/// A block of producer ids that belongs to this broker alone.
+/// A block of producer IDs reserved for this broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProducerIdsBlock {
-    /// First id.
     pub first: ProducerId,
-    /// How many; Kafka's and ours have 1000.
+    /// The block size: 1000, as in Kafka.
     pub count: i32,
 }
 
-/// No id is at hand, the next block is on its way: the client shall ask again (COORDINATOR_LOAD_IN_PROGRESS).
+/// No producer ID is available until the next block arrives. The client should retry (COORDINATOR_LOAD_IN_PROGRESS).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("no producer ID is available yet")]
 pub struct NoProducerIdAvailable;
 
-/// What must be done.
+/// An action for the shell to execute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Ask the controller for a block, and report what it says.
+    /// Request a block from the controller, and report the result.
     RequestBlock,
 }
 
-/// What this broker can hand out.
+/// The producer IDs that this broker can hand out.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "RPCProducerIdManager")]
 pub struct ProducerIdManager {
@@ -54,15 +53,15 @@ enum RequestState {
     #[default]
     Idle,
     InFlight,
-    /// Refused; not to be asked again before this.
+    /// The last request failed. Do not retry before this time.
     BackoffUntil(Moment),
 }
 
 impl ProducerIdManager {
-    /// Hands out the next id, and says whether a block is to be asked for.
+    /// Returns the next producer ID, and an effect if a block must be requested.
     ///
     /// # Errors
-    /// [`NoProducerIdAvailable`] until a block has come.
+    /// [`NoProducerIdAvailable`] until a block has arrived.
     pub fn generate(&mut self, now: Moment) -> (Result<ProducerId, NoProducerIdAvailable>, Option<Effect>) {
         if self.current.is_exhausted()
             && let Some(next) = self.next.take()
@@ -73,7 +72,7 @@ impl ProducerIdManager {
         (taken, self.maybe_request_block(now))
     }
 
-    /// Asks for a block if one is needed; to be called at the start, and when a retry is due.
+    /// Requests a block if one is needed. Call it at startup and when a retry is due.
     #[must_use]
     pub fn maybe_request_block(&mut self, now: Moment) -> Option<Effect> {
         let can_request = match self.request_state {
@@ -88,7 +87,7 @@ impl ProducerIdManager {
         Some(Effect::RequestBlock)
     }
 
-    /// When [`Self::maybe_request_block`] is due again after a refusal.
+    /// Returns when [`Self::maybe_request_block`] is due after a failed request.
     #[must_use]
     pub fn next_retry(&self) -> Option<Moment> {
         match self.request_state {
@@ -97,7 +96,7 @@ impl ProducerIdManager {
         }
     }
 
-    /// The controller gave a block. An empty or impossible one is taken as a refusal.
+    /// Stores a block from the controller. An empty or invalid block counts as a failed request.
     pub fn on_block_allocated(&mut self, block: ProducerIdsBlock, now: Moment) {
         let first = block.first.0;
         let count = i64::from(block.count);
@@ -118,7 +117,7 @@ impl ProducerIdManager {
         }
     }
 
-    /// The controller refused, or the question was lost.
+    /// Schedules a retry after the request was rejected or lost.
     pub fn on_request_failed(&mut self, now: Moment) {
         self.request_state = RequestState::BackoffUntil(now.after(RETRY_BACKOFF));
     }
@@ -138,7 +137,7 @@ impl IdRange {
         self.end <= self.next
     }
 
-    /// Less than a tenth is left.
+    /// Returns true if at most a tenth of the block is left.
     fn is_nearly_exhausted(self) -> bool {
         (self.end - self.next) * 10 <= self.size
     }

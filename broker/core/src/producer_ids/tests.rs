@@ -1,4 +1,4 @@
-//! Claims about producer ids, one test each (T-12).
+//! Tests of producer ID allocation (T-12).
 
 use super::*;
 use crate::testing::at;

@@ -1,9 +1,9 @@
-//! How much somebody may take in a time, and how long he is to wait once he took more.
+//! Client quotas: how much a client may use over time, and its throttle time when it uses more.
 //!
-//! Whatever is taken costs the time in which the quota would have given it, and time pays. Kafka counts what was taken in the last
-//! eleven seconds instead: whoever takes all of it at once then gets nothing for as long, and what is larger than all of it never
-//! gets through. Here the rate is the quota's from the first seconds on, whatever the sizes are. Must not know what is taken, or
-//! by whom.
+//! This is a token bucket measured in time: usage costs the time that the quota needs to provide it, and elapsed time
+//! pays that off. Kafka instead sums the usage of the last eleven seconds. There, a client that uses everything at once
+//! gets nothing for that long, and a request larger than the total never gets through. Here the rate matches the quota
+//! from the first seconds on, for any request size. Must not know what is measured, or for which client.
 
 #[cfg(test)]
 mod tests;
@@ -13,49 +13,49 @@ use std::time::Duration;
 
 use ids::Moment;
 
-/// Units that a limit of 1 has: quotas may be fractions.
+/// The fixed-point scale of a rate, because quotas may be fractional.
 const MILLIONTHS: u128 = 1_000_000;
 
-/// The time that a quota looks at: `quota.window.num` times `quota.window.size.seconds`.
+/// The quota windows: `quota.window.num` windows of `quota.window.size.seconds` each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QuotaWindows {
     pub count: u32,
-    /// How long each is.
     pub size: Duration,
 }
 
 impl QuotaWindows {
-    /// All of them.
+    /// Returns the total length of all windows.
     #[must_use]
     pub fn total(self) -> Duration {
         self.size.saturating_mul(self.count)
     }
 
-    /// What somebody may take at once who took nothing for long: as in Kafka, that of all windows but the one that has just begun.
+    /// Returns the burst allowed after a long idle time. As in Kafka, it covers all windows but the one that has just
+    /// started.
     fn max_burst(self) -> Duration {
         self.size.saturating_mul(self.count.saturating_sub(1).max(1))
     }
 }
 
-/// A limit, in millionths of a unit each second.
+/// A rate limit, in millionths of a unit per second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QuotaRate(NonZeroU64);
 
 impl QuotaRate {
-    /// So many millionths; less than one of them is one.
+    /// Creates a rate of at least one millionth.
     #[must_use]
     pub fn from_millionths(millionths: u64) -> Self {
         Self(NonZeroU64::new(millionths).unwrap_or(NonZeroU64::MIN))
     }
 
-    /// What it gives in a time.
+    /// Returns the amount that the rate allows in `time`.
     #[must_use]
     pub fn amount_in(self, time: Duration) -> u64 {
         let given = time.as_nanos().saturating_mul(u128::from(self.0.get())) / MILLIONTHS / NANOS;
         u64::try_from(given).unwrap_or(u64::MAX)
     }
 
-    /// The time in which it gives so much.
+    /// Returns the time in which the rate allows `amount`.
     fn time_for(self, amount: u64) -> Duration {
         let nanos = u128::from(amount) * MILLIONTHS * NANOS / u128::from(self.0.get());
         Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
@@ -64,19 +64,19 @@ impl QuotaRate {
 
 const NANOS: u128 = 1_000_000_000;
 
-/// What somebody has taken under one quota, as the time that it costs.
+/// The usage under one quota, measured as the time that it costs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "TokenBucket")]
 pub struct QuotaBucket {
     windows: QuotaWindows,
-    /// What was not paid yet at `seen`. What is above `windows.saved_max()` is owed.
+    /// The usage not yet paid off at `updated_at`. The part above `windows.max_burst()` is the throttle time.
     used: Duration,
     updated_at: Moment,
 }
 
 impl QuotaBucket {
-    /// Of somebody who has just come: he may take at once what one window gives. With all that can be saved up his first half
-    /// minute would be a third above the quota.
+    /// Creates the bucket of a new client, with a burst of one window. With the full burst, its first 30 seconds would
+    /// exceed the quota by a third.
     #[must_use]
     pub fn new(windows: QuotaWindows, now: Moment) -> Self {
         Self {
@@ -85,7 +85,7 @@ impl QuotaBucket {
         }
     }
 
-    /// Of somebody who took nothing for long.
+    /// Creates a bucket with the full burst, as after a long idle time.
     #[must_use]
     pub fn full(windows: QuotaWindows, now: Moment) -> Self {
         Self {
@@ -95,14 +95,15 @@ impl QuotaBucket {
         }
     }
 
-    /// How long it takes until nothing is owed.
+    /// Returns the time until the client is within its quota again.
     #[must_use]
     pub fn throttle_time(&self, now: Moment) -> Duration {
         self.outstanding(now).saturating_sub(self.windows.max_burst())
     }
 
-    /// Takes, however much it is. `sharers` have this account together: each answers for as much as all windows give and no more,
-    /// so that nobody waits for ever for what was too large, or for what others took who have gone.
+    /// Records any amount of usage. `connections` is the number of connections that share the bucket. The debt is
+    /// capped at the total window length per connection, so that no client waits indefinitely for an oversized request
+    /// or for the usage of closed connections.
     pub fn record(&mut self, amount: u64, limit: QuotaRate, connections: u32, now: Moment) {
         let throttle_max = self.windows.total().saturating_mul(connections.max(1));
         let max = self.windows.max_burst().saturating_add(throttle_max);
@@ -113,10 +114,10 @@ impl QuotaBucket {
         self.updated_at = self.updated_at.max(now);
     }
 
-    /// Takes where nothing is owed after that.
+    /// Records usage only if it causes no throttling.
     ///
     /// # Errors
-    /// How long it takes until there is enough; nothing is taken.
+    /// The time until the amount is available. Nothing is recorded.
     pub fn try_record(&mut self, amount: u64, limit: QuotaRate, now: Moment) -> Result<(), Duration> {
         let mut after = *self;
         after.record(amount, limit, 1, now);
@@ -128,7 +129,7 @@ impl QuotaBucket {
         Err(throttle_time)
     }
 
-    /// Whether it says no more than a new one would.
+    /// Returns true if all usage is paid off, so that the bucket can be dropped.
     #[must_use]
     pub fn is_idle(&self, now: Moment) -> bool {
         self.outstanding(now).is_zero()

@@ -1,4 +1,4 @@
-//! Claims about quotas, one test each.
+//! Tests of client quotas.
 
 use proptest::prelude::*;
 
@@ -17,7 +17,7 @@ fn bytes_per_second(bytes: u64) -> QuotaRate {
     QuotaRate::from_millionths(bytes * 1_000_000)
 }
 
-/// What somebody gets in a time who takes again as soon as he owes nothing.
+/// Returns the amount that a client gets in `time` if it sends again as soon as its throttle time ends.
 fn throughput_in(time: Duration, size: u64, limit: QuotaRate, bucket: &mut QuotaBucket) -> u64 {
     let (mut now, mut taken) = (at(0), 0);
     while now < at(0).after(time) {
@@ -41,7 +41,7 @@ fn throughput_over_30_seconds_matches_the_quota_for_any_request_size() {
     }
 }
 
-/// Kafka answers a consumer whose next batch is larger than what the quota gives in all windows with nothing, for ever (BC-155).
+/// In Kafka, a consumer whose next batch exceeds the quota of all windows gets empty responses forever (BC-155).
 #[test]
 fn a_request_larger_than_all_windows_passes_once_per_total_window() {
     let limit = bytes_per_second(1);
@@ -135,7 +135,7 @@ fn out_of_order_timestamps_do_not_refill_twice() {
     assert_eq!(bucket.throttle_time(at(5_000)), Duration::from_secs(3));
 }
 
-/// A client of the model: how much it takes at a time, and whether it does as it is told.
+/// A model client: its request size, and its idle time between requests.
 #[derive(Clone, Copy, Debug)]
 struct ModelClient {
     size: u64,
@@ -149,8 +149,8 @@ fn model_client() -> impl Strategy<Value = ModelClient> {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(200) })]
 
-    /// Whoever waits as long as he was told gets on, all together never take more than the quota gives beside what they may save
-    /// up, and no more than one piece each is under way beyond that. What is larger than all windows is not paid for in full.
+    /// Every client that honours its throttle time makes progress. Together the clients never exceed the quota plus the
+    /// burst plus one request each. A request larger than all windows is not charged in full.
     #[test]
     fn clients_that_share_a_quota_stay_within_it(clients in prop::collection::vec(model_client(), 1..8), rate in 3_000_u64..50_000) {
         let limit = bytes_per_second(rate);

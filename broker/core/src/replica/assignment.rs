@@ -1,5 +1,5 @@
-//! What the metadata image says about one partition, as a replica needs it: a value of its own, so that a replica
-//! never holds on to an image.
+//! The metadata of one partition as its replica needs it. It is a separate value, so that a replica never keeps an
+//! image alive.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,46 +15,40 @@ const MIN_ISR_CONFIG: &str = "min.insync.replicas";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MinIsr(pub usize);
 
-/// Whether a broker may be in the in-sync set of a partition, as its registration says (R1.34).
+/// A broker's eligibility for the ISR of a partition, according to its registration (R1.34).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IsrEligibility {
-    /// Unfenced, and not about to leave.
+    /// Unfenced and not shutting down.
     Active,
-    /// Not trusted.
     Fenced,
-    /// In controlled shutdown.
     ShuttingDown,
-    /// Trusted, but the directory of its replica failed.
+    /// Unfenced, but the log directory of its replica has failed.
     DirectoryFailed,
 }
 
 /// The registration of a broker that holds a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaRegistration {
-    /// Its incarnation.
     pub epoch: BrokerEpoch,
-    /// Whether it may be in sync.
     pub eligibility: IsrEligibility,
 }
 
-/// One partition as the image has it, from the view of one of its replicas.
+/// The metadata of one partition, as seen by one of its replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaAssignment {
-    /// Which partition.
     pub partition: PartitionId,
-    /// Which broker looks at it. One of `state.replicas`.
+    /// The local broker. One of `state.replicas`.
     pub me: BrokerId,
-    /// The partition's state.
     pub state: Arc<Partition>,
     /// Effective minimum: at least 1, at most the number of replicas (F-35).
     pub min_isr: MinIsr,
-    /// Registrations of its replicas, `me` included; a broker that is not registered is missing.
+    /// The registrations of the replicas, including `me`. Unregistered brokers are omitted.
     pub registrations: BTreeMap<BrokerId, ReplicaRegistration>,
 }
 
 impl ReplicaAssignment {
-    /// What `image` says about `partition` for `me`: nothing if there is no such partition, or `me` holds no replica of
-    /// it. `configured` counts where neither the topic nor a broker resource sets the minimum.
+    /// Returns the assignment of `partition` on `me`, or `None` if the partition does not exist or `me` is not a
+    /// replica. `configured` applies if neither the topic nor a broker resource sets `min.insync.replicas`.
     #[must_use]
     pub fn from_image(
         image: &Image,
@@ -84,20 +78,20 @@ impl ReplicaAssignment {
         })
     }
 
-    /// Whether `me` leads.
+    /// Returns true if `me` is the leader.
     #[must_use]
     pub fn is_local_leader(&self) -> bool {
         self.state.leader == Some(self.me)
     }
 }
 
-/// The minimum that can be met at all: as configured, but never more than there are replicas (F-35). Those that a
-/// reassignment adds are not counted, or writes would stop until they are copied.
+/// Caps the configured minimum at the number of replicas (F-35). Replicas that a reassignment is adding are not
+/// counted, or writes would stop until they have caught up.
 fn effective_min_isr(configured: MinIsr, replicas: usize) -> MinIsr {
     MinIsr(configured.0.min(replicas).max(1))
 }
 
-/// The registration of a broker as a peer of its replica of `partition` sees it.
+/// Returns a broker's registration and its ISR eligibility for `partition`.
 #[must_use]
 pub fn registration(image: &Image, partition: &Partition, broker: BrokerId) -> Option<ReplicaRegistration> {
     image.brokers.get(&broker).map(|registered| ReplicaRegistration {
@@ -111,7 +105,8 @@ pub fn registration(image: &Image, partition: &Partition, broker: BrokerId) -> O
     })
 }
 
-/// `min.insync.replicas` of a topic: its own value, else the broker's, else the cluster's, else `configured` (F-36).
+/// Returns a topic's `min.insync.replicas`: the topic's value, else the broker's, else the cluster default, else
+/// `configured` (F-36).
 #[must_use]
 pub fn min_isr(image: &Image, topic: &str, me: BrokerId, configured: MinIsr) -> MinIsr {
     let resources = [
@@ -122,7 +117,7 @@ pub fn min_isr(image: &Image, topic: &str, me: BrokerId, configured: MinIsr) -> 
     let values = resources
         .iter()
         .filter_map(|resource| image.configs.get(resource)?.get(MIN_ISR_CONFIG));
-    // What cannot be a number was never accepted by the controller; a lower layer then answers.
+    // The controller never accepts a value that is not a number. If one appears, use the next layer.
     values
         .filter_map(|text| text.trim().parse().ok())
         .next()

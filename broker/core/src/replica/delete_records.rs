@@ -1,5 +1,5 @@
-//! Deleting records by moving the log start up (L-27). A leader moves its own at once; the request waits until every
-//! replica that is alive has followed, for only then no election can bring the records back.
+//! DeleteRecords: raising the log start offset (L-27). The leader raises its own immediately. The request waits until
+//! every live replica has followed, because only then can no election bring the records back.
 
 use ids::{BrokerId, LeaderEpoch, Offset};
 
@@ -10,36 +10,27 @@ use super::{Replica, Role};
 use crate::offsets::LogStart;
 use crate::produce::{WaitOutcome, WaiterId};
 
-/// Why no records are deleted.
+/// The reason why a DeleteRecords request is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DeleteRecordsRefusal {
-    /// Another broker leads, or nobody.
     #[error("this broker is not the leader; the leader is {leader:?} in leader epoch {epoch}")]
     NotLeader {
-        /// Who does, as far as is known here.
         leader: Option<BrokerId>,
-        /// In which epoch.
         epoch: LeaderEpoch,
     },
-    /// The log cannot be used.
     #[error("the log is offline")]
     LogOffline,
-    /// Only what is committed may be deleted.
+    /// Only committed records may be deleted.
     #[error("offset {given} is not between 0 and the high watermark {high_watermark}")]
-    OutOfRange {
-        /// As given.
-        given: i64,
-        /// The watermark.
-        high_watermark: Offset,
-    },
+    OutOfRange { given: i64, high_watermark: Offset },
 }
 
-/// Asks for everything up to the watermark.
+/// The offset that requests deletion up to the high watermark.
 const DELETE_TO_HIGH_WATERMARK: i64 = -1;
 
 impl Replica {
-    /// Where the log start must go when everything before `before` is to be deleted, −1 being the watermark. It may be
-    /// there already, for it never goes back.
+    /// Returns the log start offset that deletes everything before `before`; −1 means the high watermark. The log may
+    /// already start there or later, because the log start offset never decreases.
     ///
     /// # Errors
     /// A [`DeleteRecordsRefusal`].
@@ -66,8 +57,8 @@ impl Replica {
         }
     }
 
-    /// Waits until no replica that is alive holds anything before `start`; completes at once if so already. To be asked
-    /// after the log start was moved here.
+    /// Waits until no live replica has records before `start`, and completes immediately if that is already true. Call
+    /// it after raising the local log start offset.
     #[must_use]
     pub fn await_low_watermark(&mut self, waiter: WaiterId, start: LogStart) -> Vec<Effect> {
         let outcome = match &mut self.role {
@@ -81,8 +72,8 @@ impl Replica {
         vec![Effect::Completed { waiter, outcome }]
     }
 
-    /// The least log start among this leader and the replicas that are alive; nothing while one of them is not known, or
-    /// where this broker does not lead.
+    /// Returns the smallest log start offset of the leader and the live followers. Returns `None` if one is unknown or
+    /// this broker is not the leader.
     #[must_use]
     pub fn low_watermark(&self) -> Option<LogStart> {
         match &self.role {
@@ -114,7 +105,7 @@ impl LeaderState {
         self.complete_delete_records()
     }
 
-    /// Ends the waits that every replica has caught up with.
+    /// Completes the DeleteRecords waiters that every live replica has caught up with.
     pub(super) fn complete_delete_records(&mut self) -> Vec<Effect> {
         if self.delete_records_waiters.is_empty() {
             return Vec::new();

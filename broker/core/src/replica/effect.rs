@@ -1,4 +1,4 @@
-//! What a replica asks to have done.
+//! The effects of a replica.
 
 use ids::{BrokerId, LeaderEpoch};
 
@@ -6,50 +6,33 @@ use super::isr::IsrProposal;
 use crate::offsets::{HighWatermark, LogEnd, LogStart};
 use crate::produce::{WaitOutcome, WaiterId};
 
-/// What must be done. The order is the order in which it must be done.
+/// An action for the shell to execute, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Write this leader epoch into the log's history, durably, before anything is appended (F-37, L-54).
+    /// Write this leader epoch durably to the leader epoch cache before anything is appended (F-37, L-54).
     EpochStarted {
-        /// The leadership that begins.
         leader_epoch: LeaderEpoch,
-        /// Its start offset: the log's end.
+        /// The epoch's start offset, which is the log end offset.
         at: LogEnd,
     },
-    /// Fetch from another broker, from the log's own end; replaces what was fetched before (F-27).
+    /// Fetch from the leader, starting at the local log end offset. Replaces any earlier fetch (F-27).
     StartFetching {
-        /// From whom.
         leader: BrokerId,
-        /// Under which leadership.
         leader_epoch: LeaderEpoch,
-        /// From where.
         from: LogEnd,
     },
-    /// Fetch no more. Nothing that is still on its way may be appended.
+    /// Stop fetching. Data from in-flight fetches must not be appended.
     StopFetching,
-    /// Consumers may see everything below: publish, save with the next checkpoint, wake consumers (F-14).
-    HighWatermarkMoved {
-        /// The new watermark.
-        to: HighWatermark,
-    },
-    /// The leader dropped its oldest records: drop them here too (F-25).
-    LogStartMoved {
-        /// The new log start.
-        to: LogStart,
-    },
-    /// Ask the controller for another in-sync set. Never given up: the answer must come back (F-32, R3.56).
+    /// Publish the new high watermark, store it with the next checkpoint, and wake consumers (F-14).
+    HighWatermarkMoved { to: HighWatermark },
+    /// The leader deleted its oldest records. Delete them locally too (F-25).
+    LogStartMoved { to: LogStart },
+    /// Send an ISR change to the controller. The shell must retry until it gets a response (F-32, R3.56).
     ProposeIsr(IsrProposal),
-    /// The confirmed in-sync set is another one.
-    IsrChanged {
-        /// The members now.
-        isr: Vec<BrokerId>,
-    },
-    /// A wait of an acks=all produce is over.
-    Completed {
-        waiter: WaiterId,
-        /// How it ended.
-        outcome: WaitOutcome,
-    },
-    /// Role, leader or leader epoch changed: publish, and let every waiting fetch look again (F-13, F-38).
+    /// The confirmed ISR has changed.
+    IsrChanged { isr: Vec<BrokerId> },
+    /// The wait of an acks=all produce has ended.
+    Completed { waiter: WaiterId, outcome: WaitOutcome },
+    /// The role, leader or leader epoch changed. Publish the change and wake all delayed fetches (F-13, F-38).
     RoleChanged,
 }

@@ -1,4 +1,4 @@
-//! A replica that takes what the leader has.
+//! A replica in the follower role.
 
 use super::assignment::ReplicaAssignment;
 use super::effect::Effect;
@@ -12,13 +12,13 @@ pub struct FollowerState {
 }
 
 impl FollowerState {
-    /// What the log of this replica is known to hold.
+    /// Returns the offsets of the local log.
     #[must_use]
     pub fn log(&self) -> LogOffsets {
         self.log
     }
 
-    /// Begins to fetch, or stops if nobody leads.
+    /// Starts fetching, or stops if the partition has no leader.
     pub(super) fn fetch_effects(&self) -> Vec<Effect> {
         let state = &self.assignment.state;
         vec![match state.leader {
@@ -31,7 +31,7 @@ impl FollowerState {
         }]
     }
 
-    /// Takes in what the image says now.
+    /// Applies a new assignment from the metadata image.
     pub(super) fn apply_assignment(&mut self, new: ReplicaAssignment) -> Vec<Effect> {
         let current = &self.assignment.state;
         let same_leadership =
@@ -45,7 +45,7 @@ impl FollowerState {
         effects
     }
 
-    /// Takes over what the leader said of its own log (F-25).
+    /// Applies the leader's high watermark and log start offset (F-25).
     pub(super) fn apply_leader_offsets(
         &mut self,
         high_watermark: HighWatermark,

@@ -1,82 +1,71 @@
-//! The in-sync set of a led partition: what the controller has confirmed, and the one change that is on its way
-//! (F-32). Until a change is settled the *maximal* set counts: the wider of the two, for a replica may already, or
-//! still, be elected as a member of either.
+//! The ISR of a partition on its leader: the members that the controller has confirmed, and at most one pending change
+//! (F-32). Until the change is resolved, the *maximal* ISR applies. That is the larger of the two sets, because a
+//! member of either may be elected.
 
 use std::fmt;
 
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
 
-/// A wish of the leader for the in-sync set (R3.50). The recovery state that goes with it is always *recovered*: a
-/// leader does nothing special after an unclean election (R3.18).
+/// A leader's request to change the ISR (R3.50). Its leader recovery state is always *recovered*, because a leader
+/// needs no recovery after an unclean election (R3.18).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IsrProposal {
-    /// Which partition.
     pub partition: PartitionId,
-    /// The leadership under which it is made.
     pub leader_epoch: LeaderEpoch,
-    /// The state of the partition on which it builds.
+    /// The partition epoch that the proposal is based on.
     pub partition_epoch: PartitionEpoch,
-    /// Every member, the leader included.
+    /// All members, including the leader.
     pub isr: Vec<IsrMember>,
 }
 
-/// A member of a proposed in-sync set.
+/// A member of a proposed ISR.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IsrMember {
-    /// Which broker.
     pub broker: BrokerId,
-    /// The incarnation that fetched; unknown before its first fetch of this leadership (`-1` on the wire).
+    /// The broker epoch of its last fetch. `None` before its first fetch in this leader epoch (`-1` on the wire).
     pub epoch: Option<BrokerEpoch>,
 }
 
 /// The controller's state of a partition after an accepted proposal (R3.53).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaderAndIsr {
-    /// Who leads.
     pub leader: Option<BrokerId>,
-    /// Under which epoch.
     pub leader_epoch: LeaderEpoch,
-    /// The confirmed in-sync set.
     pub isr: Vec<BrokerId>,
-    /// The epoch of this state.
     pub epoch: PartitionEpoch,
 }
 
-/// Why a proposal was not accepted, for this partition (R3.51, R3.55).
+/// The reason why the controller rejected a partition's proposal (R3.51, R3.55).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IsrRefusal {
-    /// A member is fenced, leaving, unregistered or another incarnation.
+    /// A member is fenced, shutting down or unregistered, or has another broker epoch.
     Ineligible,
-    /// It was never sent, as another change of the partition is under way.
+    /// The proposal was not sent, because another change of the partition is in flight.
     NotAttempted,
-    /// The topic is gone.
     UnknownTopic,
-    /// The partition is gone.
     UnknownPartition,
-    /// There is a newer leadership.
+    /// A newer leader epoch exists.
     FencedLeaderEpoch,
-    /// The partition has changed since.
+    /// The partition has changed since the proposal was made.
     StalePartitionEpoch,
-    /// The controller finds the proposal impossible.
     Invalid,
-    /// It was accepted, and with it the leadership moved away (R3.54).
+    /// The proposal was accepted, and caused leadership to move to another broker (R3.54).
     NewLeaderElected,
-    /// Anything that another attempt may cure.
+    /// Any error that a retry may fix.
     Unexpected,
 }
 
-/// The answer to one proposal.
+/// The controller's response to one proposal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterPartitionResult {
-    /// The leadership of the proposal.
+    /// The leader epoch of the proposal.
     pub leader_epoch: LeaderEpoch,
     /// The partition epoch of the proposal.
     pub partition_epoch: PartitionEpoch,
-    /// What the controller said.
     pub outcome: Result<LeaderAndIsr, IsrRefusal>,
 }
 
-/// A leader's in-sync set. Confirmed members never include the same broker twice.
+/// A leader's ISR. The confirmed members contain no duplicates.
 #[derive(Clone, PartialEq, Eq)]
 #[doc(alias = "PartitionState")]
 pub struct Isr {
@@ -84,27 +73,26 @@ pub struct Isr {
     pending: PendingIsrChange,
 }
 
-/// The change that is on its way.
+/// The pending ISR change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum PendingIsrChange {
     None,
-    /// These would join.
+    /// The brokers to add.
     Expanding(Vec<BrokerId>, ChangeStatus),
-    /// These would leave.
+    /// The brokers to remove.
     Shrinking(Vec<BrokerId>, ChangeStatus),
 }
 
-/// How far a change has come.
+/// The status of a pending ISR change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ChangeStatus {
-    /// Proposed, not answered.
     InFlight,
-    /// Refused for a reason that only newer metadata can settle: it may even have been carried out (R3.56).
+    /// Rejected with an error that only newer metadata can resolve. The change may even have been applied (R3.56).
     AwaitingMetadata,
 }
 
 impl Isr {
-    /// A confirmed set without a change under way.
+    /// Creates a confirmed ISR without a pending change.
     #[must_use]
     pub fn confirmed(members: Vec<BrokerId>) -> Self {
         Self {
@@ -113,14 +101,14 @@ impl Isr {
         }
     }
 
-    /// The set that the controller has confirmed; what min.insync.replicas is compared with before an append
-    /// and before the watermark moves (F-35).
+    /// Returns the confirmed ISR. Its size is compared with `min.insync.replicas` before an append and before
+    /// the high watermark advances (F-35).
     #[must_use]
     pub fn members(&self) -> &[BrokerId] {
         &self.confirmed
     }
 
-    /// Everyone who is, or may already be, in sync (F-32).
+    /// Returns the maximal ISR: the confirmed members and those being added (F-32).
     pub fn maximal(&self) -> impl Iterator<Item = BrokerId> {
         let joining: &[BrokerId] = match &self.pending {
             PendingIsrChange::Expanding(joining, _) => joining,
@@ -129,19 +117,19 @@ impl Isr {
         self.confirmed.iter().chain(joining).copied()
     }
 
-    /// Whether `broker` is, or may already be, in sync.
+    /// Returns true if `broker` is in the maximal ISR.
     #[must_use]
     pub fn maximal_contains(&self, broker: BrokerId) -> bool {
         self.maximal().any(|member| member == broker)
     }
 
-    /// Whether nothing is under way, so that a change may be proposed.
+    /// Returns true if no change is pending, so that a new one may be proposed.
     #[must_use]
     pub fn is_committed(&self) -> bool {
         self.pending == PendingIsrChange::None
     }
 
-    /// Proposes that `joining` become members; returns the set to propose.
+    /// Starts adding `joining`. Returns the ISR to propose.
     pub(super) fn expand(&mut self, joining: Vec<BrokerId>) -> Vec<BrokerId> {
         assert!(self.is_committed(), "only one ISR change is pending at a time");
         assert!(
@@ -153,7 +141,7 @@ impl Isr {
         proposed_isr
     }
 
-    /// Proposes that `leaving` be dropped; returns the set to propose.
+    /// Starts removing `leaving`. Returns the ISR to propose.
     pub(super) fn shrink(&mut self, leaving: Vec<BrokerId>) -> Vec<BrokerId> {
         assert!(self.is_committed(), "only one ISR change is pending at a time");
         let proposed_isr = self
@@ -166,7 +154,7 @@ impl Isr {
         proposed_isr
     }
 
-    /// The set that is proposed and not answered yet.
+    /// Returns the proposed ISR while its response is outstanding.
     pub(super) fn in_flight(&self) -> Option<Vec<BrokerId>> {
         match &self.pending {
             PendingIsrChange::Expanding(_, ChangeStatus::InFlight) => Some(self.maximal().collect()),
@@ -183,12 +171,12 @@ impl Isr {
         }
     }
 
-    /// Back to the confirmed set: the proposal was refused before anything was written.
+    /// Reverts to the confirmed ISR, after a rejection that guarantees that nothing was written.
     pub(super) fn revert(&mut self) {
         self.pending = PendingIsrChange::None;
     }
 
-    /// Keeps the maximal set until newer metadata tells what became of the change.
+    /// Keeps the maximal ISR until newer metadata shows the result of the change.
     pub(super) fn await_metadata(&mut self) {
         if let PendingIsrChange::Expanding(_, status) | PendingIsrChange::Shrinking(_, status) =
             &mut self.pending

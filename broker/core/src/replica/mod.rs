@@ -1,14 +1,15 @@
-//! One partition on this broker: which role it has, and what follows from what happened to it.
+//! The state machine of one partition replica on this broker, like Kafka's `Partition`.
 //!
 //! ```text
-//!              assigned: led by me                 log_failed
-//!  Following ──────────────────────► Leading ─────────────────► Offline
+//!              assigned: local leader             on_log_failed
+//!  Follower  ──────────────────────► Leader  ─────────────────► Offline
 //!      ▲ ◄────────────────────────────  │  ◄───────────────────    │
-//!      │   assigned: led by another     │        reopened          │
+//!      │   assigned: other leader       │      on_log_opened       │
 //!      └────────────────────────────────┴──────────────────────────┘
 //! ```
 //!
-//! Each call takes in one event and returns what must be done, in order. Must not read a log, send, or know the time.
+//! Each call handles one event and returns the effects to execute, in order. Must not read a log, send messages, or
+//! read a clock.
 
 mod assignment;
 mod delete_records;
@@ -36,58 +37,49 @@ pub use self::progress::{FollowerFetch, FollowerProgress, FollowerRefusal};
 use crate::offsets::{HighWatermark, LogEnd, LogOffsets, LogStart};
 use crate::produce::{Acks, ProduceRefusal, WaitOutcome, WaiterId};
 
-/// What a replica is at the moment.
+/// The current role of a replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Role {
     /// There is no usable log.
     Offline(ReplicaAssignment),
-    /// This broker leads.
     Leader(LeaderState),
-    /// Another broker leads, or nobody.
+    /// Another broker is the leader, or there is none.
     Follower(FollowerState),
 }
 
-/// What a fetcher decided under one leadership must not be carried out under another.
+/// A fetcher's action belongs to another leader epoch, and must not be executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this broker is not a follower in leader epoch {given}; the current leader epoch is {current}")]
 pub struct NotFollower {
-    /// Under which it was decided.
     pub given: LeaderEpoch,
-    /// Known now.
     pub current: LeaderEpoch,
 }
 
-/// What readers must see of a replica; published whenever it changes.
+/// The state of a replica that the fetch path needs. It is published on every change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaView {
-    /// What it may serve.
     pub serving: ServingState,
-    /// Who leads.
     pub leader: Option<BrokerId>,
-    /// Under which epoch.
     pub leader_epoch: LeaderEpoch,
 }
 
-/// What a replica can give to readers.
+/// The reads that a replica can serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ServingState {
-    /// Nothing.
     Offline,
-    /// Everything; `epoch_start` is where the present leadership began (L-49).
+    /// All reads (L-49).
     Leader {
-        /// The log.
         log: LogOffsets,
-        /// First offset of this leadership.
+        /// The first offset of the current leader epoch.
         epoch_start: LogEnd,
     },
-    /// What consumers may read at a follower (F-4).
+    /// Reads of consumers that may fetch from a follower (F-4).
     Follower {
-        /// The log.
         log: LogOffsets,
     },
 }
 
-/// One partition on this broker.
+/// One partition replica on this broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "Partition")]
 pub struct Replica {
@@ -98,7 +90,8 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// A replica whose log was opened, and what its first role asks for. `lag_max` is `replica.lag.time.max.ms`.
+    /// Creates a replica with an open log, and returns the effects of its first role. `lag_max` is
+    /// `replica.lag.time.max.ms`.
     #[must_use]
     pub fn open(
         assignment: ReplicaAssignment,
@@ -115,7 +108,7 @@ impl Replica {
         (replica, effects)
     }
 
-    /// A replica whose log could not be opened.
+    /// Creates a replica whose log could not be opened.
     #[must_use]
     pub fn offline(assignment: ReplicaAssignment, lag_max: Duration) -> Self {
         Self {
@@ -125,7 +118,7 @@ impl Replica {
         }
     }
 
-    /// The log of an offline replica can be used (again). Nothing happens to one that is not offline.
+    /// Brings an offline replica online. Does nothing if the replica is not offline.
     #[must_use]
     pub fn on_log_opened(&mut self, log: LogOffsets, at: Moment) -> Vec<Effect> {
         let Role::Offline(assignment) = &self.role else {
@@ -144,7 +137,7 @@ impl Replica {
         effects
     }
 
-    /// The log failed: nothing can be served until [`Self::on_log_opened`].
+    /// Takes the replica offline until [`Self::on_log_opened`].
     #[must_use]
     pub fn on_log_failed(&mut self) -> Vec<Effect> {
         let assignment = self.assignment().clone();
@@ -155,7 +148,7 @@ impl Replica {
         }
     }
 
-    /// The replica leaves this broker.
+    /// Removes the replica from this broker.
     #[must_use]
     pub fn remove(self) -> Vec<Effect> {
         match self.role {
@@ -165,8 +158,8 @@ impl Replica {
         }
     }
 
-    /// The image says this now. An older state of the partition than is known already is ignored, except for the
-    /// peers' registrations that came with it (R5.54, F-37).
+    /// Applies an assignment from the metadata image. If its partition state is older than the known one, only its
+    /// broker registrations apply (R5.54, F-37).
     #[must_use]
     pub fn apply_assignment(&mut self, new: ReplicaAssignment, at: Moment) -> Vec<Effect> {
         assert!(
@@ -211,7 +204,7 @@ impl Replica {
         }
     }
 
-    /// The log of this broker was written to and ends at `end` now.
+    /// Records an append after which the local log ends at `end`.
     #[must_use]
     pub fn on_appended(&mut self, end: LogEnd, at: Moment) -> Vec<Effect> {
         match &mut self.role {
@@ -225,8 +218,8 @@ impl Replica {
         }
     }
 
-    /// A follower cut its log back to `end`, as its leader's history asks for (F-23). The watermark goes with it: only
-    /// here may it move back. A leader never truncates.
+    /// Records that a follower truncated its log to `end` after diverging (F-23). This is the only case in which the
+    /// high watermark may decrease. A leader never truncates.
     pub fn on_truncated(&mut self, end: LogEnd) {
         let Role::Follower(follower_state) = &mut self.role else {
             assert!(
@@ -244,7 +237,7 @@ impl Replica {
         };
     }
 
-    /// A follower dropped its whole log and begins anew where its leader's starts (F-24).
+    /// Records that a follower deleted its whole log and restarts at the leader's log start offset (F-24).
     pub fn on_truncated_fully(&mut self, start: LogStart) {
         let Role::Follower(follower_state) = &mut self.role else {
             assert!(
@@ -260,7 +253,7 @@ impl Replica {
         };
     }
 
-    /// Old records were dropped here: retention, or a request to delete them. Never beyond the watermark.
+    /// Records that retention or DeleteRecords raised the log start offset. It never passes the high watermark.
     #[must_use]
     pub fn on_log_start_moved(&mut self, start: LogStart) -> Vec<Effect> {
         let (Role::Leader(LeaderState { log, .. }) | Role::Follower(FollowerState { log, .. })) =
@@ -279,11 +272,11 @@ impl Replica {
         }
     }
 
-    /// Whether what a leader of this epoch sent may change the log: to be asked before every append, truncation or
-    /// restart that a fetcher wants, for the role may have changed since it decided.
+    /// Checks that data from a leader of this epoch may change the log. Call it before every append or truncation by a
+    /// fetcher, because the role may have changed since the fetcher decided.
     ///
     /// # Errors
-    /// [`NotFollower`] when the log is no longer that leader's to change.
+    /// [`NotFollower`] if the replica is not a follower in that epoch.
     pub fn check_follower_epoch(&self, leader_epoch: LeaderEpoch) -> Result<(), NotFollower> {
         match &self.role {
             Role::Follower(follower_state)
@@ -298,7 +291,7 @@ impl Replica {
         }
     }
 
-    /// After an append of what the leader sent: what it said of its own log (F-25).
+    /// Applies the leader's high watermark and log start offset after its records were appended (F-25).
     #[must_use]
     pub fn apply_leader_offsets(
         &mut self,
@@ -311,10 +304,10 @@ impl Replica {
         }
     }
 
-    /// A follower fetched, and its fetch was read without an error and without divergence (F-22, F-29).
+    /// Records a follower fetch that was read without error or divergence (F-22, F-29).
     ///
     /// # Errors
-    /// A [`FollowerRefusal`]; the replica is then unchanged.
+    /// A [`FollowerRefusal`]. The replica is then unchanged.
     pub fn on_follower_fetch(
         &mut self,
         follower: BrokerId,
@@ -326,7 +319,7 @@ impl Replica {
         }
     }
 
-    /// The controller answered a proposal (F-33).
+    /// Handles the controller's response to an ISR proposal (F-33).
     #[must_use]
     pub fn on_alter_partition_response(&mut self, response: AlterPartitionResult, at: Moment) -> Vec<Effect> {
         match &mut self.role {
@@ -335,7 +328,7 @@ impl Replica {
         }
     }
 
-    /// Time has passed: a leader looks for followers that fell behind (F-30).
+    /// Runs the leader's periodic check for lagging followers (F-30).
     #[must_use]
     pub fn tick(&mut self, now: Moment) -> Vec<Effect> {
         match &mut self.role {
@@ -344,7 +337,7 @@ impl Replica {
         }
     }
 
-    /// When [`Self::tick`] is due next.
+    /// Returns when [`Self::tick`] is due next.
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
         match &self.role {
@@ -353,14 +346,14 @@ impl Replica {
         }
     }
 
-    /// Whether a batch may be appended here, and under which leader epoch (R-11, R-12, R-13).
+    /// Checks that a batch may be appended, and returns the leader epoch for it (R-11, R-12, R-13).
     ///
-    /// One that the log holds already, as `is_repeated` says, is not refused for want of replicas: it waits for them. The
-    /// refusal tells a producer that its batch is in no log, and librdkafka then sends the records again in batches of
-    /// another shape, which nothing recognises as repeated.
+    /// A batch that is already in the log (`is_duplicate`) is not rejected for a small ISR; it waits for replication
+    /// instead. That error tells the producer that the batch was not written. librdkafka then resends the records in
+    /// differently formed batches, which cannot be recognized as duplicates.
     ///
     /// # Errors
-    /// A [`ProduceRefusal`] with what is known here.
+    /// A [`ProduceRefusal`].
     pub fn validate_append(
         &self,
         acks: Acks,
@@ -376,10 +369,10 @@ impl Replica {
         }
     }
 
-    /// The same for a batch that was decided under a leadership, as a coordinator's are: it means nothing under another one.
+    /// Like [`Self::validate_append`], for a batch that is valid only in one leader epoch, such as a coordinator's.
     ///
     /// # Errors
-    /// A [`ProduceRefusal`] with what is known here.
+    /// A [`ProduceRefusal`].
     pub fn validate_append_in_epoch(
         &self,
         leader_epoch: LeaderEpoch,
@@ -396,7 +389,8 @@ impl Replica {
         })
     }
 
-    /// Waits until every in-sync replica holds everything before `required`; completes at once if so already (F-41).
+    /// Waits until every in-sync replica has all records before `required`, and completes immediately if that is
+    /// already true (F-41).
     #[must_use]
     pub fn await_replication(&mut self, waiter: WaiterId, required: Offset) -> Vec<Effect> {
         let outcome = match &mut self.role {
@@ -410,8 +404,8 @@ impl Replica {
         vec![Effect::Completed { waiter, outcome }]
     }
 
-    /// The same for what the log held already. What the watermark has passed was on enough replicas then, whoever is in sync
-    /// by now: all may have been stopped at once, and a producer asks for what it never heard of.
+    /// Like [`Self::await_replication`], for a duplicate batch. A batch below the high watermark was replicated then,
+    /// whatever the ISR is now. All brokers may have stopped at once before the producer got its response.
     #[must_use]
     pub fn await_duplicate_replication(&mut self, waiter: WaiterId, required: Offset) -> Vec<Effect> {
         if let Role::Leader(leader_state) = &self.role
@@ -423,26 +417,26 @@ impl Replica {
         self.await_replication(waiter, required)
     }
 
-    /// A waiter's request was answered already: its time was over.
+    /// Removes a waiter whose request has timed out.
     pub fn cancel_waiter(&mut self, waiter: WaiterId) {
         if let Role::Leader(leader_state) = &mut self.role {
             leader_state.cancel_waiter(waiter);
         }
     }
 
-    /// Which partition this is.
+    /// Returns the partition's ID.
     #[must_use]
     pub fn partition(&self) -> PartitionId {
         self.partition
     }
 
-    /// What it is at the moment.
+    /// Returns the current role.
     #[must_use]
     pub fn role(&self) -> &Role {
         &self.role
     }
 
-    /// The newest assignment that counts.
+    /// Returns the current assignment.
     #[must_use]
     pub fn assignment(&self) -> &ReplicaAssignment {
         match &self.role {
@@ -452,7 +446,7 @@ impl Replica {
         }
     }
 
-    /// What readers must see.
+    /// Returns the state that the fetch path needs.
     #[must_use]
     pub fn view(&self) -> ReplicaView {
         let state = &self.assignment().state;

@@ -1,4 +1,4 @@
-//! How far one follower is, as its fetches tell the leader (F-29, F-30).
+//! The progress of one follower, as the leader learns it from fetches (F-29, F-30).
 
 use std::time::Duration;
 
@@ -6,76 +6,70 @@ use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Moment};
 
 use crate::offsets::{LogEnd, LogStart};
 
-/// A follower's state at the leader. Everything is unknown until it fetches under the present leadership.
+/// A follower's state on the leader. Everything is unknown until the follower fetches in the current leader epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "ReplicaState")]
 pub struct FollowerProgress {
-    /// Where its log ends: the offset it asked for last.
+    /// The follower's log end offset, which is its last fetch offset.
     pub log_end: Option<LogEnd>,
-    /// Where its log starts, as it said last.
+    /// The follower's last reported log start offset.
     pub log_start: Option<LogStart>,
-    /// The incarnation that fetched last.
+    /// The broker epoch of the last fetch.
     pub broker_epoch: Option<BrokerEpoch>,
-    /// The last time at which it is known to have held everything the leader held then.
+    /// The last time at which the follower is known to have had all the records that the leader had.
     last_caught_up_at: Option<Moment>,
     last_fetch: Option<LastFetch>,
 }
 
-/// The fetch before this one.
+/// The previous fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct LastFetch {
     at: Moment,
-    /// Where the leader's log ended when it was answered.
+    /// The leader's log end offset at that fetch.
     leader_end: LogEnd,
 }
 
-/// One fetch of a follower, as the read path saw it.
+/// One follower fetch, as the read path saw it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FollowerFetch {
-    /// The leadership under which it was read: what was read under another one says nothing of this one.
+    /// The leader epoch in which the fetch was read. It is meaningless in any other epoch.
     pub leader_epoch: LeaderEpoch,
-    /// The incarnation that fetches; old versions do not tell.
+    /// `None` in old Fetch versions.
     pub broker_epoch: Option<BrokerEpoch>,
-    /// The offset asked for: everything below is in its log.
+    /// The follower has all records below this offset.
     pub fetch_offset: LogEnd,
-    /// Where its log starts.
+    /// The follower's log start offset.
     pub log_start: LogStart,
-    /// Where the leader's log ended when the fetch was read.
+    /// The leader's log end offset when the fetch was read.
     pub leader_end: LogEnd,
-    /// When it was read.
+    /// The time when the fetch was read.
     pub at: Moment,
 }
 
-/// Why a fetch of a follower does not count (F-5, F-29).
+/// The reason why a follower fetch does not count as progress (F-5, F-29).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FollowerRefusal {
-    /// This broker does not lead.
     #[error("this broker is not the leader")]
     NotLeader,
-    /// The fetch was read under another leadership than this.
+    /// The fetch was read in another leader epoch.
     #[error("the fetch was read in leader epoch {given}, but the current leader epoch is {current}")]
     LeaderEpochMismatch {
-        /// Held.
         current: LeaderEpoch,
-        /// As given.
         given: LeaderEpoch,
     },
-    /// The broker that fetches holds no replica.
     #[error("broker {0} is not a replica of the partition")]
     NotAReplica(BrokerId),
-    /// A former incarnation fetches.
+    /// The fetch comes from an earlier incarnation of the broker.
     #[error("broker epoch {given} is stale; the registered epoch is {current}")]
     StaleBrokerEpoch {
-        /// Registered.
         current: BrokerEpoch,
-        /// As given.
         given: BrokerEpoch,
     },
 }
 
 impl FollowerProgress {
-    /// A follower that nothing is known of. An in-sync one counts as caught up at `at`, so that it has the whole lag
-    /// time to fetch for the first time.
+    /// Returns the initial progress of an ISR member. It counts as caught up at `at`, so that it has the full lag time
+    /// for its first fetch.
     #[must_use]
     pub fn for_isr_member(at: Moment) -> Self {
         Self {
@@ -84,7 +78,7 @@ impl FollowerProgress {
         }
     }
 
-    /// Takes in a fetch (F-29).
+    /// Records a fetch (F-29).
     pub fn update_fetch_state(&mut self, fetch: FollowerFetch) {
         if fetch.leader_end <= fetch.fetch_offset {
             self.last_caught_up_at = self.last_caught_up_at.max(Some(fetch.at));
@@ -102,12 +96,12 @@ impl FollowerProgress {
         });
     }
 
-    /// The controller took it out of the in-sync set: it has to show anew that it keeps up.
+    /// Resets the caught-up time after the controller removed the follower from the ISR.
     pub fn reset_caught_up(&mut self) {
         (self.last_caught_up_at, self.last_fetch) = (None, None);
     }
 
-    /// In sync: at the leader's end, or there within the last `lag_max` (F-30).
+    /// Returns true if the follower is at the leader's log end offset, or was within the last `lag_max` (F-30).
     #[must_use]
     pub fn is_caught_up(&self, leader_end: LogEnd, lag_max: Duration, now: Moment) -> bool {
         self.log_end == Some(leader_end) || self.last_caught_up_at.is_some_and(|at| now.since(at) <= lag_max)

@@ -1,4 +1,4 @@
-//! Claims about one replica, one test each. The laws over random histories stand in `tests/properties.rs`.
+//! Tests of one replica. Property tests are in `tests/properties.rs`.
 
 use ids::{BrokerEpoch, PartitionEpoch};
 
@@ -8,17 +8,17 @@ use crate::testing::{assignment, at, brokers, log, partition};
 const LAG_MAX: Duration = Duration::from_secs(30);
 const ONE: WaiterId = WaiterId(1);
 
-/// Broker 1 leads, with these replicas, this log and this minimum.
+/// Returns broker 1 as the leader, with these replicas, log offsets and minimum ISR size.
 fn leader(replicas: &[i32], offsets: LogOffsets, min: usize) -> (Replica, Vec<Effect>) {
     Replica::open(assignment(1, Some(1), replicas, min), offsets, LAG_MAX, at(0))
 }
 
-/// Broker 2 follows broker 1.
+/// Returns broker 2 as a follower of broker 1.
 fn follower(offsets: LogOffsets) -> Replica {
     Replica::open(assignment(2, Some(1), &[1, 2, 3], 1), offsets, LAG_MAX, at(0)).0
 }
 
-/// A follower's registered incarnation fetched at this offset; the leader's log ended there.
+/// Returns a fetch at `offset` by a follower's registered incarnation.
 fn fetch(follower: i32, offset: i64, leader_end: i64, milliseconds: u64) -> (BrokerId, FollowerFetch) {
     let fetch = FollowerFetch {
         leader_epoch: LeaderEpoch(5),
@@ -105,7 +105,7 @@ fn high_watermark(replica: &Replica) -> i64 {
     }
 }
 
-/// Broker 3 is out of sync: 1 and 2 are in.
+/// Returns a leader whose ISR is brokers 1 and 2. Broker 3 is out of sync.
 fn two_of_three(offsets: LogOffsets, min: usize) -> Replica {
     let at_start = assignment(1, Some(1), &[1, 2, 3], min).with_state(|state| {
         state.isr = brokers(&[1, 2]);
@@ -114,9 +114,9 @@ fn two_of_three(offsets: LogOffsets, min: usize) -> Replica {
     Replica::open(at_start, offsets, LAG_MAX, at(0)).0
 }
 
-// --- becoming a leader -------------------------------------------------------------------------------------------
+// --- becoming a leader ---
 
-/// F-37, L-54: the epoch is written at the log's end, and the watermark comes from the checkpoint.
+/// F-37, L-54: the epoch starts at the log end offset, and the high watermark comes from the checkpoint.
 #[test]
 fn a_new_leader_writes_its_epoch_at_the_logs_end() {
     let (replica, effects) = leader(&[1, 2, 3], log(40, 30), 1);
@@ -132,14 +132,14 @@ fn a_new_leader_writes_its_epoch_at_the_logs_end() {
     );
 }
 
-/// F-37: who is alone in sync has committed what it has.
+/// F-37: the only ISR member commits everything it has.
 #[test]
 fn a_single_replica_commits_at_once() {
     let (_, effects) = leader(&[1], log(40, 30), 1);
     assert_eq!(effects.last(), Some(&high_watermark_moved(40)));
 }
 
-/// F-35 [L]: one replica with min.insync.replicas 2 works, for the effective minimum is 1.
+/// F-35: one replica works with `min.insync.replicas=2`, because the effective minimum is 1.
 #[test]
 fn the_minimum_is_never_above_the_number_of_replicas() {
     let image = crate::testing::with_orders(crate::testing::cluster(1), &[&[1]]);
@@ -155,9 +155,9 @@ fn a_checkpointed_high_watermark_is_clamped_to_the_log() {
     assert_eq!(offsets.high_watermark, HighWatermark(Offset(10)));
 }
 
-// --- the watermark -----------------------------------------------------------------------------------------------
+// --- the high watermark ---
 
-/// F-34: the least of all in-sync log ends.
+/// F-34: the smallest log end offset in the ISR.
 #[test]
 fn the_high_watermark_is_the_smallest_log_end_in_the_isr() {
     let (mut replica, _) = leader(&[1, 2, 3], log(10, 0), 1);
@@ -170,7 +170,7 @@ fn the_high_watermark_is_the_smallest_log_end_in_the_isr() {
     assert_eq!(fetched(&mut replica, 3, 10, 10, 3), [high_watermark_moved(10)]);
 }
 
-/// F-35: with fewer in sync than required, consumers stall, and the data stays.
+/// F-35: below the minimum ISR size, consumers stall and the data stays in the log.
 #[test]
 fn the_high_watermark_does_not_advance_below_min_isr() {
     let mut replica = two_of_three(log(10, 4), 3);
@@ -179,7 +179,7 @@ fn the_high_watermark_does_not_advance_below_min_isr() {
     assert_eq!(high_watermark(&replica), 4);
 }
 
-/// F-34: a caught-up follower that is about to join holds the watermark back, so that it can.
+/// F-34: a caught-up follower holds the high watermark back, so that it can join the ISR.
 #[test]
 fn the_watermark_waits_for_a_caught_up_follower_that_may_join() {
     let mut replica = two_of_three(log(10, 4), 1);
@@ -201,7 +201,7 @@ fn the_watermark_waits_for_a_caught_up_follower_that_may_join() {
     );
 }
 
-/// BC-024, F-34: while a member is on its way out it still counts, for the controller may keep it.
+/// BC-024, F-34: a member whose removal is pending still counts, because the controller may keep it.
 #[test]
 fn a_member_counts_until_its_removal_is_confirmed() {
     let (mut replica, _) = leader(&[1, 2], log(10, 0), 1);
@@ -222,9 +222,9 @@ fn a_member_counts_until_its_removal_is_confirmed() {
     );
 }
 
-// --- followers ---------------------------------------------------------------------------------------------------
+// --- follower progress ---
 
-/// F-29: a fetch at the leader's end of the fetch before means that the follower was caught up then.
+/// F-29: a follower that reaches the leader's log end offset of the previous fetch was caught up at that fetch.
 #[test]
 fn a_follower_under_load_is_caught_up_as_of_its_last_fetch() {
     let mut progress = FollowerProgress::default();
@@ -257,7 +257,7 @@ fn a_stale_broker_epoch_or_a_non_replica_is_rejected() {
     assert_eq!(high_watermark(&replica), 0);
 }
 
-/// What a follower held under an earlier leadership may have been cut off since.
+/// A follower may have truncated what it had in an earlier leader epoch.
 #[test]
 fn a_fetch_read_in_another_leader_epoch_is_rejected() {
     let (mut replica, _) = leader(&[1, 2], log(10, 0), 1);
@@ -272,9 +272,9 @@ fn a_fetch_read_in_another_leader_epoch_is_rejected() {
     assert_eq!(high_watermark(&replica), 0);
 }
 
-// --- the in-sync set ---------------------------------------------------------------------------------------------
+// --- the ISR ---
 
-/// F-31, F-32, R3.50: with the incarnations that fetched.
+/// F-31, F-32, R3.50: the proposal carries the broker epochs of the fetches.
 #[test]
 fn a_caught_up_follower_is_proposed_for_the_isr() {
     let mut replica = two_of_three(log(10, 10), 1);
@@ -297,7 +297,7 @@ fn a_caught_up_follower_is_proposed_for_the_isr() {
     assert_eq!(fetched(&mut replica, 3, 10, 10, 2), [], "one proposal at a time");
 }
 
-/// F-31: behind the watermark, or behind the start of this leadership, a follower may lack committed records.
+/// F-31: a follower below the high watermark or the epoch start offset may lack committed records.
 #[test]
 fn a_follower_below_watermark_or_epoch_start_is_not_proposed() {
     let mut replica = two_of_three(log(10, 8), 1);
@@ -333,13 +333,13 @@ fn an_ineligible_or_unregistered_follower_is_not_proposed() {
     );
 }
 
-/// F-32: while it is not known whether a follower joined, it counts as a member.
+/// F-32: a follower whose addition is pending counts as an ISR member.
 #[test]
 fn a_joining_follower_counts_at_once() {
     let mut replica = two_of_three(log(10, 10), 1);
     let _ = fetched(&mut replica, 3, 10, 10, 1);
     let _ = replica.on_appended(end(20), at(2));
-    let late = 60_000; // No longer caught up, so that only membership can hold the watermark.
+    let late = 60_000; // No longer caught up, so only ISR membership can hold the high watermark back.
     assert_eq!(fetched(&mut replica, 2, 20, 20, late), []);
     assert_eq!(
         replica.on_alter_partition_response(accepted(&[1, 2, 3], 10), at(late)),
@@ -350,7 +350,7 @@ fn a_joining_follower_counts_at_once() {
     assert_eq!(high_watermark(&replica), 10);
 }
 
-/// F-30: every half of the lag time.
+/// F-30: the check runs at half the lag time.
 #[test]
 fn a_lagging_follower_is_proposed_for_removal_from_the_isr() {
     let (mut replica, _) = leader(&[1, 2, 3], log(10, 0), 1);
@@ -375,7 +375,7 @@ fn a_definite_rejection_reverts_the_change_and_allows_a_new_proposal() {
     assert_eq!(proposal(&fetched(&mut replica, 3, 10, 10, 3)).0, [1, 2, 3]);
 }
 
-/// F-33: the change may have been made; only newer metadata can tell.
+/// F-33: the change may have been applied, and only newer metadata can tell.
 #[test]
 fn an_ambiguous_rejection_waits_for_metadata() {
     for refusal in [
@@ -398,7 +398,7 @@ fn an_ambiguous_rejection_waits_for_metadata() {
             [],
             "nothing more is proposed"
         );
-        // The same partition epoch, seen again because a peer changed, settles nothing either.
+        // An update with the same partition epoch, caused by a peer's change, does not resolve it either.
         let same = replica.assignment().clone();
         let _ = replica.apply_assignment(same.clone(), at(4));
         let Role::Leader(leader_state) = replica.role() else {
@@ -416,7 +416,7 @@ fn an_ambiguous_rejection_waits_for_metadata() {
     }
 }
 
-/// F-33: anything else is tried again.
+/// F-33: any other error is retried.
 #[test]
 fn an_unexpected_error_retries_the_same_proposal() {
     let mut replica = two_of_three(log(10, 10), 1);
@@ -427,7 +427,7 @@ fn an_unexpected_error_retries_the_same_proposal() {
     );
 }
 
-/// R5.54: an answer may be ahead of the image.
+/// R5.54: a response may be ahead of the image.
 #[test]
 fn an_image_older_than_the_last_response_is_ignored() {
     let mut replica = two_of_three(log(10, 10), 1);
@@ -438,7 +438,7 @@ fn an_image_older_than_the_last_response_is_ignored() {
     assert_eq!(isr(&replica), [1, 2, 3]);
 }
 
-/// F-33: what the image said meanwhile is newer.
+/// F-33: the image that arrived meanwhile is newer.
 #[test]
 fn a_response_older_than_the_image_is_ignored() {
     let mut replica = two_of_three(log(10, 10), 1);
@@ -455,9 +455,9 @@ fn a_response_older_than_the_image_is_ignored() {
     assert_eq!(isr(&replica), [1]);
 }
 
-// --- acks=all ----------------------------------------------------------------------------------------------------
+// --- acks=all ---
 
-/// R-13 and F-40: only acks=all is held to the minimum.
+/// R-13, F-40: the minimum ISR size applies only to acks=all.
 #[test]
 fn acks_all_needs_enough_in_sync_replicas() {
     let replica = two_of_three(log(10, 4), 3);
@@ -494,7 +494,7 @@ fn acks_all_of_a_single_replica_never_waits() {
     );
 }
 
-/// F-41 with F-35: once the in-sync set is too small the waiter sees its deadline, not an error [L].
+/// F-41, F-35: once the ISR is too small, the waiter times out instead of failing.
 #[test]
 fn a_waiter_keeps_waiting_when_the_isr_shrinks() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 2);
@@ -516,7 +516,8 @@ fn a_waiter_keeps_waiting_when_the_isr_shrinks() {
     );
 }
 
-/// A follower on a full disk kept up until a moment ago, and then the controller took it out: nobody waits for it.
+/// The controller removes a follower on a full disk that was caught up a moment ago. The high watermark does not wait
+/// for it.
 #[test]
 fn the_high_watermark_does_not_wait_for_a_follower_the_controller_removed() {
     let (mut replica, _) = leader(&[1, 2, 3], log(10, 10), 2);
@@ -535,7 +536,7 @@ fn the_high_watermark_does_not_wait_for_a_follower_the_controller_removed() {
     );
 }
 
-/// F-41: the set shrank between the watermark's move and the wait.
+/// F-41: the ISR shrank after the high watermark advanced and before the wait started.
 #[test]
 fn a_committed_wait_below_min_isr_fails_with_not_enough_replicas_after_append() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 2);
@@ -595,7 +596,7 @@ fn a_former_leader_fails_its_waiters_and_starts_fetching() {
     );
 }
 
-/// The log of a leader that leads again was touched by nobody: what waits still stands at its offset.
+/// No other broker changed the log between the two epochs, so the awaited offsets are still valid.
 #[test]
 fn waiters_survive_a_leader_epoch_bump() {
     let (mut replica, _) = leader(&[1, 2], log(10, 10), 2);
@@ -621,9 +622,9 @@ fn waiters_survive_a_leader_epoch_bump() {
     );
 }
 
-// --- following ---------------------------------------------------------------------------------------------------
+// --- the follower role ---
 
-/// F-27: also when only the epoch is new.
+/// F-27: fetching restarts even if only the epoch is new.
 #[test]
 fn a_new_leader_epoch_restarts_fetching() {
     let mut replica = follower(log(10, 4));
@@ -653,7 +654,7 @@ fn a_new_leader_epoch_restarts_fetching() {
     );
 }
 
-/// F-25: the leader's watermark counts up to the own end; it never moves back.
+/// F-25: the leader's high watermark applies up to the local log end offset, and never decreases.
 #[test]
 fn a_follower_adopts_the_leaders_high_watermark_and_log_start() {
     let mut replica = follower(log(10, 4));
@@ -715,7 +716,7 @@ fn a_failed_log_serves_nothing_until_it_is_opened_again() {
     );
 }
 
-/// Follower `follower` fetched at the leader's end, with its log starting there.
+/// Records a fetch by `follower` at the leader's log end offset, with this log start offset.
 fn fetched_from(replica: &mut Replica, follower: i32, log_start: i64) -> Vec<Effect> {
     let (follower, fetch) = fetch(follower, 10, 10, 1);
     let fetch = FollowerFetch {

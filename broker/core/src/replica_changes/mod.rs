@@ -1,5 +1,5 @@
-//! What a change of the metadata asks of each partition on this broker, and which lane a partition belongs to. A pure
-//! function of the image before and the image after, so that any number of batches may be taken in at once.
+//! Computes the change for each local partition between two metadata images, and assigns partitions to lanes. The
+//! changes depend only on the two images, so any number of batches can be applied at once.
 
 #[cfg(test)]
 mod tests;
@@ -14,28 +14,28 @@ use metadata::record::ConfigResource;
 
 use crate::replica::{MinIsr, ReplicaAssignment};
 
-/// What a lane does with one of its partitions.
+/// A change that a lane applies to one of its partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "LocalReplicaChanges")]
 pub enum ReplicaChange {
-    /// The topic is gone: stop, and delete the log.
+    /// The topic was deleted. Stop the replica and delete its log.
     Delete(PartitionId),
-    /// The replica moved to other brokers: stop, and delete the log.
+    /// The replica was reassigned to other brokers. Stop it and delete its log.
     Stop(PartitionId),
-    /// A replica comes to this broker: open its log, or create one, and take up its role.
+    /// The replica is new on this broker. Open or create its log, and assume its role.
     Create(ReplicaAssignment),
-    /// This broker leads under this epoch from now on.
+    /// This broker becomes the leader in this epoch.
     MakeLeader(ReplicaAssignment),
-    /// Another broker leads, or nobody, under this epoch from now on.
+    /// This broker becomes a follower in this epoch, possibly without a leader.
     MakeFollower(ReplicaAssignment),
-    /// Same leadership; members, peers or the minimum are others.
+    /// The leader epoch is unchanged, but the ISR, the peers or the minimum ISR size changed.
     Update(ReplicaAssignment),
-    /// Same assignment; what is configured for its log is not.
+    /// The assignment is unchanged, but the log configuration may have changed.
     Reconfigure(PartitionId),
 }
 
 impl ReplicaChange {
-    /// Which partition it is about.
+    /// Returns the affected partition.
     #[must_use]
     pub fn partition(&self) -> PartitionId {
         match self {
@@ -47,7 +47,7 @@ impl ReplicaChange {
         }
     }
 
-    /// Kafka's order: replicas go before others come, and leaders lead before followers ask them.
+    /// Kafka's order: remove replicas before adding others, and make leaders before their followers fetch.
     fn rank(&self) -> u8 {
         match self {
             Self::Delete(_) => 0,
@@ -61,8 +61,8 @@ impl ReplicaChange {
     }
 }
 
-/// What leads from `before` to `after` on this broker, one action a partition at most, in the order in which they are
-/// to be carried out. `configured` is this broker's own `min.insync.replicas`.
+/// Returns the changes on this broker between `before` and `after`, in execution order and at most one per partition.
+/// `configured` is this broker's static `min.insync.replicas`.
 #[must_use]
 pub fn replica_changes(
     before: &Image,
@@ -89,8 +89,8 @@ pub fn replica_changes(
     actions
 }
 
-/// Everything held here for whose log something else may be configured now: topics act live, and so do the values of
-/// brokers that topics fall back on (R4.20).
+/// Returns the local partitions whose log configuration may have changed. Topic configs, and the broker configs that
+/// they default to, apply without a restart (R4.20).
 fn reconfigured_partitions(delta: &Delta, after: &Image, me: BrokerId) -> BTreeSet<PartitionId> {
     let is_for_all = |resource: &ConfigResource| match resource {
         ConfigResource::ClusterDefault => true,
@@ -117,7 +117,7 @@ fn reconfigured_partitions(delta: &Delta, after: &Image, me: BrokerId) -> BTreeS
     previous.collect()
 }
 
-/// Everything held here before or after that may have changed.
+/// Returns the partitions that may have changed, whether they were local before or after.
 fn changed_partitions(delta: &Delta, after: &Image, me: BrokerId) -> BTreeSet<PartitionId> {
     let mut touched: BTreeSet<PartitionId> = delta.partitions.keys().copied().collect();
     for (topic, gone) in &delta.topics_deleted {
@@ -126,7 +126,7 @@ fn changed_partitions(delta: &Delta, after: &Image, me: BrokerId) -> BTreeSet<Pa
             index: *index,
         }));
     }
-    // Registrations matter to leaders alone.
+    // Only leaders use broker registrations.
     if !delta.brokers.is_empty() {
         touched.extend(after.lookup().led_by(me));
     }
@@ -162,18 +162,17 @@ fn change_for(
     })
 }
 
-/// Why a log on the disk is not this broker's to serve.
+/// The reason why a log on disk is a stray.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StrayReason {
-    /// The cluster has no such partition.
+    /// The partition does not exist in the cluster.
     UnknownPartition,
-    /// Other brokers hold it.
+    /// The partition is assigned to other brokers.
     NotAssigned,
 }
 
-/// Whether, and why, a log found on the disk under the name of this partition of this topic is one that the first image
-/// does not give to this broker: it is set aside, never deleted (L-22). One of an earlier topic of the name shows when it
-/// is opened.
+/// Returns why the first image does not assign a log found on disk to this broker, or `None` if it does. A stray log is
+/// renamed and kept, never deleted (L-22). A log of an earlier topic with the same name is detected when it is opened.
 #[must_use]
 pub fn stray_reason(image: &Image, topic: &str, index: PartitionIndex, me: BrokerId) -> Option<StrayReason> {
     let named = image.topic_by_name(topic);
@@ -184,8 +183,8 @@ pub fn stray_reason(image: &Image, topic: &str, index: PartitionIndex, me: Broke
     }
 }
 
-/// The lane of a partition, below `lanes`. Partitions of one topic go round the lanes, and topics begin at different
-/// ones, for most clusters have few busy topics with many partitions.
+/// Returns the lane of a partition. A topic's partitions are spread round-robin from a topic-specific first lane,
+/// because most clusters have a few busy topics with many partitions.
 #[must_use]
 pub fn lane_for(partition: PartitionId, lanes: NonZeroUsize) -> usize {
     let folded = partition.topic.0.0 ^ (partition.topic.0.0 >> 64);

@@ -1,4 +1,4 @@
-//! Claims about what a change of the metadata asks of a broker, one test each.
+//! Tests of replica changes between metadata images.
 
 use ids::DirectoryId;
 use ids::Uuid;
@@ -76,15 +76,15 @@ fn a_deleted_topic_is_deleted_and_a_moved_replica_stops() {
     assert_eq!(actions(&before, &moved), ["stop 1"]);
 }
 
-/// R3.57: whether a follower may join is judged by its registration, so leaders hear of each change.
+/// R3.57: ISR eligibility depends on a follower's registration, so leaders get every change of it.
 #[test]
 fn leaders_are_updated_when_a_peers_registration_changes() {
     let before = with_orders(cluster(3), &[&[1, 2], &[2, 1], &[1, 3]]);
     assert_eq!(actions(&before, &fenced(&before, 2)), ["refresh 0 min 1"]);
 }
 
-/// F-35, F-36: the topic's value wins over the broker's, that over the cluster's, and no minimum is above the number of
-/// replicas.
+/// F-35, F-36: the topic's value overrides the broker's, which overrides the cluster default. The minimum never exceeds
+/// the number of replicas.
 #[test]
 fn leaders_are_updated_when_min_isr_changes() {
     let before = with_orders(cluster(3), &[&[1, 2, 3], &[1]]);
@@ -136,7 +136,7 @@ fn a_log_not_assigned_to_this_broker_is_a_stray() {
     );
 }
 
-/// What a peer holds in a directory that failed cannot be in sync (R3.12).
+/// A replica in a failed log directory is not eligible for the ISR (R3.12).
 #[test]
 fn isr_eligibility_depends_on_the_replicas_directory() {
     let before = with_orders(cluster(3), &[&[1, 2], &[1, 2]]);
@@ -161,7 +161,7 @@ fn partitions_of_a_topic_spread_evenly() {
 }
 
 proptest! {
-    /// Batches may be taken in one by one or all at once: the broker ends with the same assignments.
+    /// Applying batches one by one or all at once gives the same assignments.
     #[test]
     fn batch_boundaries_do_not_matter(moves in prop::collection::vec((0..2i32, 1..4i32), 1..8)) {
         let first = with_orders(cluster(3), &[&[1, 2, 3], &[2, 1, 3]]);

@@ -1,129 +1,110 @@
-//! What is asked of a leader for one partition, what it answers, and what must then be done to the log.
+//! The per-partition requests and responses of a replica fetcher, and the effects that they cause.
 
 use ids::{LeaderEpoch, Offset, PartitionId};
 
 use crate::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
 
-/// A follower's log, as the fetcher must know it.
+/// The state of a follower's log that the fetcher needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LocalLog {
-    /// Where it starts.
     pub start: LogStart,
-    /// Where it ends: what is asked for next.
+    /// The log end offset, which is the next fetch offset.
     pub end: LogEnd,
-    /// Epoch of the last record; absent in an empty log, and in one without a history.
+    /// The epoch of the last record. `None` if the log is empty or has no leader epochs.
     pub last_epoch: Option<LeaderEpoch>,
 }
 
-/// What is asked of the leader for one partition.
+/// The fetch parameters for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PartitionFetch {
-    /// From where: the log's end.
+    /// The local log end offset.
     pub offset: Offset,
-    /// Under which leadership.
     pub leader_epoch: LeaderEpoch,
-    /// Epoch of the last local record, so that the leader can see where the histories part (F-22).
+    /// The epoch of the last local record, from which the leader detects divergence (F-22).
     pub last_fetched_epoch: Option<LeaderEpoch>,
-    /// Where the local log starts.
     pub log_start: LogStart,
 }
 
-/// A leader's answer for one partition.
+/// The leader's response for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionResponse {
-    /// Records, perhaps none, and what the leader says of its log.
+    /// Zero or more records, with the leader's offsets.
     Records {
-        /// The leader's watermark.
         high_watermark: HighWatermark,
-        /// The leader's log start.
         log_start: LogStart,
     },
-    /// The histories part. `ours` is our own history's answer for the leader's epoch (L-51).
+    /// The logs diverge. `local_end` is the local end offset for the leader's epoch (L-51).
     Diverging {
-        /// The leader's.
         leader_end: EpochEndOffset,
-        /// Ours.
         local_end: Option<EpochEndOffset>,
     },
-    /// An error.
     Error(PartitionError),
 }
 
-/// Why a partition got no answer.
+/// A partition-level fetch error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionError {
-    /// What was asked for lies outside of the leader's log (F-24).
+    /// The fetch offset is outside the leader's log (F-24).
     OutOfRange,
-    /// Our leader epoch is over: newer metadata is on its way (F-26).
+    /// The follower's leader epoch is stale, and newer metadata will arrive (F-26).
     FencedLeaderEpoch,
-    /// The leader does not know yet that it leads, or anything else that passes.
+    /// A transient error, such as a leader that has not yet learned of its election.
     Retriable,
 }
 
-/// How what was wanted of a log ended.
+/// The outcome of an append or truncation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogWriteOutcome {
-    /// It is done, and the log is like this.
+    /// The write succeeded, with this resulting log state.
     Done(LocalLog),
-    /// The log did not end where it was thought to: fetched again from where it does (F-25).
+    /// The log did not end at the expected offset. Fetching resumes from its actual end (F-25).
     OffsetMismatch(LocalLog),
-    /// The records are damaged: fetched again after a back-off (F-26).
+    /// The records are corrupt. They are fetched again after a backoff (F-26).
     CorruptRecords,
-    /// The disk has no room: tried again after the longest back-off, for room may come.
+    /// The disk is full. The fetcher retries after the maximum backoff, because space may be freed.
     DiskFull,
-    /// The log cannot be written: the partition is given up until it is followed anew (F-26, L-55).
+    /// The log cannot be written. The partition is marked failed until it is added again (F-26, L-55).
     Failed,
 }
 
-/// What must be done for a partition. Where [`crate::replica::Replica::check_follower_epoch`] says no, nothing is done and nothing is
-/// reported: the new leadership has been, or will be, told with [`super::ReplicaFetcher::add_partition`] or
-/// [`super::ReplicaFetcher::remove_partition`].
+/// An action for the shell to execute on a partition. If [`crate::replica::Replica::check_follower_epoch`] fails, the
+/// shell does nothing and reports nothing: the new leader epoch reaches the fetcher through
+/// [`super::ReplicaFetcher::add_partition`] or [`super::ReplicaFetcher::remove_partition`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Append the records of the answer; then report [`super::ReplicaFetcher::on_appended`]. Then take the leader's watermark and log
-    /// start over (F-25).
+    /// Append the fetched records and call [`super::ReplicaFetcher::on_appended`]. Then apply the leader's high
+    /// watermark and log start offset (F-25).
     Append {
-        /// Which partition.
         partition: PartitionId,
-        /// Under which leadership it was asked for; see [`crate::replica::Replica::check_follower_epoch`].
+        /// The leader epoch of the fetch; see [`crate::replica::Replica::check_follower_epoch`].
         leader_epoch: LeaderEpoch,
-        /// Where the log must end.
+        /// The expected log end offset.
         at: LogEnd,
-        /// The leader's watermark.
+        /// The leader's high watermark.
         high_watermark: HighWatermark,
-        /// The leader's log start.
+        /// The leader's log start offset.
         log_start: LogStart,
     },
-    /// Cut the log back, then report [`super::ReplicaFetcher::on_truncated`].
+    /// Truncate the log, then call [`super::ReplicaFetcher::on_truncated`].
     TruncateTo {
-        /// Which partition.
         partition: PartitionId,
-        /// Under which leadership.
         leader_epoch: LeaderEpoch,
-        /// The new end.
         to: LogEnd,
     },
-    /// Ask the leader for its log's end (F-24); report [`super::ReplicaFetcher::on_latest_offset`].
+    /// Request the leader's log end offset (F-24), then call [`super::ReplicaFetcher::on_latest_offset`].
     FetchLatestOffset {
-        /// Which partition.
         partition: PartitionId,
-        /// Under which leadership.
         leader_epoch: LeaderEpoch,
     },
-    /// Ask the leader for its log's start (F-24); report [`super::ReplicaFetcher::on_earliest_offset`].
+    /// Request the leader's log start offset (F-24), then call [`super::ReplicaFetcher::on_earliest_offset`].
     FetchEarliestOffset {
-        /// Which partition.
         partition: PartitionId,
-        /// Under which leadership.
         leader_epoch: LeaderEpoch,
     },
-    /// Drop the whole log and begin anew at this offset (F-24), then report [`super::ReplicaFetcher::on_truncated`].
+    /// Delete the whole log and restart it at `start` (F-24), then call [`super::ReplicaFetcher::on_truncated`].
     TruncateFullyAndStartAt {
-        /// Which partition.
         partition: PartitionId,
-        /// Under which leadership.
         leader_epoch: LeaderEpoch,
-        /// The new start and end.
         start: LogStart,
     },
 }

@@ -1,16 +1,16 @@
-//! Fetching from one leader: for every partition followed there, from where to fetch next, and what to do with the
-//! answer.
+//! The state machine that replicates partitions from one leader, like Kafka's `ReplicaFetcherThread`. It decides where
+//! to fetch each partition next and what to do with the response.
 //!
 //! ```text
-//!   Ready ──plan──► asked ──answered──► Appending ──appended──► Ready
-//!     ▲                │                    │ refused, no room
-//!     │ back-off over  ├─ diverging ──► Truncating ──truncated──► Ready
-//!     └── BackingOff ◄─┤
-//!                      └─ out of range ──► LocatingEnd ─► LocatingStart ─► Wiping ─► Ready
+//!   Ready ──send──► in flight ──records──► Appending ──appended──► Ready
+//!     ▲                │
+//!     │ backoff over   ├─ diverging ──► Truncating ──truncated──► Ready
+//!     └── backoff ◄────┤ (also after corrupt records or a full disk)
+//!                      └─ out of range ─► FetchingLatestOffset ─► FetchingEarliestOffset ─► Truncating
 //! ```
 //!
-//! Laws: records are appended only where the log ends, only for the offset and the leadership they were asked for
-//! (F-25, F-26), and a log is cut only where the leader's history says so (F-23). Must not hold records.
+//! Invariants: records are appended only at the log end offset, and only for the offset and leader epoch that were
+//! requested (F-25, F-26). A log is truncated only where the leader's epochs require it (F-23). Must not hold records.
 
 mod messages;
 mod partition_state;
@@ -31,54 +31,52 @@ use self::partition_state::{Backoff, FetchStage, INITIAL_BACKOFF, PartitionFetch
 pub use self::session::{FetchSessionHandler, SessionDelta};
 use crate::offsets::{HighWatermark, LogEnd, LogStart};
 
-/// Requests that may be on their way at once. One rests at the leader most of the time; the second takes up partitions
-/// that came meanwhile, so that a new leadership does not wait for the end of a long poll.
+/// The maximum number of in-flight requests. One is usually a long poll on the leader. The second fetches partitions
+/// added meanwhile, so that a new leader epoch does not wait for the long poll.
 const MAX_IN_FLIGHT_REQUESTS: usize = 2;
 
-/// Names a request of this fetcher; the shell sends those of one fetcher over separate connections.
+/// The ID of a fetch request. The shell sends a fetcher's concurrent requests over separate connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FetchRequestId(pub u64);
 
-/// A request to send.
+/// A fetch request to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchPlan {
-    /// Its name.
     pub request: FetchRequestId,
-    /// What it asks for. The leader reads in this order and may run out of bytes on the way, so each request begins one
-    /// partition later than the one before.
+    /// The leader reads in this order and may reach its byte limit early, so each request starts one partition later
+    /// than the previous one.
     pub fetches: Vec<(PartitionId, PartitionFetch)>,
 }
 
-/// What to do next.
+/// The fetcher's next action.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FetchAction {
-    /// Send this.
     Send(FetchPlan),
-    /// Nothing before this moment.
+    /// Wait until this time.
     WaitUntil(Moment),
-    /// Nothing until something happens.
+    /// Wait for the next event.
     Wait,
 }
 
-/// Everything that is fetched from one leader.
+/// The partitions that are fetched from one leader.
 #[derive(Clone, Debug)]
 #[doc(alias = "ReplicaFetcherThread")]
 #[doc(alias = "AbstractFetcherThread")]
 pub struct ReplicaFetcher {
     leader: BrokerId,
-    /// `replica.fetch.backoff.ms`: the longest back-off.
+    /// `replica.fetch.backoff.ms`: the maximum backoff.
     backoff_max: Duration,
     partitions: BTreeMap<PartitionId, PartitionFetchState>,
     in_flight: BTreeMap<FetchRequestId, BTreeMap<PartitionId, PartitionFetch>>,
     next_request: FetchRequestId,
-    /// Where the last request began.
+    /// The first partition of the last request.
     last_first_partition: Option<PartitionId>,
-    /// The leader cannot be reached: nothing is sent before this.
+    /// The backoff while the leader is unreachable.
     unreachable: Option<Backoff>,
 }
 
 impl ReplicaFetcher {
-    /// A fetcher that fetches nothing yet. `backoff_max` is `replica.fetch.backoff.ms`.
+    /// Creates a fetcher without partitions. `backoff_max` is `replica.fetch.backoff.ms`.
     #[must_use]
     pub fn new(leader: BrokerId, backoff_max: Duration) -> Self {
         Self {
@@ -92,19 +90,19 @@ impl ReplicaFetcher {
         }
     }
 
-    /// From whom it fetches.
+    /// Returns the leader that this fetcher fetches from.
     #[must_use]
     pub fn leader(&self) -> BrokerId {
         self.leader
     }
 
-    /// Whether it has no partitions and nothing on its way, so that it can be dropped.
+    /// Returns true if the fetcher has no partitions and no in-flight requests, so that it can be dropped.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.partitions.is_empty() && self.in_flight.is_empty()
     }
 
-    /// Partitions that are given up until their leadership changes, for the metric.
+    /// Returns the partitions that are marked failed until their leader epoch changes.
     pub fn failed_partitions(&self) -> impl Iterator<Item = PartitionId> + '_ {
         self.partitions
             .iter()
@@ -112,9 +110,9 @@ impl ReplicaFetcher {
             .map(|(id, _)| *id)
     }
 
-    /// Follows a partition under a leadership, from the log's own end; also when only the epoch is new (F-27). A log
-    /// with records but without a history is cut back to its watermark first, for nothing else in it is known to agree
-    /// with anyone (F-23).
+    /// Starts fetching a partition from its log end offset, even if only the leader epoch is new (F-27). A log with
+    /// records but no leader epochs is first truncated to its high watermark, because nothing above it is known to
+    /// match the leader (F-23).
     #[must_use]
     pub fn add_partition(
         &mut self,
@@ -150,19 +148,19 @@ impl ReplicaFetcher {
         Vec::new()
     }
 
-    /// Follows a partition no longer. What is still on its way for it is ignored.
+    /// Stops fetching a partition. In-flight responses for it are ignored.
     pub fn remove_partition(&mut self, partition: PartitionId) {
         self.partitions.remove(&partition);
     }
 
-    /// What to send next: everything that is ready and not asked for already. To be asked after each event, again and
-    /// again until it says to wait.
+    /// Returns the next action. A request contains every ready partition that is not already in flight. After each
+    /// event, call this until it returns a wait.
     #[must_use]
     pub fn next_action(&mut self, now: Moment) -> FetchAction {
         self.next_action_excluding(now, |_, _| false)
     }
 
-    /// The same without the partitions that a throttle holds back where their logs end.
+    /// Like [`Self::next_action`], but skips partitions that are throttled at their log end offset.
     #[must_use]
     pub fn next_action_excluding(
         &mut self,
@@ -204,9 +202,9 @@ impl ReplicaFetcher {
         backing_off.map_or(FetchAction::Wait, FetchAction::WaitUntil)
     }
 
-    /// While records of an answer are appended, the rest of that request is not asked for again: it would rest at the
-    /// leader in a request of its own, and what was just appended would have to wait for the end of a long poll. The
-    /// leader would learn of the append only then, and every producer with `acks=all` with it.
+    /// No request is sent while a response is being appended. Otherwise the response's other partitions would start a
+    /// long poll of their own, and the appended partition would have to wait for it. The leader, and every `acks=all`
+    /// producer, would learn of the append only then.
     fn is_appending(&self) -> bool {
         self.partitions
             .values()
@@ -219,9 +217,9 @@ impl ReplicaFetcher {
             .any(|fetches| fetches.contains_key(&partition))
     }
 
-    /// The leader answered a request. Partitions that it left out have nothing new.
+    /// Handles a fetch response. Omitted partitions have no changes.
     ///
-    /// An answer counts only if the partition still stands where it was asked for, under the same leadership (F-26).
+    /// A partition's response applies only if its fetch offset and leader epoch are still those of the request (F-26).
     #[must_use]
     pub fn on_response(
         &mut self,
@@ -249,7 +247,7 @@ impl ReplicaFetcher {
         effects
     }
 
-    /// A request could not be sent, or its answer was lost.
+    /// Backs off after a request could not be sent or its response was lost.
     pub fn unreachable(&mut self, request: FetchRequestId, now: Moment) {
         self.in_flight.remove(&request);
         let duration = self
@@ -262,8 +260,8 @@ impl ReplicaFetcher {
         });
     }
 
-    /// An append under this leadership has ended. Of another one nothing counts here and below: it tells of a log as it
-    /// was then (F-26).
+    /// Handles the outcome of an append. Like the methods below, it ignores results from another leader epoch, because
+    /// they describe an older state of the log (F-26).
     pub fn on_appended(
         &mut self,
         partition: PartitionId,
@@ -274,7 +272,7 @@ impl ReplicaFetcher {
         self.on_log_write((partition, leader_epoch), FetchStage::Appending, outcome, now);
     }
 
-    /// A cut, or a new beginning, has ended. Where there was no room for it, the leader is asked anew later.
+    /// Handles the outcome of a truncation. If the disk was full, the fetch is retried later.
     pub fn on_truncated(
         &mut self,
         partition: PartitionId,
@@ -305,7 +303,7 @@ impl ReplicaFetcher {
         }
     }
 
-    /// The leader told where its log ends (F-24).
+    /// Handles the leader's log end offset (F-24).
     #[must_use]
     pub fn on_latest_offset(
         &mut self,
@@ -344,7 +342,7 @@ impl ReplicaFetcher {
         }
     }
 
-    /// The leader told where its log starts (F-24).
+    /// Handles the leader's log start offset (F-24).
     #[must_use]
     pub fn on_earliest_offset(
         &mut self,
@@ -370,7 +368,7 @@ impl ReplicaFetcher {
             Ok(_) | Err(_) => {
                 state.stage = FetchStage::Ready;
                 let backoff_max = self.backoff_max;
-                // What was out of range a moment ago is asked for again, so not at once.
+                // The next fetch repeats an offset that was just out of range, so back off first.
                 self.back_off(partition, backoff_max, now);
                 Vec::new()
             }

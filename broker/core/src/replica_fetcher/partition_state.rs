@@ -1,4 +1,4 @@
-//! One followed partition: where it is, and what its leader's answers ask for.
+//! The fetch state of one partition, and its handling of the leader's responses.
 
 use std::time::Duration;
 
@@ -8,8 +8,8 @@ use super::messages::{Effect, LocalLog, PartitionError, PartitionFetch, Partitio
 use crate::mutants::{self, Mutant};
 use crate::offsets::{EpochEndOffset, LogEnd};
 
-/// The first back-off after an error; it doubles up to the configured one. Most errors are a leader that has not heard
-/// of its election yet.
+/// The first backoff after an error. It doubles up to the configured maximum. Most errors come from a leader that has
+/// not yet learned of its election.
 pub(super) const INITIAL_BACKOFF: Duration = Duration::from_millis(20);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,29 +23,29 @@ pub(super) struct PartitionFetchState {
     pub leader_epoch: LeaderEpoch,
     pub log: LocalLog,
     pub stage: FetchStage,
-    /// The last back-off since an answer was good.
+    /// The last backoff since the last successful response.
     pub backoff: Option<Backoff>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FetchStage {
-    /// To be fetched, once any back-off is over.
+    /// Ready to fetch once any backoff is over.
     Ready,
-    /// Records are being appended.
     Appending,
-    /// The log is being cut back or begun anew.
+    /// The log is being truncated, partly or fully.
     Truncating,
-    /// The leader is asked where its log ends.
+    /// Waiting for the leader's log end offset.
     FetchingLatestOffset,
-    /// The leader is asked where its log starts.
+    /// Waiting for the leader's log start offset.
     FetchingEarliestOffset,
-    /// Our leader epoch is over; nothing until the metadata says more.
+    /// The leader epoch is stale. Waiting for newer metadata.
     AwaitingMetadata,
-    /// The log cannot be written; nothing until the replica is followed anew.
+    /// The log cannot be written. Nothing is fetched until the partition is added again.
     Failed,
 }
 
 impl PartitionFetchState {
+    /// Returns the parameters of the next fetch.
     pub fn fetch_params(&self) -> PartitionFetch {
         PartitionFetch {
             offset: self.log.end.0,
@@ -55,17 +55,19 @@ impl PartitionFetchState {
         }
     }
 
+    /// Returns true if the partition can be fetched now.
     pub fn is_ready(&self, now: Moment) -> bool {
         self.stage == FetchStage::Ready && self.backoff.is_none_or(|backoff| backoff.until <= now)
     }
 
-    /// When a back-off is over.
+    /// Returns when the backoff ends.
     pub fn ready_at(&self) -> Option<Moment> {
         self.backoff
             .filter(|_| self.stage == FetchStage::Ready)
             .map(|backoff| backoff.until)
     }
 
+    /// Starts a backoff that doubles each time, up to `backoff_max`.
     pub fn back_off(&mut self, backoff_max: Duration, now: Moment) {
         let duration = self
             .backoff
@@ -77,7 +79,8 @@ impl PartitionFetchState {
         });
     }
 
-    /// A good answer ends every back-off, so that one that doubles would stay short here.
+    /// Starts the maximum backoff. Each successful response resets the backoff, so a doubling one would stay short on a
+    /// full disk.
     pub fn back_off_disk_full(&mut self, backoff_max: Duration, now: Moment) {
         self.backoff = Some(Backoff {
             until: now.after(backoff_max),
@@ -85,6 +88,7 @@ impl PartitionFetchState {
         });
     }
 
+    /// Handles the leader's response for this partition, and returns the effect to execute.
     pub fn on_response(
         &mut self,
         partition: PartitionId,
@@ -139,9 +143,9 @@ impl PartitionFetchState {
     }
 }
 
-/// Where a diverging follower must cut its log (F-23). `theirs` is what the leader said of the epoch of our last
-/// record, `ours` our own history's answer for the leader's epoch. Where the epochs still differ, the next fetch tells
-/// the leader our new last epoch, and the histories are compared again.
+/// Returns the offset to which a diverging follower truncates (F-23). `leader_end` is the leader's end offset for the
+/// follower's last epoch. `local_end` is the local end offset for the epoch that the leader returned. If the epochs
+/// still differ, the next fetch carries the new last epoch and the logs are compared again.
 #[must_use]
 pub fn truncation_offset(
     leader_end: EpochEndOffset,

@@ -1,7 +1,7 @@
-//! What the leader knows already of a follower's wishes: the follower's side of a fetch session (KIP-227, F-18 to F-21).
+//! The follower's side of an incremental fetch session (KIP-227, F-18 to F-21), like Kafka's `FetchSessionHandler`.
 //!
-//! Without it thousands of idle partitions would be named, read and answered with every record of a busy one. Must not
-//! know the wire, and holds for one connection only: a session ends with it.
+//! Without a session, each record of a busy partition would cause thousands of idle partitions to be listed, read and
+//! returned. A session belongs to one connection and ends with it. Must not know the wire format.
 
 use std::collections::BTreeMap;
 
@@ -10,27 +10,27 @@ use ids::PartitionId;
 use super::messages::PartitionFetch;
 use crate::fetch_session::{SessionEpoch, SessionId};
 
-/// What the leader was told over one connection.
+/// The fetch session state of one connection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FetchSessionHandler {
-    /// The session with the epoch of its next request, once the leader has given one.
+    /// The session ID and next epoch, once the leader has created a session.
     session: Option<(SessionId, SessionEpoch)>,
     partitions: BTreeMap<PartitionId, PartitionFetch>,
 }
 
-/// What is to be said in a request.
+/// The session-related contents of a fetch request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionDelta {
-    /// To continue; a full request that begins a session where there is none.
+    /// The session to continue. `None` means a full request that creates a session.
     pub session: Option<(SessionId, SessionEpoch)>,
-    /// New or changed; all of them where there is no session.
+    /// New or changed partitions, or all partitions in a full request.
     pub fetches: Vec<(PartitionId, PartitionFetch)>,
-    /// No longer wanted.
+    /// Partitions to remove from the session.
     pub forgotten: Vec<PartitionId>,
 }
 
 impl FetchSessionHandler {
-    /// How many of these wishes the leader knows as they are.
+    /// Returns how many of these partitions the session already has with the same parameters.
     #[must_use]
     pub fn count_unchanged(&self, fetches: &[(PartitionId, PartitionFetch)]) -> usize {
         let is_known = |(partition, fetch): &&(PartitionId, PartitionFetch)| {
@@ -39,7 +39,7 @@ impl FetchSessionHandler {
         fetches.iter().filter(is_known).count()
     }
 
-    /// What must be said so that exactly `fetches` is wanted.
+    /// Returns the delta that makes the session contain exactly `fetches`.
     #[must_use]
     pub fn build_request(&mut self, fetches: &[(PartitionId, PartitionFetch)]) -> SessionDelta {
         let requested: BTreeMap<PartitionId, PartitionFetch> = fetches.iter().copied().collect();
@@ -62,8 +62,7 @@ impl FetchSessionHandler {
         }
     }
 
-    /// The leader answered, naming a session or none. Another one than before, or none, is no continuation: the next
-    /// request says everything.
+    /// Handles the session ID in a response. If it is missing or different, the next request is a full one.
     pub fn on_response(&mut self, session: Option<SessionId>) {
         match (self.session, session) {
             (None, Some(created)) => self.session = Some((created, SessionEpoch::FIRST)),
@@ -72,7 +71,7 @@ impl FetchSessionHandler {
         }
     }
 
-    /// The leader refused the request: whatever it knew, it is told everything anew (F-18).
+    /// Resets the session after an error, so that the next request is a full one (F-18).
     pub fn on_error(&mut self) {
         *self = FetchSessionHandler::default();
     }
@@ -115,7 +114,7 @@ mod tests {
             forgotten: Vec::new(),
         };
         assert_eq!(handler.build_request(&fetches), everything);
-        // Its cache is full.
+        // The leader's session cache is full.
         handler.on_response(None);
         assert_eq!(handler.build_request(&fetches), everything);
     }

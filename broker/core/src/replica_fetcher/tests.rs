@@ -1,4 +1,4 @@
-//! Claims about fetching from a leader, one test each. Convergence of whole logs stands in `tests/properties.rs`.
+//! Tests of the replica fetcher. Log convergence is tested in `tests/properties.rs`.
 
 use super::*;
 use crate::offsets::EpochEndOffset;
@@ -19,7 +19,7 @@ fn local(end: i64, last_epoch: Option<i32>) -> LocalLog {
     }
 }
 
-/// Follows `orders-0` from offset 10, whose last record is of epoch 6.
+/// Returns a fetcher for `orders-0`, whose log ends at offset 10 in epoch 6.
 fn with_partition() -> ReplicaFetcher {
     let mut fetcher = fetcher();
     let effects = fetcher.add_partition(partition(0), EPOCH, local(10, Some(6)), HighWatermark(Offset(5)));
@@ -97,7 +97,7 @@ fn a_fetch_starts_at_the_log_end_and_carries_the_last_epoch() {
     assert_eq!(next_plan(&mut fetcher, 2).fetches[0].1.offset, Offset(12));
 }
 
-/// F-14: what was appended is reported to the leader at once, however many requests rest there.
+/// F-14: an append is reported to the leader immediately, even while other long polls are open.
 #[test]
 fn an_appended_partition_never_waits_for_the_long_poll_of_another() {
     let mut fetcher = with_partition();
@@ -131,7 +131,7 @@ fn an_appended_partition_never_waits_for_the_long_poll_of_another() {
     assert_eq!(next.fetches.len(), 2);
 }
 
-/// F-26, F-27: also when only the epoch is new, and the same offset is asked for again.
+/// F-26, F-27: this holds even if only the epoch is new and the fetch offset is the same.
 #[test]
 fn a_stale_response_is_ignored() {
     let mut fetcher = with_partition();
@@ -149,7 +149,7 @@ fn a_stale_response_is_ignored() {
     assert!(fetcher.is_idle());
 }
 
-/// F-23, three cases: same epoch, another epoch, no epoch of ours.
+/// F-23, three cases: the same epoch, another epoch, and no local epoch.
 #[test]
 fn a_diverging_log_is_truncated_at_the_divergence() {
     let log_end = LogEnd(Offset(10));
@@ -177,7 +177,7 @@ fn a_diverging_log_is_truncated_at_the_divergence() {
     );
 }
 
-/// F-23: after the cut the comparison goes on with the new last epoch, until the leader has no objection.
+/// F-23: after a truncation, the logs are compared again with the new last epoch until they match.
 #[test]
 fn a_truncated_log_is_compared_again() {
     let mut fetcher = with_partition();
@@ -205,7 +205,7 @@ fn a_truncated_log_is_compared_again() {
     );
 }
 
-/// F-23: only without a history does the watermark decide.
+/// F-23: the high watermark is used only if the log has no leader epochs.
 #[test]
 fn a_log_without_epochs_is_first_truncated_to_its_high_watermark() {
     let mut fetcher = fetcher();
@@ -221,7 +221,7 @@ fn a_log_without_epochs_is_first_truncated_to_its_high_watermark() {
     assert_eq!(next_plan(&mut fetcher, 0).fetches[0].1.offset, Offset(5));
 }
 
-/// F-24: the leader's log ends before ours.
+/// F-24: the leader's log ends before the follower's.
 #[test]
 fn out_of_range_above_the_leaders_end_truncates_the_log() {
     let mut fetcher = with_partition();
@@ -250,7 +250,7 @@ fn out_of_range_above_the_leaders_end_truncates_the_log() {
     );
 }
 
-/// F-24: the leader's log begins after ours ends.
+/// F-24: the leader's log starts after the follower's ends.
 #[test]
 fn out_of_range_below_the_leaders_start_truncates_fully() {
     let mut fetcher = with_partition();
@@ -288,7 +288,7 @@ fn out_of_range_below_the_leaders_start_truncates_fully() {
     assert_eq!(next_plan(&mut fetcher, 4).fetches[0].1.offset, Offset(50));
 }
 
-/// F-24: it was in range after all, by now.
+/// F-24: the offset has come into range meanwhile.
 #[test]
 fn out_of_range_within_the_leaders_log_retries_from_the_local_end() {
     let mut fetcher = with_partition();
@@ -339,7 +339,7 @@ fn a_fenced_epoch_waits_for_metadata() {
     );
 }
 
-/// A leader that has not heard of its election yet is asked again soon, and less often the longer it takes.
+/// A leader that has not learned of its election yet is retried soon, and then less and less often.
 #[test]
 fn a_retriable_error_backs_off_exponentially_up_to_the_maximum() {
     let mut fetcher = with_partition();
@@ -393,7 +393,7 @@ fn the_fetcher_backs_off_from_an_unreachable_leader() {
     assert_eq!(fetcher.next_action(at(25)), FetchAction::WaitUntil(at(65)));
 }
 
-/// A partition that is followed anew must not wait for the end of a long poll.
+/// A newly added partition must not wait for the end of a long poll.
 #[test]
 fn a_new_partition_is_fetched_alongside_the_long_poll() {
     let mut fetcher = with_partition();
@@ -411,7 +411,7 @@ fn a_new_partition_is_fetched_alongside_the_long_poll() {
     );
 }
 
-/// The leader reads in request order and may run out of bytes.
+/// The leader reads in request order and may reach its byte limit early.
 #[test]
 fn each_request_begins_one_partition_later() {
     let mut fetcher = fetcher();
@@ -455,7 +455,7 @@ fn a_failed_append_is_retried_marked_failed_or_resumed_from_the_log_end() {
     assert_eq!(next_plan(&mut fetcher, 1).fetches[0].1.offset, Offset(3));
 }
 
-/// L-55: what cannot be cut cannot be followed, until the replica is followed anew.
+/// L-55: a log that cannot be truncated is not fetched until the partition is added again.
 #[test]
 fn a_failed_truncation_is_retried_only_when_the_disk_is_full() {
     for (outcome, next, failed) in [

@@ -1,11 +1,11 @@
-//! Logging in on a connection (S-1 to S-5): which frame may come when, and how long a login holds.
+//! The SASL state machine of a connection (S-1 to S-5): which frames are valid when, and how long a session lasts.
 //!
 //! ```text
-//!  Opening ─► ApiVersions, once ─► SaslHandshake ─► Tokens ─► in
-//!                                       ▲                      │ a later SaslHandshake, where logins end
-//!                                       └──────────────────────┘
+//!  connected ─► ApiVersions, once ─► SaslHandshake ─► Tokens ─► authenticated
+//!                                         ▲                      │ a later SaslHandshake, if sessions expire
+//!                                         └──────────────────────┘
 //! ```
-//! Must not know the numbers of APIs or errors, what a token says, or a password.
+//! Must not know API keys, error codes, the contents of tokens, or passwords.
 
 mod session;
 #[cfg(test)]
@@ -15,52 +15,45 @@ use metadata::config::SaslMechanism;
 
 pub use self::session::{MIN_REAUTH_INTERVAL, SaslSession, SessionDecision, session_lifetime};
 
-/// How tokens travel.
+/// The framing of SASL tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SaslFraming {
-    /// As requests: after a SaslHandshake of version 1 or later.
+    /// Tokens are sent in requests. Used after SaslHandshake version 1 or later.
     Requests,
-    /// As they are, with nothing but their length before them: after version 0 (S-2).
+    /// Tokens have only a length prefix. Used after SaslHandshake version 0 (S-2).
     Raw,
 }
 
-/// What a frame is.
+/// The type of a frame during authentication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FrameKind {
-    /// A question for what is served.
     ApiVersions,
-    /// A wish to log in.
     Handshake {
-        /// By which mechanism; `None` is one that is not enabled.
+        /// `None` if the requested mechanism is not enabled.
         mechanism: Option<SaslMechanism>,
-        /// How the tokens will come.
         framing: SaslFraming,
     },
-    /// A token.
     Token,
     /// Any other request.
     Other,
 }
 
-/// What must be done with it.
+/// The action to take for a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SaslAction {
-    /// Say what is served; then [`SaslServerState::on_api_versions_sent`] if that was possible.
+    /// Respond to ApiVersions, and call [`SaslServerState::on_api_versions_sent`] if the request was valid.
     SendApiVersions,
-    /// Welcome the mechanism, and wait for its first token.
+    /// Accept the mechanism, and wait for its first token.
     AcceptMechanism(SaslMechanism),
-    /// Say which mechanisms there are, and close.
+    /// Respond with the enabled mechanisms, and close the connection.
     UnsupportedMechanism,
-    /// Hand the token to the mechanism.
+    /// Pass the token to the mechanism.
     EvaluateToken,
-    /// Say that whoever logs in again does it as before, and close.
-    MechanismMismatch {
-        /// By which he did.
-        previous: SaslMechanism,
-    },
-    /// Say that it is not its time, and close.
+    /// Respond that re-authentication must use the original mechanism, and close the connection.
+    MechanismMismatch { previous: SaslMechanism },
+    /// Respond that the request is not valid in this state, and close the connection.
     IllegalState,
-    /// Close without a word.
+    /// Close the connection without a response.
     Close,
 }
 
@@ -76,17 +69,17 @@ enum SaslStage {
     Closed,
 }
 
-/// One login, until somebody is in or turned away.
+/// The state of one authentication attempt, until it succeeds or fails.
 #[derive(Clone, Debug)]
 #[doc(alias = "SaslServerAuthenticator")]
 pub struct SaslServerState {
     stage: SaslStage,
-    /// By which mechanism he is in already.
+    /// The original mechanism, during re-authentication.
     previous_mechanism: Option<SaslMechanism>,
 }
 
 impl SaslServerState {
-    /// Of somebody who has just come.
+    /// Returns the state for a new connection.
     #[must_use]
     pub fn initial() -> SaslServerState {
         SaslServerState {
@@ -97,7 +90,8 @@ impl SaslServerState {
         }
     }
 
-    /// Of somebody who is in, and stays so if it succeeds. He begins with a handshake: he knows what is served.
+    /// Returns the state for re-authentication. The client starts with a handshake, because it already knows the API
+    /// versions.
     #[must_use]
     pub fn for_reauthentication(previous: SaslMechanism) -> SaslServerState {
         SaslServerState {
@@ -108,7 +102,7 @@ impl SaslServerState {
         }
     }
 
-    /// How the next frame is to be read.
+    /// Returns the framing of the next frame.
     #[must_use]
     pub fn framing(&self) -> SaslFraming {
         match self.stage {
@@ -117,20 +111,21 @@ impl SaslServerState {
         }
     }
 
-    /// The question for what is served had its answer: it is not asked twice. One that was refused may be asked anew.
+    /// Records a successful ApiVersions response, after which ApiVersions is not allowed again. A rejected request may
+    /// be retried.
     pub fn on_api_versions_sent(&mut self) {
         if let SaslStage::Handshake { api_versions_sent } = &mut self.stage {
             *api_versions_sent = true;
         }
     }
 
-    /// Takes in the next frame.
+    /// Handles the next frame.
     #[must_use]
     pub fn on_frame(&mut self, frame: FrameKind) -> SaslAction {
         let action = self.action_for(frame);
         match (action, frame) {
             (SaslAction::AcceptMechanism(mechanism), FrameKind::Handshake { framing, .. }) => {
-                // He hears of it with the first token: only its answer has a place for words.
+                // A mismatch is reported with the first token, because only that response has an error message field.
                 let mechanism_changed = self
                     .previous_mechanism
                     .is_some_and(|previous| previous != mechanism);

@@ -1,6 +1,6 @@
-//! How long somebody who has logged in is heard, and when he may do so again on the same connection (S-4).
+//! The lifetime of a SASL session, and when a client may re-authenticate on the same connection (S-4).
 //!
-//! Must not know who he is.
+//! Must not know the principal.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use metadata::config::SaslMechanism;
 
 use ids::Moment;
 
-/// Nobody logs in more often on one connection: it costs more than most requests do.
+/// The minimum time between re-authentications on one connection. They cost more than most requests.
 pub const MIN_REAUTH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a login holds: until the earlier of the end of its token and the configured time. `None` is for ever.
+/// Returns the session lifetime: the shorter of the token's lifetime and the configured one. `None` means unlimited.
 #[must_use]
 pub fn session_lifetime(token: Option<Duration>, configured: Option<Duration>) -> Option<Duration> {
     let configured = configured.filter(|time| !time.is_zero());
@@ -21,31 +21,32 @@ pub fn session_lifetime(token: Option<Duration>, configured: Option<Duration>) -
     }
 }
 
-/// What a login left behind on its connection.
+/// The SASL session of an authenticated connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SaslSession {
-    /// By which mechanism it was, and will be.
+    /// The mechanism used, which re-authentication must use too.
     pub mechanism: SaslMechanism,
-    /// Whoever asks for something later than this is not heard; `None` is never.
+    /// Requests after this time are rejected. `None` means never.
     pub expires_at: Option<Moment>,
-    /// When he last began to log in again.
+    /// The start of the last re-authentication.
     pub last_reauth_at: Option<Moment>,
 }
 
-/// What becomes of a request.
+/// The handling of a request on an authenticated connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SessionDecision {
-    /// It goes on to its handler.
+    /// Pass the request to its handler.
     Serve,
-    /// It begins another login.
+    /// Start re-authentication.
     Reauthenticate,
-    /// It is not answered, and the connection ends.
+    /// Close the connection without a response.
     Expired,
 }
 
 impl SaslSession {
-    /// What becomes of a request that comes now. A handshake is in time however late it comes; where logins do not end, or so
-    /// soon after the last one, it is a request like any other, and its handler refuses it.
+    /// Decides how to handle a request. A handshake is accepted even after the session has expired. If sessions do not
+    /// expire, or the last re-authentication was too recent, a handshake is treated as an ordinary request, which its
+    /// handler rejects.
     #[must_use]
     pub fn check_request(&self, is_handshake: bool, now: Moment) -> SessionDecision {
         let Some(expires_at) = self.expires_at else {

@@ -1,4 +1,4 @@
-//! The order of a login by tables, and what holds whatever comes.
+//! Table-driven tests and property tests of the SASL state machine.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ const UNKNOWN: FrameKind = FrameKind::Handshake {
     framing: SaslFraming::Requests,
 };
 
-/// What each of these frames leads to; every question for what is served is answered.
+/// Returns the action for each frame, assuming that every ApiVersions request succeeds.
 fn actions(mut sasl: SaslServerState, frames: &[FrameKind]) -> Vec<SaslAction> {
     let action = |frame: &FrameKind| {
         let action = sasl.on_frame(*frame);
@@ -188,8 +188,8 @@ fn any_frame() -> impl Strategy<Value = FrameKind> {
 }
 
 proptest! {
-    /// A token is judged only by the mechanism that was welcomed last, which for whoever is in already is his own; and what
-    /// closes the connection closes it for good.
+    /// A token is evaluated only by the last accepted mechanism, which on re-authentication is the original one. A
+    /// closed connection stays closed.
     #[test]
     fn a_token_is_evaluated_only_after_its_mechanism_is_accepted(
         frames in prop::collection::vec(any_frame(), 0..12),

@@ -1,6 +1,6 @@
-//! What the shards of all coordinators have in common: their questions, their writes and their clocks.
+//! Types that the shards of all coordinators share: request and write IDs, write outcomes, and time.
 //!
-//! Must not: know a group or a transaction.
+//! Must not: know groups or transactions.
 
 mod timers;
 
@@ -15,13 +15,13 @@ macro_rules! name {
         pub struct $name(std::sync::Arc<str>);
 
         impl $name {
-            /// As text.
+            /// Returns the name as a string.
             #[must_use]
             pub fn as_str(&self) -> &str {
                 &self.0
             }
 
-            /// Whether it is the empty text.
+            /// Returns true if the name is empty.
             #[must_use]
             pub fn is_empty(&self) -> bool {
                 self.0.is_empty()
@@ -60,14 +60,14 @@ name!(
     TopicName
 );
 
-/// Tombstones that are written together take no more than this, unless one alone does. Far below the usual
-/// `max.message.bytes`, which an operator may have lowered: what is too large once is too large at every try.
+/// The maximum size of a batch of tombstones, unless a single one is larger. It is far below the usual
+/// `max.message.bytes`, which an operator may have lowered: an oversized batch would fail on every retry.
 pub const TOMBSTONES_BYTES_MAX: usize = 16_000;
 
-/// What a tombstone takes in a batch beside its names, at most.
+/// The maximum size of a tombstone in a batch, excluding its names.
 const RECORD_OVERHEAD_BYTES: usize = 32;
 
-/// Tombstones in their order, in parts of which each is one write.
+/// Splits tombstones into batches of one write each, keeping their order.
 pub(crate) fn split_into_batches<T>(tombstones: Vec<T>, name_bytes: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let (mut batches, mut size): (Vec<Vec<T>>, usize) = (Vec::new(), 0);
     for tombstone in tombstones {
@@ -84,15 +84,15 @@ pub(crate) fn split_into_batches<T>(tombstones: Vec<T>, name_bytes: impl Fn(&T) 
     batches
 }
 
-/// Names one question to a shard; the shell draws them, each once.
+/// The ID of a request to a shard. The shell generates unique IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReplyId(pub u64);
 
-/// Names one atomic write; the shard counts them.
+/// The ID of an atomic write. The shard numbers its writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WriteId(pub u64);
 
-/// A moment on both clocks: the one that timers run by, and the one that is written down.
+/// The current time on both clocks: monotonic for timers, and wall clock for records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Now {
     /// The shell's monotonic clock.
@@ -101,36 +101,34 @@ pub struct Now {
     pub wall_ms: i64,
 }
 
-/// What became of a write.
+/// The outcome of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteOutcome {
-    /// Every in-sync replica has it.
+    /// Every in-sync replica has the records.
     Committed,
-    /// It does not count under this leadership.
+    /// The write does not take effect in this leader epoch.
     Failed(WriteError),
-    /// It is in the log, and nobody can wait any longer. It counts as soon as it is committed.
+    /// The records are in the log, but the wait timed out. They take effect once they are committed.
     TimedOut,
 }
 
-/// Why a write does not count (G-2, T-33).
+/// The reason why a write failed (G-2, T-33).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum WriteError {
-    /// Too few replicas are there.
     #[error("not enough in-sync replicas to write the record")]
     NotEnoughReplicas,
-    /// Another broker leads.
     #[error("this broker is not the leader")]
     NotLeader,
-    /// The log takes nothing like it.
+    /// The log rejected the batch as invalid.
     #[error("the log rejected the record as invalid")]
     Invalid,
-    /// The log knows a newer epoch of its producer (T-23, T-27).
+    /// The log has a newer epoch of the producer (T-23, T-27).
     #[error("the producer is fenced")]
     ProducerFenced,
-    /// The log knows a newer coordinator of its producer (T-27).
+    /// The log has a newer coordinator epoch for the producer (T-27).
     #[error("the transaction coordinator is fenced")]
     CoordinatorFenced,
-    /// Its transaction has ended meanwhile (T-20).
+    /// The transaction has ended meanwhile (T-20).
     #[error("the transaction has already ended")]
     InvalidTxnState,
 }

@@ -1,11 +1,11 @@
-//! When something is to happen if nothing else does.
+//! The timers of a coordinator shard.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ids::Moment;
 
-/// All timers of a shard, one for each purpose at most.
+/// The timers of a shard, with at most one deadline per key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "CoordinatorTimer")]
 pub(crate) struct Timers<Timer> {
@@ -23,7 +23,7 @@ impl<Timer> Default for Timers<Timer> {
 }
 
 impl<Timer: Clone + Ord> Timers<Timer> {
-    /// Sets a timer, or sets it anew.
+    /// Sets or resets a timer.
     pub fn set(&mut self, timer: Timer, at: Moment) {
         if let Some(before) = self.by_timer.insert(timer.clone(), at) {
             self.by_deadline.remove(&(before, timer.clone()));
@@ -31,14 +31,14 @@ impl<Timer: Clone + Ord> Timers<Timer> {
         self.by_deadline.insert((at, timer));
     }
 
-    /// It is needed no longer.
+    /// Cancels a timer.
     pub fn cancel(&mut self, timer: &Timer) {
         if let Some(at) = self.by_timer.remove(timer) {
             self.by_deadline.remove(&(at, timer.clone()));
         }
     }
 
-    /// Takes out the next one that is due.
+    /// Removes and returns the next timer that is due.
     pub fn pop_due(&mut self, now: Moment) -> Option<Timer> {
         let (at, timer) = self.by_deadline.first()?;
         if now < *at {
@@ -49,12 +49,12 @@ impl<Timer: Clone + Ord> Timers<Timer> {
         Some(timer)
     }
 
-    /// When the next one is due.
+    /// Returns the earliest deadline.
     pub fn next_deadline(&self) -> Option<Moment> {
         self.by_deadline.first().map(|(at, _)| *at)
     }
 
-    /// Everything happens so much later.
+    /// Postpones all timers by the same duration.
     pub fn postpone(&mut self, by: Duration) {
         for at in self.by_timer.values_mut() {
             *at = at.after(by);

@@ -1,4 +1,4 @@
-//! To whom markers go (T-29).
+//! Routes transaction markers to partition leaders (T-29).
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,16 @@ use metadata::image::Image;
 use super::request::{MarkerRequest, MarkerResult};
 use super::types::TopicPartition;
 
-/// The markers of one transaction, by where they are sent.
+/// The markers of one transaction, grouped by destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MarkerRoutes {
-    /// To each leader its partitions.
+    /// The partitions of each leader.
     pub leaders: BTreeMap<BrokerId, Vec<TopicPartition>>,
-    /// What is known without asking, if anything: a partition that is no more needs no marker, one without a leader gets it later.
+    /// Results known without a request: a deleted partition needs no marker, and a leaderless one is retried later.
     pub unsent: Option<MarkerResult>,
 }
 
-/// Sorts markers by the leaders of their partitions.
+/// Groups markers by partition leader.
 #[must_use]
 pub fn route_markers(image: &Image, marker_request: MarkerRequest) -> MarkerRoutes {
     let mut leaders: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();

@@ -1,17 +1,18 @@
-//! The transaction coordinator: the transactional ids of one partition of `__transaction_state` (T-13 to T-34).
+//! The transaction coordinator: the transactional IDs of one partition of `__transaction_state` (T-13 to T-34).
 //!
 //! ```text
-//!  Empty ─ add ─► Ongoing ─ end ─► Prepare ─ a marker is in every partition ─► Complete ─ add ─► Ongoing …
-//!                    └─ time is over, or another producer has come ─► Prepare(Abort), one epoch on
+//!  Empty ─ add ─► Ongoing ─ end ─► Prepare ─ all markers written ─► Complete ─ add ─► Ongoing …
+//!                    └─ timeout, or a new producer ─► Prepare(Abort), with a bumped epoch
 //! ```
-//! A transaction is decided when its Prepare record is committed. No marker leaves before that, and whoever loads such a record
-//! sends them all again.
+//! A transaction is decided when its Prepare record is committed. No marker is sent before that, and a coordinator that
+//! loads such a record sends all markers again.
 //!
-//! Each record holds all that is known of its id. So a request is decided on the newest record even if that is still on its way,
-//! and answered when it is committed: the end of one transaction and the beginning of the next share one round of replication.
-//! What comes while markers are written waits for them, where Kafka would have its client pause and ask again.
+//! Each record has the complete state of its ID. A request is therefore evaluated against the newest record, even an
+//! in-flight one, and gets its response once that record is committed. The end of one transaction and the start of the
+//! next share one round of replication. A request that arrives while markers are being written waits for them, whereas
+//! Kafka makes the client back off and retry.
 //!
-//! Must not: know Kafka's requests, codes or versions, draw chance, or look at a clock.
+//! Must not: know Kafka's requests, error codes or versions, use randomness, or read a clock.
 
 mod marker_routing;
 mod pending_markers;

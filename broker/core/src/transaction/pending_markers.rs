@@ -1,4 +1,5 @@
-//! A transaction that is decided, until each of its partitions has its marker (T-29). It is never given up: readers wait for it.
+//! Tracks a prepared transaction until every partition has its marker (T-29). Retries never stop, because
+//! `read_committed` consumers wait for the markers.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -7,25 +8,25 @@ use super::request::MarkerResult;
 use super::types::{TopicPartition, TxnMarker};
 use crate::mutants::{Mutant, is_selected};
 
-/// Pauses between two attempts: short, for a leader's successor is known within moments.
+/// The backoff between attempts. It is short because a new partition leader is known quickly.
 const RETRY_BACKOFF_MIN: Duration = Duration::from_millis(10);
 const RETRY_BACKOFF_MAX: Duration = Duration::from_millis(250);
-/// The operator hears of it after so many attempts: some ten seconds.
+/// The number of attempts, about ten seconds, after which the transaction is reported as stuck.
 const STUCK_AFTER_ATTEMPTS: u32 = 45;
 
 #[derive(Clone, Debug)]
 #[doc(alias = "TransactionMarkerChannelManager")]
 pub(super) struct PendingMarkers {
     pub marker: TxnMarker,
-    /// Where it is not known to be.
+    /// Partitions whose marker is not known to be written.
     pub remaining: BTreeSet<TopicPartition>,
-    /// Those of them where it is not on its way either.
+    /// The remaining partitions whose marker is not in flight either.
     pub failed: Vec<TopicPartition>,
     attempts: u32,
 }
 
 impl PendingMarkers {
-    /// Nothing is sent yet.
+    /// Creates the state before any marker is sent.
     pub fn new(marker: TxnMarker, remaining: BTreeSet<TopicPartition>) -> Self {
         Self {
             marker,
@@ -35,24 +36,25 @@ impl PendingMarkers {
         }
     }
 
-    /// Where the marker is to be sent now.
+    /// Starts an attempt. Returns the partitions to send the marker to.
     pub fn start_attempt(&mut self) -> Vec<TopicPartition> {
         self.attempts = self.attempts.saturating_add(1);
         std::mem::take(&mut self.failed)
     }
 
-    /// True once in its life.
+    /// Returns true at exactly one attempt, so that a stuck transaction is reported once.
     pub fn has_become_stuck(&self) -> bool {
         self.attempts == STUCK_AFTER_ATTEMPTS
     }
 
-    /// How long the next attempt waits.
+    /// Returns the delay before the next attempt.
     pub fn backoff(&self) -> Duration {
         RETRY_BACKOFF_MIN
             .saturating_mul(1 << self.attempts.saturating_sub(1).min(8))
             .min(RETRY_BACKOFF_MAX)
     }
 
+    /// Records which markers were written and which failed.
     pub fn on_result(&mut self, mut marker_result: MarkerResult) {
         if is_selected(Mutant::FailedMarkerCountsAsWritten) {
             marker_result.done.append(&mut marker_result.failed);

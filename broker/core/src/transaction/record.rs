@@ -1,4 +1,4 @@
-//! What is known of a transactional id, as a typed record: the shell writes it in Kafka's format.
+//! The typed record of a transactional ID. The shell encodes it in Kafka's format.
 
 use std::collections::BTreeSet;
 
@@ -6,35 +6,35 @@ use ids::ProducerId;
 
 use super::types::{ProducerIdAndEpoch, TopicPartition, TransactionVersion, TransactionalId, TxnResult};
 
-/// The timeout of a transaction that an external coordinator ends: it may have been promised to commit (T-30).
+/// The timeout of a transaction that an external coordinator ends. It never expires, because its commit may have been
+/// promised (T-30).
 pub const NEVER_TIMES_OUT: i32 = i32::MAX;
 
 /// One record of a partition of `__transaction_state`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
     pub id: TransactionalId,
-    /// All that is known of it; `None` is a tombstone.
+    /// `None` is a tombstone.
     pub value: Option<TransactionMetadata>,
-    /// The cluster's level, which says how it is written (T-32).
+    /// The cluster's `transaction.version`, which selects the record format (T-32).
     pub txn_version: TransactionVersion,
 }
 
-/// How far a transaction is.
+/// The state of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "TransactionState")]
 pub enum TxnState {
-    /// None was begun in this epoch.
+    /// No transaction has started in this epoch.
     Empty,
-    /// It has begun.
     Ongoing,
-    /// It is decided; its markers are being written.
+    /// The result is decided, and markers are being written.
     Prepare(TxnResult),
-    /// It is over.
+    /// All markers are written.
     Complete(TxnResult),
 }
 
 impl TxnState {
-    /// In the order of their numbers in a record.
+    /// All states, in the order of their codes in a record.
     pub const ALL: [Self; 6] = [
         Self::Empty,
         Self::Ongoing,
@@ -44,7 +44,7 @@ impl TxnState {
         Self::Complete(TxnResult::Abort),
     ];
 
-    /// Kafka's name.
+    /// Returns Kafka's name for the state.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -58,39 +58,39 @@ impl TxnState {
     }
 }
 
-/// A transactional id's producer, and its latest transaction.
+/// The producer and the latest transaction of a transactional ID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionMetadata {
-    /// Who may go on; while markers are written, what they carry.
+    /// The current producer. While markers are being written, the ID and epoch that they carry.
     pub producer: ProducerIdAndEpoch,
-    /// The id whose epochs ran out.
+    /// The previous producer ID, whose epochs were exhausted.
     pub previous_producer_id: Option<ProducerId>,
-    /// The id that takes its place when the markers are written (T-26).
+    /// The producer ID that takes over once the markers are written (T-26).
     pub next_producer_id: Option<ProducerId>,
-    /// The epoch that a producer named when it asked for this one (T-15). No record holds it.
+    /// The epoch in the InitProducerId request that produced the current one (T-15). It is not stored in records.
     pub last_epoch: Option<i16>,
-    /// How long a transaction may be open.
+    /// The transaction timeout.
     pub timeout_ms: i32,
-    /// How far it is.
     pub state: TxnState,
-    /// Where it needs a marker.
+    /// The partitions that need a marker.
     pub partitions: BTreeSet<TopicPartition>,
-    /// When it began, in ms since 1970.
+    /// The start time of the transaction, in ms since 1970.
     pub started_ms: Option<i64>,
-    /// When this was decided, in ms since 1970.
+    /// The time of the last update, in ms since 1970.
     pub updated_ms: i64,
-    /// Of the last request that added to it or ended it.
+    /// The version of the last request that added to the transaction or ended it.
     pub version: TransactionVersion,
 }
 
 impl TransactionMetadata {
-    /// Who goes on when the markers are written.
+    /// Returns the producer ID and epoch that apply once the markers are written.
     pub(super) fn next_producer(&self) -> ProducerIdAndEpoch {
         self.next_producer_id
             .map_or(self.producer, |id| ProducerIdAndEpoch { id, epoch: 0 })
     }
 
-    /// Whether this is who the producer was one step ago: one that has not heard of that step (T-24).
+    /// Returns true if `given` is the producer before the last epoch bump, as sent by a client that missed that bump
+    /// (T-24).
     pub(super) fn is_previous_epoch(&self, given: ProducerIdAndEpoch) -> bool {
         let was_replaced = self.previous_producer_id == Some(given.id)
             && given.is_epoch_exhausted()

@@ -1,4 +1,4 @@
-//! What a shard is asked and told, and what it answers and wants: Kafka's requests without their wire form.
+//! The requests, replies, events and effects of a transaction shard: Kafka's messages without their wire format.
 
 use std::time::Duration;
 
@@ -10,171 +10,161 @@ use super::types::{
 };
 use crate::shard::{ReplyId, WriteError, WriteId, WriteOutcome};
 
-/// What the shell configures.
+/// The configuration of the transaction coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "TransactionStateManagerConfig")]
 pub struct Settings {
     /// `transaction.max.timeout.ms`
     pub timeout_ms_max: i32,
-    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`; longer than nothing.
+    /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`; greater than zero.
     pub abort_interval: Duration,
     /// `transactional.id.expiration.ms`
     pub id_expiration_ms: i64,
-    /// `transaction.remove.expired.transaction.cleanup.interval.ms`; longer than nothing.
+    /// `transaction.remove.expired.transaction.cleanup.interval.ms`; greater than zero.
     pub expiry_interval: Duration,
-    /// `add.partitions.to.txn.retry.backoff.max.ms`: how long a request waits for the markers of the transaction before.
+    /// `add.partitions.to.txn.retry.backoff.max.ms`: how long a request waits for the markers of the previous
+    /// transaction.
     pub defer_timeout: Duration,
 }
 
-/// A question to a shard.
+/// A request to a transaction shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Become the producer of this id.
     Init(TransactionalId, InitProducerId),
-    /// Have these partitions in the transaction.
     Add(TransactionalId, AddPartitions),
-    /// End it.
     End(TransactionalId, EndTxn),
-    /// What is known of this id?
     Describe(TransactionalId),
-    /// Which ids are there?
     List,
 }
 
-/// InitProducerId.
+/// An InitProducerId request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InitProducerId {
-    /// How long its transactions may be open.
     pub timeout: TxnTimeout,
-    /// Who it takes itself to be, if it has been here before.
+    /// The producer's current ID and epoch, if it has any.
     pub expected: Option<ProducerIdAndEpoch>,
 }
 
-/// What ends a transaction that its producer does not end.
+/// The timeout of a transaction that its producer does not end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TxnTimeout {
-    /// This coordinator, after so many ms as the client said.
+    /// The coordinator aborts it after this many milliseconds.
     After(i32),
-    /// Nothing but the next producer: it takes part in a two-phase commit.
+    /// Only the next producer ends it, because it takes part in a two-phase commit.
     Never,
 }
 
-/// AddPartitionsToTxn and AddOffsetsToTxn.
+/// An AddPartitionsToTxn or AddOffsetsToTxn request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddPartitions {
     pub producer: ProducerIdAndEpoch,
     pub partitions: Vec<TopicPartition>,
-    /// Whether they are added.
     pub mode: AddMode,
 }
 
-/// What becomes of a partition that is not in the transaction.
+/// The handling of a partition that is not in the transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddMode {
-    /// It is added, by a request of this version.
+    /// Add the partition, for a request of this transaction version.
     Add(TransactionVersion),
-    /// It is named in the answer (T-19).
+    /// List the partition in the response without adding it (T-19).
     VerifyOnly,
 }
 
-/// EndTxn.
+/// An EndTxn request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndTxn {
     pub producer: ProducerIdAndEpoch,
     pub txn_result: TxnResult,
-    /// What its request stands for.
+    /// The transaction version that the request's version implies.
     pub version: TransactionVersion,
 }
 
-/// What a shard answers.
+/// The reply of a transaction shard to a request.
 pub type Reply = Result<TxnResponse, Refusal>;
 
-/// What a shard has done or found.
+/// The result of a successful request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TxnResponse {
-    /// To an init and an end: who goes on.
+    /// For `Init` and `End`: the producer ID and epoch to use next.
     Producer(ProducerIdAndEpoch),
-    /// To an add: the partitions that are not in the transaction.
+    /// For `Add`: the partitions that are not in the transaction.
     MissingPartitions(Vec<TopicPartition>),
-    /// To a description.
     Description(Box<TransactionMetadata>),
-    /// To a list.
     Listing(Vec<TransactionListing>),
 }
 
-/// A transactional id in a list.
+/// A transactional ID in a ListTransactions response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionListing {
     pub id: TransactionalId,
-    /// Its producer.
     pub producer_id: ProducerId,
-    /// How far its transaction is.
     pub state: TxnState,
-    /// When that began, in ms since 1970.
+    /// The start time of the transaction, in ms since 1970.
     pub started_ms: Option<i64>,
 }
 
-/// Why a shard does not do what it is asked.
+/// The reason why a transaction shard rejects a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// Not above 0, or above `transaction.max.timeout.ms` (T-13).
     #[error("the transaction timeout is not between 1 and transaction.max.timeout.ms")]
     InvalidTimeout,
-    /// The transactional id is not known, or has another producer id (T-18).
+    /// The transactional ID is unknown, or has another producer ID (T-18).
     #[error("the producer ID is not assigned to this transactional ID")]
     InvalidProducerIdMapping,
-    /// It has another epoch (T-15, T-18).
+    /// The transactional ID has another producer epoch (T-15, T-18).
     #[error("the producer is fenced")]
     ProducerFenced,
-    /// Something else is not finished yet: ask again.
+    /// An earlier operation has not completed. The client should retry.
     #[error("the previous transaction has not completed yet")]
     ConcurrentTransactions,
-    /// There is nothing to end, or it has ended otherwise (T-24).
+    /// There is no transaction to end, or it ended with the other result (T-24).
     #[error("the request is not valid in the current state of the transaction")]
     InvalidState,
-    /// Nothing is known that could be described (D-4).
+    /// The transactional ID to describe is unknown (D-4).
     #[error("the transactional ID does not exist")]
     NotFound,
-    /// The controller has not given more yet (T-12).
+    /// The controller has not allocated the next block of IDs yet (T-12).
     #[error("no producer ID is available yet")]
     NoProducerId,
-    /// What follows from it was not written (T-33).
+    /// The request's record was not written (T-33).
     #[error(transparent)]
     WriteFailed(WriteError),
 }
 
-/// Something that happened.
+/// An input to a transaction shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// A client, or a partition's leader, asks.
+    /// A request from a client or a partition leader.
     Request(ReplyId, Request),
-    /// A write ended, or nobody can wait for it any longer.
+    /// A write completed or timed out.
     WriteCompleted(WriteId, WriteOutcome),
-    /// Some of the markers that were asked for are written, or are not.
+    /// The result of some of the requested markers.
     MarkersWritten(MarkerResult),
-    /// Time has passed, and nothing that came before waits.
+    /// Timers may be due. Sent only when no earlier event is queued.
     Tick,
 }
 
-/// What must be done.
+/// An action for the shell to execute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Append these together, in the order of the writes, and say what became of it.
+    /// Append these records atomically and in write order, and report the outcome.
     Append {
-        /// Its name.
         write: WriteId,
-        /// What to append.
         records: Vec<Record>,
     },
-    /// Answer.
-    Reply { to: ReplyId, reply: Reply },
-    /// Write markers, and say of each partition once what became of it.
+    Reply {
+        to: ReplyId,
+        reply: Reply,
+    },
+    /// Write markers, and report the result once for each partition.
     WriteMarkers(MarkerRequest),
-    /// Tell the operator.
+    /// Log an event for the operator.
     Notice(TxnNotice),
 }
 
-/// Markers that are to be written.
+/// A request to write transaction markers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MarkerRequest {
     pub id: TransactionalId,
@@ -182,25 +172,25 @@ pub struct MarkerRequest {
     pub partitions: Vec<TopicPartition>,
 }
 
-/// What became of markers.
+/// The result of writing transaction markers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MarkerResult {
     pub id: TransactionalId,
-    /// It is committed there; or the partition is no more, or has seen a later epoch of the producer (T-29).
+    /// Partitions where the marker is committed, that no longer exist, or that have a newer producer epoch (T-29).
     pub done: Vec<TopicPartition>,
-    /// It may not be.
+    /// Partitions where the marker may not be committed.
     pub failed: Vec<TopicPartition>,
 }
 
-/// What an operator may want to know.
+/// A transaction event of interest to operators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TxnNotice {
-    /// A transaction is decided.
+    /// A transaction's result is decided.
     Prepared(TxnResult),
-    /// One was open for longer than so many ms, and is being aborted.
+    /// A transaction exceeded this timeout in milliseconds, and is being aborted.
     TimedOut(TransactionalId, i32),
-    /// The markers of one cannot be written to these partitions for a while now.
+    /// A transaction's markers have been failing on these partitions for a while.
     Stuck(TransactionalId, Vec<TopicPartition>),
-    /// So many ids were not used for long, and are being forgotten.
+    /// This many unused transactional IDs are being expired.
     Expired(usize),
 }

@@ -1,4 +1,5 @@
-//! The shard: finds what is newest of an id, has it decided, and sees each transaction through to its last marker.
+//! The transaction shard: applies each request to the newest state of its ID, and drives each transaction to its last
+//! marker.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,22 +18,22 @@ use super::writes::{PendingWrite, PendingWrites};
 use crate::mutants::{Mutant, is_selected};
 use crate::shard::{self, Now, ReplyId, Timers, WriteOutcome};
 
-/// Pause before a Complete record that was refused is written again.
+/// The delay before a failed Complete record is written again.
 const COMPLETE_RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
-    /// What waits for the markers of this id has waited long enough.
+    /// The timeout of the requests that wait for this ID's markers.
     Deferred(TransactionalId),
-    /// What failed of its ending is tried again.
+    /// The retry of failed markers or of a failed Complete record.
     RetryMarkers(TransactionalId),
-    /// It is time to look for transactions that are open for too long.
+    /// The periodic check for timed-out transactions.
     AbortTimedOut,
-    /// And for ids that nobody uses.
+    /// The periodic check for unused transactional IDs.
     Expiry,
 }
 
-/// The transactional ids of one partition of `__transaction_state`, on the broker that leads it.
+/// The transactional IDs of one partition of `__transaction_state`, on the broker that leads it.
 #[derive(Clone, Debug)]
 #[doc(alias = "TransactionCoordinator")]
 #[doc(alias = "TransactionStateManager")]
@@ -40,24 +41,24 @@ pub struct Shard {
     settings: Settings,
     state_machine: TxnStateMachine,
     coordinator_epoch: LeaderEpoch,
-    /// Some producer here has had its last epoch.
+    /// True if some producer in this shard has exhausted its epochs.
     has_seen_exhausted: bool,
     committed: BTreeMap<TransactionalId, TransactionMetadata>,
     writes: PendingWrites,
     pending_markers: BTreeMap<TransactionalId, PendingMarkers>,
-    /// Requests that wait for an ending, oldest first.
+    /// Requests that wait for a transaction's markers, oldest first.
     deferred: BTreeMap<TransactionalId, Vec<(ReplyId, Request)>>,
     timers: Timers<Timer>,
 }
 
-/// One step: when it is, and what follows from it.
+/// The time and the effects of one step.
 struct StepContext {
     at: Now,
     effects: Vec<Effect>,
 }
 
 impl Shard {
-    /// A shard without ids.
+    /// Creates a shard without transactional IDs.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self {
@@ -77,7 +78,7 @@ impl Shard {
         }
     }
 
-    /// Takes in a record from the log.
+    /// Replays a record from the log.
     pub fn replay(&mut self, record: Record) {
         self.has_seen_exhausted |= record
             .value
@@ -89,7 +90,7 @@ impl Shard {
         };
     }
 
-    /// Everything is read, and the leader begins to serve. What was decided and not completed is finished first (T-34).
+    /// Finishes loading, and resumes the transactions that were prepared but not completed (T-34).
     #[must_use]
     pub fn on_loaded(&mut self, coordinator_epoch: LeaderEpoch, at: Now) -> Vec<Effect> {
         let mut ctx = StepContext {
@@ -111,8 +112,8 @@ impl Shard {
         ctx.effects
     }
 
-    /// Before a step: tells it the cluster's level, and gives it a producer id if it may need one, for this request or for epochs
-    /// that run out.
+    /// Sets the cluster's transaction version, and obtains a producer ID if this request or an exhausted epoch may need
+    /// one. Call it before each step.
     pub fn provide_producer_id(
         &mut self,
         level: TransactionVersion,
@@ -129,7 +130,7 @@ impl Shard {
         }
     }
 
-    /// Takes an event in, and says what must be done.
+    /// Handles an event and returns the effects to execute.
     #[must_use]
     pub fn step(&mut self, event: Event, at: Now) -> Vec<Effect> {
         let mut ctx = StepContext {
@@ -150,13 +151,13 @@ impl Shard {
         ctx.effects
     }
 
-    /// When [`Event::Tick`] is due.
+    /// Returns when [`Event::Tick`] is due.
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
         self.timers.next_deadline()
     }
 
-    /// How many transactional ids there are.
+    /// Returns the number of transactional IDs.
     #[must_use]
     pub fn id_count(&self) -> usize {
         self.committed.len()
@@ -169,7 +170,7 @@ impl Shard {
             Request::List => return ctx.reply(to, Ok(TxnResponse::Listing(self.list()))),
         };
         let newest = match self.writes.latest(&id) {
-            // Else each attempt would take another epoch while the log is down (BC-107).
+            // Otherwise each retry would consume another epoch while the log is down (BC-107).
             Some((write, _)) if write.is_failed_or_timed_out() => {
                 return ctx.reply(to, Err(Refusal::ConcurrentTransactions));
             }
@@ -207,7 +208,7 @@ impl Shard {
         self.deferred.entry(id).or_default().push((to, request));
     }
 
-    /// What was held is decided now, or held anew.
+    /// Handles the deferred requests of an ID. They may be deferred again.
     fn resume_deferred(&mut self, ctx: &mut StepContext, id: &TransactionalId) {
         if let Some(txn) = self.deferred.remove(id) {
             self.timers.cancel(&Timer::Deferred(id.clone()));
@@ -261,7 +262,7 @@ impl Shard {
                     self.send_markers_or_complete(ctx, &id);
                 }
             } else if self.writes.latest(&id).is_none() {
-                // If what counts now is a Prepare record, this came after its markers.
+                // If the committed state is Prepare, the failed write came after its markers.
                 self.track_markers(&id, BTreeSet::new());
                 self.timers.set(
                     Timer::RetryMarkers(id.clone()),
@@ -284,7 +285,7 @@ impl Shard {
         })
     }
 
-    /// If what is committed of the id is a decision: these partitions lack its marker.
+    /// Starts tracking markers for the `remaining` partitions, if the ID's committed state is Prepare.
     fn track_markers(&mut self, id: &TransactionalId, remaining: BTreeSet<TopicPartition>) {
         if let Some(marker) = self.committed.get(id).and_then(|value| self.marker_for(value)) {
             self.pending_markers
@@ -292,7 +293,7 @@ impl Shard {
         }
     }
 
-    /// Sends the markers that are not on their way, or completes the transaction where none is missing.
+    /// Sends the markers that are not in flight, or completes the transaction if all are written.
     fn send_markers_or_complete(&mut self, ctx: &mut StepContext, id: &TransactionalId) {
         let Some(pending) = self.pending_markers.get_mut(id) else {
             return;
@@ -348,7 +349,7 @@ impl Shard {
         }
     }
 
-    /// T-30. What cannot be written now is found again by the next look.
+    /// Aborts timed-out transactions (T-30). If a write fails, the next check finds the transaction again.
     fn abort_timed_out(&mut self, ctx: &mut StepContext) {
         let now_ms = ctx.at.wall_ms;
         let is_timed_out = |txn: &TransactionMetadata| {
@@ -368,7 +369,7 @@ impl Shard {
         );
     }
 
-    /// T-31, in as many writes as it takes (BC-109).
+    /// Expires unused transactional IDs (T-31), in as many writes as needed (BC-109).
     fn expire_ids(&mut self, ctx: &mut StepContext) {
         let used_ms = ctx.at.wall_ms.saturating_sub(self.settings.id_expiration_ms);
         let is_unused = |txn: &TransactionMetadata| {
@@ -387,7 +388,7 @@ impl Shard {
             .set(Timer::Expiry, ctx.at.now.after(self.settings.expiry_interval));
     }
 
-    /// The ids of which nothing is being written, and this holds.
+    /// Returns the IDs that match `predicate` and have no in-flight write.
     fn idle_matching(
         &self,
         predicate: impl Fn(&TransactionMetadata) -> bool,
@@ -399,7 +400,8 @@ impl Shard {
         found.map(|(id, txn)| (id.clone(), txn.clone())).collect()
     }
 
-    /// D-4. While markers are written, with the partitions that lack theirs.
+    /// Describes a transactional ID (D-4). While markers are being written, it lists the partitions that still lack
+    /// one.
     fn describe(&self, id: &TransactionalId) -> Reply {
         let mut txn = Box::new(self.committed.get(id).ok_or(Refusal::NotFound)?.clone());
         if let Some(pending) = self.pending_markers.get(id) {

@@ -1,4 +1,5 @@
-//! What follows from a request and the newest record of its id (T-13 to T-19, T-24 to T-26, T-30).
+//! Computes the transition for a request from the newest record of its transactional ID (T-13 to T-19, T-24 to T-26,
+//! T-30).
 //!
 //! Must not: know whether that record is committed.
 
@@ -13,29 +14,30 @@ use super::request::{
 use super::types::{ProducerIdAndEpoch, TransactionVersion, TxnResult};
 use crate::mutants::{Mutant, is_selected};
 
-/// What is to become of a request that is not refused.
+/// The result of a request that is not rejected.
 #[derive(Debug)]
 pub(super) enum Transition {
-    /// This is written, and then that is answered.
+    /// Write this state, then send this reply.
     Write(TransactionMetadata, Reply),
-    /// Nothing changes.
+    /// Respond without changing the state.
     Respond(TxnResponse),
-    /// It is decided when the markers of the transaction before are written.
+    /// Handle the request once the previous transaction's markers are written.
     Defer,
 }
 
-/// What decisions are made with.
+/// The settings and the spare producer ID that transitions need.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct TxnStateMachine {
     /// `transaction.max.timeout.ms`
     pub timeout_ms_max: i32,
     /// The cluster's `transaction.version`.
     pub txn_version: TransactionVersion,
-    /// An id that no producer has had.
+    /// An unused producer ID.
     pub spare_producer_id: Option<ProducerId>,
 }
 
 impl TxnStateMachine {
+    /// Computes the transition for an InitProducerId request.
     pub fn init_producer_id(
         &mut self,
         txn: Option<&TransactionMetadata>,
@@ -68,7 +70,7 @@ impl TxnStateMachine {
         let expected_epoch = init.expected.map(|expected| expected.epoch);
         match (txn.state, init.expected) {
             (TxnState::Prepare(_), _) => Ok(Transition::Defer),
-            // Kafka would let any epoch of the producer abort what a later one has begun.
+            // Kafka lets any epoch of the producer abort a transaction that a later epoch started.
             (TxnState::Ongoing, Some(given)) if given != txn.producer => Err(Refusal::ProducerFenced),
             (TxnState::Ongoing, _) => {
                 let aborted = TransactionMetadata {
@@ -88,6 +90,7 @@ impl TxnStateMachine {
         }
     }
 
+    /// Computes the transition for an EndTxn request.
     pub fn end_txn(
         &mut self,
         txn: Option<&TransactionMetadata>,
@@ -107,7 +110,7 @@ impl TxnStateMachine {
             {
                 return Err(Refusal::InvalidState);
             }
-            // It is not held: by then the next transaction could have begun, in the same epoch.
+            // Do not defer it: by then the next transaction could have started in the same epoch.
             TxnState::Prepare(_) if is_retry => return Err(Refusal::ConcurrentTransactions),
             TxnState::Complete(_) if is_retry => {
                 return Ok(Transition::Respond(TxnResponse::Producer(txn.producer)));
@@ -118,7 +121,7 @@ impl TxnStateMachine {
             _ if is_retry && bumps_epoch => return Err(Refusal::ProducerFenced),
             _ => validate_producer(txn, given)?,
         }
-        // A producer of version 2 cannot know whether a leader has begun something for it.
+        // A version 2 producer cannot know whether a partition leader has started a transaction for it.
         let aborts_nothing = bumps_epoch && end.txn_result == TxnResult::Abort;
         match txn.state {
             TxnState::Ongoing => {}
@@ -134,7 +137,7 @@ impl TxnStateMachine {
         Ok(Transition::Write(prepared, Ok(TxnResponse::Producer(next))))
     }
 
-    /// A transaction that is aborted against its producer, whose epoch is over with that.
+    /// Returns the state that aborts the transaction and fences its producer by bumping the epoch.
     pub fn fence_producer(
         &mut self,
         txn: &TransactionMetadata,
@@ -149,7 +152,8 @@ impl TxnStateMachine {
         Ok(aborted)
     }
 
-    /// The next id is in the Prepare record already: whoever completes it must take the one that the producer was told.
+    /// Bumps the epoch. A new producer ID goes into the Prepare record, so that any coordinator that completes it uses
+    /// the ID that the producer was given.
     fn bump_epoch(&mut self, prepared: &mut TransactionMetadata) -> Result<(), Refusal> {
         if prepared.producer.is_epoch_exhausted() {
             prepared.next_producer_id = Some(self.new_producer()?.id);
@@ -203,7 +207,7 @@ pub(super) fn add_partitions(
     }
 }
 
-/// A transaction whose markers are all written.
+/// Returns the state of a transaction whose markers are all written.
 pub(super) fn prepare_complete(
     txn: &TransactionMetadata,
     txn_result: TxnResult,
@@ -249,8 +253,8 @@ fn validate_producer(txn: &TransactionMetadata, given: ProducerIdAndEpoch) -> Re
     }
 }
 
-/// Whether an init comes from a producer that has only missed its own last step: the answer to the same init, or the end of its
-/// transaction. After another producer's init it is neither.
+/// Returns true if an InitProducerId request comes from a producer that missed only its own last epoch bump: the
+/// response to the same request, or the end of its transaction. Returns false once another producer has initialized.
 fn is_init_retry(txn: &TransactionMetadata, given: ProducerIdAndEpoch) -> bool {
     let has_ended = matches!(txn.state, TxnState::Complete(_)) && txn.version == TransactionVersion::Two;
     txn.is_previous_epoch(given) && (has_ended || txn.last_epoch == Some(given.epoch))

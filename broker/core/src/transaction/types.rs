@@ -1,4 +1,4 @@
-//! Names and numbers that transactions are made of.
+//! Identifier and version types of the transaction coordinator.
 
 use ids::{LeaderEpoch, ProducerId};
 use metadata::feature::TRANSACTION_VERSION;
@@ -7,24 +7,23 @@ use metadata::image::Image;
 use crate::shard::{TopicName, name};
 
 name!(
-    /// The name under which a producer comes back, and by which it fences the one before it.
+    /// A `transactional.id`. It identifies a producer across restarts, and lets it fence its predecessor.
     TransactionalId
 );
 
-/// A partition as a transaction knows it: by name.
+/// A partition of a transaction, identified by topic name.
 pub type TopicPartition = (TopicName, i32);
 
 /// One incarnation of a producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ProducerIdAndEpoch {
-    /// Its id.
     pub id: ProducerId,
-    /// Its epoch.
     pub epoch: i16,
 }
 
 impl ProducerIdAndEpoch {
-    /// No producer is given a higher epoch: the last one is left for the markers that fence this one (T-26).
+    /// Returns true if no higher epoch can be assigned. The last epoch is reserved for the markers that fence this one
+    /// (T-26).
     pub(super) fn is_epoch_exhausted(self) -> bool {
         i16::MAX - 1 <= self.epoch
     }
@@ -37,38 +36,36 @@ impl ProducerIdAndEpoch {
     }
 }
 
-/// How a transaction ends.
+/// The result of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[doc(alias = "TransactionResult")]
 pub enum TxnResult {
-    /// All of it counts.
     Commit,
-    /// None of it does.
     Abort,
 }
 
 impl TxnResult {
-    /// As the wire says it.
+    /// Converts the `committed` flag of the wire format.
     #[must_use]
     pub fn from_committed(commits: bool) -> Self {
         if commits { Self::Commit } else { Self::Abort }
     }
 }
 
-/// A level of `transaction.version`: of the cluster, or the one that a request's version stands for (T-32).
+/// A level of `transaction.version`: the cluster's, or the one that a request's version implies (T-32).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TransactionVersion {
     /// Producers add their partitions themselves, and keep their epoch.
     #[default]
     Zero,
-    /// The same, and records have tagged fields.
+    /// Like `Zero`, and records have tagged fields.
     One,
     /// Leaders add partitions, and each transaction has an epoch of its own.
     Two,
 }
 
 impl TransactionVersion {
-    /// By its number.
+    /// Converts a feature level.
     #[must_use]
     pub fn from_level(level: i16) -> Self {
         match level {
@@ -78,31 +75,32 @@ impl TransactionVersion {
         }
     }
 
-    /// What a cluster has finalised.
+    /// Returns the cluster's finalized level.
     #[must_use]
     pub fn finalized(image: &Image) -> Self {
         Self::from_level(image.feature_level(TRANSACTION_VERSION))
     }
 
-    /// Its number.
+    /// Returns the feature level.
     #[must_use]
     pub fn level(self) -> i8 {
         self as i8
     }
 }
 
-/// What ends a transaction in one partition.
+/// The marker that ends a transaction in one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TxnMarker {
-    /// Whose, with the epoch that it has afterwards.
+    /// The producer, with its epoch after the transaction.
     pub producer: ProducerIdAndEpoch,
     pub txn_result: TxnResult,
-    /// The leadership under which its coordinator serves.
+    /// The leader epoch of the coordinator.
     pub coordinator_epoch: LeaderEpoch,
-    /// By which rule a partition judges its epoch (T-27).
+    /// Selects how the partition validates the producer epoch (T-27).
     pub version: TransactionVersion,
 }
 
-/// What a partition's log gave before a coordinator was asked, and wants to see at the append (T-20).
+/// The verification guard that a partition's log issued before the coordinator was queried. The append must present it
+/// (T-20).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VerificationToken(pub u64);

@@ -1,4 +1,4 @@
-//! The writes under way. They are settled in their order, which is that of the log, however their outcomes come in.
+//! The in-flight writes of a transaction shard. They complete in log order, whatever order their outcomes arrive in.
 
 use std::collections::BTreeMap;
 
@@ -7,18 +7,18 @@ use super::request::{Effect, Refusal, Reply};
 use super::types::TransactionalId;
 use crate::shard::{ReplyId, WriteError, WriteId, WriteOutcome};
 
-/// A write under way.
+/// An in-flight write.
 #[derive(Clone, Debug)]
 pub(super) struct PendingWrite {
     pub records: Vec<Record>,
-    /// Answers that are given when it is committed.
+    /// Replies to send once the write is committed.
     pub replies: Vec<(ReplyId, Reply)>,
-    /// What was last heard of it.
+    /// The last reported outcome.
     pub outcome: Option<WriteOutcome>,
 }
 
 impl PendingWrite {
-    /// Whether there is no telling when it counts, or if: nothing is built on it.
+    /// Returns true if it is unknown when or whether the write takes effect. No later write may depend on it.
     pub fn is_failed_or_timed_out(&self) -> bool {
         self.outcome
             .is_some_and(|outcome| outcome != WriteOutcome::Committed)
@@ -28,12 +28,13 @@ impl PendingWrite {
 #[derive(Clone, Debug, Default)]
 pub(super) struct PendingWrites {
     queue: BTreeMap<WriteId, PendingWrite>,
-    /// Of each id that has one, its newest write and the place in it.
+    /// The newest write of each ID, and the index of its record in that write.
     latest: BTreeMap<TransactionalId, (WriteId, usize)>,
     last_id: WriteId,
 }
 
 impl PendingWrites {
+    /// Queues a write and emits its append.
     pub fn enqueue(&mut self, records: Vec<Record>, out: &mut Vec<Effect>) {
         self.last_id.0 += 1;
         for (index, record) in records.iter().enumerate() {
@@ -51,14 +52,14 @@ impl PendingWrites {
         });
     }
 
-    /// The newest write of an id, and what it says of it.
+    /// Returns the newest in-flight write of an ID, and the ID's record in it.
     pub fn latest(&self, id: &TransactionalId) -> Option<(&PendingWrite, &Record)> {
         let (write, index) = self.latest.get(id)?;
         let write = &self.queue[write];
         Some((write, &write.records[*index]))
     }
 
-    /// Answers as soon as all that was decided of the id is committed.
+    /// Sends a reply once all writes of the ID are committed.
     pub fn reply(&mut self, id: &TransactionalId, to: ReplyId, reply: Reply, out: &mut Vec<Effect>) {
         match self
             .latest
@@ -70,7 +71,7 @@ impl PendingWrites {
         }
     }
 
-    /// Takes note of an outcome. Who waits for a write that is in trouble hears so at once.
+    /// Records an outcome. If the write failed or timed out, its waiting requests fail immediately.
     pub fn on_outcome(&mut self, id: WriteId, outcome: WriteOutcome, out: &mut Vec<Effect>) {
         let Some(write) = self.queue.get_mut(&id) else {
             return;
@@ -87,7 +88,7 @@ impl PendingWrites {
         }));
     }
 
-    /// Takes out the oldest write, if it has come to its end.
+    /// Removes and returns the oldest write if it has completed.
     pub fn pop_completed(&mut self) -> Option<PendingWrite> {
         let oldest = self.queue.first_entry()?;
         oldest

@@ -1,8 +1,9 @@
-//! A broker as a witness: it asks its neighbours whether they are there, and tells the controller of those that are not.
+//! The broker as a witness: it probes its neighbours, and reports those that do not respond to the controller.
 //!
-//! A fetch would not do: it rests at the leader, waits for its disk, and goes only to who leads. Must not decide what
-//! follows from a doubt; the controller does. Laws: nothing is said of one that never answered, for its address may be
-//! wrong; and time in which this broker stood still is not counted against another.
+//! Replica fetches cannot serve as probes: they long-poll, wait for the leader's disk, and go only to leaders.
+//! Invariants: a neighbour that has never responded is not reported, because its address may be wrong. Time in which
+//! this broker was paused does not count against a neighbour. Must not decide what follows from a suspicion; the
+//! controller does.
 
 #[cfg(test)]
 mod tests;
@@ -14,53 +15,53 @@ use ids::{BrokerEpoch, BrokerId, Moment};
 use metadata::image::Image;
 use metadata::witness_report::{FailureKind, Suspicion, WitnessReport};
 
-/// So many brokers are watched on either side, by number and round the ends: a cluster of five knows itself whole.
+/// The number of brokers watched on each side, in a ring ordered by ID. In a cluster of five, every broker watches all
+/// others.
 const NEIGHBOURS: usize = 2;
-/// How often each is asked. It adds to the time until a silence is acted on.
+/// The time between probes. It adds to the detection time.
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
-/// An answer that takes less is no news.
+/// The time without a response after which a neighbour is suspected.
 const SUSPECT_AFTER: Duration = Duration::from_secs(1);
-/// How often the controller hears of a doubt that is young.
+/// The time between reports of a recent suspicion.
 const REPORT_INTERVAL: Duration = Duration::from_millis(100);
-/// Of a longer time between two steps, this broker has not run for the rest.
+/// The maximum time counted between two steps. Anything longer is a pause of this broker.
 const STEP_MAX: Duration = Duration::from_millis(250);
 
-/// A process of another broker.
+/// An incarnation of another broker.
 pub type Neighbour = (BrokerId, BrokerEpoch);
 
-/// What happened.
+/// An input to the witness.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// It answered, whatever it said.
+    /// The neighbour sent any response.
     ProbeSucceeded(Neighbour),
-    /// It did not.
     ProbeFailed(Neighbour, FailureKind),
-    /// Time has passed.
     Tick,
 }
 
-/// What must be done.
+/// An action for the shell to execute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Ask it something that costs nothing; an outcome must come back.
+    /// Send the neighbour a cheap request. The shell must report an outcome.
     Probe(Neighbour),
-    /// Heartbeats say this from now on.
+    /// Include these reports in heartbeats from now on.
     Report {
-        /// All that there is to say.
+        /// The complete list, which replaces the previous one.
         witness_reports: Vec<WitnessReport>,
-        /// The next one is to go at once.
+        /// True if the next heartbeat must be sent immediately.
         is_urgent: bool,
     },
 }
 
-/// What one broker knows of its neighbours.
+/// The state of one broker's neighbours.
 #[derive(Clone, Debug)]
 pub struct Witness {
     me: BrokerId,
-    /// `broker.session.timeout.ms`: a broker that is still in service after so long a doubt is heard by the controller.
+    /// `broker.session.timeout.ms`. A broker that is still unfenced after a suspicion this long has a live session with
+    /// the controller.
     urgent_window: Duration,
     neighbours: BTreeMap<Neighbour, NeighbourState>,
-    /// For how long this broker has been running; all other times are of this clock.
+    /// The time that this broker has run, excluding pauses. All other durations use this clock.
     uptime: Duration,
     stepped_at: Moment,
     next_probe_at: Moment,
@@ -72,13 +73,13 @@ pub struct Witness {
 struct NeighbourState {
     probe_in_flight: bool,
     has_responded: bool,
-    /// When the first question went out that has no answer.
+    /// The uptime when the first probe without a response was sent.
     unresponsive_since: Option<Duration>,
     is_port_closed: bool,
 }
 
 impl Witness {
-    /// One that watches nobody yet.
+    /// Creates a witness without neighbours.
     #[must_use]
     pub fn new(me: BrokerId, session_timeout: Duration, now: Moment) -> Self {
         Self {
@@ -93,7 +94,7 @@ impl Witness {
         }
     }
 
-    /// Watches its neighbours among the brokers that are in service in this image, and no others.
+    /// Selects the neighbours from the unfenced brokers in the image.
     pub fn update_neighbours(&mut self, image: &Image) {
         let others = image
             .brokers
@@ -111,13 +112,13 @@ impl Witness {
         }
     }
 
-    /// Whether this is one of them.
+    /// Returns true if the witness watches this broker incarnation.
     #[must_use]
     pub fn is_neighbour(&self, neighbour: Neighbour) -> bool {
         self.neighbours.contains_key(&neighbour)
     }
 
-    /// When [`Event::Tick`] is due next; never while there is nobody to watch, and nothing to take back.
+    /// Returns when the next [`Event::Tick`] is due, or `None` if there are no neighbours and no reports to withdraw.
     #[must_use]
     pub fn next_tick(&self) -> Option<Moment> {
         let due = match self.has_recent_suspicion(&self.last_reports) {
@@ -127,7 +128,7 @@ impl Witness {
         (!self.neighbours.is_empty() || !self.last_reports.is_empty()).then_some(due)
     }
 
-    /// Takes in one event.
+    /// Handles an event and returns the effects to execute.
     #[must_use]
     pub fn step(&mut self, event: Event, now: Moment) -> Vec<Effect> {
         self.uptime += now.since(self.stepped_at).min(STEP_MAX);
@@ -165,8 +166,8 @@ impl Witness {
         effects
     }
 
-    /// A doubt that begins or ends is told at once, and in between again and again: the controller goes by what was said
-    /// last, and adds no time of its own.
+    /// Reports a suspicion as soon as it starts or ends, and repeatedly in between. The controller uses the last
+    /// reported duration and adds no time of its own.
     fn maybe_report(&mut self, now: Moment) -> Option<Effect> {
         let witness_reports = self.witness_reports();
         let kinds = |all: &[WitnessReport]| -> Vec<(BrokerId, FailureKind)> {

@@ -1,13 +1,13 @@
-//! A witness among brokers that answer, or do not.
+//! Tests of a witness with responsive and unresponsive neighbours.
 
 use super::*;
 use crate::testing::{at, cluster, fenced};
 
-/// Broker 1, its neighbours, and what it has said at once.
+/// Broker 1, its neighbours, and its urgent reports.
 struct Fixture {
     witness: Witness,
     now: Moment,
-    /// Who does not answer; with silence, the question stays open.
+    /// The failing neighbours. A probe of an unresponsive one stays in flight.
     failing: BTreeMap<i32, FailureKind>,
     in_flight: Vec<Neighbour>,
     urgent: Vec<String>,
@@ -103,7 +103,7 @@ fn a_closed_port_is_reported_urgently_for_one_session_timeout() {
     assert_eq!(fixture.run_until(60_000).last().unwrap(), "3 ClosedPort 8900");
 }
 
-/// Its address may be wrong, or its port not open yet.
+/// The neighbour's address may be wrong, or its port may not be open yet.
 #[test]
 fn a_neighbour_that_never_responded_is_not_reported() {
     let mut fixture = Fixture::new(&cluster(3));

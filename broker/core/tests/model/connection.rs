@@ -1,5 +1,5 @@
-//! A client and its handlers around the pipeline of one connection, and the rules of its order, kept a second time and
-//! as dumbly as possible.
+//! A model of a client and its handlers around one connection's pipeline, with a deliberately simple second
+//! implementation of the ordering rules.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,16 @@ use broker_core::pipeline::{
 };
 use proptest::prelude::*;
 
-/// One thing that happens on the connection, if it can.
+/// An event on the connection. It is skipped if it is not possible.
 #[derive(Clone, Copy, Debug)]
 pub enum Step {
-    /// The client has sent a request of so many bytes; it is read if the pipeline wants one.
+    /// The client sends a request of this size. It is read if the pipeline accepts one.
     Arrive(RequestKind, usize),
     /// The n-th running Produce has appended.
     Append(usize),
-    /// The n-th running request ends.
+    /// The n-th running request completes.
     End(usize, RequestOutcome),
-    /// The oldest answer on its way is written out.
+    /// The oldest outgoing response is written.
     Write,
 }
 
@@ -43,7 +43,7 @@ enum State {
     Done,
 }
 
-/// Runs a script under both orders; the rule that broke, if one did.
+/// Runs a script with and without pipelining. Returns the violated rule as an error.
 pub fn check(script: &[Step]) -> Result<(), String> {
     run(
         script,
@@ -191,7 +191,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Whatever is left comes to its end.
+    /// Completes all remaining requests.
     fn finish(mut self) -> Result<(), String> {
         for _ in 0..3 * self.requests.len() {
             self.step(Step::End(0, RequestOutcome::Respond))?;

@@ -1,4 +1,4 @@
-//! The controller's part: who leads, who is in sync, and which proposals are taken (R3.51). Elections are clean.
+//! The model controller: leaders, the ISR, and validation of ISR proposals (R3.51). Elections are clean.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -93,7 +93,7 @@ impl Controller {
         }
     }
 
-    /// The last member stays on the list, so that it is known who has everything (R3.17).
+    /// Fences a broker. The last ISR member stays in the ISR, to record which replica has all the data (R3.17).
     pub fn fence(&mut self, broker: BrokerId) {
         self.registrations.get_mut(&broker).unwrap().eligibility = IsrEligibility::Fenced;
         if self.state.isr.contains(&broker) && 1 < self.state.isr.len() {
@@ -125,7 +125,7 @@ impl Controller {
         }
     }
 
-    /// What the sender of a proposal is told.
+    /// Handles an ISR proposal and returns the response.
     pub fn alter_partition(&mut self, sender: BrokerId, proposal: IsrProposal) -> AlterPartitionResult {
         let outcome = self.validate(sender, &proposal);
         let IsrProposal {

@@ -1,9 +1,9 @@
-//! A log that is a list, with the history of leader epochs that Kafka keeps (L-51, L-52).
+//! A model log: a list of records with Kafka's leader epoch cache (L-51, L-52).
 
 use broker_core::offsets::{EpochEndOffset, LogEnd, LogStart};
 use ids::{LeaderEpoch, Offset};
 
-/// A record: the epoch of the leader that wrote it, and a value that is never used twice.
+/// A record: the leader epoch in which it was written, and a unique value.
 pub type Record = (LeaderEpoch, u64);
 
 #[derive(Default)]

@@ -1,6 +1,6 @@
-//! A partition on three brokers, built from the shipped replica and fetcher over a log that is nothing but a list, and
-//! a controller that is nothing but the rules of AlterPartition and of clean elections. It checks the laws of
-//! replication after every step; it must not decide anything that the core decides.
+//! A model of one partition on three brokers. It uses the real replica and fetcher, a log that is a plain list, and a
+//! controller that implements only AlterPartition and clean elections. It checks the replication invariants after every
+//! step. It must not make any decision that the core makes.
 #![allow(dead_code, reason = "each test binary uses its part")]
 
 pub mod connection;
@@ -21,34 +21,34 @@ use node::Node;
 
 pub const LAG_MAX: Duration = Duration::from_secs(30);
 
-/// One move of the world.
+/// One step of the model.
 #[derive(Clone, Copy, Debug)]
 pub enum Action {
-    /// Whoever leads by its own belief appends this many records.
+    /// Every broker that believes it is the leader appends this many records.
     Produce(u8),
-    /// A follower sends a request and takes in the answer, of so many records at most.
+    /// A follower fetches at most this many records.
     Fetch(usize, u8),
-    /// A leader's lane takes in the fetches that were read.
+    /// A leader's lane processes the fetches that were read.
     Drain(usize),
     /// A broker's lane sees the controller's newest state.
     Deliver(usize),
-    /// The controller answers the oldest proposal.
+    /// The controller responds to the oldest proposal.
     Respond,
-    /// The controller takes the oldest proposal, and its answer is lost: the proposal is sent again.
+    /// The controller applies the oldest proposal, but the response is lost and the proposal is sent again.
     LoseResponse,
-    /// The controller moves the leadership to the n-th in-sync member.
+    /// The controller elects the n-th ISR member.
     Elect(usize),
-    /// A broker dies: it keeps what it wrote.
+    /// A broker is killed, and keeps its log.
     Kill(usize),
-    /// The disk of a dead broker is emptied, unless it may hold what nobody else has.
+    /// The disk of a dead broker is erased, unless it may have the only copy of a record.
     Wipe(usize),
-    /// A dead broker comes back.
+    /// A dead broker restarts.
     Restart(usize),
-    /// So many seconds pass.
+    /// This many seconds pass.
     AdvanceTime(u8),
 }
 
-/// Random moves; most of them let replication go on.
+/// Generates random actions, most of which advance replication.
 pub fn actions(count: usize) -> impl Strategy<Value = Vec<Action>> {
     let node = || 0..3usize;
     let one = prop_oneof![
@@ -67,20 +67,20 @@ pub fn actions(count: usize) -> impl Strategy<Value = Vec<Action>> {
     prop::collection::vec(one, 1..count)
 }
 
-/// The world: three brokers, their controller, and what was committed.
+/// The model: three brokers, their controller, and the committed records.
 pub struct World {
     pub controller: Controller,
     pub nodes: Vec<Node>,
-    /// Who proposed, and what.
+    /// The pending ISR proposals and their senders.
     pub proposals: Vec<(BrokerId, IsrProposal)>,
-    /// Everything that a watermark ever covered.
+    /// Every record that was ever below a leader's high watermark.
     pub committed: Vec<Record>,
     pub now: Moment,
     next_value: u64,
 }
 
 impl World {
-    /// Three brokers in sync; broker 0 leads.
+    /// Creates three in-sync brokers with broker 0 as the leader.
     pub fn new(min_isr: usize) -> Self {
         let controller = Controller::new(min_isr);
         let nodes = (0..3).map(|id| Node::new(BrokerId(id))).collect();
@@ -98,7 +98,7 @@ impl World {
         world
     }
 
-    /// Makes one move; the law that broke, if one did.
+    /// Applies one action. Returns the violated invariant as an error.
     pub fn apply(&mut self, one: Action) -> Result<(), String> {
         match one {
             Action::Produce(count) => self.produce(count),
@@ -213,7 +213,7 @@ impl World {
         }
     }
 
-    /// Heals everything and lets replication run until nothing moves any more.
+    /// Restarts all dead brokers and runs replication until it converges.
     pub fn heal_and_converge(&mut self) -> Result<(), String> {
         for node in 0..3 {
             self.restart(node);
@@ -261,12 +261,12 @@ impl World {
         Ok(())
     }
 
-    /// The laws, looked at from outside.
+    /// Checks the invariants from outside the replicas.
     fn check(&mut self) -> Result<(), String> {
         for node in 0..self.nodes.len() {
             self.record_committed(node)?;
         }
-        // Whoever may be elected holds everything that was ever shown.
+        // Every electable replica has every record that was ever visible.
         for member in &self.controller.state.isr {
             let log = &self.nodes[member.0 as usize].log.records;
             if !log.starts_with(&self.committed) {

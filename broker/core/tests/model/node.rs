@@ -24,11 +24,11 @@ pub struct Node {
     pub id: BrokerId,
     pub up: bool,
     pub log: Log,
-    /// The watermark as the last checkpoint has it: what a restart finds.
+    /// The checkpointed high watermark, which a restart loads.
     checkpointed: HighWatermark,
     pub replica: Option<Replica>,
     pub fetcher: Option<ReplicaFetcher>,
-    /// Read, but not yet seen by the lane.
+    /// Fetches that were read but not yet processed by the lane.
     pub unseen_fetches: Vec<(BrokerId, FollowerFetch)>,
 }
 
@@ -62,7 +62,7 @@ impl Node {
         self.log.append((epoch, value));
     }
 
-    /// Everything but the log is gone.
+    /// Discards everything except the log.
     pub fn kill(&mut self) {
         self.up = false;
         self.replica = None;
@@ -70,7 +70,7 @@ impl Node {
         self.unseen_fetches.clear();
     }
 
-    /// An empty disk.
+    /// Erases the disk.
     pub fn wipe(&mut self) {
         self.log = Log::default();
         self.checkpointed = HighWatermark(Offset(0));
@@ -84,7 +84,7 @@ impl Node {
         }
     }
 
-    /// Reads for a follower, as the read path of a leader does.
+    /// Serves a follower's fetch, as a leader's read path does.
     fn read(
         &mut self,
         follower: BrokerId,
@@ -165,7 +165,7 @@ impl World {
                 } => self.follow(node, leader, leader_epoch),
                 Effect::StopFetching => this.fetcher = None,
                 Effect::ProposeIsr(proposal) => self.proposals.push((BrokerId(node as i32), proposal)),
-                // Every other move is saved, so that restarts find old checkpoints as well.
+                // Only even offsets are checkpointed, so that restarts also find stale checkpoints.
                 Effect::HighWatermarkMoved { to } if to.0.0 % 2 == 0 => this.checkpointed = to,
                 Effect::HighWatermarkMoved { .. }
                 | Effect::LogStartMoved { .. }
@@ -194,7 +194,7 @@ impl World {
         }
     }
 
-    /// One request of a follower, answered at once.
+    /// Sends one follower fetch and handles its response immediately.
     pub fn fetch(&mut self, node: usize, max: u8) {
         let now = self.now;
         let id = self.nodes[node].id;
@@ -297,7 +297,7 @@ impl World {
         }
     }
 
-    /// Tells a follower where its leader's log ends, if that still leads.
+    /// Gives a follower the leader's log end offset, if that broker is still the leader.
     fn resolve_leader_offsets(&mut self, node: usize, leader_epoch: LeaderEpoch) {
         let now = self.now;
         let leader = self.nodes[node].fetcher.as_ref().unwrap().leader().0 as usize;

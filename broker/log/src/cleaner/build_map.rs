@@ -1,6 +1,6 @@
-//! The first walk of a cleaning: which record of each key is the newest in the dirty part of the log (L-37).
+//! The first phase of a compaction pass: finds the newest offset of each key in the dirty part of the log (L-37).
 //!
-//! Must not: change anything, or take a record into account that a damaged batch or an aborted transaction holds.
+//! Must not: change anything, or use records from damaged batches or aborted transactions.
 
 use std::ops::Range;
 
@@ -13,13 +13,13 @@ use super::transactions::CleanedTransactions;
 use crate::errors::CleaningError;
 use ids::Offset;
 
-/// Keys are looked up so many at a time: the processor then waits for their slots side by side.
+/// The number of keys inserted at a time, so that the CPU can overlap their cache misses.
 const PUT_BATCH_SIZE: usize = 256;
 
-/// What the first walk found.
+/// The result of building the offset map.
 pub(super) struct OffsetMapResult {
     pub latest: LatestOffsets,
-    /// Every record in here was noted. It ends early where the keys had no more room.
+    /// The offsets that the map covers. The range ends early if the map filled up.
     pub mapped: Range<Offset>,
 }
 
@@ -71,7 +71,7 @@ impl OffsetMapResult {
 struct OffsetMapBuilder {
     map: OffsetMap,
     pending: Vec<(KeyHash, Offset)>,
-    /// The first record that had no room.
+    /// The offset of the first record that did not fit.
     full_at: Option<Offset>,
 }
 

@@ -1,4 +1,4 @@
-//! What becomes of each batch in the second walk of a cleaning (L-37 to L-41).
+//! The second phase of a compaction pass: decides whether to retain, rewrite or delete each batch (L-37 to L-41).
 //!
 //! Must not: touch a file.
 
@@ -13,7 +13,7 @@ use crate::leader_epoch_cache::EpochEntry;
 use crate::segment::AbortedTxn;
 use ids::{LeaderEpoch, Offset, ProducerId};
 
-/// What becomes of a batch.
+/// The decision for one batch.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum BatchRetention {
     Retain,
@@ -21,21 +21,21 @@ pub(super) enum BatchRetention {
     Delete,
 }
 
-/// A fate, and what the index of aborted transactions says at this batch.
+/// The decision for a batch, and its entry for the transaction index, if any.
 pub(super) struct FilterResult {
     pub retention: BatchRetention,
     pub aborted: Option<AbortedTxn>,
 }
 
-/// What the walk carries from batch to batch.
+/// The state that the filter carries from batch to batch.
 #[derive(Clone, Debug)]
 pub(super) struct FilterState {
     pub transactions: CleanedTransactions,
-    /// The latest of the tombstones and markers that stay only until theirs.
+    /// The latest delete horizon of the retained tombstones and markers.
     pub delete_horizon: Option<WallMs>,
 }
 
-/// Whether a batch is the last one that may be cleaned.
+/// The position of a batch in the cleanable range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BatchPosition {
     Inner,
@@ -49,7 +49,7 @@ pub(super) struct BatchFilter<'a> {
     pub state: &'a mut FilterState,
 }
 
-/// The records of a batch that stay.
+/// The retained records of a batch.
 struct RetainedRecords {
     rewriter: BatchRewriter,
     count: i32,
@@ -113,7 +113,8 @@ impl BatchFilter<'_> {
         }
     }
 
-    /// L-40: a producer goes on from its last batches, and whoever reads to the end must get there.
+    /// L-40: keeps an empty header for a producer's last batches, and for the final batch so that consumers can reach
+    /// the end.
     fn retain_header_if_needed(
         &mut self,
         batch: &Batch,
@@ -124,7 +125,8 @@ impl BatchFilter<'_> {
         if self.key_map.mapped.end.0 <= header.base_offset {
             return Ok(BatchRetention::Retain);
         }
-        // Damage must neither decide what goes nor get a checksum that fits. Of what was noted the header alone may tell.
+        // Corrupt data must not affect retention or get a valid checksum. For a fully superseded batch, the header is
+        // enough.
         if header.attributes.is_control() || !self.is_all_superseded(header) {
             batch.check()?;
         }
@@ -144,7 +146,7 @@ impl BatchFilter<'_> {
         })
     }
 
-    /// L-39: it is needed as long as anything of its transaction is there, and by slow readers for a while after that.
+    /// L-39: a marker is kept while any batch of its transaction remains, and for a while longer for slow consumers.
     fn filter_marker(&mut self, batch: &Batch, batches: TxnBatches) -> Result<BatchRetention, BatchError> {
         let header = &batch.header;
         if header.record_count == 0 {
@@ -191,13 +193,13 @@ impl BatchFilter<'_> {
         }
     }
 
-    /// Whether everything before the records of this batch is superseded by them now, so that their tombstones have done
-    /// their work.
+    /// Returns true if the offset map covers the whole batch, so that its tombstones have superseded all earlier
+    /// records.
     fn is_fully_mapped(&self, header: &BatchHeader) -> bool {
         header.last_offset() < self.key_map.mapped.end.0
     }
 
-    /// Known without a look at the records: most batches of a busy log are not even decompressed.
+    /// Checks the offset map without reading records, so that most batches of a busy log are not even decompressed.
     fn is_all_superseded(&self, header: &BatchHeader) -> bool {
         let base = Offset(header.base_offset);
         let is_mapped = self.key_map.mapped.start <= base && self.is_fully_mapped(header);
@@ -263,7 +265,7 @@ impl BatchFilter<'_> {
         BatchRewriter::new(header, compression.level().filter(|_| is_topics_codec))
     }
 
-    /// L-38: the first cleaning only says from when on a later one may remove it.
+    /// L-38: the first pass only sets the delete horizon, after which a later pass may remove the record.
     fn rewriter_with_horizon(&mut self, header: &BatchHeader) -> BatchRewriter {
         let horizon = self.plan.config.compaction.delete_horizon(self.plan.now);
         self.extend_horizon(horizon);
@@ -275,7 +277,7 @@ fn delete_horizon(header: &BatchHeader) -> Option<WallMs> {
     (header.attributes.has_delete_horizon()).then_some(WallMs(header.base_timestamp))
 }
 
-/// One that would outgrow what a batch can hold stays as it is.
+/// Finishes a rewrite. A batch that would become too large is retained unchanged.
 fn finish_rewrite(rewriter: BatchRewriter) -> BatchRetention {
     rewriter
         .finish()

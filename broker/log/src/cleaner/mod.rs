@@ -1,13 +1,14 @@
-//! Compaction: of the records of a key only the newest stays (L-34 to L-43).
+//! Log compaction, which keeps only the newest record of each key (L-34 to L-43).
 //!
 //! ```text
-//!  log start          cleaned up to here                 first that may not be cleaned       log end
-//!      │──── clean ──────────│────────────── dirty ──────────────│── young, undecided, active ──│
-//!                            └── survey: newest of each key ─────┘
-//!      └──── sieve ─► output, some segments at a time ───────────┘
+//!  log start          first dirty offset             first uncleanable offset                log end
+//!      │──── clean ──────────│────────────── dirty ──────────────│── recent, unstable, active ──│
+//!                            └── offset map: newest of each key ─┘
+//!      └──── filter ─► output, a group of segments at a time ────┘
 //! ```
-//! The owner of a log hands out a [`CleaningPass`] and goes on. Any thread turns it into [`SegmentReplacement`]s, which the owner puts in
-//! place, oldest first: a tombstone goes only after the values before it. Must not: change the log itself, or sleep.
+//! The log's owner hands out a [`CleaningPass`] and continues. Any thread turns the pass into [`SegmentReplacement`]s.
+//! The owner applies them oldest first, so that a tombstone is removed only after the values before it. Must not:
+//! change the log itself, or sleep.
 
 mod build_map;
 mod filter;
@@ -34,26 +35,26 @@ pub use self::plan::{CleanerLimits, CleanerStats, TombstonePolicy};
 pub(crate) use self::segment_reader::SourceSegment;
 pub use self::segment_reader::{CancelToken, ThrottleFn};
 
-/// The owner renames the files of so many segments at most before it appends again.
+/// The maximum number of segments whose files the owner renames between two appends.
 const MAX_SEGMENTS_PER_GROUP: usize = 32;
 
-/// One round of compaction of one log.
+/// One compaction pass over one log.
 #[doc(alias = "Cleaner")]
 pub struct CleaningPass {
     plan: CleaningPlan,
     key_map: Option<OffsetMapResult>,
     state: FilterState,
-    /// The first source that was not gone through.
+    /// The index of the first unprocessed source segment.
     next_source: usize,
     stats: CleanerStats,
 }
 
-/// How far a cleaning has come.
+/// The progress of a compaction pass.
 #[derive(Debug)]
 pub enum CleaningProgress {
-    /// The log must have this before the cleaning goes on.
+    /// The log must apply this replacement before the pass continues.
     Replace(SegmentReplacement),
-    /// It is over. Give it to [`crate::Log::finish_cleaning`].
+    /// The pass is complete. Pass the result to [`crate::Log::finish_cleaning`].
     Done(CleanerStats),
 }
 
@@ -80,15 +81,15 @@ impl CleaningPass {
         }
     }
 
-    /// Whether the log still wants it.
+    /// Returns the token through which the log cancels this pass.
     pub fn cancel_token(&self) -> &CancelToken {
         &self.plan.cancel_token
     }
 
-    /// Works until there is something for the log. Blocks as long as the disk and `pacer` take; may run on any thread.
+    /// Runs until there is a result for the log. Blocks on the disk and on `throttle`, and may run on any thread.
     ///
     /// # Errors
-    /// Why it cannot go on. The log is whole, with what was replaced so far.
+    /// The reason why the pass cannot continue. The log stays intact, with the replacements made so far.
     pub fn advance(&mut self, throttle: ThrottleFn<'_>) -> Result<CleaningProgress, CleaningError> {
         let mut throttler = Throttler::new(
             throttle,
@@ -97,7 +98,7 @@ impl CleaningPass {
         );
         let progress = self.next_replacement(&mut throttler);
         self.stats.read_bytes += throttler.read_bytes;
-        // Files that the owner took away meanwhile are no fault of the disk.
+        // Check for cancellation first: a file that the owner removed meanwhile is not a disk failure.
         throttler.report()?;
         Ok(match progress? {
             Some(replacement) => CleaningProgress::Replace(replacement),
@@ -129,7 +130,8 @@ impl CleaningPass {
         Ok(replacement)
     }
 
-    /// One such file would make a start undo a later replacement, whose old segments may be gone by then (L-18).
+    /// Removes leftover `.cleaned` files. One of them would make recovery undo a later replacement whose old segments
+    /// may already be gone (L-18).
     fn remove_leftovers(&self) -> Result<(), LogFault> {
         let CleaningPlan { host, dir, .. } = &self.plan;
         let entries = host.disk.list(dir).map_err(LogFault::io("list", dir))?;
@@ -142,7 +144,7 @@ impl CleaningPass {
         (source.segment.base < key_map.mapped.end).then(|| source.clone())
     }
 
-    /// Goes through segments until they have become one of a good size.
+    /// Cleans consecutive segments into one output until it is large enough.
     fn clean_segment_group(
         &mut self,
         key_map: &OffsetMapResult,
@@ -180,7 +182,8 @@ impl CleaningPass {
         u64::from(self.plan.config.segment_bytes) <= size_bytes * 2
     }
 
-    /// L-42; and where age deletes segments, old records must not live on beside young ones.
+    /// Returns true if `source` may be merged into `output` (L-42). With time-based retention, newer records must not
+    /// keep old ones alive.
     fn can_merge(&self, output: &SegmentWriter, source: &SourceSegment) -> Result<bool, LogFault> {
         let config = &self.plan.config;
         let fits = !self.is_large(output.size_bytes)
@@ -196,7 +199,8 @@ impl CleaningPass {
         )
     }
 
-    /// Looks until something would change. Most of a large log that was cleaned before is only read.
+    /// Reads a segment until the first change, and returns true if there is none. Most of a large, already compacted
+    /// log is only read.
     fn retains_all(
         &mut self,
         key_map: &OffsetMapResult,

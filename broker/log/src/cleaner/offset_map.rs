@@ -1,30 +1,30 @@
-//! Where the newest record of each key stands, in bounded memory (L-37).
+//! The offset map: the newest offset of each key, in bounded memory (L-37).
 //!
-//! A key is known by 96 bits of its SipHash under a secret that is drawn for each cleaning: nobody can choose two keys that are
-//! taken for one. Must not: take more memory than it is given, or than its keys need.
+//! A key is identified by 96 bits of its SipHash, with a random secret for each pass, so that a client cannot craft
+//! colliding keys. Must not: use more memory than its limit, or than its keys need.
 
 use siphasher::sip128::SipHasher13;
 
 use ids::Offset;
 
-/// A slot, and its share of [`LatestOffsets::offsets`].
+/// The size of a slot plus its entry in [`LatestOffsets::offsets`].
 const SLOT_BYTES: u64 = 16 + 4;
-/// With fewer a cleaning would hardly get on.
+/// With fewer slots, a pass would hardly make progress.
 const MIN_SLOTS: usize = 64;
-/// What is begun with: a table that the processor's caches hold is several times faster.
+/// The initial table size. A table that fits in the CPU caches is several times faster.
 const INITIAL_SLOTS: usize = 4096;
 const GROWTH_FACTOR: usize = 4;
 
-/// How much the keys of one cleaning may take.
+/// The size limits of the offset map for one pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OffsetMapSize {
     /// Bytes of memory (`log.cleaner.dedupe.buffer.size`, shared among the threads).
     pub size_bytes: u64,
-    /// How many of a hundred slots may be taken (`log.cleaner.io.buffer.load.factor`).
+    /// The maximum percentage of used slots (`log.cleaner.io.buffer.load.factor`).
     pub load_percent: u8,
 }
 
-/// What a key is known by.
+/// The 96-bit hash of a key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct KeyHash(u64, u32);
 
@@ -32,20 +32,20 @@ pub(super) struct KeyHash(u64, u32);
 struct Slot {
     high: u64,
     low: u32,
-    /// The offset, counted from one before the first; 0 in a slot that is free.
+    /// The offset relative to the first offset, plus one. 0 marks a free slot.
     relative_offset: u32,
 }
 
-/// There is no room for this key or this offset.
+/// The map has no space for this key, or cannot represent this offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct MapFull;
 
-/// The keys that were met so far.
+/// The newest offset of each key seen so far.
 #[doc(alias = "SkimpyOffsetMap")]
 pub(super) struct OffsetMap {
     hasher: SipHasher13,
     slots: Vec<Slot>,
-    /// All slots that there may be at one time.
+    /// The maximum number of slots allocated at any time.
     max_slots: usize,
     load_percent: usize,
     count: usize,
@@ -79,7 +79,7 @@ impl OffsetMap {
         KeyHash(hash.h1, hash.h2 as u32)
     }
 
-    /// A record of this key stands at `offset`, which is not before any that was noted.
+    /// Records a key at `offset`, which must not be below any earlier offset.
     pub(super) fn put(&mut self, key: KeyHash, offset: Offset) -> Result<(), MapFull> {
         let first = *self.first_offset.get_or_insert(offset);
         let relative_offset = u32::try_from(offset.0 - first.0 + 1).map_err(|_| MapFull)?;
@@ -100,7 +100,7 @@ impl OffsetMap {
         Ok(())
     }
 
-    /// While it can grow, it does so early: the search for a free slot is short then.
+    /// Uses a low load factor while the table can still grow, which keeps probe sequences short.
     fn is_overloaded(&self) -> bool {
         let percent = match self.next_size() {
             Some(_) => self.load_percent.min(50),
@@ -109,7 +109,7 @@ impl OffsetMap {
         self.slots.len() * percent / 100 <= self.count
     }
 
-    /// The old table and the new one are there at the same time, so the last step is taken while the old one is small.
+    /// The old and the new table exist at the same time, so the last growth step happens while the old table is small.
     fn next_size(&self) -> Option<usize> {
         let current = self.slots.len();
         let remaining = self.max_slots - current;
@@ -132,7 +132,7 @@ impl OffsetMap {
         Ok(())
     }
 
-    /// No more is noted.
+    /// Finishes the map for lookups.
     pub(super) fn finish(self) -> LatestOffsets {
         let mut offsets = Vec::with_capacity(self.count);
         offsets.extend(
@@ -146,7 +146,7 @@ impl OffsetMap {
     }
 }
 
-/// The slot of this key, or the free one that it would get.
+/// Returns the slot of this key, or the free slot that it would get.
 fn find_slot(slots: &[Slot], KeyHash(high, low): KeyHash) -> usize {
     let mut index = ((u128::from(high) * slots.len() as u128) >> 64) as usize;
     loop {
@@ -158,21 +158,21 @@ fn find_slot(slots: &[Slot], KeyHash(high, low): KeyHash) -> usize {
     }
 }
 
-/// The newest record of each key among those that were noted.
+/// The newest offset of each mapped key.
 pub(super) struct LatestOffsets {
     map: OffsetMap,
-    /// Their places, in order: of a record that was noted, these tell without its key whether it is the newest.
+    /// The sorted relative offsets. They show whether a mapped record is the newest without hashing its key.
     offsets: Vec<u32>,
 }
 
 impl LatestOffsets {
-    /// Whether a record of this key was noted.
+    /// Returns true if the map contains this key.
     pub(super) fn contains_key(&self, key: &[u8]) -> bool {
         let slots = &self.map.slots;
         0 < self.map.count && slots[find_slot(slots, self.map.hash_key(key))].relative_offset != 0
     }
 
-    /// The offsets of the newest records from `from` on, in order.
+    /// Returns the offsets of the newest records, in order, starting at `from`.
     pub(super) fn offsets_from(&self, from: Offset) -> impl Iterator<Item = Offset> {
         let before = self.map.first_offset.unwrap_or_default().0 - 1;
         let offset = move |relative_offset: &u32| Offset(before + i64::from(*relative_offset));
@@ -182,12 +182,12 @@ impl LatestOffsets {
         self.offsets[skipped..].iter().map(offset)
     }
 
-    /// How many keys there are.
+    /// Returns the number of keys.
     pub(super) fn count(&self) -> u64 {
         self.map.count as u64
     }
 
-    /// How much of the room they took, in hundredths.
+    /// Returns the percentage of the map's capacity in use.
     pub(super) fn utilization_percent(&self) -> u8 {
         (self.map.count * 100 / self.map.max_slots) as u8
     }

@@ -1,6 +1,7 @@
-//! The segments that a cleaning writes, `*.cleaned` until the owner of the log puts them in their place (L-42).
+//! Writes the output segments of a compaction pass. They are named `*.cleaned` until the log's owner swaps them in
+//! (L-42).
 //!
-//! Must not: take the last room of a disk from producers, or leave a file behind that nobody wants.
+//! Must not: take the last free disk space from producers, or leave unused files behind.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,25 +16,26 @@ use crate::files::{CLEANED, LogHost, remove_if_exists, with_suffix};
 use crate::segment::{AbortedTxn, Segment};
 use ids::Offset;
 
-/// The disk is told to write after so much: a sync of a whole segment at once would hold up everybody else's.
+/// The bytes between writebacks. Syncing a whole segment at once would delay the syncs of all other logs.
 const WRITEBACK_BYTES: u64 = 4 << 20;
-/// A cleaning leaves as much room on the disk as it has taken, up to this.
+/// A pass leaves as much free disk space as it has used, up to this amount.
 const RESERVED_DISK_BYTES: u64 = 64 << 20;
-/// One segment becomes no more than about so many, however much `segment.bytes` was lowered: all are open at a time.
+/// The approximate maximum number of outputs per segment, however far `segment.bytes` was lowered. All of them are open
+/// at once.
 const MAX_OUTPUT_SEGMENTS: u32 = 16;
 
-/// Segments that are whole and durable, and those that they are to replace. Give it to [`crate::Log::replace_segments`].
+/// Complete, durable segments and the segments that they replace. Pass it to [`crate::Log::replace_segments`].
 #[derive(Debug)]
 #[must_use = "the cleaned segments take effect only in Log::replace_segments"]
 pub struct SegmentReplacement {
     pub(crate) old: Vec<SourceSegment>,
-    /// As they will be called, with their files open.
+    /// The new segments, with their final names and open files.
     pub(crate) new: Vec<Arc<Segment>>,
     pub(crate) cancel_token: CancelToken,
     pub(crate) files: TempFiles,
 }
 
-/// Files that go unless somebody takes them.
+/// Files that are removed on drop unless they are kept.
 #[derive(Debug)]
 pub(crate) struct TempFiles {
     host: LogHost,
@@ -55,12 +57,12 @@ impl TempFiles {
 
 impl Drop for TempFiles {
     fn drop(&mut self) {
-        // What stays goes before the next cleaning, or at the next start.
+        // Leftovers are removed before the next pass or at the next startup.
         drop(self.remove());
     }
 }
 
-/// What some segments that follow each other become.
+/// The output for a group of consecutive segments.
 pub(super) struct SegmentWriter {
     pub old: Vec<SourceSegment>,
     /// The last one is being written.
@@ -69,7 +71,7 @@ pub(super) struct SegmentWriter {
     bytes_since_index: u32,
     written_back: u64,
     pub size_bytes: u64,
-    /// The time of the first batch that has one.
+    /// The timestamp of the first batch that has one.
     pub first_timestamp: Option<i64>,
     pub is_changed: bool,
     files: TempFiles,
@@ -95,7 +97,7 @@ impl SegmentWriter {
         Ok(output)
     }
 
-    /// The one that is being written.
+    /// Returns the segment that is being written.
     pub(super) fn segment(&self) -> &Segment {
         self.new.last().expect("the writer starts with a segment")
     }
@@ -138,7 +140,8 @@ impl SegmentWriter {
         }
     }
 
-    /// Batches may grow when they are compressed again, and offsets may be far apart (BC-096).
+    /// Returns true if the batch fits the current segment. Batches may grow on recompression, and offsets may be far
+    /// apart (BC-096).
     fn fits(&self, plan: &CleaningPlan, header: &BatchHeader) -> bool {
         let segment = self.segment();
         let source_bytes = self.old.last().map_or(0, |source| source.segment.size());
@@ -148,7 +151,7 @@ impl SegmentWriter {
         !is_full && header.last_offset() - segment.base.0 <= i64::from(i32::MAX)
     }
 
-    /// The marker that was appended last aborts this transaction.
+    /// Indexes the transaction that the last appended marker aborts.
     pub(super) fn append_aborted_txn(&self, entry: AbortedTxn) -> Result<(), LogFault> {
         self.segment().txn_index.append(entry)
     }
@@ -172,7 +175,7 @@ impl SegmentWriter {
         throttler.record_bytes(written)
     }
 
-    /// Makes it durable; nothing where it would only replace a segment by itself.
+    /// Makes the output durable. Returns `None` if it would only replace a segment with an identical one.
     pub(super) fn finish(
         mut self,
         plan: &CleaningPlan,
@@ -183,7 +186,7 @@ impl SegmentWriter {
             return Ok(None);
         }
         self.flush(plan, throttler)?;
-        // Retention goes by it where records have no time.
+        // Retention uses the modification time if records have no timestamp.
         let last = &self
             .old
             .last()

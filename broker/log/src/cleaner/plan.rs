@@ -1,4 +1,4 @@
-//! What a cleaning is told by the owner of its log, and what it tells in the end.
+//! The inputs and the statistics of a compaction pass.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -16,37 +16,37 @@ use crate::producer_state::RetainedBatches;
 use crate::segment::Segment;
 use ids::{Offset, ProducerId};
 
-/// A compressed record of this size is cleaned, however little room the keys have.
+/// A compressed record of up to this size can be cleaned, however small the offset map is.
 const MIN_RECORD_LIMIT_BYTES: u64 = 64 << 20;
 
-/// The memory of one cleaning.
+/// The memory limits of one compaction pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "CleanerConfig")]
 pub struct CleanerLimits {
-    /// For the keys.
     pub offset_map: OffsetMapSize,
-    /// How much is read or written at a time (`log.cleaner.io.buffer.size`, shared among threads and directions).
+    /// The size of each read or write (`log.cleaner.io.buffer.size`, shared among threads and directions).
     pub buffer_bytes: u32,
 }
 
 impl CleanerLimits {
-    /// A few compressed bytes may unfold to a record of gigabytes.
+    /// Returns the limit for one decompressed record. A few compressed bytes may expand to gigabytes.
     pub(super) fn max_record_bytes(&self) -> usize {
         usize::try_from(self.offset_map.size_bytes.max(MIN_RECORD_LIMIT_BYTES)).unwrap_or(usize::MAX)
     }
 }
 
-/// Whether tombstones and markers go when their time is over.
+/// The handling of tombstones and markers whose delete horizon has passed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TombstonePolicy {
-    /// They do.
+    /// Remove them.
     Expire,
-    /// A replica may not have them yet: without them it would keep what was deleted, or aborted, for ever.
+    /// Keep them, because a replica may not have them yet. It would otherwise keep deleted or aborted records forever.
     Retain,
 }
 
 impl TombstonePolicy {
-    /// Where so many of a partition's replicas are in sync. Followers go by it too: any of them may lead next.
+    /// Returns the policy for a partition with this ISR size. Followers use it too, because any of them may become
+    /// leader.
     pub fn for_isr(isr_size: usize, replicas: usize) -> TombstonePolicy {
         match isr_size < replicas {
             true => TombstonePolicy::Retain,
@@ -55,7 +55,7 @@ impl TombstonePolicy {
     }
 }
 
-/// A log as it was when its cleaning began.
+/// The state of a log when its compaction pass started.
 #[derive(Debug)]
 pub(crate) struct CleaningPlan {
     pub host: LogHost,
@@ -64,34 +64,34 @@ pub(crate) struct CleaningPlan {
     pub limits: CleanerLimits,
     pub now: WallMs,
     pub tombstones: TombstonePolicy,
-    /// All of them.
+    /// All segments of the log.
     pub segments: Arc<[Arc<Segment>]>,
-    /// Those that may be cleaned.
+    /// The segments that may be cleaned.
     pub sources: Vec<SourceSegment>,
-    /// What of them was never cleaned.
+    /// The offsets in `sources` that were never cleaned.
     pub dirty: Range<Offset>,
     pub producers: BTreeMap<ProducerId, RetainedBatches>,
     pub epochs: Arc<LeaderEpochCache>,
     pub cancel_token: CancelToken,
 }
 
-/// What a cleaning did.
+/// The statistics of a compaction pass.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CleanerStats {
-    /// Before this no key has two records.
+    /// Below this offset, no key has two records.
     pub end_offset: Offset,
-    /// When the last of the tombstones and markers that stayed may go.
+    /// The latest delete horizon of the retained tombstones and markers.
     pub delete_horizon: Option<WallMs>,
-    /// How large the segments were that it went through.
+    /// The size of the processed segments before the pass.
     pub before_bytes: u64,
-    /// How large they are.
+    /// Their size after the pass.
     pub after_bytes: u64,
-    /// What was read, in both walks.
+    /// The bytes read in both phases.
     pub read_bytes: u64,
-    /// What was written; a large segment that loses nothing is not.
+    /// The bytes written. A large segment without changes is not rewritten.
     pub written_bytes: u64,
     /// Keys in the dirty part.
     pub keys: u64,
-    /// How much of their room they took, in hundredths.
+    /// The percentage of the offset map's capacity in use.
     pub utilization_percent: u8,
 }

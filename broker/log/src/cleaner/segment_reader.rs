@@ -1,6 +1,6 @@
-//! Going through the batches of a segment and the records of a batch, at the pace that the caller allows.
+//! Iterates over the batches of a segment and the records of a batch, with throttling.
 //!
-//! Must not: give a batch that is out of its place, or keep a file of the log open for others.
+//! Must not: return a batch whose offsets are out of order, or leave a log file open for other users.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -12,14 +12,14 @@ use crate::errors::{CleaningError, LogFault};
 use crate::segment::{BatchScanner, ReadAhead, ScanError, Segment};
 use ids::Offset;
 
-/// Says whether a cleaning is still wanted. Clones say the same.
+/// The cancellation flag of a compaction pass. Clones share the flag.
 #[derive(Clone, Debug, Default)]
 pub struct CancelToken {
     is_cancelled: Arc<AtomicBool>,
 }
 
 impl CancelToken {
-    /// The log was cut, configured otherwise, closed or deleted.
+    /// Returns true if the log was truncated, reconfigured, closed or deleted.
     pub fn is_cancelled(&self) -> bool {
         self.is_cancelled.load(Ordering::Acquire)
     }
@@ -28,7 +28,7 @@ impl CancelToken {
         self.is_cancelled.store(true, Ordering::Release);
     }
 
-    /// Whether anybody but its maker holds it.
+    /// Returns true if a clone of this token exists.
     pub(crate) fn is_shared(&self) -> bool {
         1 < Arc::strong_count(&self.is_cancelled)
     }
@@ -38,10 +38,10 @@ impl CancelToken {
     }
 }
 
-/// Is told of bytes that were read or written, may take its time, and may end the cleaning.
+/// A callback for the bytes read or written. It may block, and may cancel the pass.
 pub type ThrottleFn<'a> = &'a mut dyn FnMut(u64) -> ControlFlow<()>;
 
-/// Tells a [`ThrottleFn`] after each buffer.
+/// Calls a [`ThrottleFn`] after each buffer.
 pub(super) struct Throttler<'a> {
     throttle: ThrottleFn<'a>,
     cancel_token: CancelToken,
@@ -82,20 +82,20 @@ impl<'a> Throttler<'a> {
     }
 }
 
-/// A segment that is not written any more.
+/// An inactive segment that a pass reads.
 #[derive(Clone, Debug)]
 pub(crate) struct SourceSegment {
     pub segment: Arc<Segment>,
-    /// Where the next one begins.
+    /// The base offset of the next segment.
     pub end: Offset,
 }
 
-/// The batches of a [`SourceSegment`].
+/// A reader of the batches of a [`SourceSegment`].
 pub(super) struct SegmentReader<'a> {
     source: &'a SourceSegment,
     scanner: BatchScanner,
     next_offset: Offset,
-    /// Of the batch that was given last.
+    /// The position of the last returned batch.
     position: u64,
 }
 
@@ -120,7 +120,7 @@ impl<'a> SegmentReader<'a> {
         })
     }
 
-    /// The checksum is not looked at.
+    /// Returns the next batch without verifying its checksum.
     pub(super) fn next_batch(
         &mut self,
         throttler: &mut Throttler<'_>,
@@ -129,7 +129,7 @@ impl<'a> SegmentReader<'a> {
             return Ok(None);
         };
         self.position = position;
-        // No checksum covers the base offset.
+        // The checksum does not cover the base offset.
         let (first, last) = (batch.header.base_offset, batch.header.last_offset());
         if first < self.next_offset.0 || last < first || self.source.end.0 <= last {
             return Err(
@@ -142,12 +142,12 @@ impl<'a> SegmentReader<'a> {
         Ok(Some(batch))
     }
 
-    /// Whether the batch that was given last is the last.
+    /// Returns true if the last returned batch ends the segment.
     pub(super) fn is_at_end(&self) -> bool {
         self.scanner.position() == u64::from(self.source.segment.size())
     }
 
-    /// The batch that was given last cannot be read.
+    /// Converts an error in the last returned batch.
     pub(super) fn batch_error(&self, error: BatchError) -> CleaningError {
         match error {
             BatchError::RecordTooLarge { size, limit } => CleaningError::RecordTooLarge {
@@ -168,7 +168,8 @@ impl<'a> SegmentReader<'a> {
     }
 }
 
-/// Shows each record of a batch with its offset and its bytes. None that is compressed may have more than `record_bytes_max`.
+/// Visits each record of a batch with its offset and its bytes. A compressed record may have at most
+/// `max_record_bytes`.
 pub(super) fn for_each_record(
     batch: &Batch,
     max_record_bytes: usize,
@@ -177,12 +178,12 @@ pub(super) fn for_each_record(
     if batch.header.record_count == 0 {
         return Ok(());
     }
-    // It was taken under a limit of its own, and little of it is in memory at a time.
+    // The batch passed a size limit on append, and only a small part of it is in memory at a time.
     let mut records = batch.stream(usize::MAX)?.with_max_record_size(max_record_bytes);
     let mut delta = 0;
     while let Some(next) = records.next_with_bytes() {
         let (record, stored) = next?;
-        // A client may number the records of a batch as it likes, and must not outrank later batches by that.
+        // A client may choose any offset deltas. They must not make its records supersede later batches.
         delta = record.offset_delta.clamp(delta, batch.header.last_offset_delta);
         visit(
             Offset(batch.header.base_offset + i64::from(delta)),

@@ -1,6 +1,6 @@
-//! What a walk through a log knows of the transactions that it meets (L-39).
+//! Tracks transactions during a compaction pass (L-39), like Kafka's `CleanedTransactionMetadata`.
 //!
-//! Must not: hold the aborted transactions of the whole log at a time.
+//! Must not: hold the aborted transactions of the whole log in memory at once.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -12,18 +12,18 @@ use crate::errors::LogFault;
 use crate::segment::{AbortedTxn, Segment};
 use ids::{Offset, ProducerId};
 
-/// What became of the batches of a transaction in this walk.
+/// The result of this pass for the batches of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum TxnBatches {
-    /// There were none any more.
+    /// No batches were left before this pass.
     NoneSeen,
-    /// They went.
+    /// This pass deleted all batches.
     AllDeleted,
-    /// One stays, if only as a header.
+    /// At least one batch is retained, possibly only as a header.
     SomeRetained,
 }
 
-/// A transaction at its marker.
+/// The state of a transaction at its marker.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EndedTxn {
     pub batches: TxnBatches,
@@ -33,11 +33,11 @@ pub(super) struct EndedTxn {
 #[derive(Clone, Debug)]
 #[doc(alias = "CleanedTransactionMetadata")]
 pub(super) struct CleanedTransactions {
-    /// All of the log: a marker may stand far behind what is cleaned.
+    /// All segments of the log, because a marker may be far beyond the cleaned range.
     segments: Arc<[Arc<Segment>]>,
-    /// How many of their indexes were read.
+    /// The number of segments whose transaction index has been read.
     indexes_read: usize,
-    /// Every transaction that begins before this is decided in them.
+    /// Those indexes decide every transaction that starts below this offset.
     loaded_upto: Offset,
     aborted: BTreeMap<ProducerId, VecDeque<AbortedTxn>>,
     open: BTreeMap<ProducerId, TxnBatches>,
@@ -54,7 +54,7 @@ impl CleanedTransactions {
         }
     }
 
-    /// The walk comes to this segment, which still has its files.
+    /// Loads the aborted transactions for the next segment, whose files still exist.
     pub(super) fn enter_segment(&mut self, source: &SourceSegment) -> Result<(), LogFault> {
         while let Some(segment) = self.segments.get(self.indexes_read)
             && (segment.base < source.end || self.loaded_upto < source.end)
@@ -72,7 +72,7 @@ impl CleanedTransactions {
         Ok(())
     }
 
-    /// Whether a batch of records belongs to a transaction that was aborted.
+    /// Returns true if a data batch belongs to an aborted transaction.
     pub(super) fn is_aborted(&mut self, header: &BatchHeader) -> bool {
         let next = header
             .attributes
@@ -82,7 +82,7 @@ impl CleanedTransactions {
             .is_some_and(|entry| entry.first_offset.0 <= header.last_offset())
     }
 
-    /// A batch of records was met.
+    /// Records the decision for a data batch.
     pub(super) fn on_data_batch(&mut self, header: &BatchHeader, outcome: TxnBatches) {
         if header.attributes.is_transactional() {
             let so_far = self.open.entry(ProducerId(header.producer_id)).or_insert(outcome);
@@ -90,7 +90,7 @@ impl CleanedTransactions {
         }
     }
 
-    /// A marker was met.
+    /// Ends the transaction of a marker.
     pub(super) fn on_control_batch(&mut self, marker: &BatchHeader) -> EndedTxn {
         let producer = ProducerId(marker.producer_id);
         let aborted = self.next_aborted(marker);
@@ -107,7 +107,7 @@ impl CleanedTransactions {
         }
     }
 
-    /// The first aborted transaction of a batch's producer that does not end before the batch.
+    /// Returns the first aborted transaction of the batch's producer that does not end before the batch.
     fn next_aborted(&mut self, header: &BatchHeader) -> Option<AbortedTxn> {
         let entries = self.aborted.get_mut(&ProducerId(header.producer_id))?;
         while entries

@@ -1,4 +1,4 @@
-//! Whose a log directory is, as its `meta.properties` says.
+//! The identity of a log directory, stored in its `meta.properties`.
 
 use std::path::{Path, PathBuf};
 
@@ -12,66 +12,46 @@ const META_PROPERTIES: &str = "meta.properties";
 /// The owner and the ID of a log directory, from its `meta.properties`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DirIdentity {
-    /// The cluster.
     pub cluster_id: String,
-    /// The node.
     pub node_id: i32,
-    /// Kafka before 3.7 wrote none.
+    /// `None` if Kafka before 3.7 wrote the file.
     pub directory_id: Option<DirectoryId>,
 }
 
-/// Who opens a directory.
+/// The cluster and node that open a log directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DirOwner {
-    /// The cluster that it belongs to.
     pub cluster_id: String,
-    /// The node.
     pub node_id: i32,
 }
 
-/// Why a directory cannot be used.
+/// The reason why a log directory cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum LogDirError {
-    /// Another process has it open.
+    /// Another process has locked the directory.
     #[error("{} is in use by another process", path.display())]
-    InUse {
-        /// The lock file.
-        path: PathBuf,
-    },
-    /// It belongs to another cluster.
+    InUse { path: PathBuf },
     #[error("{} belongs to cluster {stored}, not to {expected}", path.display())]
     ClusterIdMismatch {
-        /// The directory.
         path: PathBuf,
-        /// Whose it is.
         stored: String,
-        /// Who asked.
         expected: String,
     },
-    /// It belongs to another node.
     #[error("{} belongs to node {stored}, not to {expected}", path.display())]
     NodeIdMismatch {
-        /// The directory.
         path: PathBuf,
-        /// Whose it is.
         stored: i32,
-        /// Who asked.
         expected: i32,
     },
-    /// Its `meta.properties` cannot be understood.
+    /// The directory's `meta.properties` cannot be parsed.
     #[error("{}: {reason}", path.display())]
-    InvalidMetaProperties {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong with it.
-        reason: String,
-    },
-    /// The machine failed.
+    InvalidMetaProperties { path: PathBuf, reason: String },
+    /// An I/O failure.
     #[error(transparent)]
     Fault(#[from] LogFault),
 }
 
-/// What the directory says; `None` if it says nothing yet.
+/// Reads the directory's identity. Returns `None` if it has none yet.
 pub(super) fn read(host: &LogHost, path: &Path) -> Result<Option<DirIdentity>, LogDirError> {
     let file = path.join(META_PROPERTIES);
     let Some(bytes) = read_if_exists(host, &file)? else {
@@ -92,7 +72,7 @@ pub(super) fn read(host: &LogHost, path: &Path) -> Result<Option<DirIdentity>, L
     }))
 }
 
-/// What it says, if `owner` may use it.
+/// Returns the identity if the directory belongs to `owner`.
 pub(super) fn verify_owner(
     path: &Path,
     meta: DirIdentity,
@@ -117,15 +97,15 @@ pub(super) fn verify_owner(
     Ok(meta)
 }
 
-/// Gives it to `owner`, under an id that no other directory has, which is returned. So does a directory get its id that Kafka
-/// wrote before it gave them any.
+/// Writes an identity for `owner` with a new unique directory ID, and returns the ID. This also assigns an ID to a
+/// directory from a Kafka version that wrote none.
 pub(super) fn create_identity(
     host: &LogHost,
     path: &Path,
     owner: &DirOwner,
 ) -> Result<DirectoryId, LogDirError> {
     let mut id = [0; 16];
-    // The smallest hundred ids are kept for special meanings by Kafka.
+    // Kafka reserves the lowest hundred IDs.
     while id[..15] == [0; 15] {
         host.entropy.fill(&mut id);
     }

@@ -1,6 +1,6 @@
 //! A log directory: its lock, its identity, its checkpoints, and the partitions in it.
 //!
-//! Must not: open logs by itself, or decide what becomes of a partition.
+//! Must not: open logs itself, or decide what happens to a partition.
 
 mod identity;
 
@@ -23,9 +23,7 @@ pub use self::identity::{DirIdentity, DirOwner, LogDirError};
 /// A partition's directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionDir {
-    /// Whose log it is.
     pub partition: TopicPartition,
-    /// Where it is.
     pub path: PathBuf,
 }
 
@@ -36,7 +34,7 @@ pub struct LogDir {
     path: PathBuf,
     id: DirectoryId,
     clean_shutdown: Option<CleanShutdown>,
-    /// As the checkpoints on the disk say, these four; a recovery point that was only noted is higher here than there, and
+    /// These four maps mirror the checkpoints on disk. A recovery point that is not yet written may be higher here, but
     /// never lower.
     recovery_points: BTreeMap<TopicPartition, Offset>,
     log_starts: BTreeMap<TopicPartition, Offset>,
@@ -56,16 +54,16 @@ const STRAY_SUFFIX: &str = "-stray";
 const FUTURE_SUFFIX: &str = "-future";
 /// The topic in which Apache Kafka keeps the metadata of a cluster.
 const CLUSTER_METADATA: &str = "__cluster_metadata";
-/// A directory name with its suffix stays under what file systems allow.
+/// The maximum length of a directory name, including its suffix, that file systems allow.
 const MAX_NAME_BYTES: usize = 255;
-/// What makes such a name unique.
+/// The number of hex digits that make a suffixed name unique.
 const ID_DIGITS: usize = 32;
 
 impl LogDir {
-    /// The identity of a directory without opening it; `None` if it has none yet.
+    /// Reads the identity of a directory without opening it. Returns `None` if it has none yet.
     ///
     /// # Errors
-    /// `UnreadableIdentity`, faults of the disk.
+    /// `InvalidMetaProperties`, or an I/O error.
     pub fn read_meta_properties(host: &LogHost, path: &Path) -> Result<Option<DirIdentity>, LogDirError> {
         identity::read(host, path)
     }
@@ -73,7 +71,7 @@ impl LogDir {
     /// Creates the directory if needed, and locks it.
     ///
     /// # Errors
-    /// `InUse`, faults of the disk.
+    /// `InUse`, or an I/O error.
     pub fn lock(host: &LogHost, path: &Path) -> Result<LockGuard, LogDirError> {
         let disk = &*host.disk;
         disk.create_dir_all(path).map_err(LogFault::io("create", path))?;
@@ -86,18 +84,19 @@ impl LogDir {
         }
     }
 
-    /// [`LogDir::lock`] and [`LogDir::open_locked`].
+    /// Calls [`LogDir::lock`] and [`LogDir::open_locked`].
     ///
     /// # Errors
-    /// All of [`LogDirError`].
+    /// Any [`LogDirError`].
     pub fn open(host: &LogHost, path: &Path, owner: &DirOwner) -> Result<LogDir, LogDirError> {
         LogDir::open_locked(host, path, LogDir::lock(host, path)?, owner)
     }
 
-    /// Checks or writes its identity, and loads its checkpoints. Logs in it may be opened after [`LogDir::clear_clean_shutdown`].
+    /// Verifies or writes the directory's identity, and loads its checkpoints. Call [`LogDir::clear_clean_shutdown`]
+    /// before opening logs in it.
     ///
     /// # Errors
-    /// All of [`LogDirError`] but `InUse`.
+    /// Any [`LogDirError`] except `InUse`.
     pub fn open_locked(
         host: &LogHost,
         path: &Path,
@@ -128,11 +127,11 @@ impl LogDir {
         })
     }
 
-    /// Takes the clean-shutdown marker away (L-16). Apart from [`LogDir::open`], since a start that goes no further, because
-    /// another directory cannot be used, must not cost all logs their mark.
+    /// Removes the clean shutdown marker (L-16). This is separate from [`LogDir::open`], so that the marker survives a
+    /// startup that fails on another directory.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn clear_clean_shutdown(&mut self) -> Result<(), LogFault> {
         if self.clean_shutdown.is_none() {
             return Ok(());
@@ -145,49 +144,48 @@ impl LogDir {
             .map_err(LogFault::io("sync", &self.path))
     }
 
-    /// The directory's id.
+    /// Returns the directory's ID.
     pub fn id(&self) -> DirectoryId {
         self.id
     }
 
-    /// Where it is.
+    /// Returns the directory's path.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The marker found at opening; `None` means that its logs must be recovered.
+    /// Returns the marker found on opening. `None` means that the logs must be recovered.
     pub fn clean_shutdown(&self) -> Option<&CleanShutdown> {
         self.clean_shutdown.as_ref()
     }
 
-    /// The partitions in it; those being deleted, moved or set aside are left out, and so is the metadata of a cluster of
-    /// Apache Kafka.
+    /// Lists the partitions, except those being deleted or moved, strays, and Apache Kafka's cluster metadata.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn partitions(&self) -> Result<Vec<PartitionDir>, LogFault> {
         self.partition_dirs(|name| {
             TopicPartition::parse(name).filter(|found| found.topic != CLUSTER_METADATA)
         })
     }
 
-    /// Copies of partitions that were being moved here from another log directory.
+    /// Lists the future logs: copies of partitions that were being moved here from another log directory.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn future_logs(&self) -> Result<Vec<PartitionDir>, LogFault> {
         self.partition_dirs(|name| TopicPartition::parse(strip_unique_suffix(name, FUTURE_SUFFIX)?))
     }
 
-    /// Whether the name of a copy of this partition's log would still say which it is.
+    /// Returns true if the directory name of a future log for this partition fits without being shortened.
     pub fn fits_future_suffix(partition: &TopicPartition) -> bool {
         partition.to_string().len() + 1 + ID_DIGITS + FUTURE_SUFFIX.len() <= MAX_NAME_BYTES
     }
 
-    /// Makes the empty directory of such a copy, durably.
+    /// Durably creates the empty directory of a future log.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn create_future_dir(&self, partition: &TopicPartition) -> Result<PartitionDir, LogFault> {
         let (disk, path) = (&*self.host.disk, self.unique_path(partition, FUTURE_SUFFIX));
         disk.create_dir_all(&path)
@@ -198,10 +196,10 @@ impl LogDir {
         Ok(PartitionDir { partition, path })
     }
 
-    /// Gives such a copy the partition's name: it is its log from here on.
+    /// Renames a future log to the partition's name, which makes it the current log.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn promote_future_dir(&mut self, future: &PartitionDir) -> Result<(), LogFault> {
         let disk = &*self.host.disk;
         disk.rename(&future.path, &self.partition_path(&future.partition))
@@ -210,16 +208,16 @@ impl LogDir {
             .map_err(LogFault::io("sync", &self.path))
     }
 
-    /// A log leaves for `to`, where it has a whole copy. Returns what is left here, for [`LogDir::remove`].
+    /// Moves a log to `to`, which has a complete copy. Returns the old path, to pass to [`LogDir::remove`].
     ///
-    /// It loses its name here first: a start refuses a log that lies in two directories, and takes the copy of one that lies in
-    /// none.
+    /// The source is renamed first: startup rejects a log that exists in two directories, but promotes the future log
+    /// of one that exists in none.
     ///
     /// # Errors
-    /// Faults of either disk. The log has its name here again then, if the disks allow it.
+    /// I/O errors of either disk. The source then gets its name back, if the disks allow it.
     pub fn move_partition(&mut self, to: &mut LogDir, future: &PartitionDir) -> Result<PathBuf, LogFault> {
         let (disk, partition) = (self.host.disk.clone(), &future.partition);
-        // What an earlier stay has left in the checkpoints there is not true of this log.
+        // Checkpoint entries from an earlier stay in that directory do not apply to this log.
         to.remove_from_checkpoints(partition)?;
         let (source_path, deleted_path) = (
             self.partition_path(partition),
@@ -232,7 +230,7 @@ impl LogDir {
             .map_err(LogFault::io("sync", &self.path));
         if let Err(fault) = synced.and_then(|()| to.promote_future_dir(future)) {
             drop(disk.rename(&to.partition_path(partition), &future.path));
-            // Whatever the reason is, this directory cannot be used with a log that has no name.
+            // Any error here fails the directory, which cannot be used while a log lacks its name.
             disk.rename(&deleted_path, &source_path)
                 .map_err(|source| LogFault::Io {
                     operation: "rename",
@@ -261,12 +259,12 @@ impl LogDir {
             .collect())
     }
 
-    /// Where the log of a partition is, or would be created.
+    /// Returns the path at which a partition's log is, or would be, stored.
     pub fn partition_path(&self, partition: &TopicPartition) -> PathBuf {
         self.path.join(partition.to_string())
     }
 
-    /// How to open the log of a partition, from the checkpoints and the marker.
+    /// Returns the options for opening a partition's log, from the checkpoints and the clean shutdown marker.
     pub fn open_options(&self, partition: &TopicPartition) -> OpenOptions {
         let offset_in =
             |offsets: &BTreeMap<TopicPartition, Offset>| offsets.get(partition).copied().unwrap_or_default();
@@ -282,33 +280,33 @@ impl LogDir {
         }
     }
 
-    /// The recovery point that the checkpoint holds.
+    /// Returns the checkpointed recovery point.
     pub fn recovery_point(&self, partition: &TopicPartition) -> Option<Offset> {
         self.recovery_points.get(partition).copied()
     }
 
-    /// The log start that the checkpoint holds.
+    /// Returns the checkpointed log start offset.
     pub fn log_start(&self, partition: &TopicPartition) -> Option<Offset> {
         self.log_starts.get(partition).copied()
     }
 
-    /// The watermark that the checkpoint holds.
+    /// Returns the checkpointed high watermark.
     pub fn high_watermark(&self, partition: &TopicPartition) -> Option<Offset> {
         self.high_watermarks.get(partition).copied()
     }
 
-    /// How far the checkpoint says that it was compacted.
+    /// Returns the checkpointed first dirty offset.
     pub fn first_dirty_offset(&self, partition: &TopicPartition) -> Option<Offset> {
         self.cleaner_offsets.get(partition).copied()
     }
 
-    /// Lowers one recovery point in the checkpoint, at once; the others stay. Owed before a cut (see
-    /// [`crate::Log::truncate_to`]). Nothing happens when the checkpoint does not hold a higher one.
+    /// Lowers one recovery point and writes the checkpoint immediately. Required before a truncation (see
+    /// [`crate::Log::truncate_to`]). Does nothing unless the checkpoint has a higher one.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn lower_recovery_point(&mut self, partition: &TopicPartition, to: Offset) -> Result<(), LogFault> {
-        // What is written in the place of what was cut off is not clean.
+        // Records written after the truncation are not compacted yet.
         if self
             .first_dirty_offset(partition)
             .is_some_and(|cleaned| to < cleaned)
@@ -322,33 +320,33 @@ impl LogDir {
         self.recovery_points.insert(partition.clone(), to);
         let written = self.write_offsets(RECOVERY_POINTS, &self.recovery_points);
         if written.is_err() {
-            // What could not be written is still owed.
+            // Restore the old value so that the next call retries the write.
             self.recovery_points.insert(partition.clone(), current);
         }
         written
     }
 
-    /// Takes note of a recovery point without writing it down. Nothing happens when a higher one is held: to lower it is owed
-    /// to the disk (see [`LogDir::lower_recovery_point`]), and would count as done.
+    /// Raises a recovery point in memory only. A lower value is ignored: lowering must be written to disk (see
+    /// [`LogDir::lower_recovery_point`]), and would otherwise appear to be done.
     pub fn update_recovery_point(&mut self, partition: &TopicPartition, point: Offset) {
         let current = self.recovery_points.entry(partition.clone()).or_insert(point);
         *current = point.max(*current);
     }
 
-    /// Writes down the recovery points as they are known.
+    /// Writes the current recovery points to their checkpoint.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn checkpoint_recovery_points(&self) -> Result<(), LogFault> {
         self.write_offsets(RECOVERY_POINTS, &self.recovery_points)
     }
 
-    /// Forgets, at once, what the checkpoints hold of a partition. Owed before a log is created under a name that an
-    /// earlier one had, and when a log begins anew at a lower start: it would be cut, or trusted, as that one. Nothing
-    /// happens when they hold nothing.
+    /// Removes a partition from all checkpoints immediately, if it is in them. Required before a log is created under a
+    /// reused name, and when a log restarts at a lower offset. Otherwise the old offsets would be used to truncate or
+    /// trust the new log.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn remove_from_checkpoints(&mut self, partition: &TopicPartition) -> Result<(), LogFault> {
         self.remove_from_checkpoint(CLEANER_OFFSETS, |dir| &mut dir.cleaner_offsets, partition)?;
         self.remove_from_checkpoint(RECOVERY_POINTS, |dir| &mut dir.recovery_points, partition)?;
@@ -356,7 +354,7 @@ impl LogDir {
         self.remove_from_checkpoint(HIGH_WATERMARKS, |dir| &mut dir.high_watermarks, partition)
     }
 
-    /// What could not be written down is still there, and is tried again by the next one who asks.
+    /// Removes one entry. If the write fails, the entry is kept so that the next call retries.
     fn remove_from_checkpoint(
         &mut self,
         name: &str,
@@ -374,34 +372,34 @@ impl LogDir {
         written
     }
 
-    /// Replaces the checkpoint of recovery points.
+    /// Replaces the recovery point checkpoint.
     ///
     /// # Errors
-    /// Faults of the disk; it then says what it said before.
+    /// I/O errors. The checkpoint is then unchanged.
     pub fn write_recovery_points(&mut self, points: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
         self.replace_checkpoint(RECOVERY_POINTS, |dir| &mut dir.recovery_points, points)
     }
 
-    /// Replaces the checkpoint of log starts.
+    /// Replaces the log start offset checkpoint.
     ///
     /// # Errors
-    /// Faults of the disk; it then says what it said before.
+    /// I/O errors. The checkpoint is then unchanged.
     pub fn write_log_starts(&mut self, starts: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
         self.replace_checkpoint(LOG_STARTS, |dir| &mut dir.log_starts, starts)
     }
 
-    /// Replaces the checkpoint of watermarks.
+    /// Replaces the high watermark checkpoint.
     ///
     /// # Errors
-    /// Faults of the disk; it then says what it said before.
+    /// I/O errors. The checkpoint is then unchanged.
     pub fn write_high_watermarks(&mut self, offsets: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
         self.replace_checkpoint(HIGH_WATERMARKS, |dir| &mut dir.high_watermarks, offsets)
     }
 
-    /// Replaces the checkpoint of the cleaner. Logs that were never cleaned are left out.
+    /// Replaces the cleaner checkpoint, omitting logs that were never compacted.
     ///
     /// # Errors
-    /// Faults of the disk; it then says what it said before.
+    /// I/O errors. The checkpoint is then unchanged.
     pub fn write_cleaner_offsets(&mut self, offsets: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
         let cleaned = offsets.iter().filter(|(_, offset)| Offset::ZERO < *offset);
         let cleaned: Vec<_> = cleaned.cloned().collect();
@@ -411,7 +409,8 @@ impl LogDir {
         }
     }
 
-    /// What could not be written is not taken for written: a recovery point that must be lowered would count as lowered.
+    /// Updates memory only after a successful write. Otherwise a recovery point that must be lowered would appear to be
+    /// lowered already.
     fn replace_checkpoint(
         &mut self,
         name: &str,
@@ -434,30 +433,31 @@ impl LogDir {
         .map_err(LogFault::io("write", &path))
     }
 
-    /// Marks a clean shutdown (L-24). Last of all, after every log is closed and synced and the checkpoints written.
+    /// Writes the clean shutdown marker (L-24). Call it last, after all logs are closed and synced and the checkpoints
+    /// are written.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn write_clean_shutdown(&mut self, marker: &CleanShutdown) -> Result<(), LogFault> {
         let path = self.path.join(CLEAN_SHUTDOWN);
         let text = checkpoint::format_clean_shutdown(marker);
         host::replace_file(&*self.host.disk, &path, text.as_bytes()).map_err(LogFault::io("write", &path))
     }
 
-    /// Deletes a partition: its directory is renamed at once, so that the name is free; the caller removes the returned
-    /// path with [`LogDir::remove`] when no reader needs it any more. Its lines leave the checkpoints when these are
-    /// written next, or with [`LogDir::remove_from_checkpoints`].
+    /// Deletes a partition by renaming its directory, which frees the name immediately. The caller removes the returned
+    /// path with [`LogDir::remove`] once no reader needs it. The partition's checkpoint entries are removed by the next
+    /// checkpoint write, or by [`LogDir::remove_from_checkpoints`].
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn delete_partition(&mut self, partition: &TopicPartition) -> Result<PathBuf, LogFault> {
         self.rename_partition(partition, DELETE_SUFFIX)
     }
 
-    /// Sets a partition aside that the cluster does not know here: renamed, kept, not served (L-22).
+    /// Renames a partition that is not assigned to this broker. The log is kept but not served (L-22).
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn rename_to_stray(&mut self, partition: &TopicPartition) -> Result<PathBuf, LogFault> {
         self.rename_partition(partition, STRAY_SUFFIX)
     }
@@ -489,10 +489,10 @@ impl LogDir {
         Ok(to)
     }
 
-    /// Removes what [`LogDir::delete_partition`] renamed.
+    /// Removes a directory that [`LogDir::delete_partition`] renamed.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn remove(&self, path: &Path) -> Result<(), LogFault> {
         match self.host.disk.remove_dir_all(path) {
             Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -500,10 +500,10 @@ impl LogDir {
         }
     }
 
-    /// Paths that an earlier process was deleting and did not finish.
+    /// Lists the directories whose deletion an earlier process did not finish.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn pending_deletions(&self) -> Result<Vec<PathBuf>, LogFault> {
         let dirs = self.directories()?;
         Ok(dirs
@@ -527,8 +527,8 @@ impl LogDir {
     }
 }
 
-/// What stands before `.<id><suffix>` in `<topic>-<partition>.<id><suffix>`, as both programs rename directories. A long name is
-/// cut short, and then the id must be one. Nobody else's directory is meant.
+/// Returns the prefix of `<topic>-<partition>.<id><suffix>`, the name format that both Millrace and Kafka use. A long
+/// name may have been shortened, in which case the ID must be well-formed. Unrelated directories do not match.
 fn strip_unique_suffix<'a>(name: &'a str, suffix: &str) -> Option<&'a str> {
     let (partition, unique) = name.strip_suffix(suffix)?.rsplit_once('.')?;
     let is_id = unique.len() == ID_DIGITS && unique.bytes().all(|b| b.is_ascii_hexdigit());
@@ -536,7 +536,8 @@ fn strip_unique_suffix<'a>(name: &'a str, suffix: &str) -> Option<&'a str> {
     is_ours.then_some(partition)
 }
 
-/// A checkpoint that is missing or cannot be understood is empty: what it knew is then found out again (L-17).
+/// Reads an offset checkpoint. A missing or invalid file counts as empty, and recovery then recomputes its contents
+/// (L-17).
 fn read_offsets(host: &LogHost, path: &Path) -> Result<BTreeMap<TopicPartition, Offset>, LogFault> {
     let text = read_text(host, path)?;
     Ok(text

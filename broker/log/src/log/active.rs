@@ -1,34 +1,34 @@
-//! What the owner of a log knows about the segment that is being written.
+//! The owner's state of the active segment.
 
 use host::WallMs;
 
 use crate::config::LogConfig;
 use crate::files::LogHost;
 
-/// What the owner knows about the segment that is being written.
+/// The owner's state of the active segment.
 #[derive(Debug)]
 pub(crate) struct ActiveSegment {
     /// Bytes since the last index entry.
     pub bytes_since_index: u32,
     pub roll_timestamp: RollTimestamp,
-    /// When this process began to write it.
+    /// The time when this process started to write the segment.
     pub created: WallMs,
-    /// Taken off the time after which it is rolled.
+    /// Subtracted from the roll time.
     pub jitter_ms: u64,
-    /// Bytes of a failed write may stand behind its end.
+    /// True if bytes of a failed write may follow the segment's end.
     pub has_partial_write: bool,
-    /// Up to this byte it is on its way to the disk.
+    /// Writeback has been started up to this position.
     pub written_back: u32,
 }
 
-/// What the age of a segment is counted from (L-12).
+/// The timestamp from which a segment's age is counted (L-12).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RollTimestamp {
-    /// Its first batch was not looked at yet.
+    /// The first batch has not been read yet.
     Unknown,
-    /// It has none.
+    /// The segment has no batch.
     Empty,
-    /// The largest time of its first batch.
+    /// The max timestamp of the first batch.
     Record(i64),
 }
 

@@ -1,7 +1,7 @@
-//! Appending: as the leader, who decides offsets, and as a follower, who takes them.
+//! Appending as the leader, which assigns offsets, and as a follower, which keeps them.
 //!
-//! Everything that can be refused is refused before the one write; after a failed write the log is as before. Must not:
-//! copy a payload, or sync.
+//! All validation happens before the single write, and a failed write leaves the log unchanged. Must not: copy a
+//! payload, or sync.
 
 use std::io::IoSlice;
 
@@ -17,77 +17,69 @@ use crate::errors::{AppendError, AppendRefusal, LogFault};
 use crate::producer_state::{BatchMetadata, TxnAppend, replay};
 use ids::{LeaderEpoch, Offset};
 
-/// Around an append at the leader.
+/// The parameters of an append on the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderAppendParams {
-    /// Stamped into the batch.
+    /// Written into the batch header.
     pub leader_epoch: LeaderEpoch,
     /// The broker's wall clock.
     pub now: WallMs,
-    /// Who appends.
     pub origin: AppendOrigin,
 }
 
-/// Whether an append wrote.
+/// The outcome of a successful append.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AppendOutcome {
-    /// It did.
     Written,
-    /// The same batch is in the log already; the offsets are those of the first time (T-2).
+    /// The batch is already in the log. The offsets are those of the original (T-2).
     Duplicate,
 }
 
-/// When a sync is needed because of a change to a log.
+/// The sync that a change to a log requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SyncAction {
-    /// Not because of this.
     None,
-    /// Soon, in the background: a segment was rolled (L-15).
+    /// Sync soon in the background, because a segment was rolled (L-15).
     Background,
-    /// Before the append is answered (`flush.messages`), and before anything is written in the place of what was cut off.
+    /// Sync before responding (`flush.messages`), or before writing over truncated offsets.
     BeforeResponse,
 }
 
-/// An append at the leader succeeded.
+/// The result of a successful append on the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "LogAppendInfo")]
 pub struct AppendInfo {
-    /// Offset of the first record.
     pub first_offset: Offset,
-    /// Offset of the last record.
     pub last_offset: Offset,
-    /// The time the answer carries: the broker's for LogAppendTime, the original's for a duplicate, else none.
+    /// The timestamp for the response: the broker's time with LogAppendTime, the original's for a duplicate, and
+    /// otherwise `None`.
     pub log_append_time: Option<WallMs>,
-    /// First readable offset.
     pub log_start: Offset,
-    /// Written or recognised.
     pub outcome: AppendOutcome,
     /// Bytes written.
     pub size_bytes: u32,
-    /// Whether to sync.
     pub sync: SyncAction,
 }
 
-/// An append of fetched batches.
+/// The result of appending fetched batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FollowerAppendInfo {
-    /// The log ends here now.
     pub log_end: Offset,
-    /// Bytes appended; less than given if the tail was cut off or skipped.
+    /// The bytes appended. Fewer than were passed in if the tail was incomplete or skipped.
     pub size_bytes: u32,
-    /// Whether to sync.
     pub sync: SyncAction,
 }
 
 impl Log {
-    /// Whether this batch repeats one that the log holds (T-2): an append would only recognise it.
+    /// Returns true if the log already has this batch, so that an append would write nothing (T-2).
     #[must_use]
     pub fn is_duplicate(&self, batch: &Batch) -> bool {
         self.producers.find_duplicate(&batch.header).is_some()
     }
 
-    /// Whether an append of this size is one write to a file that is open: nothing is synced or read before or behind it, and the
-    /// segment has room. A roll by age and a new epoch at a follower are not foreseen; they write small files, and sync none.
+    /// Returns true if an append of this size is a single write to an open file: it fits the segment, and needs no sync
+    /// or read. A time-based roll and a new epoch on a follower are not predicted; they write small files but sync
+    /// none.
     #[must_use]
     pub fn is_single_write(&self, size_bytes: usize) -> bool {
         let segment = self.active_segment();
@@ -99,13 +91,13 @@ impl Log {
             && segment.is_open_for_append()
     }
 
-    /// Validates a batch (what [`crate::check_payload`] returned) in the order, gives it the next offsets
-    /// and the leader's epoch, and writes it. Its payload is not copied.
+    /// Validates a batch from [`crate::check_payload`] in the order, assigns its offsets and leader epoch,
+    /// and writes it. The payload is not copied.
     ///
-    /// Transactional records that come without their verification guard are not verified.
+    /// Transactional records without a verification guard are not verified.
     ///
     /// # Errors
-    /// The first rule that it breaks, including T-20 and T-27; faults of the disk. The log is then as before.
+    /// The first rule that the batch breaks, including T-20 and T-27, or an I/O error. The log is then unchanged.
     pub fn append_as_leader(
         &mut self,
         transaction: Option<TxnAppend>,
@@ -159,7 +151,7 @@ impl Log {
         })
     }
 
-    /// Whether the batch may follow what its producer wrote.
+    /// Validates the batch against its producer's state.
     fn check_producer(
         &self,
         transaction: Option<TxnAppend>,
@@ -188,7 +180,7 @@ impl Log {
             log_start: self.bounds.log_start,
             outcome: AppendOutcome::Duplicate,
             size_bytes: 0,
-            // Whoever appended it first may not have been answered yet, for want of a sync.
+            // The original append may still be waiting for its sync.
             sync: match self.config.flush_messages < u64::MAX && self.recovery_point <= original.last_offset {
                 true => SyncAction::BeforeResponse,
                 false => SyncAction::None,
@@ -196,13 +188,13 @@ impl Log {
         }
     }
 
-    /// Appends batches fetched from a leader, with the offsets and epochs they have. A batch that is cut
-    /// off at the end is left out, as are all from the first one of an epoch beyond `leader_epoch`. An empty log whose
-    /// end lies within the first batch begins at that batch.
+    /// Appends batches fetched from a leader, keeping their offsets and epochs. Skips an incomplete last
+    /// batch, and everything from the first batch with an epoch above `leader_epoch`. An empty log whose end offset is
+    /// inside the first batch restarts at that batch.
     ///
     /// # Errors
-    /// `NotAtLogEnd`, `Corrupt`; faults of the disk. The log is then as before. A fault behind the first batches is no
-    /// error yet: what came before it is appended, and the next append, which begins there, meets it again.
+    /// `NotAtLogEnd`, `Corrupt`, or an I/O error. The log is then unchanged. An I/O error after some batches were
+    /// appended is not returned: those batches stay, and the next append hits the error again.
     pub fn append_as_follower(
         &mut self,
         batches: &Bytes,
@@ -252,7 +244,7 @@ impl Log {
         })
     }
 
-    /// Splits batches so that each part fits into one segment; usually there is one part.
+    /// Splits batches into runs that each fit into one segment. Usually there is one run.
     fn split_by_segment<'a>(&self, stored: &'a [(BatchHeader, u32)]) -> Vec<&'a [(BatchHeader, u32)]> {
         let limit = u64::from(self.config.segment_bytes);
         let mut runs = Vec::new();
@@ -270,7 +262,7 @@ impl Log {
         runs
     }
 
-    /// Writes batches whose offsets are decided: rolls if need be, one write, then everything that follows from it.
+    /// Appends batches that have their offsets: rolls if needed, writes once, and updates the indexes and state.
     /// Positions in `stored` are relative to the first byte of `parts`.
     fn append_batches(
         &mut self,
@@ -307,7 +299,7 @@ impl Log {
         Ok(rolled)
     }
 
-    /// The one write. The file is then either longer by all of it or, after an error, as long as before.
+    /// Writes to the active segment. The file grows by all of `parts`, or keeps its length after an error.
     fn write_to_segment(&mut self, parts: &[IoSlice<'_>]) -> Result<u32, LogFault> {
         self.sync_identity()?;
         let segment = self.active_segment().clone();
@@ -363,7 +355,8 @@ impl Log {
 /// The headers of fetched batches with their positions, and the markers among them.
 type FetchedBatches = (Vec<(BatchHeader, u32)>, Vec<Batch>);
 
-/// whole, intact, in order, and of no epoch that this follower does not know yet.
+/// checks that batches are complete, intact and in order, and stops at an epoch that this follower does not know
+/// yet.
 fn check_fetched(batches: &Bytes, leader_epoch: LeaderEpoch) -> Result<FetchedBatches, AppendRefusal> {
     let (mut stored, mut markers) = (Vec::new(), Vec::new());
     let mut position = 0_u32;
@@ -415,7 +408,7 @@ fn contains_marker(marker: &Batch, run: &[(BatchHeader, u32)]) -> bool {
     (first..=last).contains(&marker.header.base_offset)
 }
 
-/// A control batch of the leader's own, put together; it is a few bytes.
+/// Assembles a control batch that the leader writes. It has only a few bytes.
 fn control_batch(head: &[u8], records: &[u8]) -> Result<Vec<Batch>, AppendRefusal> {
     let bytes = Bytes::from([head, records].concat());
     let batch = Batch::parse(&bytes).map_err(|_| AppendRefusal::Malformed {

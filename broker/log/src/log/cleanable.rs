@@ -1,6 +1,6 @@
-//! When a log is to be compacted, and how far (L-35, L-36).
+//! Decides when a log needs compaction, and up to which offset (L-35, L-36).
 //!
-//! Must not: read more than a header of each segment, and that once: it is asked of every log, all the time.
+//! Must not: read more than one header per segment, or read it twice. This check runs constantly for every log.
 
 use std::ops::Range;
 
@@ -15,35 +15,35 @@ use crate::cleaner::{
 use crate::errors::LogFault;
 use ids::Offset;
 
-/// Why a log is to be cleaned now; the more urgent, the greater.
+/// The reason to compact a log now, in ascending order of urgency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CleaningReason {
     /// Tombstones or markers have been kept for `delete.retention.ms`.
     DeleteHorizon,
-    /// More of it than `min.cleanable.dirty.ratio` is dirty.
+    /// The dirty ratio exceeds `min.cleanable.dirty.ratio`.
     DirtyRatio,
     /// A record has waited longer than `max.compaction.lag.ms`.
     MaxLag,
 }
 
-/// How much there is to clean in a log.
+/// The part of a log that can be compacted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "LogToClean")]
 pub struct CleanableRange {
-    /// What was never cleaned, and may be.
+    /// The cleanable offsets that were never compacted.
     pub dirty: Range<Offset>,
-    /// Of the segments with such records.
+    /// The size of the segments with dirty records.
     pub dirty_bytes: u64,
-    /// Of those before them.
+    /// The size of the segments before them.
     pub clean_bytes: u64,
-    /// By how much the oldest of them is over `max.compaction.lag.ms`.
+    /// The time by which the oldest dirty record exceeds `max.compaction.lag.ms`.
     pub overdue_ms: u64,
-    /// Whether it is time.
+    /// `None` if no compaction is due.
     pub reason: Option<CleaningReason>,
 }
 
 impl CleanableRange {
-    /// The dirty part of both, in millionths.
+    /// Returns the dirty share of the dirty and clean bytes, in millionths.
     pub fn dirty_ratio_ppm(&self) -> u32 {
         let total = u128::from(self.dirty_bytes + self.clean_bytes);
         (u128::from(self.dirty_bytes) * 1_000_000).div_ceil(total.max(1)) as u32
@@ -51,7 +51,7 @@ impl CleanableRange {
 }
 
 impl Log {
-    /// What a checkpoint says of a log that is being opened. One that speaks of more than is there says nothing (L-35).
+    /// Restores the first dirty offset from the checkpoint. An offset beyond the recovery point is ignored (L-35).
     pub(crate) fn restore_cleaner_state(&mut self, upto: Offset, now: WallMs) {
         if upto <= self.recovery_point {
             self.cleaner_state.first_dirty_offset = upto;
@@ -59,16 +59,16 @@ impl Log {
         }
     }
 
-    /// Before this no key has two records; for the checkpoint.
+    /// Returns the first dirty offset, for the checkpoint. Below it, no key has two records.
     pub fn first_dirty_offset(&self) -> Offset {
         self.cleaner_state.first_dirty_offset
     }
 
-    /// Ends the segment that is written if it holds a record older than `max.compaction.lag.ms`, though nothing is appended.
-    /// Says whether a cleaning waits for a sync.
+    /// Rolls the active segment if it has a record older than `max.compaction.lag.ms`, even without an append. Returns
+    /// the sync that compaction is waiting for, if any.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn prepare_cleaning(&mut self, now: WallMs) -> Result<SyncAction, LogFault> {
         self.apply_pending_renames()?;
         if !self.config.cleanup.compacts() {
@@ -83,10 +83,10 @@ impl Log {
         })
     }
 
-    /// How much there is to clean; nothing where `cleanup.policy` does not compact.
+    /// Returns the cleanable range, or `None` if `cleanup.policy` does not compact.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn cleanable_range(
         &self,
         now: WallMs,
@@ -141,7 +141,8 @@ impl Log {
         }
     }
 
-    /// L-35. And it is durable: a power loss must not take a record for whose sake an older one went.
+    /// Returns true if a segment may be compacted (L-35). It must also be durable: a power loss must not take a record
+    /// that superseded a deleted one.
     fn is_cleanable(&self, index: usize, now: WallMs) -> Result<bool, LogFault> {
         let Some(next) = self.segments.get(index + 1) else {
             return Ok(false);
@@ -167,10 +168,10 @@ impl Log {
         }
     }
 
-    /// Hands out a cleaning if one is due and none is on its way. Until it is dropped, no segment is deleted.
+    /// Starts a compaction pass if one is due and none is running. No segment is deleted until the pass is dropped.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn start_cleaning(
         &mut self,
         now: WallMs,
@@ -206,7 +207,7 @@ impl Log {
         })))
     }
 
-    /// Takes note of a cleaning that is over, unless it was called off meanwhile.
+    /// Records a completed pass, unless it was cancelled meanwhile.
     pub fn finish_cleaning(&mut self, token: &CancelToken, stats: &CleanerStats) {
         if self.cleaner_state.is_current(token) {
             self.cleaner_state.first_dirty_offset = stats.end_offset;

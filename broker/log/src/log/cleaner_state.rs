@@ -1,36 +1,36 @@
-//! How far a log is compacted, and whether the cleaning that is on its way is still wanted.
+//! The compaction progress of a log, and the cancellation of its running pass.
 
 use host::WallMs;
 
 use crate::cleaner::CancelToken;
 use ids::Offset;
 
-/// What the owner knows of the compaction of its log.
+/// The owner's compaction state of a log.
 #[derive(Debug, Default)]
 pub(super) struct CleanerState {
-    /// Before this no key has two records. Never behind the recovery point.
+    /// Below this offset, no key has two records. Never above the recovery point.
     pub first_dirty_offset: Offset,
     pub delete_horizon: DeleteHorizon,
     pub cancel_token: CancelToken,
 }
 
-/// When the last tombstone or marker in the clean part may go.
+/// The time when the last tombstone or marker in the clean part may be removed.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) enum DeleteHorizon {
     #[default]
     None,
     At(WallMs),
-    /// Somebody else cleaned, and before this time.
+    /// An earlier process compacted the log, at some point before this time.
     SetBefore(WallMs),
 }
 
 impl CleanerState {
-    /// A cleaning that is on its way knows a log that is no more.
+    /// Cancels the running pass, whose view of the log is outdated.
     pub(super) fn abort(&mut self) {
         std::mem::take(&mut self.cancel_token).cancel();
     }
 
-    /// Everything from `end` on is gone.
+    /// Records that the log was truncated to `end`.
     pub(super) fn truncate_to(&mut self, end: Offset) {
         self.abort();
         self.first_dirty_offset = self.first_dirty_offset.min(end);

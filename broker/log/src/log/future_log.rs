@@ -1,8 +1,9 @@
-//! Moving a log to another log directory while it is used: its files are copied beside it, and it goes on in the copy.
+//! Moves a log to another log directory while it is in use, by copying its files and then switching to the copy
+//! (Kafka's future log).
 //!
-//! Any thread copies, piece by piece, whatever the log holds just then; what was cut or cleaned meanwhile is copied again. The
-//! owner copies the last bit. Only then does the copy say whose it is, so no start takes a part of a log for one (L-1).
-//! Must not: write to the directory that the log leaves, which may be full.
+//! Any thread copies the log's current contents chunk by chunk. Segments that are truncated or compacted meanwhile are
+//! copied again. The owner copies the remainder. Only then does the copy get its topic ID, so startup never mistakes a
+//! partial copy for a log (L-1). Must not: write to the source directory, which may be full.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -21,12 +22,12 @@ use crate::producer_state::snapshot;
 use crate::segment::Segment;
 use ids::{Offset, TopicId};
 
-/// What the owner copies itself at most; its other logs wait meanwhile.
+/// The most that the owner copies itself. Its other logs wait meanwhile.
 const FINAL_COPY_BYTES: u64 = 4 << 20;
-/// A copy leaves so much room on its disk, or as much as it has taken.
+/// A copy leaves as much free disk space as it has used, up to this amount.
 const RESERVED_DISK_BYTES: u64 = 64 << 20;
 
-/// The copy of a log, as far as it has come.
+/// A copy of a log that is in progress.
 #[derive(Debug)]
 pub struct FutureLog {
     host: LogHost,
@@ -36,28 +37,28 @@ pub struct FutureLog {
 
 #[derive(Debug)]
 struct CopiedSegment {
-    /// One that was cut or cleaned is another one.
+    /// Truncation or compaction replaces this `Segment`, which makes the copy stale.
     original: Arc<Segment>,
     size: u32,
-    /// It is not written any more, and all its files are durable in the copy.
+    /// True if the segment is inactive and all its files are durable in the copy.
     is_complete: bool,
 }
 
-/// How far a copy has come.
+/// The progress of a copy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CopyProgress {
     /// Bytes that this step copied.
     pub step_bytes: u64,
-    /// Bytes of the copy.
+    /// The total size of the copy.
     pub size_bytes: u64,
-    /// About where it ends: at the beginning of the segment that is being copied.
+    /// The approximate end of the copy: the base offset of the segment that is being copied.
     pub upto: Offset,
-    /// It has all that the log had, durably: time for [`Log::complete_copy`].
+    /// True if the copy durably has everything that the log had. Call [`Log::complete_copy`] next.
     pub has_caught_up: bool,
 }
 
 impl FutureLog {
-    /// Nothing is copied yet into `dir`, which exists and is empty.
+    /// Starts a copy into `dir`, which must exist and be empty.
     pub fn new(host: &LogHost, dir: &Path) -> FutureLog {
         FutureLog {
             host: host.clone(),
@@ -66,14 +67,14 @@ impl FutureLog {
         }
     }
 
-    /// Copies up to `size_bytes_max` more. Blocks as long as the disks take; may run on any thread.
+    /// Copies up to `max_bytes` more. Blocks on the disks, and may run on any thread.
     ///
     /// # Errors
-    /// Faults of either disk. The copy is of no use then.
+    /// I/O errors of either disk. The copy is then unusable.
     pub fn advance(&mut self, log: &ReadView, max_bytes: u32) -> Result<CopyProgress, LogFault> {
         let current = log.current.load_full();
         match self.step(&current, max_bytes) {
-            // What could not be read is no part of the log any more.
+            // The unreadable file is no longer part of the log.
             Err(fault) if !fault.path().starts_with(&self.dir) && log.newer_than(&current).is_some() => {
                 Ok(self.progress(&current, 0))
             }
@@ -164,7 +165,7 @@ impl FutureLog {
         Ok(file)
     }
 
-    /// With their time: retention may go by it.
+    /// Syncs the copied records with the original modification time, which retention may use.
     fn sync_records(&self, segment: &Segment, file: &dyn File) -> Result<(), LogFault> {
         let modified = segment.log.get_uncached()?.modified();
         let modified = modified.map_err(LogFault::io("stat", segment.log.path()))?;
@@ -172,7 +173,7 @@ impl FutureLog {
             .map_err(LogFault::io("sync a file in", &self.dir))
     }
 
-    /// Its indexes, and the producers as they were where it begins.
+    /// Copies a segment's indexes, and the producer snapshot at its base offset.
     fn copy_sidecar_files(&self, segment: &Segment) -> Result<(), LogFault> {
         for (suffix, bytes) in segment.index_contents()? {
             self.write_synced(&file_name(segment.base, suffix), &bytes)?;
@@ -196,16 +197,16 @@ impl FutureLog {
     }
 }
 
-/// Proof that a copy is the log, durably, as long as nothing is done to the log. Give it to [`Log::switch_to_future`].
+/// Proof that a copy is complete and durable. It is valid until the log changes. Pass it to [`Log::switch_to_future`].
 #[derive(Debug)]
 #[must_use = "the log moves only in Log::switch_to_future"]
 pub struct CompletedCopy(());
 
 impl Log {
-    /// Copies what is left, unless that has become much again.
+    /// Copies the remainder. Returns `None` if too much is left to copy.
     ///
     /// # Errors
-    /// Faults of either disk. The copy is of no use then, and must be removed.
+    /// I/O errors of either disk. The copy is then unusable, and must be removed.
     pub fn complete_copy(
         &mut self,
         copy: &mut FutureLog,
@@ -237,11 +238,11 @@ impl Log {
         Ok(Some(CompletedCopy(())))
     }
 
-    /// Goes on in a copy, which `rename` gives the path `dir`, taking the present one away. Readers wait meanwhile where they
-    /// find a file missing.
+    /// Switches the log to its copy. `rename` moves the copy to `dir` and renames the current directory away. Readers
+    /// that find a file missing wait meanwhile.
     ///
     /// # Errors
-    /// Those of `rename`, which must have undone what it did. The log is then where it was.
+    /// Errors from `rename`, which must have undone its changes. The log then stays where it was.
     pub fn switch_to_future(
         &mut self,
         _: CompletedCopy,
@@ -259,12 +260,12 @@ impl Log {
             self.dir = dir.to_owned();
             self.mark_all_durable();
         }
-        // Whoever missed a file asks again, also where all is as it was.
+        // A reader that missed a file retries, even if the rename was undone.
         self.publish_segments(self.segments.clone().into());
         renamed
     }
 
-    /// Whatever was owed to the disk, or is on its way there, concerns files that are left.
+    /// Discards pending and in-flight syncs, which apply only to the old files.
     fn mark_all_durable(&mut self) {
         self.generation += 1;
         self.sync_state = Arc::default();

@@ -1,4 +1,4 @@
-//! The leader epochs of a log, as readers see them and as `leader-epoch-checkpoint` says.
+//! Maintains a log's leader epochs, both for readers and in `leader-epoch-checkpoint`.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -13,9 +13,9 @@ use crate::leader_epoch_cache::{EpochChange, LeaderEpochCache};
 use ids::{LeaderEpoch, Offset};
 
 impl Log {
-    /// Notes that this leader epoch begins at the log end (L-54). An epoch that is not newer than the latest changes
-    /// nothing. Readers see it at once; the file is told with the first record of the epoch. An epoch without a record is
-    /// forgotten by a restart anyway (L-20), and a broker may begin to lead thousands of logs in one moment.
+    /// Records that this leader epoch starts at the log end offset (L-54). An epoch that is not newer than the latest
+    /// is ignored. Readers see it immediately, but the file is written only with the epoch's first record. A restart
+    /// discards an epoch without records anyway (L-20), and a broker may become leader of thousands of logs at once.
     pub fn assign_epoch_start(&mut self, epoch: LeaderEpoch) {
         if let Some(epochs) = self.epochs_with(epoch, self.bounds.log_end) {
             self.epochs = Arc::new(epochs);
@@ -24,8 +24,8 @@ impl Log {
         }
     }
 
-    /// Makes sure that the file has an epoch before its first record is written, whether it began with
-    /// [`Log::assign_epoch_start`] or begins with this record.
+    /// Ensures that the file has an epoch before its first record is written, whether the epoch started with
+    /// [`Log::assign_epoch_start`] or starts with this record.
     pub(super) fn write_epoch(&mut self, epoch: LeaderEpoch, start: Offset) -> Result<(), LogFault> {
         match (self.epochs_with(epoch, start), self.epoch_checkpoint) {
             (Some(epochs), _) => self.replace_epochs(epochs),
@@ -34,7 +34,7 @@ impl Log {
         }
     }
 
-    /// The history with one more epoch, if it is newer than all of them.
+    /// Returns the cache with one more epoch, if that epoch is newer than all others.
     fn epochs_with(&self, epoch: LeaderEpoch, start: Offset) -> Option<LeaderEpochCache> {
         if self.epochs.latest().is_some_and(|latest| epoch <= latest) {
             return None;
@@ -43,7 +43,7 @@ impl Log {
         (epochs.assign(epoch, start) == EpochChange::Changed).then_some(epochs)
     }
 
-    /// Writes the history down and shows it to readers. It is not synced here: after a power loss it can be built again
+    /// Writes the epochs and publishes them to readers. The file is not synced here, because recovery can rebuild it
     /// from the batches.
     fn replace_epochs(&mut self, epochs: LeaderEpochCache) -> Result<(), LogFault> {
         let path = write_epochs(&*self.host.disk, &self.dir, &epochs)?;
@@ -54,9 +54,8 @@ impl Log {
         Ok(())
     }
 
-    /// Shows a history from which the oldest or the newest epochs are gone. Where a full disk has no room for it, the file is
-    /// told with the next record: deleting records is what makes room, and a restart forgets what lies before the log's start
-    /// and behind its end anyway.
+    /// Publishes a cache whose oldest or newest epochs were removed. On a full disk, the file is written with the next
+    /// record instead. Deleting records is what frees space, and a restart discards epochs outside the log anyway.
     pub(super) fn truncate_epochs(&mut self, epochs: LeaderEpochCache) -> Result<(), LogFault> {
         match self.replace_epochs(epochs.clone()) {
             Err(fault) if fault.is_retriable() => {
@@ -69,7 +68,7 @@ impl Log {
     }
 }
 
-/// Replaces the file.
+/// Replaces `leader-epoch-checkpoint`, and returns its path.
 pub(crate) fn write_epochs(
     disk: &dyn Disk,
     dir: &Path,

@@ -1,7 +1,8 @@
-//! The log of one partition, as its one owner sees it: its parts, its bounds, and what readers get to see.
+//! The log of one partition as its single owner sees it: segments, offsets, and the snapshot for readers. Kafka's
+//! equivalent is `UnifiedLog`.
 //!
-//! Appending, cutting, deleting, cleaning and syncing are in modules of their own, and so is what readers do without the owner. Must
-//! not: know who asks, or wait for a disk beyond the one write of an append.
+//! Appending, truncation, retention, compaction, syncing and reading have their own modules. Must not: know the client,
+//! or wait for a disk beyond the single write of an append.
 
 mod active;
 mod append;
@@ -68,57 +69,57 @@ pub struct Log {
     dir: PathBuf,
     config: LogConfig,
     topic_id: Option<TopicId>,
-    /// Oldest first, never empty; the last one is being written.
+    /// Oldest first, and never empty. The last one is active.
     segments: Vec<Arc<Segment>>,
     active: ActiveSegment,
     bounds: LogBounds,
-    /// Everything before is durable.
+    /// Everything below this offset is durable.
     recovery_point: Offset,
     epochs: Arc<LeaderEpochCache>,
     epoch_checkpoint: EpochCheckpointState,
     producers: ProducerStateTable,
     guards: VerificationGuards,
-    /// What `txnindex-checkpoint` says.
+    /// The contents of `txnindex-checkpoint`.
     txn_checksums: TxnIndexChecksums,
-    /// The newest snapshot of the producers stands at this offset.
+    /// The offset of the newest producer snapshot.
     snapshot_offset: Option<Offset>,
     unsynced: UnsyncedFiles,
-    /// Raised when something is cut off: what was synced before then says nothing about what comes after.
+    /// Incremented on truncation, which invalidates syncs that started earlier.
     generation: u64,
     identity_state: IdentityState,
     sidecar_state: SidecarState,
     sync_state: Arc<SyncState>,
     cleaner_state: CleanerState,
-    /// What a replacement of segments still has to do, in order; nothing, unless the disk refused.
+    /// The remaining renames of a segment replacement, in order. Empty unless a rename failed.
     pending_renames: VecDeque<PendingRename>,
     published: Arc<ArcSwap<LogSnapshot>>,
-    /// Held while the directory has another name than readers know.
+    /// Held while the directory's name differs from the one that readers know.
     rename_lock: Arc<Mutex<()>>,
 }
 
-/// How safe it is whose directory this is.
+/// The durability of the directory's `partition.metadata`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum IdentityState {
-    /// A power loss may take it, and with it nothing else.
+    /// Not synced yet. A power loss may remove it, but the log has no records to lose.
     Written,
     Durable,
 }
 
-/// What `leader-epoch-checkpoint` says.
+/// The state of `leader-epoch-checkpoint`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EpochCheckpointState {
-    /// Every epoch, or at least every one that has a record.
+    /// The file has at least every epoch that has a record.
     Current,
-    /// It lacks the newest epoch, which has no record yet, or what a full disk had no room for.
+    /// The file lacks the newest epoch, which has no record yet, or a change that did not fit on a full disk.
     Stale,
 }
 
-/// Whether the disk has the small files once they are synced.
+/// The reliability of syncing the sidecar files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SidecarState {
-    /// It has.
+    /// A sync makes them durable.
     Trusted,
-    /// An earlier process wrote them, and a sync of its may have failed: only what is written again can be synced.
+    /// An earlier process wrote them, and its sync may have failed. They must be rewritten before a sync is reliable.
     NeedsRewrite,
 }
 
@@ -131,7 +132,7 @@ impl std::fmt::Debug for Log {
     }
 }
 
-/// A file that is still to get its name.
+/// A file rename that has not been done yet.
 #[derive(Debug)]
 struct PendingRename {
     from: PathBuf,
@@ -139,11 +140,11 @@ struct PendingRename {
 }
 
 impl Log {
-    /// Creates an empty log in a directory that does not exist yet. Its identity becomes durable before the first append
-    /// (L-1): a topic may have thousands of partitions, and a sync for each would take minutes.
+    /// Creates an empty log in a new directory. Its `partition.metadata` is synced only before the first append (L-1):
+    /// a topic may have thousands of partitions, and a sync for each would take minutes.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn create(
         host: &LogHost,
         dir: &Path,
@@ -184,19 +185,19 @@ impl Log {
         }))
     }
 
-    /// Makes durable whose directory it is, where nothing was written into it yet.
+    /// Makes `partition.metadata` and the directory durable before the first append.
     fn sync_identity(&mut self) -> Result<(), LogFault> {
         if self.identity_state == IdentityState::Durable {
             return Ok(());
         }
         let path = self.dir.join(PARTITION_METADATA);
-        // An earlier process may have had a failed sync, and what is read may never have been on the disk.
+        // A sync of an earlier process may have failed, so the cached contents may never have reached the disk.
         if self.sidecar_state == SidecarState::NeedsRewrite {
             self.rewrite_sidecar_file(path.clone())?;
         }
         let disk = &*self.host.disk;
         match disk.open(&path, OpenMode::Write) {
-            // Of a directory that an earlier version of this program, or somebody else, made.
+            // An earlier version of Millrace, or another program, created the directory.
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => {}
             opened => opened
                 .and_then(|file| file.sync_data())
@@ -214,7 +215,7 @@ impl Log {
 
     pub(crate) fn from_parts(parts: LogParts) -> Log {
         let epochs = Arc::new(parts.epochs);
-        // Whatever has a record had its identity made durable before.
+        // The identity of a log with records was synced before its first append.
         let identity = match parts.segments.iter().all(|segment| segment.size() == 0) {
             true => IdentityState::Written,
             false => IdentityState::Durable,
@@ -256,22 +257,23 @@ impl Log {
         }
     }
 
-    /// The topic that the directory belongs to; `None` if its `partition.metadata` is missing or unreadable.
+    /// Returns the topic ID, or `None` if `partition.metadata` is missing or unreadable.
     pub fn topic_id(&self) -> Option<TopicId> {
         self.topic_id
     }
 
-    /// The directory.
+    /// Returns the log's directory.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// The configuration.
+    /// Returns the log's configuration.
     pub fn config(&self) -> &LogConfig {
         &self.config
     }
 
-    /// Replaces the configuration; it counts from the next append. A cleaning by other rules ends (BC-101).
+    /// Replaces the configuration, effective from the next append. A change of the compaction settings cancels a
+    /// running pass (BC-101).
     pub fn update_config(&mut self, config: LogConfig) {
         if (config.cleanup, config.compaction) != (self.config.cleanup, self.config.compaction) {
             self.cleaner_state.abort();
@@ -279,7 +281,7 @@ impl Log {
         self.config = config;
     }
 
-    /// The reading side.
+    /// Returns a handle for readers.
     pub fn view(&self) -> ReadView {
         ReadView {
             current: self.published.clone(),
@@ -287,27 +289,27 @@ impl Log {
         }
     }
 
-    /// All bounds.
+    /// Returns the log's boundary offsets.
     pub fn bounds(&self) -> LogBounds {
         self.bounds
     }
 
-    /// First readable offset.
+    /// Returns the log start offset.
     pub fn log_start(&self) -> Offset {
         self.bounds.log_start
     }
 
-    /// Behind the last record.
+    /// Returns the log end offset.
     pub fn log_end(&self) -> Offset {
         self.bounds.log_end
     }
 
-    /// Everything before is durable.
+    /// Returns the recovery point, below which everything is durable.
     pub fn recovery_point(&self) -> Offset {
         self.recovery_point
     }
 
-    /// The newest leader epoch.
+    /// Returns the newest leader epoch.
     pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
         self.epochs.latest()
     }
@@ -319,10 +321,10 @@ impl Log {
         }
     }
 
-    /// Sets the watermark and the last stable offset that readers see.
+    /// Publishes the high watermark and the last stable offset to readers.
     ///
     /// # Panics
-    /// If not `last_stable ≤ high_watermark ≤ log_end`: the caller's rules are broken.
+    /// Unless `last_stable ≤ high_watermark ≤ log_end`, which indicates a bug in the caller.
     pub fn publish(&mut self, high_watermark: Offset, last_stable: Offset) {
         assert!(
             high_watermark <= self.bounds.log_end,
@@ -338,8 +340,8 @@ impl Log {
         self.publish_snapshot();
     }
 
-    /// The last stable offset under a watermark: before the first transaction that is open, or that was decided at or
-    /// behind the watermark; at least the log start (F-7).
+    /// Returns the last stable offset for a high watermark: the start of the first transaction that is open, or whose
+    /// marker is at or above the high watermark. It is at least the log start offset (F-7).
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
         let unstable = self
             .producers
@@ -381,22 +383,22 @@ impl Log {
         self.segments.last().expect("a log always has a segment")
     }
 
-    /// Forgets producers that have been silent for too long (T-9). Returns how many.
+    /// Expires idle producers (T-9), and returns their number.
     pub fn expire_producers(&mut self, now: WallMs) -> usize {
         self.guards.expire(now, self.config.producer_id_expiration_ms);
         self.producers.expire(now, self.config.producer_id_expiration_ms)
     }
 
-    /// Whether a file of a segment is open.
+    /// Returns true if any segment file is open.
     pub fn has_open_files(&self) -> bool {
         self.segments.iter().any(|segment| segment.log.is_open())
     }
 
-    /// As [`Log::release_idle`], for one of thousands that were just opened: the indexes of one short segment stay in memory until
-    /// it is synced or closed.
+    /// Like [`Log::release_idle`], for one of thousands of logs that were just opened. The indexes of a single short
+    /// segment stay in memory until the log is synced or closed.
     ///
     /// # Errors
-    /// The same.
+    /// As for [`Log::release_idle`].
     pub fn release_after_open(&mut self) -> Result<(), LogFault> {
         match self.segments.as_slice() {
             [only] if only.is_short() => only.release(),
@@ -405,11 +407,11 @@ impl Log {
         Ok(())
     }
 
-    /// Gives back file handles and cached indexes; the next read or append opens what it needs.
+    /// Releases file handles and cached indexes. The next read or append reopens what it needs.
     ///
     /// # Errors
-    /// Faults of the disk: index entries are written first. Those that a full disk has no room for stay in memory; every
-    /// handle is given back all the same.
+    /// I/O errors from writing index entries first. Entries that do not fit on a full disk stay in memory, and all
+    /// handles are released anyway.
     pub fn release_idle(&mut self) -> Result<(), LogFault> {
         self.apply_pending_renames()?;
         let mut released = Ok(());
@@ -422,7 +424,7 @@ impl Log {
     }
 }
 
-/// What a log is put together from.
+/// The parts from which a [`Log`] is built.
 pub(crate) struct LogParts {
     pub host: LogHost,
     pub dir: PathBuf,

@@ -1,8 +1,8 @@
-//! Putting cleaned segments in the place of the old ones (L-42).
+//! Replaces old segments with compacted ones (L-42).
 //!
-//! Readers change over at one moment, to files that are open. The names follow in the order that is drawn in
-//! `recovery/swap.rs`, which Kafka has too: wherever that stops, a start finds either log. Must not: wait for the
-//! disk; freeing the room of a large file is left to whoever cleans.
+//! Readers switch atomically to files that are already open. The files are then renamed in Kafka's order, shown in
+//! `recovery/swap.rs`, so that recovery finds either the old or the new log after a crash at any step. Must not: wait
+//! for the disk; the cleaner's thread removes the large old files.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -24,11 +24,11 @@ pub struct ReplacedFiles {
 }
 
 impl ReplacedFiles {
-    /// Makes the new names durable and removes the old files; readers that have one open go on. Blocks as long as the disk
-    /// takes; may run on any thread.
+    /// Makes the new names durable and removes the old files. Readers with open handles are unaffected. Blocks on the
+    /// disk, and may run on any thread.
     ///
     /// # Errors
-    /// Faults of the disk. What stays goes at the next start.
+    /// I/O errors. Leftover files are removed at the next startup.
     pub fn remove(self) -> Result<(), LogFault> {
         let disk = &*self.host.disk;
         disk.sync_dir(&self.dir)
@@ -40,11 +40,11 @@ impl ReplacedFiles {
 }
 
 impl Log {
-    /// Takes what a cleaning has written. What is left of `replacement` is for whoever cleans to drop.
+    /// Swaps in the output of a compaction pass. The cleaner's thread should drop the rest of `replacement`.
     ///
     /// # Errors
-    /// `Cancelled` if the log is not the one that was cleaned any more. After a fault of the disk it may have the new segments
-    /// already, and gives them their names when it can.
+    /// `Cancelled` if the log has changed since the pass started. After an I/O error the log may already use the new
+    /// segments, and retries their renames later.
     pub fn replace_segments(
         &mut self,
         replacement: &mut SegmentReplacement,
@@ -62,7 +62,7 @@ impl Log {
             self.segments[indexes.clone()].iter().zip(&*old).all(is_present),
             "source segments stay in the log until they are replaced"
         );
-        // They are durable. A note that could not be removed then would pass the gaps off for lost records.
+        // The segments are durable. A leftover roll marker would make compaction gaps look like lost records.
         for source in &*old {
             remove_if_exists(
                 &*self.host.disk,
@@ -84,14 +84,14 @@ impl Log {
         })
     }
 
-    /// Returns what the old files will be called.
+    /// Queues the renames of a replacement. Returns the paths that the old files will have.
     fn queue_renames(&mut self, old: &[SourceSegment], new: &[Arc<Segment>]) -> Vec<PathBuf> {
         let files = |segment: &Arc<Segment>| Segment::paths(&self.dir, segment.base);
         let rename = |path: PathBuf, from: &str, to: &str| PendingRename {
             from: with_suffix(&path, from),
             to: with_suffix(&path, to),
         };
-        // The producers at the first offset are still what they were; the others belong to no segment any more.
+        // The producer snapshot at the first base offset is still valid. The others no longer match a segment.
         let snapshots = old[1..]
             .iter()
             .map(|source| self.dir.join(file_name(source.segment.base, ".snapshot")));
@@ -124,13 +124,13 @@ impl Log {
         removed.iter().map(|path| with_suffix(path, DELETED)).collect()
     }
 
-    /// Gives files the names that they are owed. Comes before anything else is done to older segments, and before their handles
-    /// are given back: until then they cannot be opened again.
+    /// Performs the pending renames. Call it before any other operation on older segments and before releasing their
+    /// handles, because they cannot be reopened until then.
     pub(super) fn apply_pending_renames(&mut self) -> Result<(), LogFault> {
         while let Some(PendingRename { from, to }) = self.pending_renames.front() {
             self.unsynced.dir_state = DirState::Changed;
             match self.host.disk.rename(from, to) {
-                // Not every segment has aborted transactions, or a snapshot. Without records there is no segment.
+                // A transaction index or a snapshot may be missing, but the `.log` file must exist.
                 Err(e) if e.kind() == std::io::ErrorKind::NotFound && !is_log_file(from) => {}
                 renamed => renamed.map_err(LogFault::io("rename", from))?,
             }

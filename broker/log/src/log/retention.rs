@@ -1,6 +1,6 @@
-//! Deleting old segments: by a raised log start, by size, by age (L-30 to L-33).
+//! Deletes old segments by log start offset, size and age (L-30 to L-33).
 //!
-//! Must not: delete what is not committed, or part of a segment.
+//! Must not: delete uncommitted records, or part of a segment.
 
 use std::path::PathBuf;
 
@@ -16,22 +16,20 @@ use ids::Offset;
 /// A segment that was deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeletedSegment {
-    /// Its base offset.
     pub base: Offset,
-    /// Its size.
     pub size_bytes: u32,
-    /// Why it went.
     pub reason: DeletionReason,
-    /// Its files, renamed; to be removed after `file.delete.delay.ms`.
+    /// The renamed files, to be removed after `file.delete.delay.ms`.
     pub paths: Vec<PathBuf>,
 }
 
 impl Log {
-    /// Deletes the segments that retention allows, oldest first; the log start moves up to the first that stays. Their
-    /// files are renamed; the caller removes the returned paths after `file.delete.delay.ms`. None goes during a cleaning.
+    /// Deletes the segments that retention allows, oldest first, and raises the log start offset to the first remaining
+    /// segment. The files are only renamed; the caller removes the returned paths after `file.delete.delay.ms`. Nothing
+    /// is deleted during a compaction pass.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn delete_old_segments(&mut self, now: WallMs) -> Result<Vec<DeletedSegment>, LogFault> {
         if self.cleaner_state.is_being_cleaned() {
             return Ok(Vec::new());
@@ -47,7 +45,7 @@ impl Log {
         let mut reasons = deletable_segments(&self.segments, self.bounds, limits, now)?;
         if reasons.len() == self.segments.len() {
             match self.roll_for_deletion(now) {
-                // On a full disk the others go all the same: that makes room for it.
+                // On a full disk, delete the other segments anyway. That frees space for the roll.
                 Err(fault) if fault.is_retriable() => drop(reasons.pop()),
                 rolled => rolled?,
             }
@@ -81,7 +79,7 @@ impl Log {
         Ok(deleted)
     }
 
-    /// Renames the files of a segment that is no longer part of the log; readers that have them open go on.
+    /// Renames the files of a deleted segment. Readers with open handles are unaffected.
     fn rename_segment_files(&mut self, segment: &Segment) -> Result<Vec<PathBuf>, LogFault> {
         self.unsynced.dir_state = DirState::Changed;
         let snapshot = self.dir.join(file_name(segment.base, ".snapshot"));

@@ -1,4 +1,4 @@
-//! Which segments retention lets go (L-30, L-31). The log deletes by it, and a reader asks what other limits would delete.
+//! Selects the segments that retention deletes (L-30, L-31). Readers also use it to preview the effect of other limits.
 
 use std::sync::Arc;
 
@@ -9,19 +9,19 @@ use crate::errors::LogFault;
 use crate::segment::Segment;
 use ids::Offset;
 
-/// Why a segment may go.
+/// The reason why a segment is deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "SegmentDeletionReason")]
 pub enum DeletionReason {
-    /// All its records are below the log start.
+    /// All its records are below the log start offset.
     LogStart,
-    /// The log is larger than `retention.bytes` without it.
+    /// The log still has at least `retention.bytes` without this segment.
     Size,
     /// Its newest record is older than `retention.ms`.
     Age,
 }
 
-/// `None` is no limit.
+/// The retention limits of a log. `None` is unlimited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RetentionLimits {
     /// `retention.bytes`.
@@ -31,10 +31,10 @@ pub struct RetentionLimits {
 }
 
 impl ReadView {
-    /// How many bytes these limits would delete now.
+    /// Returns the number of bytes that these limits would delete now.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn expiring_bytes(&self, limits: RetentionLimits, now: WallMs) -> Result<u64, LogFault> {
         let _no_renames = self.rename_lock.lock();
         let snapshot = self.current.load();
@@ -46,7 +46,7 @@ impl ReadView {
     }
 }
 
-/// The rules by which the oldest segments go, one per segment: all by log start, then by size, then by age.
+/// Returns one reason for each of the oldest segments to delete: first by log start offset, then by size, then by age.
 pub(super) fn deletable_segments(
     segments: &[Arc<Segment>],
     bounds: LogBounds,
@@ -55,14 +55,14 @@ pub(super) fn deletable_segments(
 ) -> Result<Vec<DeletionReason>, LogFault> {
     let end_of =
         |index: usize| -> Offset { segments.get(index + 1).map_or(bounds.log_end, |next| next.base) };
-    // Everything in it is committed, and it is not the empty last one.
+    // A candidate is fully committed, and is not the empty active segment.
     let candidate = |index: usize| {
         let segment = segments.get(index)?;
         let is_empty_last = index + 1 == segments.len() && segment.size() == 0;
         (end_of(index) <= bounds.high_watermark && !is_empty_last).then_some(segment)
     };
     let mut reasons = Vec::new();
-    // The one that is written, too, once everything in it is deleted: it may be what fills the disk.
+    // This includes the active segment once all its records are deleted, because it may be what fills the disk.
     while candidate(reasons.len()).is_some() && end_of(reasons.len()) <= bounds.log_start {
         reasons.push(DeletionReason::LogStart);
     }

@@ -1,11 +1,11 @@
-//! Writing again what may never have reached the disk.
+//! Rewrites data that may never have reached the disk.
 //!
-//! A sync that fails tells so once. The kernel then calls the pages clean: they are read as if nothing had happened, every later
-//! sync succeeds, and a loss of power takes them. Nobody can tell such pages from others. So whoever cannot vouch for every sync
-//! since the recovery point, as a process that starts after one that did not end in order, writes everything behind that point
-//! again, in place, from what it reads and checks, before anybody relies on it.
+//! A failed sync reports its error only once. The kernel then marks the pages clean: reads return them, every later
+//! sync succeeds, and a power loss discards them. Such pages cannot be told from others. So whenever a sync since the
+//! recovery point may have failed, as after an unclean shutdown, the log reads and verifies everything above the
+//! recovery point and rewrites it in place before anything relies on it.
 //!
-//! Must not: hold more than a piece of a segment in memory.
+//! Must not: hold more than one chunk of a segment in memory.
 
 use std::sync::Arc;
 
@@ -14,23 +14,24 @@ use crate::errors::LogFault;
 use crate::segment::{ReadAhead, ScanError, Segment};
 use ids::Offset;
 
-/// So much is written at a time. No page of Linux is larger, and all lie at multiples of their size.
+/// The size of each write. No Linux page is larger, and pages are aligned to their size.
 const CHUNK_BYTES: u64 = 2 << 20;
 
 impl Log {
-    /// Whether a sync of this log failed: what was written since the recovery point may not be on the disk, whatever later
-    /// syncs say. Only [`Log::rewrite_unsynced`] ends that, or the next start.
+    /// Returns true if a sync of this log has failed. Data above the recovery point may then be missing from the disk,
+    /// even if later syncs succeed. Only [`Log::rewrite_unsynced`] or a restart clears this state.
     pub fn needs_rewrite(&self) -> bool {
         self.sync_state.has_failed()
     }
 
-    /// Makes everything durable after a sync that failed: writes it again and syncs it. For one that failed because something
-    /// ran out, which comes back.
+    /// Rewrites and syncs all unsynced data after a failed sync. Use it when the sync failed because a resource ran out
+    /// temporarily.
     ///
     /// # Errors
-    /// The disk's; the log then is in doubt as before. `Corrupt` where the pages are gone: the next start cuts there.
+    /// I/O errors, after which the log still needs a rewrite. `Corrupt` if the pages are lost; the next startup
+    /// truncates the log there.
     pub fn rewrite_unsynced(&mut self) -> Result<(), LogFault> {
-        // Of what syncs say that are on their way nothing counts any more.
+        // Invalidate the results of in-flight syncs.
         self.generation += 1;
         self.sidecar_state = SidecarState::NeedsRewrite;
         for segment in &self.segments[self.first_unsynced()..] {
@@ -48,8 +49,9 @@ impl Log {
         result
     }
 
-    /// Makes safe what a start found, before anybody sees it, unless it follows an orderly stop: then there is no point to
-    /// recover from. Where nothing lies behind that point, nothing is written: there may be ten thousand such logs.
+    /// Rewrites recovered data before any reader sees it. `from` is `None` after a clean shutdown, which needs no
+    /// rewrite. Nothing is written if there is no data above the recovery point, because there may be ten thousand such
+    /// logs.
     pub(crate) fn rewrite_recovered(
         &mut self,
         from: Option<Offset>,
@@ -66,15 +68,15 @@ impl Log {
         Ok(())
     }
 
-    /// Writes the records behind the recovery point again, and syncs them. The recovery point stays: the small files and the
-    /// indexes follow with the next sync job, and a start before that makes them again.
+    /// Rewrites and syncs the records above the recovery point. The recovery point does not move: the next sync job
+    /// covers the indexes and sidecar files, and a restart before then rebuilds them.
     pub(crate) fn rewrite_records(&mut self) -> Result<(), LogFault> {
         #[cfg(feature = "mutants")]
         if crate::mutants::unsynced_trusted_after_restart() {
             return Ok(());
         }
         for segment in &self.segments[self.first_unsynced()..] {
-            // A handle from before may have been told of a failure already, or not yet.
+            // An old handle may or may not have seen the sync error already, so use a new one.
             segment.log.release();
             rewrite_segment(segment, self.recovery_point)?;
         }
@@ -84,7 +86,7 @@ impl Log {
             .map_err(LogFault::io("sync", &self.dir))
     }
 
-    /// The place of the oldest segment that may have something behind the recovery point.
+    /// Returns the index of the oldest segment that may have data above the recovery point.
     pub(super) fn first_unsynced(&self) -> usize {
         let count = self
             .segments
@@ -93,8 +95,8 @@ impl Log {
     }
 }
 
-/// Only a page that was forgotten is written as a new one: ext4 has no place on the disk for one that it failed to write, and
-/// writes it to nowhere, without a word. So each piece is taken into memory first.
+/// Rewrites a segment, reading each chunk into memory and evicting its pages first. ext4 has no disk block for a page
+/// whose write failed, and silently discards later writes to it. Only an evicted page is written as a new one.
 fn rewrite_segment(segment: &Segment, from: Offset) -> Result<(), LogFault> {
     let first = segment
         .find(from, segment.size())
@@ -120,7 +122,7 @@ fn rewrite_segment(segment: &Segment, from: Offset) -> Result<(), LogFault> {
     }
 }
 
-/// What was written again may have been read from the disk since it was checked.
+/// Verifies the rewritten batches, which may have been reread from disk since they were last checked.
 fn verify_checksums(segment: &Segment, from: u32) -> Result<(), LogFault> {
     let mut scanner = segment.scan(from, segment.size(), ReadAhead::Large)?;
     while let Some((position, batch)) = scanner.next_batch().map_err(ScanError::into_fault)? {

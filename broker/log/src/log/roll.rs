@@ -1,4 +1,4 @@
-//! When a segment ends and the next one begins (L-11 to L-15).
+//! Segment rolling: when the active segment ends and a new one starts (L-11 to L-15).
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::roll_markers;
 use crate::segment::{ReadAhead, Segment};
 use ids::Offset;
 
-/// Whether an append had to begin a new segment first.
+/// The result of checking for a roll before an append.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Rolled {
     No,
@@ -19,7 +19,7 @@ pub(super) enum Rolled {
 }
 
 impl Log {
-    /// Begins a new segment if the batches from `first` to `last` do not belong into this one.
+    /// Rolls a new segment if the batches from `first` to `last` do not belong in the active one.
     pub(super) fn maybe_roll(
         &mut self,
         first: Offset,
@@ -49,7 +49,7 @@ impl Log {
     fn indexes_full(&self, segment: &Segment) -> bool {
         let limit = self.config.segment_index_bytes as usize;
         let indexes = segment.indexes();
-        // One place is kept for the time entry that is written when the segment ends.
+        // One slot is reserved for the time index entry that is written on roll.
         limit / 8 <= indexes.offsets.count() || limit / 12 <= indexes.times.count() + 1
     }
 
@@ -83,7 +83,7 @@ impl Log {
         Ok(i64::try_from(limit_ms).unwrap_or(i64::MAX) < age_ms)
     }
 
-    /// Ends the active segment and begins one at `base`.
+    /// Ends the active segment and starts a new one at `base`.
     pub(super) fn roll(&mut self, base: Offset, now: WallMs) -> Result<(), LogFault> {
         let previous = self.active_segment().clone();
         previous.unload()?;
@@ -95,8 +95,8 @@ impl Log {
         self.create_segment(base, now)
     }
 
-    /// Begins a segment behind one that is about to be deleted. That one needs no index any more; and where there is no room to
-    /// write the producers down, that is done when the log is closed.
+    /// Rolls a new segment so that the active one can be deleted. The old segment's indexes are not written. On a full
+    /// disk, the producer snapshot is postponed until the log is closed.
     pub(super) fn roll_for_deletion(&mut self, now: WallMs) -> Result<(), LogFault> {
         match self.take_producer_snapshot() {
             Err(fault) if fault.is_retriable() => {}

@@ -1,7 +1,6 @@
-//! The small files beside the segments, as a log writes them: the producers at an offset, and all of them again where nobody
-//! knows whether the disk has them.
+//! The sidecar files of a log: writes producer snapshots, and rewrites all sidecar files when they may not be on disk.
 //!
-//! Must not: sync. What is written here is noted, and the next sync job has it.
+//! Must not: sync. Written files are recorded for the next sync job.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,7 +14,7 @@ use crate::files::{PARTITION_METADATA, file_name, replace_unsynced};
 use crate::producer_state::{ProducerStateTable, snapshot};
 use crate::segment::txn_index_checkpoint;
 
-/// The producers that a file remembers; `None` if it is missing or not as it was written.
+/// Reads a producer snapshot. Returns `None` if it is missing or corrupt.
 pub(crate) fn read_snapshot(disk: &dyn Disk, path: &Path) -> Result<Option<ProducerStateTable>, LogFault> {
     match disk.read_file(path, snapshot::MAX_SNAPSHOT_BYTES) {
         Ok(bytes) => Ok(snapshot::decode(&bytes)),
@@ -34,7 +33,7 @@ pub(crate) fn read_snapshot(disk: &dyn Disk, path: &Path) -> Result<Option<Produ
 }
 
 impl Log {
-    /// Writes the producers down as they are at the log end (T-10).
+    /// Writes a producer snapshot at the log end offset (T-10).
     pub(super) fn take_producer_snapshot(&mut self) -> Result<(), LogFault> {
         let path = self.dir.join(file_name(self.bounds.log_end, ".snapshot"));
         let bytes = snapshot::encode(&self.producers);
@@ -44,7 +43,8 @@ impl Log {
         Ok(())
     }
 
-    /// Writes down by what the next start knows the indexes of aborted transactions again. It can do without.
+    /// Writes the checksums with which the next startup verifies the transaction indexes. Startup also works without
+    /// them.
     pub(crate) fn checkpoint_txn_indexes(&mut self) -> Result<(), LogFault> {
         let result = txn_index_checkpoint::compute(&self.segments).and_then(|current| {
             if current != self.txn_checksums {
@@ -59,9 +59,9 @@ impl Log {
         }
     }
 
-    /// Writes everything again that the next start would read below the recovery point, if that is in doubt.
+    /// Rewrites the sidecar files that the next startup would trust, if they may not be on disk.
     pub(super) fn rewrite_sidecar_files(&mut self) -> Result<(), LogFault> {
-        // With a log that has no record nothing is lost, and its first one sees to the rest.
+        // A log without records has nothing to lose, and its first append handles the rest.
         if self.sidecar_state == SidecarState::Trusted || self.identity_state == IdentityState::Written {
             return Ok(());
         }

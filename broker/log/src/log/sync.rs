@@ -1,9 +1,9 @@
-//! Making a log durable away from its owner's thread.
+//! Syncs a log off its owner's thread.
 //!
-//! The owner hands out a [`SyncJob`], a sync thread runs it, and the owner takes the [`SyncReceipt`] back, which moves the
-//! recovery point. **After a failed sync nobody knows what is on the disk**, and asking again reports a success that is none:
-//! the log is in doubt then, no sync of it succeeds any more, and its recovery point stays. See [`super::save`]. Must not:
-//! touch a log's state.
+//! The owner hands out a [`SyncJob`], a sync thread runs it, and the owner takes back the [`SyncReceipt`], which
+//! advances the recovery point. **After a failed sync the state of the disk is unknown**, and a retry would falsely
+//! report success. The log then needs a rewrite: all its syncs fail, and its recovery point does not move. See
+//! `rewrite_unsynced`. Must not: change a log's state from a job.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -17,7 +17,7 @@ use crate::errors::LogFault;
 use crate::roll_markers;
 use ids::Offset;
 
-/// Everything of a log that is written and not yet durable, up to one offset.
+/// A job that makes a log durable up to an offset.
 #[must_use = "nothing is durable until the job has run"]
 pub struct SyncJob {
     disk: Arc<dyn Disk>,
@@ -27,13 +27,13 @@ pub struct SyncJob {
     sync_state: Arc<SyncState>,
 }
 
-/// Proof that everything before an offset is durable. Give it to [`crate::Log::finish_sync`].
+/// Proof that everything below an offset is durable. Pass it to [`crate::Log::finish_sync`].
 #[derive(Clone, Debug)]
 #[must_use = "the recovery point moves only in Log::finish_sync"]
 pub struct SyncReceipt {
     upto: Offset,
     generation: u64,
-    /// Those of the log that it speaks of.
+    /// Identifies the log that the receipt belongs to.
     sync_state: Arc<SyncState>,
 }
 
@@ -47,16 +47,16 @@ impl fmt::Debug for SyncJob {
 }
 
 impl SyncJob {
-    /// Everything before this offset becomes durable, with its index entries.
+    /// Returns the offset below which the job makes records and index entries durable.
     pub fn upto(&self) -> Offset {
         self.upto
     }
 
-    /// Syncs. Blocks as long as the disk takes; may run on any thread.
+    /// Runs the sync. Blocks on the disk, and may run on any thread.
     ///
     /// # Errors
-    /// An I/O error. The log then needs a rewrite ([`Log::needs_rewrite`]), unless a file could not be opened: in that case the
-    /// next job syncs it.
+    /// An I/O error. The log then needs a rewrite ([`Log::needs_rewrite`]), unless a file could not be opened: in that
+    /// case the next job syncs it.
     pub fn run(&self) -> Result<SyncReceipt, LogFault> {
         self.sync_state.run(&*self.disk, &self.dir)?;
         Ok(SyncReceipt {
@@ -68,20 +68,20 @@ impl SyncJob {
 }
 
 impl SyncReceipt {
-    /// Everything before this offset is durable.
+    /// Returns the offset below which everything is durable.
     pub fn upto(&self) -> Offset {
         self.upto
     }
 }
 
 impl Log {
-    /// What has to be synced to make everything written so far durable; `None` if nothing has.
+    /// Returns a job that makes everything written so far durable, or `None` if it already is.
     ///
-    /// Index entries and small files are written first. Where there is no room for them, the records become durable all the
-    /// same, but the recovery point stays: the next start makes them again.
+    /// Index entries and sidecar files are written first. If they do not fit on the disk, the records still become
+    /// durable, but the recovery point does not move, so that the next startup rebuilds them.
     ///
     /// # Errors
-    /// Other faults of the disk; also when the log is in doubt.
+    /// Other I/O errors, or an earlier failed sync that still needs a rewrite.
     pub fn sync_job(&mut self) -> Result<Option<SyncJob>, LogFault> {
         let upto = self.bounds.log_end;
         if self.recovery_point == upto && self.unsynced.is_empty() && self.sync_state.is_idle() {
@@ -100,9 +100,10 @@ impl Log {
                 Err(fault) if fault.is_retriable() => durable_upto = self.recovery_point,
                 written => written?,
             }
-            // They stay there if one cannot be opened.
+            // If a file cannot be opened, the segment keeps its files marked as unsynced.
             match segment.take_unsynced_files() {
-                // What is open is synced first, and gives its descriptors back: else every log waits for those of the others.
+                // Sync the open files first to free their descriptors. Otherwise every log would wait for the others'
+                // descriptors.
                 Err(fault) if fault.is_retriable() && self.has_open_unsynced_files() => {
                     durable_upto = durable_upto.min(segment.base.max(self.recovery_point));
                     break;
@@ -124,9 +125,9 @@ impl Log {
         !self.unsynced.handles.is_empty() || self.sync_state.has_open_files()
     }
 
-    /// Takes note of a finished sync: the recovery point moves.
+    /// Records a completed sync and advances the recovery point.
     pub fn finish_sync(&mut self, receipt: SyncReceipt) {
-        // What was cut off and written again since then is not what was synced, nor is a log that took the place of this one.
+        // A receipt is invalid after a truncation, and for another log that replaced the original.
         let is_current =
             Arc::ptr_eq(&receipt.sync_state, &self.sync_state) && receipt.generation == self.generation;
         if is_current && self.recovery_point < receipt.upto {
@@ -145,15 +146,15 @@ impl Log {
         }
     }
 
-    /// Writes everything down for a clean shutdown: producers, indexes, epochs. Run the job, tell the log, then write the
-    /// checkpoints and the marker of the directory.
+    /// Writes the producer snapshot, indexes and epochs for a clean shutdown. The caller runs the job, calls
+    /// [`Log::finish_sync`], and then writes the directory's checkpoints and marker.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn close(&mut self) -> Result<Option<SyncJob>, LogFault> {
         self.cleaner_state.abort();
         self.apply_pending_renames()?;
-        // Without a record and without a producer there is nothing that the next start could read from a snapshot.
+        // A log without records and producers needs no snapshot.
         let is_empty = self.bounds.log_end == self.segments[0].base && self.producers.is_empty();
         if self.snapshot_offset != Some(self.bounds.log_end) && !is_empty {
             self.take_producer_snapshot()?;

@@ -13,7 +13,7 @@ use host::{Disk, File, OpenMode};
 
 use crate::errors::LogFault;
 
-/// Whether files in the log's directory were created, renamed or removed since the last sync.
+/// The state of the log's directory: changed if files were created, renamed or removed since the last sync.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum DirState {
     #[default]
@@ -32,6 +32,7 @@ pub(super) struct UnsyncedFiles {
 }
 
 impl UnsyncedFiles {
+    /// Returns true if nothing needs a sync.
     pub fn is_empty(&self) -> bool {
         self.dir_state == DirState::Unchanged && self.paths.is_empty() && self.handles.is_empty()
     }
@@ -68,10 +69,12 @@ pub(super) struct SyncState {
 }
 
 impl SyncState {
+    /// Returns true if a sync has failed.
     pub fn has_failed(&self) -> bool {
         self.has_failed.load(Ordering::Acquire)
     }
 
+    /// Records that a sync has failed.
     pub fn mark_failed(&self) {
         self.has_failed.store(true, Ordering::Release);
     }

@@ -1,6 +1,6 @@
-//! What a log tells of its producers and their transactions, and the guards that it gives them.
+//! Queries of a log's producers and transactions, and the issuing of verification guards.
 //!
-//! Must not: write. Records and markers are appended like everything else.
+//! Must not: write. Records and markers use the normal append path.
 
 use host::WallMs;
 
@@ -9,19 +9,18 @@ use crate::producer_state::{ProducerStateEntry, TxnProducer, VerificationStatus}
 use crate::types::{CoordinatorEpoch, ProducerEpoch};
 use ids::{LeaderEpoch, Offset, ProducerId};
 
-/// A producer as a log remembers it (D-3).
+/// The state of a producer in a log (D-3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ActiveProducer {
     pub id: ProducerId,
-    /// Its newest epoch.
     pub epoch: ProducerEpoch,
-    /// Of its last record in that epoch.
+    /// The sequence number of its last record in this epoch.
     pub last_sequence: Option<i32>,
-    /// The largest time of its last batch or marker.
+    /// The max timestamp of its last batch or marker.
     pub last_timestamp: i64,
-    /// Of its last marker.
+    /// The coordinator epoch of its last marker.
     pub coordinator_epoch: Option<CoordinatorEpoch>,
-    /// First record of the transaction that is open.
+    /// The first offset of its open transaction.
     pub txn_first_offset: Option<Offset>,
 }
 
@@ -39,8 +38,8 @@ impl ActiveProducer {
 }
 
 impl Log {
-    /// The guard with which a producer's records are appended under this leadership (T-20). It is taken before a coordinator
-    /// is asked.
+    /// Returns the verification guard for a producer's appends in this leader epoch (T-20). Call it before querying the
+    /// coordinator.
     pub fn start_verification(
         &mut self,
         txn_producer: TxnProducer,
@@ -51,19 +50,19 @@ impl Log {
             .issue(&self.producers, txn_producer, leader_epoch, now)
     }
 
-    /// All producers that are remembered.
+    /// Returns all producers that the log has state for.
     pub fn active_producers(&self) -> impl Iterator<Item = ActiveProducer> {
         self.producers.iter().map(ActiveProducer::from_entry)
     }
 
-    /// Those with an open transaction, the one that holds readers up first.
+    /// Returns the producers with an open transaction, starting with the one that blocks the last stable offset.
     pub fn open_transactions(&self) -> impl Iterator<Item = ActiveProducer> {
         self.producers
             .with_open_transaction()
             .map(ActiveProducer::from_entry)
     }
 
-    /// How many producers are remembered.
+    /// Returns the number of producers that the log has state for.
     pub fn producer_count(&self) -> usize {
         self.producers.len()
     }

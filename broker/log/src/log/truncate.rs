@@ -1,6 +1,6 @@
-//! Cutting a log: from the end when it diverged from its leader, from the start when records are deleted.
+//! Truncates a log: from the end when it diverges from its leader, and from the start when records are deleted.
 //!
-//! Must not: decide where; leaders, followers and retention do.
+//! Must not: choose the offset; leaders, followers and retention do.
 
 use std::sync::Arc;
 
@@ -16,24 +16,25 @@ use crate::segment::{Segment, find_max_timestamp};
 use ids::Offset;
 
 impl Log {
-    /// Removes everything from `end` on (F-23). An `end` at or behind the log end removes no record; one before the first
-    /// segment begins the log anew there. Whole batches go: one that `end` lies within, too.
+    /// Removes everything from `end` on (F-23). An `end` at or above the log end offset removes no record. An `end`
+    /// below the first segment restarts the log there. Only whole batches are removed, including one that contains
+    /// `end`.
     ///
-    /// What was cut off must be synced away before anything is written in its place: a power loss could bring it back, under
-    /// a watermark that stands for what was written instead.
+    /// The truncation must be synced before anything is written in its place. Otherwise a power loss could restore the
+    /// old records below a high watermark that refers to the new ones.
     ///
-    /// The recovery point may go back. Its checkpoint must say so before the cut: otherwise, where it cannot be written, a
-    /// power loss could leave what is written next below a recovery point from before.
+    /// The recovery point may decrease, and its checkpoint must be lowered before the truncation. Otherwise, if that
+    /// write fails, a power loss could leave unsynced records below the old recovery point.
     ///
-    /// A full disk fails no cut. One that fails otherwise may have been made in part: whoever knows where the log ends must
-    /// look again.
+    /// A full disk never fails a truncation. After any other error the truncation may be partial, and the caller must
+    /// read the log end offset again.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn truncate_to(&mut self, end: Offset) -> Result<SyncAction, LogFault> {
         if self.bounds.log_end <= end {
-            // An epoch that this replica led without writing anything begins at the log end. The leader's history does
-            // not have it, and would find the same divergence for ever.
+            // An epoch that this replica led without writing starts at the log end offset. The leader does not have
+            // that epoch, and would report the same divergence forever.
             self.truncate_epochs_from_end()?;
             self.publish_snapshot();
             return Ok(SyncAction::None);
@@ -58,22 +59,22 @@ impl Log {
             RollTimestamp::Unknown
         };
         self.active = ActiveSegment::new(&self.host, &self.config, roll_timestamp, self.active.created);
-        // Compaction may have left no batch around `end`; then the log still ends there.
+        // Compaction may have left no batch around `end`. The log still ends there.
         self.clamp_bounds(found.map_or(end, |batch| batch.base.min(end)));
-        // Readers leave what goes before it goes.
+        // Readers must stop using the data before it is removed.
         self.publish_snapshot();
-        // A producer that was cut off and comes again must not be taken for one that is there, whatever becomes of the files.
+        // A truncated batch that is resent must not look like a duplicate, even if removing the files fails.
         self.rebuild_state_after_truncation()?;
         self.remove_segment_files(&removed)?;
         truncated.truncate_files()?;
         Ok(SyncAction::BeforeResponse)
     }
 
-    /// Removes everything and goes on at `start` (F-24). The watermark follows. As to syncs and the checkpoint of the
-    /// recovery point, see [`Log::truncate_to`].
+    /// Removes all records and restarts the log at `start` (F-24), which also becomes the high watermark. See
+    /// [`Log::truncate_to`] for the required sync and recovery point checkpoint.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn truncate_fully_and_start_at(&mut self, start: Offset) -> Result<SyncAction, LogFault> {
         self.reset_to(start)?;
         Ok(SyncAction::BeforeResponse)
@@ -99,7 +100,7 @@ impl Log {
         self.bounds.last_stable = start;
         self.recovery_point = start;
         self.truncate_epochs(LeaderEpochCache::default())?;
-        // Readers have left what goes now.
+        // Readers no longer use the files that are removed here.
         self.remove_segment_files(&removed)?;
         for offset in self.snapshot_offsets()? {
             remove_if_exists(&*self.host.disk, &self.dir.join(file_name(offset, ".snapshot")))?;
@@ -109,10 +110,10 @@ impl Log {
         Ok(())
     }
 
-    /// Raises the log start (L-27 to L-29); never lowers it. Returns where it is now.
+    /// Raises the log start offset (L-27 to L-29), and never lowers it. Returns its new value.
     ///
     /// # Errors
-    /// `OffsetOutOfRange` behind the watermark; faults of the disk.
+    /// `OffsetOutOfRange` above the high watermark, or an I/O error.
     pub fn increment_log_start(&mut self, to: Offset) -> Result<Offset, ReadError> {
         let (log_start, log_end) = (self.bounds.log_start, self.bounds.high_watermark);
         if log_end < to {
@@ -134,7 +135,7 @@ impl Log {
         Ok(self.bounds.log_start)
     }
 
-    /// No bound lies behind a new, lower end.
+    /// Lowers all boundary offsets to a new log end offset.
     fn clamp_bounds(&mut self, end: Offset) {
         self.bounds.log_end = end;
         self.bounds.log_start = self.bounds.log_start.min(end);
@@ -144,7 +145,7 @@ impl Log {
         self.cleaner_state.truncate_to(end);
     }
 
-    /// Producers and epochs are those of what is left.
+    /// Rebuilds the producer state and the leader epochs from the remaining records.
     fn rebuild_state_after_truncation(&mut self) -> Result<(), LogFault> {
         let end = self.bounds.log_end;
         let mut from = self.segments[0].base;
@@ -193,7 +194,7 @@ impl Log {
             .collect())
     }
 
-    /// The newest goes first: a process that dies half-way leaves no hole.
+    /// Removes the newest segment first, so that a crash midway leaves no gap.
     fn remove_segment_files(&mut self, removed: &[Arc<Segment>]) -> Result<(), LogFault> {
         self.unsynced.dir_state = DirState::Changed;
         for segment in removed.iter().rev() {

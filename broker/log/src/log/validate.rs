@@ -1,7 +1,7 @@
-//! What is asked of the bytes of a produced batch, in Kafka's order, and what they become
-//! in the log.
+//! Validates a produced batch in Kafka's order, and converts it to its stored form (R-30 to
+//!
 //!
-//! Pure: the same bytes, configuration and time give the same answer. Must not: look at the log.
+//! The result depends only on the bytes, the configuration and the time. Must not: read the log.
 
 use bytes::Bytes;
 use host::WallMs;
@@ -14,7 +14,7 @@ use crate::config::{LogConfig, StoredCompression, TimestampKind};
 use crate::errors::{AppendRefusal, InvalidRecord, RecordError};
 use ids::ProducerId;
 
-/// Who appends at the leader.
+/// The source of an append on the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AppendOrigin {
     /// A producer.
@@ -23,20 +23,20 @@ pub enum AppendOrigin {
     Coordinator,
 }
 
-/// What the version of the produce request allows.
+/// The restrictions of a Produce request's version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProduceVersionLimits {
-    /// Versions below 7, which know no zstd.
+    /// Versions below 7, which do not support zstd.
     NoZstd,
     /// Version 7 and up.
     None,
 }
 
-/// the payload of one partition is exactly one whole batch of version 2; a second one that is cut off
-/// is dropped. Returns that batch, a slice of the payload. The produce handler asks this first, for all partitions.
+/// Checks that a partition's payload is exactly one complete version 2 batch. An incomplete second batch is
+/// dropped. Returns the batch as a slice of the payload. The produce handler calls this first, for all partitions.
 ///
 /// # Errors
-/// `NoBatch`, `MultipleBatches`, `UnsupportedMagic`, `Corrupt` (a magic or length that cannot be), `ZstdUnsupported`.
+/// `NoBatch`, `MultipleBatches`, `UnsupportedMagic`, `Corrupt` (invalid magic or length), `ZstdUnsupported`.
 pub fn check_payload(payload: &Bytes, limits: ProduceVersionLimits) -> Result<Batch, AppendRefusal> {
     let mut batches = Batches::new(payload.clone());
     let batch = batches
@@ -68,17 +68,17 @@ fn header_refusal(error: BatchError) -> AppendRefusal {
     }
 }
 
-/// A batch that may be stored, except for its offset and leader epoch.
+/// A batch that is ready to store, except for its offset and leader epoch.
 #[derive(Debug)]
 pub(super) struct ValidatedBatch {
-    /// The header as it will be stored; its checksum fits, since neither offset nor epoch are covered by it.
+    /// The header to store. Its checksum stays valid, because it covers neither the offset nor the epoch.
     pub header: BatchHeader,
-    /// What follows the header; as it came unless it had to be compressed anew.
+    /// The bytes after the header, unchanged unless they were recompressed.
     pub records: Bytes,
 }
 
-/// in that order. Compressed records are looked at while they are decompressed, and compressed anew on the
-/// way where the topic wants another codec: no more of them is in memory than may be stored.
+/// Validates a batch by, in that order. Compressed records are checked as they are decompressed, and
+/// recompressed in the same pass if the topic uses another codec. Memory use is bounded by the size that may be stored.
 pub(super) fn validate_batch(
     batch: &Batch,
     config: &LogConfig,
@@ -111,7 +111,7 @@ pub(super) fn validate_batch(
     Ok(finalize_batch(batch, recompressed, config, now, max_timestamp))
 }
 
-/// What a producer is told of records that cannot be read.
+/// Converts the error for unreadable records.
 fn records_refusal(error: BatchError) -> AppendRefusal {
     match error {
         BatchError::Codec(reason) => AppendRefusal::DecompressionFailed {
@@ -123,7 +123,7 @@ fn records_refusal(error: BatchError) -> AppendRefusal {
     }
 }
 
-///
+/// Validates the batch header.
 fn check_header(batch: &Batch, config: &LogConfig, origin: AppendOrigin) -> Result<(), AppendRefusal> {
     let header = &batch.header;
     if origin == AppendOrigin::Client && header.base_offset != 0 {
@@ -131,7 +131,7 @@ fn check_header(batch: &Batch, config: &LogConfig, origin: AppendOrigin) -> Resu
             actual: header.base_offset,
         });
     }
-    // A marker that a topic's limits refused would leave its transaction open for ever.
+    // A marker rejected by the topic's size limit would leave its transaction open forever.
     if !(origin == AppendOrigin::Coordinator && header.attributes.is_control()) {
         check_size(header.size() as u64, config)?;
     }
@@ -159,7 +159,7 @@ fn check_header(batch: &Batch, config: &LogConfig, origin: AppendOrigin) -> Resu
     Ok(())
 }
 
-/// asked of the batch as it came, and again if it was compressed anew.
+/// Checks the batch size, as received and again after recompression.
 pub(super) fn check_size(size_bytes: u64, config: &LogConfig) -> Result<(), AppendRefusal> {
     let limit_bytes = u64::from(config.max_message_bytes);
     if limit_bytes < size_bytes {
@@ -171,19 +171,19 @@ pub(super) fn check_size(size_bytes: u64, config: &LogConfig) -> Result<(), Appe
     Ok(())
 }
 
-/// Whether offset deltas must be 0, 1, 2….
+/// The rule for offset deltas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum OffsetDeltas {
-    /// Yes.
+    /// They must be 0, 1, 2 and so on.
     Consecutive,
-    /// An uncompressed batch is stored as sent, whatever they are.
+    /// An uncompressed batch is stored as sent, with any deltas.
     AsSent,
 }
 
-/// Records that a producer is told of when they are refused: a batch may hold millions, each with its own sentence.
+/// The maximum number of record errors in a response. A batch may have millions of records, each with its own message.
 const MAX_RECORD_ERRORS: usize = 1000;
 
-/// for every record; the largest time, −1 if none is above that.
+/// Checks every record. Returns the max timestamp, which is at least −1.
 fn check_records(
     batch: &Batch,
     mut records: RecordStream<'_>,
@@ -219,7 +219,7 @@ fn check_records(
     }
 }
 
-/// A record's time as a reader sees it.
+/// Returns a record's timestamp as a consumer sees it.
 pub(crate) fn record_timestamp(header: &BatchHeader, timestamp_delta: i64) -> i64 {
     match header.attributes.timestamp_type() {
         TimestampType::LogAppendTime => header.max_timestamp,
@@ -241,7 +241,7 @@ fn check_record(
         && timestamp != -1
         && !header.attributes.is_control()
     {
-        // In 128 bits, so that the oldest possible time is told from a recent one.
+        // Use 128 bits, so that the oldest possible timestamp cannot overflow and look recent.
         let oldest = i128::from(now.0) - i128::from(config.timestamp_before_max_ms);
         let newest = i128::from(now.0) + i128::from(config.timestamp_after_max_ms);
         if i128::from(timestamp) < oldest || newest < i128::from(timestamp) {
@@ -257,7 +257,7 @@ fn check_record(
     Ok(())
 }
 
-/// The codec that the topic wants; `None` if it takes what came. Control batches are never compressed.
+/// Returns the topic's codec, or `None` to keep the producer's. Control batches are never compressed.
 fn target_codec(compression: StoredCompression, header: &BatchHeader) -> Option<Codec> {
     if header.attributes.is_control() {
         return None;
@@ -265,7 +265,7 @@ fn target_codec(compression: StoredCompression, header: &BatchHeader) -> Option<
     compression.codec()
 }
 
-/// The batch as it will be stored: only what must differ from what came does. `rebuilt` are the records in another codec.
+/// Builds the batch to store, changing only what must change. `recompressed` has the records in another codec.
 fn finalize_batch(
     batch: &Batch,
     recompressed: Option<(Codec, Bytes)>,

@@ -1,7 +1,7 @@
-//! Reading a log without its owner.
+//! Reads a log without involving its owner.
 //!
-//! A [`ReadView`] shows an immutable snapshot that the owner replaces after each change; readers on any thread never
-//! wait for it, and never see half of a change. Must not: change anything.
+//! A [`ReadView`] shows an immutable snapshot that the owner replaces after each change. Readers on any thread never
+//! wait for the owner, and never see a partial change. Must not: change anything.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -21,44 +21,43 @@ use ids::{LeaderEpoch, Offset, ProducerId};
 pub struct LogBounds {
     /// First offset that may be read.
     pub log_start: Offset,
-    /// Everything before is decided: no open transaction below.
+    /// No open transaction starts below this offset.
     pub last_stable: Offset,
-    /// Everything before is on every in-sync replica.
+    /// Every in-sync replica has the records below this offset.
     pub high_watermark: Offset,
-    /// Behind the last record.
+    /// The offset after the last record.
     pub log_end: Offset,
 }
 
-/// Whether a read returns its first batch even when it is larger than the limit (F-11).
+/// The handling of a first batch that is larger than the read limit (F-11).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FirstBatch {
-    /// Yes, whole.
+    /// Return the whole batch.
     Always,
-    /// No: then nothing is returned.
+    /// Return nothing.
     WithinLimit,
 }
 
-/// A range of a segment file that is ready to be sent.
+/// A range of a segment file that is ready to send.
 ///
-/// A truncation may shorten the file while it is being sent; only offsets that are not committed are ever truncated.
+/// A truncation may shorten the file while it is being sent. Only uncommitted offsets are ever truncated.
 #[derive(Clone, Debug)]
 #[doc(alias = "FileRecords")]
 pub struct FileSlice {
     /// The segment's file; it stays readable after the segment is deleted.
     pub file: Arc<dyn File>,
-    /// First byte.
     pub position: u64,
-    /// Bytes; the last batch may be cut off by the limit (L-45).
+    /// The limit may cut the last batch short (L-45).
     pub size_bytes: u32,
-    /// Base offset of the first batch: at or below the offset asked for.
+    /// The base offset of the first batch, at or below the requested offset.
     pub base_offset: Offset,
 }
 
 impl FileSlice {
-    /// Its bytes, copied: for listeners that must encrypt them, and for tests.
+    /// Copies the bytes into memory, for listeners that must encrypt them and for tests.
     ///
     /// # Errors
-    /// The disk's; `UnexpectedEof` if the file was truncated meanwhile.
+    /// I/O errors; `UnexpectedEof` if the file was truncated meanwhile.
     pub fn read(&self) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; self.size_bytes as usize];
         self.file.read_exact_at(&mut bytes, self.position)?;
@@ -66,34 +65,30 @@ impl FileSlice {
     }
 }
 
-/// A record found by its time (L-47, L-48).
+/// A record found by its timestamp (L-47, L-48).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "TimestampAndOffset")]
 pub struct TimestampedOffset {
-    /// The record's time; −1 is the record's own "none".
+    /// −1 if the record has no timestamp.
     pub timestamp: i64,
-    /// Where it is.
     pub offset: Offset,
-    /// Epoch of the leader that wrote it.
     pub leader_epoch: Option<LeaderEpoch>,
 }
 
-/// A transaction whose records a read-committed reader must skip (F-8).
+/// A transaction whose records a `read_committed` consumer must skip (F-8).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AbortedTransaction {
-    /// Who wrote it.
     pub producer: ProducerId,
-    /// Its first record.
     pub first_offset: Offset,
 }
 
-/// What readers see of a log at one moment.
+/// The state of a log that readers see at one moment.
 #[derive(Debug)]
 pub(super) struct LogSnapshot {
-    /// Oldest first, never empty; the last one is being written.
+    /// Oldest first, and never empty. The last one is active.
     pub segments: Arc<[Arc<Segment>]>,
     pub bounds: LogBounds,
-    /// Bytes of the last segment that belong to this moment.
+    /// The size of the active segment in this snapshot.
     pub end_position: u32,
     pub epochs: Arc<LeaderEpochCache>,
 }
@@ -106,23 +101,23 @@ pub struct ReadView {
 }
 
 impl ReadView {
-    /// The bounds now.
+    /// Returns the current boundary offsets.
     pub fn bounds(&self) -> LogBounds {
         self.current.load().bounds
     }
 
-    /// The leader epochs of this log.
+    /// Returns the log's leader epochs.
     pub fn epochs(&self) -> Arc<LeaderEpochCache> {
         self.current.load().epochs.clone()
     }
 
-    /// Where `epoch` ended in this log (L-51).
+    /// Returns the end offset of `epoch` in this log (L-51).
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> EpochEnd {
         let snapshot = self.current.load();
         snapshot.epochs.end_offset_for(epoch, snapshot.bounds.log_end)
     }
 
-    /// Bytes of all segments.
+    /// Returns the total size of all segments.
     pub fn size_bytes(&self) -> u64 {
         let snapshot = self.current.load();
         (0..snapshot.segments.len())
@@ -130,12 +125,12 @@ impl ReadView {
             .sum()
     }
 
-    /// The bytes from the batch that holds `from`, up to `size_bytes_max` and not beyond the batches before `upto`
-    /// (L-44 to L-46, F-11). `None` if there is nothing to read yet, or the first batch does not fit. One answer never
-    /// reaches into the next segment.
+    /// Returns up to `max_bytes`, starting at the batch that contains `from` and ending with the batches before `upto`
+    /// (L-44 to L-46, F-11). Returns `None` if there is nothing to read yet or the first batch does not fit. A slice
+    /// never spans two segments.
     ///
     /// # Errors
-    /// `OffsetOutOfRange` below the log start or behind the log end; faults of the disk.
+    /// `OffsetOutOfRange` below the log start offset or above the log end offset, or an I/O error.
     pub fn read(
         &self,
         from: Offset,
@@ -158,10 +153,10 @@ impl ReadView {
         })?
     }
 
-    /// The first record before `upto`, at or behind the log start, whose time is at least `timestamp`.
+    /// Returns the first record between the log start offset and `upto` whose timestamp is at least `timestamp`.
     ///
     /// # Errors
-    /// Faults of the disk; `Damaged` if a batch cannot be decoded.
+    /// I/O errors; `Corrupt` if a batch cannot be decoded.
     pub fn offset_for_timestamp(
         &self,
         timestamp: i64,
@@ -170,18 +165,19 @@ impl ReadView {
         self.with_snapshot(|snapshot| snapshot.offset_for_timestamp(timestamp, upto))
     }
 
-    /// The first record with the largest time, if it lies before `upto`; `None` in a log without records (L-48).
+    /// Returns the first record with the max timestamp, if it is below `upto`. Returns `None` for an empty log (L-48).
     ///
     /// # Errors
-    /// As [`ReadView::offset_for_timestamp`].
+    /// As for [`ReadView::offset_for_timestamp`].
     pub fn max_timestamp(&self, upto: Offset) -> Result<Option<TimestampedOffset>, LogFault> {
         self.with_snapshot(|snapshot| snapshot.max_timestamp(upto))
     }
 
-    /// The aborted transactions that may touch records in `[from, upto)`; may name more, never fewer (F-8).
+    /// Returns the aborted transactions that may overlap `[from, upto)`. The list may have extra entries, but none is
+    /// missing (F-8).
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn aborted_transactions(
         &self,
         from: Offset,
@@ -190,11 +186,11 @@ impl ReadView {
         self.with_snapshot(|snapshot| snapshot.aborted_transactions(from, upto))
     }
 
-    /// The same for a read that was limited in size: what lies far behind its last byte is left out, or a reader that is
-    /// catching up would be sent the rest of the list with each answer.
+    /// Like [`ReadView::aborted_transactions`], for a size-limited read. Transactions far beyond the slice are omitted;
+    /// otherwise a consumer that is catching up would get the rest of the list in every response.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// I/O errors.
     pub fn aborted_in_slice(
         &self,
         slice: &FileSlice,
@@ -210,7 +206,7 @@ impl ReadView {
         })
     }
 
-    /// Asks the present snapshot, and again if it was replaced while the files under it changed.
+    /// Runs a query on the current snapshot, and retries if its segments were replaced meanwhile.
     fn with_snapshot<T>(&self, query: impl Fn(&LogSnapshot) -> Result<T, ScanError>) -> Result<T, LogFault> {
         let mut snapshot = self.current.load_full();
         loop {
@@ -218,12 +214,13 @@ impl ReadView {
                 Ok(result) => return Ok(result),
                 Err(error) => error,
             };
-            // A segment that was deleted or cut under an old snapshot looks damaged; under the present one it is.
+            // A deleted or truncated segment looks corrupt in an old snapshot. Only an error in the current one is
+            // real.
             snapshot = self.newer_than(&snapshot).ok_or_else(|| error.into_fault())?;
         }
     }
 
-    /// The present snapshot, if it has other segments.
+    /// Returns the current snapshot if its segments differ from those of `previous`.
     pub(super) fn newer_than(&self, previous: &LogSnapshot) -> Option<Arc<LogSnapshot>> {
         drop(self.rename_lock.lock());
         Some(self.current.load_full()).filter(|snapshot| !Arc::ptr_eq(&previous.segments, &snapshot.segments))
@@ -239,14 +236,14 @@ impl LogSnapshot {
         }
     }
 
-    /// The segment that holds `offset`, or would.
+    /// Returns the index of the segment that contains, or would contain, `offset`.
     pub(super) fn segment_index(&self, offset: Offset) -> usize {
         self.segments
             .partition_point(|segment| segment.base <= offset)
             .saturating_sub(1)
     }
 
-    /// The first batch that ends at or behind `offset`, in whatever segment.
+    /// Finds the first batch in any segment that ends at or after `offset`.
     fn find(&self, offset: Offset) -> Result<Option<(usize, BatchLocation)>, ScanError> {
         for index in self.segment_index(offset)..self.segments.len() {
             if let Some(found) = self.segments[index].find(offset, self.segment_size(index))? {
@@ -307,7 +304,7 @@ impl LogSnapshot {
             if segment.max_timestamp().map_err(ScanError::Fault)?.timestamp < timestamp {
                 continue;
             }
-            // Every batch up to the entry's offset is older than asked for, so the search may begin there.
+            // Every batch up to the entry's offset is older than the target, so the search can start there.
             let entry = segment
                 .indexes()
                 .times
@@ -335,14 +332,14 @@ impl LogSnapshot {
         let Some((index, timestamp, offset)) = best else {
             return Ok(None);
         };
-        // The peak names the batch's last offset; without any time it names the segment's base. The log start is not
-        // asked: Kafka names a deleted record too.
+        // The offset is the batch's last offset, or the segment's base offset if there are no timestamps. Ignore the
+        // log start offset: Kafka also returns a deleted record.
         let found = self.search(index, offset, Offset::ZERO, |time| time == timestamp)?;
         Ok(found.filter(|record| record.offset < upto))
     }
 
-    /// The first record at or behind `lowest` in the batches of a segment from the one that holds `begin`, whose time
-    /// satisfies `wanted`.
+    /// Finds the first record at or after `lowest` whose timestamp satisfies `matches_time`, scanning a segment from
+    /// the batch that contains `start_offset`.
     fn search(
         &self,
         index: usize,
@@ -386,7 +383,7 @@ impl LogSnapshot {
         Ok(None)
     }
 
-    /// An offset that no whole batch of a slice reaches, as near as the index tells (F-8).
+    /// Returns an offset above all complete batches of a slice, as close as the index allows (F-8).
     fn upper_bound_offset(&self, slice: &FileSlice) -> Result<Offset, ScanError> {
         let index = self.segment_index(slice.base_offset);
         let segment = &self.segments[index];
@@ -395,7 +392,7 @@ impl LogSnapshot {
             .segments
             .get(index + 1)
             .map_or(self.bounds.log_end, |next| next.base);
-        // Positions mean nothing in a file that has taken the place of the one that was read.
+        // Positions are meaningless if the file has been replaced since the read.
         let is_same = |file: Arc<dyn File>| Arc::ptr_eq(&file, &slice.file);
         if !segment.log.get().is_ok_and(is_same) {
             return Ok(self.bounds.log_end);
@@ -429,5 +426,5 @@ impl LogSnapshot {
     }
 }
 
-/// Batches in the log were accepted under a limit of their own; this one only keeps damage from taking for ever.
+/// Stored batches already passed a size limit on append. This limit only bounds the time spent on corrupt data.
 const MAX_DECODE_BYTES: usize = 1024 * 1024 * 1024;

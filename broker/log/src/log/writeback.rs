@@ -1,7 +1,7 @@
-//! Paced writeback: what was appended goes to the disk piece by piece, and not in the bursts in which the kernel would write
-//! gigabytes and hold every writer up.
+//! Paced writeback: appended data goes to the disk chunk by chunk. Otherwise the kernel would write gigabytes in bursts
+//! that stall every writer.
 //!
-//! Must not: promise anything. Only a sync moves the recovery point.
+//! Must not: promise durability. Only a sync moves the recovery point.
 
 use std::sync::Arc;
 
@@ -9,10 +9,10 @@ use host::File;
 
 use super::Log;
 
-/// No page of Linux is larger, and all lie at multiples of their size: none that is being written to the disk is appended to.
+/// No Linux page is larger, and pages are aligned to their size, so an append never touches a page under writeback.
 const CHUNK_BYTES: u32 = 2 << 20;
 
-/// Whole pieces of a segment that nobody has begun to write to the disk.
+/// Complete chunks of a segment whose writeback has not started.
 #[derive(Debug)]
 pub struct Writeback {
     file: Arc<dyn File>,
@@ -21,7 +21,7 @@ pub struct Writeback {
 }
 
 impl Writeback {
-    /// Has the system begin with it. Blocks while the disk has too much to do.
+    /// Starts the writeback. Blocks while the disk is busy.
     pub fn start(&self) {
         self.file
             .start_writeback(self.from.into(), (self.upto - self.from).into());
@@ -29,7 +29,7 @@ impl Writeback {
 }
 
 impl Log {
-    /// What has become due since this was asked last; to be asked after an append.
+    /// Returns the chunks completed since the last call. Call it after an append.
     pub fn next_writeback(&mut self) -> Option<Writeback> {
         let segment = self.active_segment();
         let (from, upto) = (

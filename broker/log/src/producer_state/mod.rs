@@ -1,7 +1,8 @@
-//! What each producer wrote last: duplicates, sequences and open transactions (T-1 to T-9).
+//! Producer state: duplicate detection, sequence numbers and open transactions (T-1 to T-9), like Kafka's
+//! `ProducerStateManager`.
 //!
-//! One partition's own knowledge, derived from its batches alone: replaying the same batches gives the same state on
-//! every replica. Must not: ask a coordinator.
+//! The state derives from one partition's batches alone, so replaying the same batches gives the same state on every
+//! replica. Must not: query a coordinator.
 
 mod rebuild;
 mod recent_batches;
@@ -24,28 +25,28 @@ pub use self::verification::{EpochPolicy, TxnAppend, TxnProducer, VerificationGu
 /// Batches remembered per producer: a client has at most five requests in flight (T-1).
 const NUM_BATCHES_TO_RETAIN: usize = 5;
 
-/// One remembered batch.
+/// The metadata of one of a producer's recent batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchMetadata {
     pub first_sequence: i32,
     pub last_sequence: i32,
     pub first_offset: Offset,
     pub last_offset: Offset,
-    /// The batch's largest time.
+    /// The batch's max timestamp.
     pub timestamp: i64,
 }
 
-/// One producer.
+/// The state of one producer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ProducerStateEntry {
     pub epoch: ProducerEpoch,
-    /// Of the current epoch, oldest first.
+    /// The recent batches of the current epoch, oldest first.
     pub batches: VecDeque<BatchMetadata>,
-    /// Of the last marker.
+    /// The coordinator epoch of the last marker.
     pub coordinator_epoch: Option<CoordinatorEpoch>,
-    /// Largest time of the last batch, or time of the marker.
+    /// The max timestamp of the last batch or marker.
     pub last_timestamp: i64,
-    /// First record of the transaction that is open.
+    /// The first offset of the open transaction.
     pub txn_first_offset: Option<Offset>,
 }
 
@@ -54,33 +55,33 @@ pub(crate) struct ProducerStateEntry {
 pub(crate) struct CompletedTxn {
     pub producer: ProducerId,
     pub first_offset: Offset,
-    /// The marker.
+    /// The offset of the marker.
     pub last_offset: Offset,
     pub result: TransactionResult,
 }
 
-/// What a marker says.
+/// The result in a transaction marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TransactionResult {
     Aborted,
     Committed,
 }
 
-/// The batches from which a producer goes on: they stay, if only as headers (L-40).
+/// The batches of a producer that compaction must keep, at least as headers (L-40).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "LastRecord")]
 pub(crate) enum RetainedBatches {
-    /// The one that ends at `last` has its last sequence. It may still repeat those from `first` on, unless their transaction has ended,
-    /// and a replica that copies the cleaned log must know them again.
+    /// The batch that ends at `last` has the last sequence number. The producer may still resend batches from `first`
+    /// on, unless their transaction has ended. A replica that copies the compacted log must recognize them.
     Records { first: Offset, last: Offset },
-    /// It wrote nothing in this epoch, which its markers tell.
+    /// The producer has no records in this epoch, so only its markers carry the epoch.
     Markers(ProducerEpoch),
-    /// All that is remembered of it may still be cut off, and any batch before may be the last then.
+    /// All its recent batches may still be truncated, so any earlier batch may become the last.
     Undecided,
 }
 
 impl RetainedBatches {
-    /// Whether this batch of that producer is one of them.
+    /// Returns true if this batch of the producer must be kept.
     pub(crate) fn contains(self, header: &BatchHeader) -> bool {
         match self {
             RetainedBatches::Records { last, .. } if header.attributes.is_transactional() => {
@@ -100,9 +101,10 @@ impl RetainedBatches {
 #[doc(alias = "ProducerStateManager")]
 pub(crate) struct ProducerStateTable {
     by_id: BTreeMap<ProducerId, ProducerStateEntry>,
-    /// Where each open transaction begins: asked whenever the watermark moves, of however many producers.
+    /// The first offset of each open transaction. It is queried on every high watermark change, so it must scale to
+    /// many producers.
     ongoing_txns: BTreeSet<(Offset, ProducerId)>,
-    /// Ended, but readers below the marker must still wait for it: first offset → marker (F-7).
+    /// Ended transactions whose marker is not yet below the high watermark: first offset → marker offset (F-7).
     unreplicated_txns: BTreeMap<Offset, Offset>,
 }
 
@@ -123,7 +125,8 @@ impl ProducerStateTable {
         self.iter().next().is_none()
     }
 
-    /// As of what is committed: a replica that copies the cleaned log may never get the rest.
+    /// Returns the batches to keep, as of the high watermark. A replica that copies the compacted log may never get the
+    /// uncommitted rest.
     pub(crate) fn retained_batches(&self, high_watermark: Offset) -> BTreeMap<ProducerId, RetainedBatches> {
         let retained = |producer: &ProducerStateEntry| match producer
             .batches
@@ -142,7 +145,7 @@ impl ProducerStateTable {
             .collect()
     }
 
-    /// What is said later of a producer counts; of what was said before, the batches of the same epoch stay remembered.
+    /// Loads a snapshot entry. It replaces the producer's state, but earlier batches of the same epoch are kept.
     pub(crate) fn load_entry(&mut self, id: ProducerId, mut producer: ProducerStateEntry) {
         self.close_txn(id);
         self.ongoing_txns
@@ -159,14 +162,14 @@ impl ProducerStateTable {
         self.by_id.insert(id, producer);
     }
 
-    /// The producer has no transaction open any more; where the one began that it had.
+    /// Closes the producer's open transaction, and returns its first offset.
     fn close_txn(&mut self, id: ProducerId) -> Option<Offset> {
         let first = self.by_id.get_mut(&id)?.txn_first_offset.take()?;
         self.ongoing_txns.remove(&(first, id));
         Some(first)
     }
 
-    /// Whether one batch is all that is known of somebody who wrote more.
+    /// Returns true if only one batch is known of a producer that wrote more.
     fn lacks_recent_batches(&self) -> bool {
         let is_only = |producer: &ProducerStateEntry| {
             producer.batches.len() == 1 && producer.batches.iter().all(|batch| batch.first_sequence != 0)
@@ -174,7 +177,7 @@ impl ProducerStateTable {
         self.by_id.values().any(is_only)
     }
 
-    /// Takes the batches before the last one of each producer from `others`, which saw the same log.
+    /// Fills in each producer's earlier batches from `others`, which was built from the same log.
     fn fill_batches_from(&mut self, others: &ProducerStateTable) {
         for (id, producer) in &mut self.by_id {
             let Some(other) = others.by_id.get(id).filter(|other| other.epoch == producer.epoch) else {
@@ -192,7 +195,7 @@ impl ProducerStateTable {
         }
     }
 
-    /// The batch in the log that this one repeats: same epoch, same bounds of sequence (T-2).
+    /// Returns the stored batch with the same producer, epoch and sequence range (T-2).
     pub(crate) fn find_duplicate(&self, header: &BatchHeader) -> Option<BatchMetadata> {
         #[cfg(feature = "mutants")]
         if crate::mutants::duplicate_sequence_accepted() {
@@ -212,7 +215,7 @@ impl ProducerStateTable {
             .find(|batch| (batch.first_sequence, batch.last_sequence) == bounds)
     }
 
-    /// Whether a client's data batch may follow what the producer wrote (T-3, T-4, T-7).
+    /// Validates a client's data batch against the producer's state (T-3, T-4, T-7).
     pub(crate) fn check(&self, header: &BatchHeader) -> Result<(), AppendRefusal> {
         let Some((id, actual)) = producer_id_and_epoch(header) else {
             return Ok(());
@@ -221,7 +224,7 @@ impl ProducerStateTable {
         if crate::mutants::duplicate_sequence_accepted() && self.find_batch(header).is_some() {
             return Ok(());
         }
-        // Nothing is known: any first sequence will do, for the records before may be gone.
+        // An unknown producer may start at any sequence number, because its earlier records may be deleted.
         let Some(producer) = self.by_id.get(&id) else {
             return Ok(());
         };
@@ -247,7 +250,7 @@ impl ProducerStateTable {
         Ok(())
     }
 
-    /// Whether no newer incarnation of the producer has written (T-3).
+    /// Checks that no newer epoch of the producer has written (T-3).
     fn check_epoch(&self, id: ProducerId, actual: ProducerEpoch) -> Result<(), AppendRefusal> {
         match self.by_id.get(&id) {
             Some(producer) if actual < producer.epoch => Err(AppendRefusal::StaleProducerEpoch {
@@ -259,7 +262,7 @@ impl ProducerStateTable {
         }
     }
 
-    /// Takes note of a data batch that is in the log.
+    /// Applies a data batch that is in the log.
     pub(crate) fn replay_data(&mut self, header: &BatchHeader) {
         let Some((id, epoch)) = producer_id_and_epoch(header) else {
             return;
@@ -286,7 +289,7 @@ impl ProducerStateTable {
         }
     }
 
-    /// Takes note of a marker that is in the log; the transaction that it ended, if one was open (T-6).
+    /// Applies a marker that is in the log. Returns the transaction that it ended, if one was open (T-6).
     pub(crate) fn replay_marker(
         &mut self,
         header: &BatchHeader,
@@ -312,7 +315,7 @@ impl ProducerStateTable {
         })
     }
 
-    /// First offset that a read-committed reader may not pass while the watermark is `high_watermark` (F-7).
+    /// Returns the first offset that a `read_committed` consumer may not pass at this high watermark (F-7).
     pub(crate) fn first_unstable_offset(&self, high_watermark: Offset) -> Option<Offset> {
         let ended = self
             .unreplicated_txns
@@ -322,12 +325,12 @@ impl ProducerStateTable {
         self.first_undecided_offset().into_iter().chain(ended).min()
     }
 
-    /// First record of the earliest transaction that is open.
+    /// Returns the first offset of the earliest open transaction.
     pub(crate) fn first_undecided_offset(&self) -> Option<Offset> {
         self.ongoing_txns.first().map(|(first, _)| *first)
     }
 
-    /// Forgets ended transactions whose marker is under the watermark.
+    /// Drops the ended transactions whose marker is below the high watermark.
     pub(crate) fn on_high_watermark(&mut self, high_watermark: Offset) {
         if !self.unreplicated_txns.is_empty() {
             self.unreplicated_txns
@@ -335,7 +338,7 @@ impl ProducerStateTable {
         }
     }
 
-    /// Forgets producers without an open transaction that have been silent for `silent_ms` (T-9).
+    /// Expires producers that have no open transaction and have been idle for `expiration_ms` (T-9).
     pub(crate) fn expire(&mut self, now: WallMs, expiration_ms: u64) -> usize {
         let before = self.by_id.len();
         let expiration_ms = i64::try_from(expiration_ms).unwrap_or(i64::MAX);
@@ -358,7 +361,7 @@ impl ProducerStateEntry {
         }
     }
 
-    /// Sequences begin anew with each epoch (T-3).
+    /// Updates the epoch. Sequence numbers restart with each epoch (T-3).
     fn update_epoch(&mut self, epoch: ProducerEpoch) {
         if self.epoch != epoch {
             self.epoch = epoch;
@@ -374,12 +377,12 @@ fn producer_id_and_epoch(header: &BatchHeader) -> Option<(ProducerId, ProducerEp
     ))
 }
 
-/// The sequence of a batch's last record.
+/// Returns the sequence number of a batch's last record.
 pub(crate) fn last_sequence(header: &BatchHeader) -> i32 {
     increment_sequence(header.base_sequence, header.last_offset_delta)
 }
 
-/// Sequences go from the largest i32 to 0.
+/// Adds to a sequence number, wrapping from `i32::MAX` to 0.
 pub(crate) fn increment_sequence(sequence: i32, delta: i32) -> i32 {
     let sum = i64::from(sequence) + i64::from(delta);
     i32::try_from(if i64::from(i32::MAX) < sum {
@@ -528,7 +531,7 @@ mod tests {
         assert_eq!(producers.first_unstable_offset(Offset(9)), None);
         producers.on_high_watermark(Offset(9));
         assert_eq!(producers.unreplicated_txns.len(), 0);
-        // The marker raised the epoch: its data begins at sequence 0.
+        // The marker bumped the epoch, so the next batch starts at sequence 0.
         assert_eq!(producers.check(&header(1, 0, 1, 0)), Ok(()));
     }
 

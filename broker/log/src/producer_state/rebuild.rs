@@ -1,6 +1,6 @@
-//! What the batches of a log say of its producers and their transactions.
+//! Rebuilds producer and transaction state from the batches of a log.
 //!
-//! A marker that aborts a transaction also goes into the index of its segment.
+//! An abort marker also adds an entry to its segment's transaction index.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -14,8 +14,8 @@ use crate::segment::{AbortedTxn, ReadAhead, ScanError, Segment};
 use crate::types::CoordinatorEpoch;
 use ids::{Offset, ProducerId};
 
-/// Tells the producers about all batches at or behind `from`; those at or behind `index_from` also fill the indexes of
-/// aborted transactions.
+/// Replays all batches from `from` on into the producer state. Batches from `index_from` on also fill the transaction
+/// indexes.
 pub(crate) fn replay_from(
     segments: &[Arc<Segment>],
     producers: &mut ProducerStateTable,
@@ -32,7 +32,7 @@ pub(crate) fn replay_from(
         let Some(start) = segment.find(from, segment.size()).map_err(fault)? else {
             continue;
         };
-        // A replay that fills one index passes the segments behind it too.
+        // A replay that fills one index also passes later segments, whose indexes may be intact.
         let index_from = segment
             .txn_index
             .last_entry()?
@@ -65,8 +65,8 @@ pub(crate) fn replay_from(
     Ok(())
 }
 
-/// A snapshot may be older than a cleaning, which took the batches of a transaction that was open then, and after them its marker.
-/// Nothing would end that transaction any more.
+/// Closes transactions that compaction has removed. A snapshot may predate a pass that deleted an open transaction's
+/// batches and then its marker. Nothing else would end that transaction.
 fn close_compacted_txns(
     segments: &[Arc<Segment>],
     producers: &mut ProducerStateTable,
@@ -108,7 +108,7 @@ fn has_producer_batch(
     Ok(false)
 }
 
-/// Tells the producers about a batch that is in the log; a transaction that it aborts goes into the segment's index.
+/// Replays one batch into the producer state. An aborted transaction is added to the segment's transaction index.
 pub(crate) fn replay(
     producers: &mut ProducerStateTable,
     header: &BatchHeader,

@@ -1,8 +1,8 @@
-//! Batches that a snapshot does not tell of, read again from the log.
+//! Reloads producers' recent batches from the log when a snapshot lacks them.
 //!
-//! Kafka, and earlier versions of this program, write down the last batch of each producer only. After all replicas were stopped at
-//! once to be replaced by this version, a client may send the ones before again, too. Must not: read more than a little of the log:
-//! thousands of logs are opened in one start.
+//! Kafka and earlier versions of Millrace store only each producer's last batch. If all replicas are stopped at once
+//! for an upgrade to this version, a client may resend earlier batches too. Must not: read more than a small part of
+//! the log, because one startup opens thousands of logs.
 
 use std::sync::Arc;
 
@@ -11,10 +11,10 @@ use crate::errors::LogFault;
 use crate::segment::{ReadAhead, ScanError, Segment};
 use ids::Offset;
 
-/// How much of the log before the snapshot is looked at. Five batches of a client with its defaults have 80 KiB.
+/// The bytes to scan before the snapshot offset. Five batches of a client with default settings take 80 KiB.
 const MAX_SCAN_BYTES: u32 = 256 * 1024;
 
-/// Completes what was loaded from a snapshot that stands at `at`.
+/// Completes the state loaded from the snapshot at `offset`.
 pub(super) fn reload_recent_batches(
     segments: &[Arc<Segment>],
     producers: &mut ProducerStateTable,
@@ -62,7 +62,7 @@ pub(super) fn reload_recent_batches(
     Ok(())
 }
 
-/// Whoever needs the damaged place tells of it; what is known without it is what the snapshot says.
+/// Ignores corruption and keeps the snapshot's state. A later read of the corrupt data reports it.
 fn ignore_corruption(error: ScanError) -> Result<(), LogFault> {
     match error {
         ScanError::Corrupt { .. } => Ok(()),

@@ -1,13 +1,13 @@
-//! The file that remembers the producers at one offset, `<offset>.snapshot` (L-21, T-10).
+//! The producer snapshot file, `<offset>.snapshot` (L-21, T-10).
 //!
 //! ```text
 //! version i16 = 1 | crc-32c u32 of what follows | count i32 |
 //! per producer: id i64, epoch i16, last sequence i32, last offset i64, offset delta i32, timestamp i64,
 //!               coordinator epoch i32, first offset of the open transaction i64          (46 bytes)
 //! ```
-//! Kafka writes one entry per producer, with its last batch. Here each remembered batch has an entry, oldest first: all of them
-//! may come again after every replica was stopped at once. Who knows one entry only, as Kafka does, takes the last of them.
-//! Must not: touch the disk.
+//! Kafka writes one entry per producer, for its last batch. Millrace writes one entry per recent batch, oldest first,
+//! because any of them may be resent after all replicas were stopped at once. A reader that keeps one entry per
+//! producer, such as Kafka, uses the last one. Must not: touch the disk.
 
 use std::collections::VecDeque;
 
@@ -15,14 +15,14 @@ use super::{BatchMetadata, ProducerStateEntry, ProducerStateTable, decrement_seq
 use crate::types::{CoordinatorEpoch, ProducerEpoch};
 use ids::{Offset, ProducerId};
 
-/// Largest snapshot that is read: more than two million producers.
+/// The size limit for reading a snapshot. It is enough for more than two million producers.
 pub(crate) const MAX_SNAPSHOT_BYTES: u64 = 512 * 1024 * 1024;
 
 const VERSION: i16 = 1;
 const HEADER_BYTES: usize = 6;
 const ENTRY_BYTES: usize = 46;
 
-/// The bytes of a snapshot.
+/// Encodes a snapshot.
 pub(crate) fn encode(producers: &ProducerStateTable) -> Vec<u8> {
     let mut body = vec![0; 4];
     let mut count = 0_i32;
@@ -170,7 +170,7 @@ mod tests {
         assert_eq!(decode(&bytes), Some(sample()));
     }
 
-    /// Of what a file says of one producer, Kafka and earlier versions of this program keep the last entry.
+    /// Kafka and earlier versions of Millrace keep only the last entry of each producer.
     #[test]
     fn each_batch_has_an_entry_and_the_last_entry_matches_kafkas() {
         let batch = |at: i32| BatchMetadata {

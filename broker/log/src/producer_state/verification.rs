@@ -1,10 +1,12 @@
-//! What keeps a transaction from being begun in a partition that no coordinator will ever end it in (T-5, T-20, T-23, T-27).
+//! Transaction verification, which prevents hanging transactions: those that no coordinator will ever end in a
+//! partition (T-5, T-20, T-23, T-27).
 //!
 //! ```text
-//!  guard ─► the coordinator says that the partition is in the transaction ─► append with that guard
-//!    └──────────── a marker in between takes the guard away: the answer is no longer true ───┘
+//!  guard ─► the coordinator confirms that the partition is in the transaction ─► append with that guard
+//!    └──────────── a marker in between invalidates the guard: the confirmation is stale ───┘
 //! ```
-//! Only a leader knows of guards, and only under the leadership that gave them. Must not: ask a coordinator.
+//! Only a leader has verification guards, and they are valid only in the leader epoch that issued them. Must not: query
+//! a coordinator.
 
 use std::collections::BTreeMap;
 
@@ -16,12 +18,12 @@ use crate::errors::AppendRefusal;
 use crate::types::{CoordinatorEpoch, ProducerEpoch};
 use ids::{LeaderEpoch, ProducerId};
 
-/// What becomes of a producer's epoch at the end of a transaction (T-32).
+/// The effect of a transaction's end on the producer epoch (T-32).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EpochPolicy {
-    /// It stays: transaction versions 0 and 1.
+    /// The epoch is unchanged: transaction versions 0 and 1.
     Kept,
-    /// Each transaction has its own, whose sequences begin at 0: version 2.
+    /// Each transaction has its own epoch, whose sequence numbers start at 0: transaction version 2.
     Bumped,
 }
 
@@ -29,20 +31,19 @@ pub enum EpochPolicy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TxnProducer {
     pub producer: ProducerId,
-    /// In which epoch.
     pub epoch: ProducerEpoch,
-    /// The first sequence of what it brings.
+    /// The first sequence number of its batch.
     pub sequence: i32,
-    /// By the version of its request.
+    /// Determined by the request's version.
     pub epoch_policy: EpochPolicy,
 }
 
-/// Shows at an append that no marker has come since a coordinator was asked.
+/// A token that proves at append time that no marker has arrived since the coordinator was queried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VerificationGuard(pub u64);
 
 impl VerificationGuard {
-    /// One of no leadership: it begins no transaction.
+    /// A guard of no leader epoch. It cannot start a transaction.
     pub const NONE: VerificationGuard = VerificationGuard(u64::MAX);
 
     fn new(leader_epoch: LeaderEpoch, number: u32) -> VerificationGuard {
@@ -54,21 +55,18 @@ impl VerificationGuard {
     }
 }
 
-/// Whether a coordinator must be asked before a producer writes.
+/// The need to query the coordinator before a producer's append.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VerificationStatus {
-    /// No: its transaction is open here, or the append will refuse it anyway.
+    /// The transaction is already open in this partition, or the append will be rejected anyway.
     NotRequired(VerificationGuard),
-    /// Yes.
     Required(VerificationGuard),
 }
 
-/// What a batch is to a transaction.
+/// The role of a batch in a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TxnAppend {
-    /// Some of its records.
     Records(VerificationGuard),
-    /// Its end.
     Marker(EpochPolicy),
 }
 
@@ -76,13 +74,13 @@ pub enum TxnAppend {
 #[doc(alias = "VerificationStateEntry")]
 struct VerificationEntry {
     guard: VerificationGuard,
-    /// Of the batches that came while nobody had answered yet.
+    /// The lowest sequence number of the batches that arrived during verification.
     lowest_sequence: i32,
     epoch_policy: EpochPolicy,
     updated_at: WallMs,
 }
 
-/// The guards that are out.
+/// The outstanding verification guards.
 #[derive(Debug, Default)]
 pub(crate) struct VerificationGuards {
     entries: BTreeMap<(ProducerId, ProducerEpoch), VerificationEntry>,
@@ -117,7 +115,7 @@ impl VerificationGuards {
         VerificationStatus::Required(entry.guard)
     }
 
-    /// Whether records may be appended with this guard.
+    /// Checks that records may be appended with this guard.
     pub(crate) fn check(
         &self,
         producers: &ProducerStateTable,
@@ -141,7 +139,7 @@ impl VerificationGuards {
             .get(&(producer, epoch))
             .filter(|entry| entry.guard == guard);
         let entry = entry.ok_or(AppendRefusal::TransactionEnded { producer })?;
-        // Of a producer that is known the sequences tell by themselves what is missing.
+        // For a known producer, the normal sequence check detects missing batches.
         let expected = match entry.epoch_policy {
             EpochPolicy::Kept => entry.lowest_sequence,
             EpochPolicy::Bumped => 0,
@@ -156,8 +154,8 @@ impl VerificationGuards {
         Ok(())
     }
 
-    /// A batch was appended. Records need no guard any more; a marker takes away those of the transaction that it ends, but not
-    /// those of the next, which may have been asked for already.
+    /// Removes guards after an append. Appended records no longer need theirs. A marker removes the guards of the
+    /// transaction that it ends, but not those already issued for the next one.
     pub(crate) fn on_append(&mut self, header: &BatchHeader, txn_part: TxnAppend) {
         let (producer, epoch) = (
             ProducerId(header.producer_id),
@@ -173,7 +171,7 @@ impl VerificationGuards {
         }
     }
 
-    /// Forgets those that nobody has come back with (T-9).
+    /// Expires guards that were never used (T-9).
     pub(crate) fn expire(&mut self, now: WallMs, expiration_ms: u64) {
         let expiration_ms = i64::try_from(expiration_ms).unwrap_or(i64::MAX);
         self.entries
@@ -187,7 +185,7 @@ impl ProducerStateTable {
         producer.is_some_and(|producer| producer.epoch == epoch && producer.txn_first_offset.is_some())
     }
 
-    /// Whether a marker may follow what the producer wrote (T-27).
+    /// Validates a marker against the producer's state (T-27).
     pub(crate) fn check_marker(
         &self,
         marker: EndTxnMarker,
@@ -198,7 +196,7 @@ impl ProducerStateTable {
             ProducerEpoch(marker.producer_epoch),
         );
         self.check_epoch(id, entry)?;
-        // In its own epoch it is the marker of the transaction before, come late, and would end the one that is open.
+        // A marker with the current epoch is a late one from the previous transaction, and would end the open one.
         if epoch_policy == EpochPolicy::Bumped && self.has_open_txn(id, entry) && entry.0 != i16::MAX {
             return Err(AppendRefusal::StaleProducerEpoch {
                 producer: id,

@@ -1,4 +1,4 @@
-//! Checking a segment batch by batch: it ends at the first bad one.
+//! Recovers a segment batch by batch, truncating it at the first invalid batch.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::files::remove_if_exists;
 use crate::segment::{FileSizes, ReadAhead, ScanError, Segment};
 use ids::Offset;
 
-/// Where a scan may begin, and what is known up to there.
+/// The position at which a scan starts, and the state up to there.
 struct ScanStart {
     segment: Arc<Segment>,
     position: u32,
@@ -19,14 +19,14 @@ struct ScanStart {
 
 /// The result of a scan.
 struct ScanResult {
-    /// The position of the first bad batch, and what is wrong with it.
+    /// The position of the first invalid batch, and the reason.
     corruption: Option<(u64, String)>,
     has_aborts: bool,
 }
 
 impl LogLoader<'_> {
-    /// Checks a segment from its start, or from the recovery point if the index leads there. Cuts its file at the first
-    /// bad batch, and then returns the bytes cut off and why.
+    /// Checks a segment from its start, or from the recovery point if the index reaches it. Truncates the file at the
+    /// first invalid batch, and then returns the number of removed bytes and the reason.
     pub(super) fn recover_segment(
         &mut self,
         base: Offset,
@@ -66,7 +66,7 @@ impl LogLoader<'_> {
         Ok(corruption.map(|(position, reason)| (u64::from(sizes.log) - position, reason)))
     }
 
-    /// Indexes all batches up to the end, or up to the first bad one.
+    /// Indexes all batches up to the end or the first invalid batch.
     fn scan(&mut self, start: ScanStart, end: u32) -> Result<ScanResult, LogFault> {
         let ScanStart {
             segment,
@@ -87,7 +87,7 @@ impl LogLoader<'_> {
                 break Some((pos, reason));
             }
             let header = &batch.header;
-            // No leader writes under an epoch that is over: this is the rest of what was cut off before a power loss.
+            // Leader epochs never decrease. This is a remnant of data that was truncated before a power loss.
             if 0 <= header.partition_leader_epoch && header.partition_leader_epoch < newest_epoch {
                 let (actual, current) = (header.partition_leader_epoch, newest_epoch);
                 break Some((
@@ -114,10 +114,11 @@ impl LogLoader<'_> {
         })
     }
 
-    /// The beginning of a segment, whose indexes are forgotten.
+    /// Starts a scan at the beginning of a segment, discarding its indexes.
     ///
-    /// Those of the last segment after a crash stay if they lead nowhere: the next start would begin here again, and to remove and
-    /// make two files for each of thousands of short logs would be most of this one.
+    /// After a crash, the active segment's index files are kept if the offset index is empty. The next startup would
+    /// scan from here anyway, and recreating two files for each of thousands of short logs would dominate the startup
+    /// time.
     fn scan_from_start(
         &self,
         base: Offset,
@@ -141,8 +142,8 @@ impl LogLoader<'_> {
         })
     }
 
-    /// The last indexed batch before the recovery point, if the indexes up to there make sense and the batch is whole:
-    /// everything before it was synced together with them.
+    /// Starts a scan at the last indexed batch before the recovery point, if the indexes up to there are consistent and
+    /// the batch is intact. Everything before that batch was synced together with the indexes.
     fn scan_from_index(
         &self,
         base: Offset,
@@ -152,7 +153,7 @@ impl LogLoader<'_> {
         if recovery_point <= base || sizes.index == 0 {
             return Ok(None);
         }
-        // The index of aborted transactions is filled again by the replay that follows.
+        // The replay that follows rebuilds the transaction index.
         let segment = Segment::on_disk(
             &self.host.disk,
             self.dir,
@@ -181,7 +182,7 @@ impl LogLoader<'_> {
             indexes.times.truncate(times)?;
             entry
         };
-        // It is read from the index that was just cut.
+        // Load the max timestamp from the index that was just truncated.
         segment.max_timestamp()?;
         let found = segment
             .scan(entry.position, sizes.log, ReadAhead::Small)?
@@ -208,7 +209,7 @@ pub(super) fn save_and_unload(segment: &Segment) -> Result<(), LogFault> {
     keep_in_memory_if_full(segment.sync_rebuilt_indexes().and_then(|()| segment.unload()))
 }
 
-/// The log can be read while indexes are only in memory.
+/// Ignores a full disk, because the log is readable while its indexes are only in memory.
 fn keep_in_memory_if_full(written: Result<(), LogFault>) -> Result<(), LogFault> {
     match written {
         Err(fault) if fault.is_retriable() => Ok(()),
@@ -216,7 +217,7 @@ fn keep_in_memory_if_full(written: Result<(), LogFault>) -> Result<(), LogFault>
     }
 }
 
-/// Why a batch that lies wholly in the file still cannot be the next one.
+/// Returns why a complete batch cannot be the next one in the segment, if it cannot.
 fn invalid_batch_reason(batch: &Batch, base: Offset, expected: Offset) -> Option<String> {
     let (first, last) = (batch.header.base_offset, batch.header.last_offset());
     if let Err(e) = batch.check() {

@@ -1,4 +1,4 @@
-//! What lies in a partition's directory, and what an earlier process was in the middle of (L-18).
+//! Lists a partition's directory, and cleans up operations that an earlier process left unfinished (L-18).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -11,15 +11,15 @@ use crate::segment::FileSizes;
 use crate::segment::txn_index_checkpoint::{self, TXN_INDEX_CHECKPOINT, TxnIndexChecksums};
 use ids::Offset;
 
-/// What a partition's directory holds, once it is tidy.
+/// The contents of a partition's directory after cleanup.
 pub(super) struct DirListing {
     pub segments: BTreeMap<Offset, (FileSizes, IndexPresence)>,
     pub snapshots: Vec<Offset>,
-    /// Segments before which something is missing if there is a gap.
+    /// The base offsets of segments before which a gap means lost records.
     pub roll_markers: BTreeSet<Offset>,
-    /// Files that are not what their names say, as they are called now.
+    /// The new paths of files that were renamed as strays.
     pub stray_files: Vec<PathBuf>,
-    /// There is a `txnindex-checkpoint`.
+    /// True if `txnindex-checkpoint` exists.
     has_txn_checkpoint: bool,
 }
 
@@ -36,14 +36,14 @@ impl DirListing {
     }
 }
 
-/// Whether a segment's offset index exists (L-10).
+/// The presence of a segment's offset index (L-10).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum IndexPresence {
     Present,
     Missing,
 }
 
-/// Finishes, or removes, what an earlier process was in the middle of (L-18).
+/// Lists the directory, after finishing or undoing operations that an earlier process left unfinished (L-18).
 pub(super) fn list_and_clean_up(host: &LogHost, dir: &Path) -> Result<DirListing, LogFault> {
     let mut listing = DirListing {
         segments: BTreeMap::new(),

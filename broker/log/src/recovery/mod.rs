@@ -1,9 +1,8 @@
-//! Opening a log: tidying what a crash left, checking what may be damaged, rebuilding what follows from the batches
-//! (L-16 to L-21).
+//! Log recovery: cleans up after a crash, checks data that may be damaged, and rebuilds derived state (L-16 to L-21).
 //!
-//! What is synced is trusted, what is behind the recovery point is checked batch by batch; at the first bad one the log
-//! ends. What is left there is written again and synced, for a sync may have failed before: then what is read never was on the
-//! disk. Must not: fail because of damage, or serve any of it.
+//! Synced data is trusted. Data above the recovery point is checked batch by batch, and the log is truncated at the
+//! first invalid batch. The remainder is rewritten and synced, because after a failed sync readable data may never have
+//! reached the disk. Must not: fail because of damage, or serve damaged data.
 
 mod check;
 mod listing;
@@ -31,13 +30,13 @@ use ids::Offset;
 pub use self::report::{OpenOptions, OpenReport, TruncatedTail};
 
 impl Log {
-    /// Opens the log in a directory, recovering it if need be (L-16 to L-21). On a full disk, too: what a start writes down is
-    /// made of the batches, and can be made again. Two logs need room: one without any segment, for a segment, and one with a
-    /// damaged index of aborted transactions, for a new one.
+    /// Opens the log in a directory, recovering it if needed (L-16 to L-21). This works on a full disk too, because
+    /// everything that recovery writes can be rebuilt from the batches. Only two cases need disk space: a log without
+    /// any segment, and a log with a damaged transaction index.
     ///
     /// # Errors
-    /// Faults of the disk. Damage behind the recovery point is no error: it is cut off and reported. `Damaged` means that
-    /// what was durable once cannot be walked; then nothing is deleted.
+    /// I/O errors. Damage above the recovery point is not an error: it is truncated and reported. `Corrupt` means that
+    /// data that was once durable cannot be scanned; nothing is deleted then.
     pub fn open(
         host: &LogHost,
         dir: &Path,
@@ -73,7 +72,7 @@ impl Log {
         let high_watermark = options.high_watermark.clamp(log_start, log_end);
         let recovery_point = options.recover_from.unwrap_or(log_end).min(log_end);
         let active = ActiveSegment::new(host, &config, active_roll_timestamp(&segments), now);
-        // A log that was closed cleanly and is only looked at needs no sync.
+        // A log that was closed cleanly and is not changed needs no sync.
         let dir_state = match options.recover_from.is_none() && report == OpenReport::default() {
             true => DirState::Unchanged,
             false => DirState::Changed,

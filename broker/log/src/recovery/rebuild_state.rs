@@ -1,4 +1,4 @@
-//! What follows from the segments that are left: where the log starts, its leader epochs and its producers (L-19 to L-21).
+//! Rebuilds the log start offset, the leader epochs and the producer state from the recovered segments (L-19 to L-21).
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::segment::Segment;
 use ids::Offset;
 
 impl LogLoader<'_> {
-    /// L-19, L-20: a log that ends before its own start begins anew there.
+    /// Returns the log start offset. A log that ends below its start offset restarts there (L-19, L-20).
     pub(super) fn recover_log_start(&mut self, options: OpenOptions) -> Result<Offset, LogFault> {
         let never_written = self.segments.is_empty();
         if never_written || self.log_end < options.log_start {
@@ -34,9 +34,10 @@ impl LogLoader<'_> {
         Ok(options.log_start.max(self.segments[0].base))
     }
 
-    /// Where a full disk has no room for the file, it is told with the next record, and the next start does this again.
+    /// Trims and writes the leader epochs. On a full disk the file is written with the next record, and the next
+    /// startup repeats this.
     pub(super) fn recover_epochs(&mut self, log_start: Offset) -> Result<EpochCheckpointState, LogFault> {
-        // An epoch in which nothing was written goes, as in Kafka: whoever leads next decides anew (L-20).
+        // As in Kafka, an epoch without records is dropped, and the next leader assigns its own (L-20).
         let end_change = self.epochs.truncate_from_end(self.log_end);
         let start_change = self.epochs.truncate_from_start(log_start);
         let rebuilt = self.rebuild_epochs && !self.epochs.entries().is_empty();
@@ -49,7 +50,7 @@ impl LogLoader<'_> {
         Ok(EpochCheckpointState::Current)
     }
 
-    /// L-21: the newest snapshot that can be used, and what was written behind it.
+    /// Loads the newest usable snapshot and replays the batches after it (L-21).
     pub(super) fn rebuild_producer_state(
         &self,
         snapshots: &[Offset],
@@ -76,7 +77,7 @@ impl LogLoader<'_> {
                 usable.push(*offset);
             }
         }
-        // What was checked is replayed too, so that the indexes of aborted transactions are whole again.
+        // The checked range is replayed too, to rebuild its transaction indexes.
         let (mut producers, mut from) = (ProducerStateTable::default(), self.segments[0].base);
         let mut snapshot_offset = None;
         for offset in usable.iter().rev() {

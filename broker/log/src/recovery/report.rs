@@ -1,45 +1,44 @@
-//! What is known of a log before it is opened, and what opening it did.
+//! The options for opening a log, and the report of what recovery did.
 
 use std::path::PathBuf;
 
 use ids::Offset;
 
-/// What is known about a log before it is opened; [`crate::LogDir::open_options`] gives it.
+/// The checkpointed state of a log, from [`crate::LogDir::open_options`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OpenOptions {
-    /// Everything before is trusted and everything behind is checked; `None` after a clean shutdown, when nothing
-    /// is (L-16, L-17).
+    /// Data below this offset is trusted, and data above it is checked. `None` after a clean shutdown, when nothing is
+    /// checked (L-16, L-17).
     pub recover_from: Option<Offset>,
-    /// First offset that may be read, as last checkpointed (L-20).
+    /// The checkpointed log start offset (L-20).
     pub log_start: Offset,
-    /// Watermark as last checkpointed (L-23).
+    /// The checkpointed high watermark (L-23).
     pub high_watermark: Offset,
-    /// How far it was compacted, as last checkpointed (L-35).
+    /// The checkpointed first dirty offset (L-35).
     pub first_dirty_offset: Offset,
 }
 
-/// What opening a log did.
+/// The recovery work done while opening a log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OpenReport {
     /// Bytes of batches that were checked.
     pub scanned_bytes: u64,
-    /// Segments whose indexes were built anew.
+    /// Segments whose indexes were rebuilt.
     pub rebuilt_segments: u32,
-    /// Segments of which only the index of aborted transactions was.
+    /// Segments of which only the transaction index was rebuilt.
     pub rebuilt_txn_indexes: u32,
-    /// What was cut off, if the tail was bad.
+    /// Set if a damaged tail was truncated.
     pub truncated_tail: Option<TruncatedTail>,
-    /// Files with the name of a segment that no segment of this log can be, as they are called now.
+    /// The new paths of files that had a segment's name but cannot belong to this log.
     pub stray_files: Vec<PathBuf>,
 }
 
 /// A damaged tail that recovery removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TruncatedTail {
-    /// The log ends here now.
+    /// The log end offset after the truncation.
     pub log_end: Offset,
     /// Bytes removed, later segments included.
     pub removed_bytes: u64,
-    /// What was wrong.
     pub reason: String,
 }

@@ -1,4 +1,4 @@
-//! Which segments of a log are trusted, which are checked, and which are none of its own (L-16, L-17).
+//! Decides which segments of a log are trusted, which are checked, and which are stray files (L-16, L-17).
 
 use std::cmp::Ordering;
 use std::path::Path;
@@ -30,7 +30,7 @@ pub(super) struct LogLoader<'a> {
     pub report: OpenReport,
 }
 
-/// Where a segment is in its log, which decides what later starts do with it.
+/// The position of a segment in its log, which determines how later startups treat it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SegmentRole {
     /// Below the recovery point. Later starts trust its indexes, so a rebuild must never leave them incomplete.
@@ -49,7 +49,7 @@ struct Candidate {
     /// Its position relative to the segment that contains the recovery point. `Less` after a clean shutdown.
     position: Ordering,
     is_last: bool,
-    /// A power loss took records between the previous segment and this one.
+    /// A power loss destroyed records between the previous segment and this one.
     follows_lost_records: bool,
 }
 
@@ -76,8 +76,8 @@ impl Candidate {
 }
 
 impl LogLoader<'_> {
-    /// Loads all segments, checking those behind the recovery point and those that cannot be used otherwise. Returns the
-    /// first offset that was checked, or the log end.
+    /// Loads all segments, checking those above the recovery point and those that are otherwise unusable. Returns the
+    /// first checked offset, or the log end offset.
     pub(super) fn load_segments(
         &mut self,
         listing: &DirListing,
@@ -97,7 +97,7 @@ impl LogLoader<'_> {
                 indexes,
                 position,
                 is_last: index + 1 == bases.len(),
-                // A gap alone is no damage: compaction leaves them, and so do tools.
+                // A gap alone is not damage: compaction and external tools leave gaps.
                 follows_lost_records: position.is_gt()
                     && self.log_end < base
                     && listing.roll_markers.contains(&base),
@@ -148,7 +148,7 @@ impl LogLoader<'_> {
         Ok(is_durable && self.try_load_trusted(candidate.base, candidate.sizes, candidate.is_last)?)
     }
 
-    /// The notes of what is durable go, and those of segments that are gone. The others wait for the next sync, as before.
+    /// Removes the roll markers of durable and of deleted segments. The others stay until the next sync.
     fn remove_stale_roll_markers(&self, listing: &DirListing, options: OpenOptions) -> Result<(), LogFault> {
         for base in &listing.roll_markers {
             let is_durable = options.recover_from.is_none_or(|point| *base <= point);
@@ -159,9 +159,9 @@ impl LogLoader<'_> {
         Ok(())
     }
 
-    /// Where the log ends, if a file has the name of a segment but cannot be one: no batch begins it, and the log does not
-    /// end where its name says. Somebody put it there. Taken for a segment it would move the log end, and records would be
-    /// cut off or offsets skipped.
+    /// Returns the real log end offset if a file is named like a segment but cannot be one: it does not start with a
+    /// batch, and the log does not end at its base offset. Such a file came from outside. As a segment it would move
+    /// the log end offset, which would truncate records or skip offsets.
     fn end_before_stray(
         &self,
         base: Offset,
@@ -174,7 +174,7 @@ impl LogLoader<'_> {
         }
         match self.segments.last() {
             Some(previous) => Ok(find_end_offset(previous)?.filter(|end| *end != base)),
-            // The oldest one: what follows must not go because of it.
+            // The file is the oldest, and the segments after it must not be deleted because of it.
             None => Ok(Some(self.log_end)),
         }
     }
@@ -189,7 +189,7 @@ impl LogLoader<'_> {
         }
     }
 
-    /// Takes the name away from a file that is none of the log's, and deletes nothing.
+    /// Renames the files of a stray segment. Nothing is deleted.
     fn rename_to_stray(&mut self, base: Offset) -> Result<(), LogFault> {
         for path in Segment::paths(self.dir, base) {
             let stray = with_suffix(&path, ".stray");
@@ -202,7 +202,7 @@ impl LogLoader<'_> {
         Ok(())
     }
 
-    /// Takes a segment as it is; false if it cannot be taken so.
+    /// Loads a segment without checking it. Returns false if it needs recovery.
     fn try_load_trusted(&mut self, base: Offset, sizes: FileSizes, last: bool) -> Result<bool, LogFault> {
         let segment = Segment::on_disk(&self.host.disk, self.dir, base, sizes);
         if self.rebuild_epochs && self.scan_epochs(&segment)?.is_none() {
@@ -220,7 +220,8 @@ impl LogLoader<'_> {
         Ok(true)
     }
 
-    /// Its index of aborted transactions is taken too if it is known again. Else the replay that follows fills it.
+    /// Adds a trusted segment. Its transaction index is kept if its checksum matches; otherwise the replay that follows
+    /// rebuilds it.
     fn add_trusted(&mut self, segment: Segment, sizes: FileSizes) -> Result<(), LogFault> {
         let checksum = self.txn_checksums.get(&segment.base).copied().unwrap_or_default();
         if checksum.size_bytes == sizes.txn_index && checksum == segment.txn_index.checksum()? {
@@ -256,12 +257,12 @@ impl LogLoader<'_> {
     pub(super) fn assign_epoch(&mut self, epoch: i32, start: i64) {
         let epoch = LeaderEpoch(epoch);
         if 0 <= epoch.0 && self.epochs.latest().is_none_or(|latest| latest < epoch) {
-            // Only growing epochs are taken, so nothing that stands is contradicted (L-17).
+            // Only newer epochs are assigned, so no existing entry is removed (L-17).
             let _: EpochChange = self.epochs.assign(epoch, Offset(start));
         }
     }
 
-    /// Deletes segments that follow damage, and reports what was lost.
+    /// Deletes the segments after a damaged one, and reports what was lost.
     fn truncate_segments(
         &mut self,
         later: &[Offset],
@@ -269,7 +270,7 @@ impl LogLoader<'_> {
         mut removed_bytes: u64,
         reason: String,
     ) -> Result<(), LogFault> {
-        // The newest goes first: a process that dies half-way leaves no hole.
+        // Remove the newest segment first, so that a crash midway leaves no gap.
         for base in later.iter().rev() {
             removed_bytes += u64::from(listing.segments[base].0.log);
             for path in Segment::paths(self.dir, *base) {

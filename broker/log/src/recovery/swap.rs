@@ -1,14 +1,14 @@
-//! Segments that were being replaced by others when a process ended: a cleaner makes them smaller, and Kafka splits those that
-//! hold too many offsets (L-18).
+//! Recovers a segment replacement that a crash interrupted (L-18). Compaction replaces segments with smaller ones, and
+//! Kafka splits segments that span too many offsets.
 //!
 //! ```text
-//! new files are written        *.cleaned
-//! all of them are renamed      *.cleaned -> *.swap       the highest offset first: one .cleaned left undoes all
-//! the old segments go          *         -> *.deleted
-//! the new ones take their name *.swap    -> *
+//! write the new files          *.cleaned
+//! rename all of them           *.cleaned -> *.swap       highest offset first: one remaining .cleaned undoes all
+//! rename the old segments      *         -> *.deleted
+//! rename the new segments      *.swap    -> *
 //! ```
-//! A start goes on where the order stopped, and may be interrupted itself. Must not: take a file for whole that is not, while
-//! what it replaces is still there.
+//! Startup resumes this sequence, and may itself be interrupted. Must not: accept an incomplete file while the segments
+//! that it replaces still exist.
 
 use std::path::{Path, PathBuf};
 
@@ -19,7 +19,8 @@ use crate::files::{CLEANED, LogHost, SWAP, file_name, remove_if_exists};
 use crate::segment::{BatchScanner, ReadAhead, Segment};
 use ids::Offset;
 
-/// Finishes or undoes it. Returns the files that were set aside, as they are called now; `None` if nothing was replaced.
+/// Finishes or undoes an interrupted replacement. Returns the new paths of stray files, or `None` if no replacement was
+/// in progress.
 pub(super) fn complete_swap(
     host: &LogHost,
     dir: &Path,
@@ -37,7 +38,7 @@ pub(super) fn complete_swap(
     let mut new: Vec<(Offset, &str)> = Vec::new();
     for (base, name) in names(SWAP) {
         match first_cleaned.is_some_and(|first_cleaned| first_cleaned <= base) {
-            // These go before the others: alone they would look as if all had been renamed.
+            // Remove these before the `.cleaned` files, or they would look like a completed rename.
             true => remove_if_exists(disk, &dir.join(format!("{name}{SWAP}")))?,
             false => new.push((base, name)),
         }
@@ -52,7 +53,7 @@ pub(super) fn complete_swap(
         replaced = Some(replaced.map_or((*base, end), |(from, to)| (from.min(*base), to.max(end))));
     }
     if let Some((from, to)) = replaced {
-        // The old ones go from the lowest on: where the first is there, all are.
+        // Old segments are removed lowest first, so all of them exist if the first one does.
         if !is_complete
             && disk
                 .exists(&dir.join(file_name(from, ".log")))
@@ -71,14 +72,14 @@ pub(super) fn complete_swap(
     Ok(Some(Vec::new()))
 }
 
-/// The offset that every file of a segment begins with, whatever else it is called.
+/// Parses the base offset from the name of a segment file with any suffix.
 fn parse_base_offset(name: &str) -> Option<Offset> {
     let (digits, _) = name.split_once('.')?;
     let is_offset = digits.len() == 20 && digits.bytes().all(|b| b.is_ascii_digit());
     is_offset.then(|| digits.parse().ok().map(Offset)).flatten()
 }
 
-/// Where the batches of a file end; `None` if it cannot be walked to its end.
+/// Returns the end offset of a file's batches, or `None` if the file cannot be scanned to its end.
 fn scan_end_offset(host: &LogHost, path: &Path, base: Offset) -> Result<Option<Offset>, LogFault> {
     let file = host
         .disk
@@ -107,10 +108,10 @@ fn remove_old(
     Ok(())
 }
 
-/// What was to be replaced is all there: the files that are not whole only lose their names.
+/// Renames an incomplete replacement as stray files. All the old segments still exist.
 fn rename_to_stray(host: &LogHost, dir: &Path, new: &[(Offset, &str)]) -> Result<Vec<PathBuf>, LogFault> {
     let mut stray_files = Vec::new();
-    // The indexes go first: alone they would be taken for those of the old segment.
+    // Rename the indexes first. On their own they would be mistaken for those of the old segment.
     let (logs, indexes): (Vec<_>, Vec<_>) = new.iter().partition(|(_, name)| name.ends_with(".log"));
     for (_, name) in indexes.into_iter().chain(logs) {
         let (path, stray) = (

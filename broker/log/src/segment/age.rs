@@ -1,16 +1,16 @@
-//! How old the records of a segment are. Where they have no time, that of the file counts.
+//! The age of a segment's records. If records have no timestamp, the file's modification time is used.
 
 use super::Segment;
 use super::scan::{ReadAhead, ScanError};
 use crate::errors::LogFault;
 
 impl Segment {
-    /// Of its newest record.
+    /// Returns the timestamp of the newest record.
     pub(crate) fn largest_timestamp(&self) -> Result<i64, LogFault> {
         self.timestamp_or_mtime(self.max_timestamp()?.timestamp)
     }
 
-    /// Of its first batch, which must be there.
+    /// Returns the timestamp of the first batch, which must exist.
     pub(crate) fn first_timestamp(&self) -> Result<i64, LogFault> {
         if let Some(time) = self.first_timestamp.get() {
             return Ok(*time);

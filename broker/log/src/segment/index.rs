@@ -4,9 +4,9 @@
 //! .index      relative offset i32 | position i32            8 bytes, both big-endian
 //! .timeindex  timestamp i64 | relative offset i32          12 bytes
 //! ```
-//! The segment that is written keeps its entries in memory and brings them to the file when it is synced, rolled or
-//! closed: after a crash the entries behind the recovery point are built again anyway. Other segments are searched in
-//! the file. Must not: be needed for correctness; a reader scans from where an index points.
+//! The active segment keeps its entries in memory, and writes them when it is synced, rolled or closed. After a crash,
+//! entries above the recovery point are rebuilt anyway. The indexes of other segments are searched on disk. Must not:
+//! be needed for correctness; a reader scans from the position that an index gives.
 
 use std::io;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub(crate) trait IndexEntry: Copy + std::fmt::Debug {
     fn write(self, to: &mut Vec<u8>);
 }
 
-/// "The batch that ends at `base + relative` begins at `position`."
+/// An offset index entry: the batch that ends at `base + relative` starts at `position`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "OffsetPosition")]
 pub(crate) struct OffsetEntry {
@@ -47,7 +47,7 @@ impl IndexEntry for OffsetEntry {
     }
 }
 
-/// "The largest time so far is `timestamp`, in the batch that ends at `base + relative`."
+/// A time index entry: the max timestamp so far is `timestamp`, in the batch that ends at `base + relative`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "TimestampOffset")]
 pub(crate) struct TimeEntry {
@@ -102,7 +102,7 @@ enum IndexState<E> {
 }
 
 impl<E: IndexEntry> SparseIndex<E> {
-    /// An index whose file holds `size_bytes`.
+    /// Returns the index of an existing file of `size_bytes`.
     pub(crate) fn on_disk(file: LazyFile, size_bytes: u64) -> SparseIndex<E> {
         let count = usize::try_from(size_bytes).unwrap_or(0) / E::SIZE;
         SparseIndex {
@@ -113,7 +113,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         }
     }
 
-    /// An index without entries, whatever its file holds.
+    /// Returns an empty index, ignoring the file's contents.
     pub(crate) fn empty(file: LazyFile) -> SparseIndex<E> {
         SparseIndex {
             file,
@@ -156,7 +156,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         }
     }
 
-    /// How many entries, from the first, satisfy `holds`; they must be in front of all that do not.
+    /// Returns the number of leading entries that satisfy `predicate`. They must precede all entries that do not.
     pub(crate) fn partition_point(&self, predicate: impl Fn(&E) -> bool) -> Result<usize, LogFault> {
         if let IndexState::Loaded { entries, .. } = &self.state {
             return Ok(entries.partition_point(predicate));
@@ -173,7 +173,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         Ok(low)
     }
 
-    /// How many entries, from the first, are in memory, satisfy `holds` and grow in both of their parts.
+    /// Returns the number of leading in-memory entries that satisfy `predicate` and increase in both fields.
     pub(crate) fn monotonic_prefix_len(
         &self,
         key: impl Fn(&E) -> (u32, u32),
@@ -194,7 +194,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         entries.iter().take_while(is_monotonic).count()
     }
 
-    /// The last entry that satisfies `holds`; see [`SparseIndex::partition_point`].
+    /// Returns the last entry that satisfies `predicate`; see [`SparseIndex::partition_point`].
     pub(crate) fn last_where(&self, predicate: impl Fn(&E) -> bool) -> Result<Option<E>, LogFault> {
         match self.partition_point(predicate)? {
             0 => Ok(None),
@@ -202,7 +202,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         }
     }
 
-    /// The first entry that satisfies `holds`, as all behind it do.
+    /// Returns the first entry that satisfies `predicate`. All later entries must satisfy it too.
     pub(crate) fn first_where(&self, predicate: impl Fn(&E) -> bool) -> Result<Option<E>, LogFault> {
         let index = self.partition_point(|entry| !predicate(entry))?;
         (index < self.count()).then(|| self.get(index)).transpose()
@@ -213,7 +213,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         Ok(())
     }
 
-    /// Drops all but the first `count` entries; the file follows when they are written out.
+    /// Keeps only the first `count` entries. The file is truncated on the next flush.
     pub(crate) fn truncate(&mut self, count: usize) -> Result<(), LogFault> {
         self.load()?.truncate(count);
         if let IndexState::Loaded { written, .. } = &mut self.state
@@ -225,7 +225,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         Ok(())
     }
 
-    /// An index of the same file with only the first `count` entries; see [`SparseIndex::truncate`].
+    /// Returns an index of the same file with only the first `count` entries; see [`SparseIndex::truncate`].
     pub(crate) fn prefix(&mut self, count: usize) -> Result<SparseIndex<E>, LogFault> {
         let entries = self.load()?[..count].to_vec();
         let written = match &self.state {
@@ -261,7 +261,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         }
     }
 
-    /// All entries are written again when they are written out next: nobody knows whether the disk has them.
+    /// Makes the next flush rewrite all entries, because they may not be on disk.
     pub(crate) fn mark_for_rewrite(&mut self) -> Result<(), LogFault> {
         self.load()?;
         if let IndexState::Loaded { written, .. } = &mut self.state {
@@ -271,17 +271,17 @@ impl<E: IndexEntry> SparseIndex<E> {
         Ok(())
     }
 
-    /// Brings all entries to the file, which then holds nothing else. Not synced.
+    /// Writes the entries so that the file contains exactly them. Does not sync.
     ///
-    /// What a full disk has no room for stays in memory. No part of an index is left in a file that had none of it: the next
-    /// start would take it for the whole, and a segment for older than it is.
+    /// On a full disk the entries stay in memory, and a file that had no entries is removed. The next startup would
+    /// treat a partial index as complete, and the segment as older than it is.
     pub(crate) fn flush(&mut self) -> Result<(), LogFault> {
         let written = self.write_pending();
         if written.as_ref().is_err_and(LogFault::is_retriable) {
             self.file_is_exact = false;
             if let IndexState::Loaded { written: 0, .. } = self.state {
                 self.file.remove()?;
-                // A sync that asked for it would make it anew.
+                // A sync would recreate the file.
                 self.unsynced = false;
             }
         }
@@ -312,7 +312,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         Ok(())
     }
 
-    /// The handle if the file was written since it was last handed over to be synced.
+    /// Returns the handle if the file was written since it was last handed to a sync job.
     pub(crate) fn unsynced(&self) -> Result<Option<Arc<dyn File>>, LogFault> {
         match self.unsynced {
             true => self.file.get_or_create().map(Some),
@@ -320,12 +320,12 @@ impl<E: IndexEntry> SparseIndex<E> {
         }
     }
 
-    /// Whoever has the handle syncs it.
+    /// Records that a sync job has taken the handle.
     pub(crate) fn clear_unsynced(&mut self) {
         self.unsynced = false;
     }
 
-    /// What its file holds once all is written out.
+    /// Returns the contents that the file has after a flush.
     pub(super) fn bytes(&self) -> Result<Vec<u8>, LogFault> {
         let IndexState::Loaded { entries, .. } = &self.state else {
             return self.file.read_prefix(self.count() * E::SIZE);
@@ -339,7 +339,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         &self.file
     }
 
-    /// Gives the file handle back.
+    /// Releases the file handle.
     pub(crate) fn release(&self) {
         self.file.release();
     }
@@ -354,7 +354,7 @@ impl<E: IndexEntry> SparseIndex<E> {
         Ok(())
     }
 
-    /// Writes the entries out and forgets them.
+    /// Flushes the entries and frees their memory.
     pub(crate) fn unload(&mut self) -> Result<(), LogFault> {
         self.flush()?;
         self.state = IndexState::OnDisk { count: self.count() };
@@ -404,8 +404,8 @@ mod tests {
         );
     }
 
-    /// An index was written while it was empty. Its file went when the disk was full, and the sync that followed made it
-    /// again, without what was to be in it.
+    /// An index was flushed while empty, and its file is removed on a full disk. The next sync must not recreate the
+    /// file without its entries.
     #[test]
     fn a_flush_on_a_full_disk_leaves_no_file_and_nothing_to_sync() {
         let disk = SimDisk::new();

@@ -1,8 +1,8 @@
-//! One segment: a file of batches and its two indexes, shared by the owner and the readers.
+//! One log segment: a file of batches and its two indexes, shared by the owner and the readers.
 //!
-//! The owner alone appends; what a reader may look at is bounded by the view it came from, so it never sees a batch
-//! that is half written. A sealed segment never changes. Cutting a segment makes a new `Segment` of the same files.
-//! Must not: know what comes before or behind it.
+//! Only the owner appends. A reader's snapshot bounds what it may read, so it never sees a partly written batch. An
+//! inactive segment never changes. Truncation creates a new `Segment` for the same files. Must not: know the segments
+//! before or after it.
 
 mod age;
 mod index;
@@ -31,10 +31,11 @@ pub(crate) use self::scan::{BatchScanner, ReadAhead, ScanError};
 pub(crate) use self::tail::{find_end_offset, find_max_timestamp};
 pub(crate) use self::txn_index::AbortedTxn;
 
-/// How many of the newest batches are remembered exactly: readers at the tail then find their place without the disk.
+/// The number of newest batches whose exact location is cached, so that readers at the tail need no disk lookup.
 const TAIL_BATCHES: usize = 64;
 
-/// The largest time in a segment, and the last offset of the first batch that has it. −1 is "no record has a time".
+/// The max timestamp of a segment, and the last offset of the first batch that has it. −1 means that no record has a
+/// timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MaxTimestamp {
     pub timestamp: i64,
@@ -51,7 +52,7 @@ pub(crate) struct Segment {
     size: AtomicU32,
     indexes: RwLock<SegmentIndexes>,
     max_timestamp: Mutex<Option<MaxTimestamp>>,
-    /// The time of its first batch, once somebody asked.
+    /// The timestamp of the first batch, cached on first use.
     first_timestamp: OnceLock<i64>,
 }
 
@@ -68,7 +69,7 @@ struct TailBatch {
     location: BatchLocation,
 }
 
-/// Where a batch lies.
+/// The location of a batch in its segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchLocation {
     pub base: Offset,
@@ -76,7 +77,7 @@ pub(crate) struct BatchLocation {
     pub size: u32,
 }
 
-/// What the files of a segment were found to hold.
+/// The sizes of a segment's files on disk.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct FileSizes {
     pub log: u32,
@@ -86,7 +87,7 @@ pub(crate) struct FileSizes {
 }
 
 impl Segment {
-    /// The segment of files that exist.
+    /// Returns a segment for existing files.
     pub(crate) fn on_disk(disk: &Arc<dyn Disk>, dir: &Path, base: Offset, sizes: FileSizes) -> Segment {
         Segment::from_files(lazy_files(disk, dir, base, ""), base, sizes)
     }
@@ -112,7 +113,7 @@ impl Segment {
         }
     }
 
-    /// An empty segment; files that an earlier process left under its name are emptied.
+    /// Creates an empty segment, discarding any files that an earlier process left under its name.
     pub(crate) fn create(disk: &Arc<dyn Disk>, dir: &Path, base: Offset) -> Result<Segment, LogFault> {
         let segment = Segment::without_indexes(disk, dir, base, 0);
         let file = segment.log.get_or_create()?;
@@ -124,7 +125,7 @@ impl Segment {
         Ok(segment)
     }
 
-    /// The segment of a log file of `size` bytes whose indexes are to be built anew.
+    /// Returns a segment for a log file of `size` bytes whose indexes must be rebuilt.
     pub(crate) fn without_indexes(disk: &Arc<dyn Disk>, dir: &Path, base: Offset, size: u32) -> Segment {
         Segment::unindexed(lazy_files(disk, dir, base, ""), base, size)
     }
@@ -149,7 +150,8 @@ impl Segment {
         }
     }
 
-    /// The same segment without the batches from `first_gone` on; the files follow with [`Segment::truncate_files`].
+    /// Returns this segment without the batches from `first_removed` on. Call [`Segment::truncate_files`] to update the
+    /// files.
     pub(crate) fn truncated(&self, first_removed: Option<BatchLocation>) -> Result<Segment, LogFault> {
         let size = first_removed.map_or(self.size(), |batch| batch.position);
         let removed = first_removed.map_or(u32::MAX, |batch| self.relative(batch.base));
@@ -174,8 +176,8 @@ impl Segment {
         })
     }
 
-    /// The files hold nothing behind what the segment holds. Index entries that a full disk has no room for stay in memory;
-    /// who syncs or closes the log writes them out, and recovery makes them again.
+    /// Truncates the files to the segment's size. On a full disk, index entries stay in memory until the log is synced
+    /// or closed, and recovery can rebuild them.
     pub(crate) fn truncate_files(&self) -> Result<(), LogFault> {
         let file = self.log.get()?;
         file.set_len(u64::from(self.size()))
@@ -211,7 +213,7 @@ impl Segment {
         u32::try_from(offset.0 - self.base.0).unwrap_or(0)
     }
 
-    /// The batches from the one at `position`.
+    /// Returns a scanner over the batches from `position` to `end`.
     pub(crate) fn scan(
         &self,
         position: u32,
@@ -228,7 +230,7 @@ impl Segment {
         ))
     }
 
-    /// The first batch that ends at or behind `offset` among the first `size` bytes; `None` if all end before.
+    /// Finds the first batch in the first `size` bytes that ends at or after `offset`. Returns `None` if there is none.
     pub(crate) fn find(&self, offset: Offset, size: u32) -> Result<Option<BatchLocation>, ScanError> {
         let relative = self.relative(offset);
         let start = {
@@ -250,7 +252,7 @@ impl Segment {
         Ok(None)
     }
 
-    /// The largest time in the segment.
+    /// Returns the segment's max timestamp.
     pub(crate) fn max_timestamp(&self) -> Result<MaxTimestamp, LogFault> {
         let mut max_time = self
             .max_timestamp
@@ -281,7 +283,7 @@ impl Segment {
             .expect("no thread panics while it holds the max timestamp") = Some(found);
     }
 
-    /// Has everything in memory that [`Segment::index_batch`] needs, so that it cannot fail on a file.
+    /// Loads everything that [`Segment::index_batch`] needs, so that it cannot fail with an I/O error.
     pub(crate) fn load(&self) -> Result<(), LogFault> {
         self.max_timestamp()?;
         let mut indexes = self.indexes_mut();
@@ -290,14 +292,15 @@ impl Segment {
         Ok(())
     }
 
-    /// Whether its file is open, and its indexes are in memory since the last batch.
+    /// Returns true if the file is open and the indexes have stayed in memory since the last append.
     pub(crate) fn is_open_for_append(&self) -> bool {
         self.log.is_open() && !self.indexes().tail.is_empty()
     }
 
-    /// Takes note of a batch at `position` that is now in the file: peak, indexes (L-6, L-7), tail, size.
+    /// Records a batch written at `position`: updates the max timestamp, the indexes (L-6, L-7), the tail cache and the
+    /// size.
     ///
-    /// `since_index` counts the bytes since the last entry; it belongs to the owner.
+    /// `bytes_since_index` is the owner's count of the bytes since the last index entry.
     pub(crate) fn index_batch(
         &self,
         header: &BatchHeader,
@@ -355,7 +358,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Whatever its indexes hold is in their files once they are written out, and can be synced.
+    /// Marks all indexes for a full rewrite, so that the next flush and sync make them durable.
     pub(crate) fn rewrite_indexes(&self) -> Result<(), LogFault> {
         let mut indexes = self.indexes_mut();
         indexes.offsets.mark_for_rewrite()?;
@@ -363,7 +366,7 @@ impl Segment {
         self.txn_index.rewrite()
     }
 
-    /// Both indexes are wholly in their files.
+    /// Writes all pending index entries to their files.
     pub(crate) fn flush_indexes(&self) -> Result<(), LogFault> {
         let mut indexes = self.indexes_mut();
         indexes.offsets.flush()?;
@@ -371,9 +374,9 @@ impl Segment {
         self.txn_index.flush()
     }
 
-    /// Both indexes are wholly in their files and out of memory, and the last entry of the time index is the peak (L-7).
+    /// Flushes both indexes and frees their memory. The last time index entry is then the max timestamp (L-7).
     pub(crate) fn unload(&self) -> Result<(), LogFault> {
-        // One that nobody has asked for is that entry.
+        // If the max timestamp was never loaded, the last entry already has it.
         let max_time = *self
             .max_timestamp
             .lock()
@@ -399,25 +402,25 @@ impl Segment {
         indexes.offsets.flush_and_sync()
     }
 
-    /// Whether its indexes take no memory worth speaking of.
+    /// Returns true if the indexes use negligible memory.
     pub(crate) fn is_short(&self) -> bool {
         self.indexes().offsets.count() == 0
     }
 
-    /// The handles of what may have been written since the last sync began.
+    /// Returns the handles of the files that may have been written since the last sync started.
     pub(crate) fn take_unsynced_files(&self) -> Result<Vec<Arc<dyn File>>, LogFault> {
         let mut indexes = self.indexes_mut();
         let mut handles = vec![self.log.get()?];
         handles.extend(indexes.offsets.unsynced()?);
         handles.extend(indexes.times.unsynced()?);
         handles.extend(self.txn_index.handle()?);
-        // Only now: where one cannot be opened, the next attempt has them all.
+        // Clear the flags last, so that a retry after a failed open still gets all files.
         indexes.offsets.clear_unsynced();
         indexes.times.clear_unsynced();
         Ok(handles)
     }
 
-    /// Gives the handles of its files back.
+    /// Releases all file handles.
     pub(crate) fn release(&self) {
         self.log.release();
         self.txn_index.release();
@@ -426,15 +429,15 @@ impl Segment {
         indexes.times.release();
     }
 
-    /// Paths of all files that a segment may have.
+    /// Returns the paths of all files that a segment may have.
     pub(crate) fn paths(dir: &Path, base: Offset) -> [PathBuf; 4] {
         [".log", ".index", ".timeindex", ".txnindex"].map(|suffix| dir.join(file_name(base, suffix)))
     }
 }
 
 impl SegmentIndexes {
-    /// The place of the first remembered batch that ends at or behind `offset`, if the memory reaches that far back.
-    /// `Some(None)`: all batches end before it.
+    /// Finds the first cached batch that ends at or after `offset`. Returns `None` if the cache does not reach back
+    /// that far, and `Some(None)` if all batches end before it.
     fn find_in_tail(&self, offset: Offset) -> Option<Option<BatchLocation>> {
         let oldest = self.tail.front()?;
         if offset < oldest.location.base {
@@ -455,7 +458,7 @@ impl BatchLocation {
     }
 }
 
-/// The files of a segment in the order of [`Segment::paths`], with `ending` behind their names.
+/// Returns the files of a segment in the order of [`Segment::paths`], with `suffix` appended to their names.
 fn lazy_files(disk: &Arc<dyn Disk>, dir: &Path, base: Offset, suffix: &str) -> [LazyFile; 4] {
     Segment::paths(dir, base).map(|path| LazyFile::new(disk.clone(), with_suffix(&path, suffix)))
 }

@@ -11,20 +11,20 @@ use crate::group::reply::{JoinGroupResult, Reply};
 use crate::group::request::{JoinGroup, Protocol};
 use crate::group::types::{InstanceId, MemberId, ReplyId};
 
-/// How long a newcomer waits for its first generation. It has no session yet that would tell that it has gone.
+/// The time that a new member may wait for its first generation. It has no session yet that would detect its failure.
 const NEW_MEMBER_JOIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5 * 60);
 
-/// No name on the wire is longer, in bytes.
+/// The maximum length of a name on the wire, in bytes.
 const NAME_BYTES_MAX: usize = 32_767;
 
-/// Each protocol once, the first one counts (G-10).
+/// Removes duplicate protocols, keeping the first of each name (G-10).
 pub fn dedup_protocols(protocols: &mut Vec<Protocol>) {
     let mut seen = BTreeSet::new();
     protocols.retain(|protocol| seen.insert(protocol.name.clone()));
 }
 
 impl ClassicGroup {
-    /// Answers a join, now or when the generation is complete.
+    /// Handles a JoinGroup request. The response is sent now or when the join phase completes.
     pub fn join(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId, join: JoinGroup) {
         if !self.accepts_member(&join.member, ctx.settings.members_max) {
             self.remove_member(ctx, &join.member, Refusal::GroupMaxSizeReached);
@@ -45,7 +45,7 @@ impl ClassicGroup {
         }
     }
 
-    /// While a rebalance is prepared those who have joined are counted, so that the last to come must go (G-11).
+    /// During `PreparingRebalance` only members that have rejoined count, so the last to arrive is rejected (G-11).
     fn accepts_member(&self, member: &MemberId, max: usize) -> bool {
         let existing = self.members.get(member);
         match self.state {
@@ -65,7 +65,7 @@ impl ClassicGroup {
             .instance
             .as_ref()
             .map_or(join.client.id.as_str(), InstanceId::as_str);
-        // A client may call itself what fills the field alone.
+        // The client ID alone may already have the maximum length.
         let max_prefix_len = NAME_BYTES_MAX.saturating_sub(join.member_id_suffix.len() + 1);
         let prefix = &prefix[..prefix.floor_char_boundary(max_prefix_len)];
         let member = MemberId::from(format!("{prefix}-{}", join.member_id_suffix));
@@ -88,7 +88,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Takes a newcomer in.
+    /// Adds a new member.
     fn add_member(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId, join: JoinGroup, id: MemberId) {
         if self.members.is_empty() {
             self.protocol_type = join.protocol_type;
@@ -128,9 +128,9 @@ impl ClassicGroup {
         let must_rebalance = match self.state {
             GroupState::Empty => return ctx.reject_join(to, Refusal::UnknownMember, join.member),
             GroupState::PreparingRebalance => true,
-            // The answer was lost: it is given once more (G-14).
+            // The member lost the response, so send it again (G-14).
             GroupState::CompletingRebalance => !is_unchanged,
-            // A leader that joins again wants to assign again (G-15).
+            // A leader that rejoins wants to compute a new assignment (G-15).
             GroupState::Stable => self.is_leader(&join.member) || !is_unchanged,
         };
         if must_rebalance {
@@ -142,7 +142,7 @@ impl ClassicGroup {
         }
     }
 
-    /// A member says anew what it can do, and waits.
+    /// Updates a rejoining member, which then waits for the join phase to complete.
     fn update_member(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId, join: JoinGroup, id: &MemberId) {
         let Some(member) = self.members.get_mut(id) else {
             return;
@@ -151,13 +151,13 @@ impl ClassicGroup {
         member.client = join.client;
         member.session_timeout_ms = join.session_timeout_ms;
         member.rebalance_timeout_ms = join.rebalance_timeout_ms;
-        // It asked before on a connection that it has left.
+        // The earlier request came on a connection that the client has abandoned.
         if let Some(before) = member.awaiting_join.replace(to) {
             ctx.reject_join(before, Refusal::RebalanceInProgress, id.clone());
         }
     }
 
-    /// A static member is back under a new id, and the old one is fenced (G-12).
+    /// Replaces a static member that returned with a new member ID, and fences the old ID (G-12).
     fn replace_static_member(
         &mut self,
         ctx: &mut GroupContext<'_>,
@@ -177,7 +177,7 @@ impl ClassicGroup {
         self.update_member(ctx, to, join, &new);
         self.reschedule_heartbeat(ctx, &new);
         if self.state != GroupState::Stable || self.select_protocol() != self.protocol {
-            // Completing: the leader assigns to the old id, so the new one would get nothing.
+            // In `CompletingRebalance` the leader assigns to the old ID, so the new ID would get nothing.
             self.maybe_rebalance(ctx);
             return;
         }
@@ -195,7 +195,7 @@ impl ClassicGroup {
         );
     }
 
-    /// Gives a static member's place to another id. Gives the member as it was.
+    /// Changes a static member's ID. Returns the member as it was before.
     fn swap_member_id(
         &mut self,
         ctx: &mut GroupContext<'_>,
@@ -224,7 +224,8 @@ impl ClassicGroup {
         Some(before)
     }
 
-    /// The change of a static member is written: it keeps its part, and nobody has to rebalance.
+    /// Completes a static member replacement after its write. The member keeps its assignment, and no rebalance is
+    /// needed.
     pub fn on_static_member_replaced(
         &mut self,
         ctx: &mut GroupContext<'_>,
@@ -233,7 +234,7 @@ impl ClassicGroup {
         skip_assignment: bool,
     ) {
         if self.state != GroupState::Stable {
-            // A rebalance has begun meanwhile; its end answers.
+            // A rebalance has started meanwhile, and will send the response.
             return;
         }
         let result = if skip_assignment {
@@ -242,7 +243,7 @@ impl ClassicGroup {
                 ..self.join_result(member_id)
             }
         } else {
-            // Without the word to skip the assignment a leader would assign: it is told that the old one still leads.
+            // An old client cannot skip assignment, so report the old ID as leader to keep it from assigning.
             JoinGroupResult {
                 leader: previous_leader.unwrap_or_default(),
                 members: Vec::new(),
@@ -259,7 +260,7 @@ impl ClassicGroup {
         }
     }
 
-    /// The change of a static member could not be written: the old id has its place again.
+    /// Restores the old member ID after the write of a static member replacement failed.
     pub fn revert_static_member(
         &mut self,
         ctx: &mut GroupContext<'_>,
@@ -285,7 +286,7 @@ impl ClassicGroup {
         }
     }
 
-    /// The group itself could not be written: nobody is in it.
+    /// Removes all members after the write that creates the group failed.
     pub fn on_create_failed(&mut self, ctx: &mut GroupContext<'_>, reason: Refusal) {
         let all: Vec<MemberId> = self
             .members

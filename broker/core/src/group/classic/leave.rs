@@ -9,7 +9,7 @@ use crate::group::request::LeaveGroup;
 use crate::group::types::{InstanceId, MemberId, ReplyId};
 
 impl ClassicGroup {
-    /// Takes members out, then lets the others rebalance once.
+    /// Removes the members, then starts one rebalance for the rest.
     pub fn leave(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId, leave: &LeaveGroup) {
         let results: Vec<Result<(), Refusal>> = leave
             .members
@@ -29,7 +29,7 @@ impl ClassicGroup {
         instance: Option<&InstanceId>,
     ) -> Result<(), Refusal> {
         let member = match instance {
-            // An administrator knows a static member's own name alone.
+            // An administrator knows only a static member's instance ID.
             Some(instance) if member.is_empty() => self
                 .static_members
                 .get(instance)

@@ -12,7 +12,7 @@ use crate::group::reply::JoinedMember;
 use crate::group::request::{ClientInfo, Protocol};
 use crate::group::types::{Generation, GroupId, InstanceId, MemberId, ReplyId, TopicName};
 
-/// A member.
+/// A member of a classic group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClassicGroupMember {
     pub id: MemberId,
@@ -20,24 +20,25 @@ pub struct ClassicGroupMember {
     pub client: ClientInfo,
     pub session_timeout_ms: i32,
     pub rebalance_timeout_ms: i32,
-    /// Best first, each name once.
+    /// In order of preference, without duplicates.
     pub protocols: Vec<Protocol>,
     pub assignment: Bytes,
-    /// The join that is not answered yet.
+    /// The pending JoinGroup request.
     pub awaiting_join: Option<ReplyId>,
-    /// The sync that is not answered yet.
+    /// The pending SyncGroup request.
     pub awaiting_sync: Option<ReplyId>,
-    /// It has never been told its generation. It cannot send heartbeats then, and waiting does not excuse its silence.
+    /// True until the member's first join completes. It cannot send heartbeats yet, and can time out even while it
+    /// waits.
     pub is_new: bool,
 }
 
 impl ClassicGroupMember {
-    /// How long it may be silent.
+    /// Returns the session timeout.
     pub fn session_timeout(&self) -> Duration {
         millis(self.session_timeout_ms)
     }
 
-    /// What it says of itself for a protocol.
+    /// Returns the member's metadata for a protocol.
     pub fn metadata(&self, protocol: &str) -> Bytes {
         let known = self.protocols.iter().find(|known| known.name == protocol);
         known.map(|known| known.metadata.clone()).unwrap_or_default()
@@ -48,16 +49,16 @@ impl ClassicGroupMember {
     }
 }
 
-/// The time before a group's first generation in which others may still come (G-17).
+/// The delay before a group's first generation, during which more members may join (G-17).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InitialRebalanceDelay {
-    /// How long this part of it is.
+    /// The length of the current interval.
     pub delay: Duration,
-    /// What may follow.
+    /// The time left for further intervals.
     pub remaining: Duration,
 }
 
-/// A group.
+/// A group that uses the classic rebalance protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClassicGroup {
     pub id: GroupId,
@@ -68,23 +69,23 @@ pub struct ClassicGroup {
     pub generation: Generation,
     pub leader: Option<MemberId>,
     pub members: BTreeMap<MemberId, ClassicGroupMember>,
-    /// Static members by their own names.
+    /// Member IDs by instance ID.
     pub static_members: BTreeMap<InstanceId, MemberId>,
-    /// Ids that were handed out and have not joined yet (G-8).
+    /// Member IDs that were assigned but have not joined yet (G-8).
     pub pending_join_members: BTreeSet<MemberId>,
-    /// Members of this generation that have not asked for their assignment.
+    /// Members of this generation that have not sent SyncGroup yet.
     pub pending_sync_members: BTreeSet<MemberId>,
-    /// Set while the first generation is prepared.
+    /// Set while the first generation is being prepared.
     pub initial_delay: Option<InitialRebalanceDelay>,
-    /// Somebody new has joined in this part of the window.
+    /// True if a new member joined in the current interval of the initial delay.
     pub new_member_added: bool,
-    /// Something of it is committed: administrators may see it (G-2).
+    /// True once a record of the group is committed. Only then is it visible to administrators (G-2).
     pub is_persisted: bool,
     pub offsets: BTreeMap<(TopicName, i32), OffsetValue>,
 }
 
 impl ClassicGroup {
-    /// A group that nobody has joined.
+    /// Creates an empty group.
     pub fn new(id: GroupId, state_timestamp_ms: i64) -> Self {
         Self {
             id,
@@ -105,7 +106,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Whether there is nothing to keep.
+    /// Returns true if the group has no members, no offsets and no committed record.
     pub fn is_removable(&self) -> bool {
         self.members.is_empty()
             && self.pending_join_members.is_empty()
@@ -113,7 +114,7 @@ impl ClassicGroup {
             && !self.is_persisted
     }
 
-    /// The member, if this is who it says it is (G-13).
+    /// Returns the member if its member ID and instance ID are valid (G-13).
     pub fn validate_member(
         &self,
         member: &MemberId,
@@ -129,12 +130,12 @@ impl ClassicGroup {
         self.members.get(member).ok_or(Refusal::UnknownMember)
     }
 
-    /// Whether this member leads.
+    /// Returns true if this member is the group leader.
     pub fn is_leader(&self, member: &MemberId) -> bool {
         self.leader.as_ref() == Some(member)
     }
 
-    /// The longest that a member wants to be waited for.
+    /// Returns the largest rebalance timeout of all members.
     pub fn rebalance_timeout(&self) -> Duration {
         let longest = self
             .members
@@ -144,7 +145,7 @@ impl ClassicGroup {
         millis(longest.unwrap_or(0))
     }
 
-    /// How many wait for the next generation.
+    /// Returns the number of members with a pending JoinGroup request.
     pub fn awaiting_join_count(&self) -> usize {
         self.members
             .values()
@@ -152,13 +153,13 @@ impl ClassicGroup {
             .count()
     }
 
-    /// Whether nobody is waited for.
+    /// Returns true if every member has rejoined and no assigned member ID is still pending.
     pub fn has_all_members_joined(&self) -> bool {
         self.pending_join_members.is_empty()
             && self.members.values().all(|member| member.awaiting_join.is_some())
     }
 
-    /// Whether somebody who can only do this may join (G-10).
+    /// Returns true if a member with these protocols may join (G-10).
     pub fn supports_protocols(&self, protocol_type: &str, protocols: &[Protocol]) -> bool {
         if protocol_type.is_empty() || protocols.is_empty() {
             return false;
@@ -171,8 +172,8 @@ impl ClassicGroup {
                         .is_empty()))
     }
 
-    /// Those of the names that every member has. A list may have hundreds of thousands: looking each up in the list of
-    /// every member would stop all groups of the lane for minutes.
+    /// Returns the names that every member supports. A list may have hundreds of thousands of names, and a linear
+    /// search per name would block all groups of the lane for minutes.
     fn common_protocols<'a>(&'a self, mut names: BTreeSet<&'a str>) -> BTreeSet<&'a str> {
         for member in self.members.values() {
             if names.is_empty() {
@@ -186,8 +187,8 @@ impl ClassicGroup {
         names
     }
 
-    /// The protocol with the most votes: each member votes for its first one that all know (G-19). Between equals, the
-    /// first in the leader's list.
+    /// Selects the protocol with the most votes. Each member votes for its first protocol that all members support
+    /// (G-19). A tie goes to the first in the leader's list.
     pub fn select_protocol(&self) -> Option<String> {
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
         let first = self.members.values().next()?;
@@ -208,7 +209,7 @@ impl ClassicGroup {
         })
     }
 
-    /// All members as their leader sees them.
+    /// Returns the member list for the leader's JoinGroup response.
     pub fn joined_members(&self) -> Vec<JoinedMember> {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         let seen = |member: &ClassicGroupMember| JoinedMember {
@@ -219,13 +220,13 @@ impl ClassicGroup {
         self.members.values().map(seen).collect()
     }
 
-    /// Goes over into another state.
+    /// Changes the group's state and records the time.
     pub fn transition_to(&mut self, state: GroupState, wall_ms: i64) {
         self.state = state;
         self.state_timestamp_ms = wall_ms;
     }
 
-    /// The group as it is written when it is new: nobody has joined, whoever waits.
+    /// Returns the record for a newly created group. It has no members, even if some are waiting to join.
     pub fn empty_group_record(&self) -> Record {
         Record::Group {
             group: self.id.clone(),
@@ -236,7 +237,7 @@ impl ClassicGroup {
         }
     }
 
-    /// The group as it is written; a member's part is what `assigned` says.
+    /// Returns the group's metadata record. `assigned` supplies each member's assignment.
     pub fn metadata_record(&self, assigned: impl Fn(&ClassicGroupMember) -> Bytes) -> Record {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         let member = |member: &ClassicGroupMember| MemberValue {
@@ -263,7 +264,7 @@ impl ClassicGroup {
     }
 }
 
-/// A time that a client gave; below zero is none.
+/// Converts a client's timeout. Negative values become zero.
 pub(super) fn millis(ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(ms).unwrap_or(0))
 }

@@ -1,4 +1,4 @@
-//! Classic groups: who joins, leaves or falls silent, and who has which part in a generation.
+//! The classic group protocol: joining, leaving, session timeouts and the assignments of each generation.
 
 mod join;
 mod leave;

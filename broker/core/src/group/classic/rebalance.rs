@@ -1,4 +1,4 @@
-//! From one generation to the next (G-17 to G-20).
+//! Rebalancing from one generation to the next (G-17 to G-20).
 
 use super::members::{ClassicGroup, ClassicGroupMember, InitialRebalanceDelay};
 use super::state::GroupState;
@@ -9,7 +9,7 @@ use crate::group::reply::{JoinGroupResult, Reply};
 use crate::group::types::{MemberId, ReplyId};
 
 impl ClassicGroup {
-    /// Begins a rebalance, or looks whether the one under way is complete.
+    /// Starts a rebalance, or completes the current join phase if all members have joined.
     pub(super) fn maybe_rebalance(&mut self, ctx: &mut GroupContext<'_>) {
         if self.state != GroupState::PreparingRebalance {
             self.prepare_rebalance(ctx);
@@ -20,7 +20,7 @@ impl ClassicGroup {
 
     fn prepare_rebalance(&mut self, ctx: &mut GroupContext<'_>) {
         if self.state == GroupState::CompletingRebalance {
-            // Whoever waits for an assignment of this generation must join the next one.
+            // Members that wait for this generation's assignment must join the next generation.
             self.fail_pending_syncs(ctx, Refusal::RebalanceInProgress);
         }
         ctx.timers.cancel(&Timer::Sync(self.id.clone()));
@@ -44,7 +44,7 @@ impl ClassicGroup {
         ctx.timers.set(Timer::Join(self.id.clone()), until);
     }
 
-    /// Members had their time to join. Before the first generation it is extended while others keep coming.
+    /// Ends the join phase on timeout. The initial delay is extended while new members keep arriving.
     pub fn on_join_timeout(&mut self, ctx: &mut GroupContext<'_>) {
         if self.state != GroupState::PreparingRebalance {
             return;
@@ -66,7 +66,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Ends the preparation: those who joined make the next generation. Static members keep their place without.
+    /// Ends the join phase. Members that rejoined form the next generation. Static members stay even if they did not
+    /// rejoin.
     fn complete_join(&mut self, ctx: &mut GroupContext<'_>) {
         ctx.timers.cancel(&Timer::Join(self.id.clone()));
         self.initial_delay = None;
@@ -83,7 +84,7 @@ impl ClassicGroup {
             self.remove_member(ctx, &member, Refusal::UnknownMember);
         }
         if !self.maybe_elect_joined_leader() && !self.members.is_empty() {
-            // Only static members that did not come back: their sessions decide.
+            // Only static members that did not rejoin are left. Their session timeouts decide.
             self.schedule_join_timeout(ctx);
             return;
         }
@@ -121,7 +122,7 @@ impl ClassicGroup {
         }
     }
 
-    /// What a member is told of the present generation.
+    /// Returns a member's JoinGroup result for the current generation.
     pub fn join_result(&self, member: &MemberId) -> JoinGroupResult {
         let members = if self.is_leader(member) {
             self.joined_members()
@@ -139,7 +140,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Keeps the leader if it has joined, else takes another one who has.
+    /// Keeps the leader if it has rejoined, or elects a member that has. Returns false if no member has.
     fn maybe_elect_joined_leader(&mut self) -> bool {
         let has_joined = |id: &MemberId| {
             self.members
@@ -161,7 +162,7 @@ impl ClassicGroup {
         found
     }
 
-    /// A member has shown that it lives: its session begins anew.
+    /// Restarts a member's session timer.
     pub fn reschedule_heartbeat(&self, ctx: &mut GroupContext<'_>, member: &MemberId) {
         if let Some(existing) = self.members.get(member) {
             let until = ctx.at.now.after(existing.session_timeout());
@@ -170,7 +171,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Takes a member, or an id that was handed out, out of the group; what it waits for is refused.
+    /// Removes a member or a pending member ID, and fails its pending requests with `reason`.
     pub fn remove_member(&mut self, ctx: &mut GroupContext<'_>, member: &MemberId, reason: Refusal) {
         ctx.timers
             .cancel(&Timer::Session(self.id.clone(), member.clone()));
@@ -195,7 +196,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Nobody gets an assignment of this generation.
+    /// Clears this generation's assignments and fails all pending SyncGroup requests.
     pub(super) fn fail_pending_syncs(&mut self, ctx: &mut GroupContext<'_>, reason: Refusal) {
         let mut waiting: Vec<(MemberId, ReplyId)> = Vec::new();
         for member in self.members.values_mut() {
@@ -204,12 +205,12 @@ impl ClassicGroup {
         }
         for (member, to) in waiting {
             ctx.reply(to, Reply::Sync(Err(reason)));
-            // Silence was excused while it waited.
+            // The session did not expire while the member waited, so restart its timer.
             self.reschedule_heartbeat(ctx, &member);
         }
     }
 
-    /// A member was silent for its session, or an id that was handed out was not used.
+    /// Handles the expiry of a member's session or of an unused member ID.
     pub fn on_session_timeout(&mut self, ctx: &mut GroupContext<'_>, member: &MemberId) {
         if self.pending_join_members.contains(member) {
             self.remove_member(ctx, member, Refusal::UnknownMember);
@@ -221,7 +222,7 @@ impl ClassicGroup {
         let Some(existing) = self.members.get(member) else {
             return;
         };
-        // Waiting for the others is no silence, except for those who never got an id and may have gone.
+        // A waiting member does not time out, unless it is new: a new member may have gone without ever getting an ID.
         if !existing.is_new && (existing.awaiting_join.is_some() || existing.awaiting_sync.is_some()) {
             return;
         }
@@ -231,7 +232,7 @@ impl ClassicGroup {
         }
     }
 
-    /// Members had their time to ask for their assignment (G-21).
+    /// Removes the members that did not send SyncGroup in time (G-21).
     pub fn on_sync_timeout(&mut self, ctx: &mut GroupContext<'_>) {
         if !matches!(self.state, GroupState::CompletingRebalance | GroupState::Stable)
             || self.pending_sync_members.is_empty()

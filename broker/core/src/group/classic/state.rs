@@ -1,31 +1,31 @@
-//! Where a classic group stands.
+//! The states of a classic group.
 //!
 //! ```text
-//!            join                 all joined, or time over
+//!            join                 all joined, or timeout
 //!   Empty ─────────► Preparing ──────────────────────────► Completing
 //!     ▲                ▲  │                                    │ the leader's assignment is written
-//!     │ nobody is left │  │  join, leave, silence              ▼
+//!     │ no member left │  │  join, leave, session timeout      ▼
 //!     └────────────────┼──┘◄──────────────────────────────── Stable
 //!                      └──────────────────────────────────────┘
 //! ```
-//! A group that is gone is no state: it is not in the shard.
+//! There is no `Dead` state: a deleted group is removed from the shard.
 
-/// Where a group stands.
+/// The state of a classic group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "ClassicGroupState")]
 pub enum GroupState {
-    /// No members; offsets at most.
+    /// The group has no members, but may have offsets.
     Empty,
     /// Members are joining the next generation.
     PreparingRebalance,
-    /// All have joined; the leader's assignment is awaited.
+    /// All members have joined, and the group waits for the leader's assignment.
     CompletingRebalance,
-    /// All have their part, or can have it.
+    /// Every member has its assignment or can request it.
     Stable,
 }
 
 impl GroupState {
-    /// Kafka's name (G-5).
+    /// Returns Kafka's name for the state (G-5).
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

@@ -14,7 +14,7 @@ use crate::group::request::{GroupHeartbeat, SyncGroup};
 use crate::group::types::{Generation, MemberId, ReplyId};
 
 impl ClassicGroup {
-    /// Answers a sync, now or when the leader's assignment is written.
+    /// Handles a SyncGroup request. The response is sent now or once the leader's assignment is written.
     pub fn sync(&mut self, ctx: &mut GroupContext<'_>, to: ReplyId, sync: SyncGroup) {
         if let Err(reason) = self.validate_sync(&sync) {
             ctx.reply(to, Reply::Sync(Err(reason)));
@@ -32,7 +32,7 @@ impl ClassicGroup {
         let Some(member) = self.members.get_mut(&sync.member) else {
             return;
         };
-        // It asked before on a connection that it has left.
+        // The earlier request came on a connection that the client has abandoned.
         if let Some(before) = member.awaiting_sync.replace(to) {
             ctx.reply(before, Reply::Sync(Err(Refusal::RebalanceInProgress)));
         }
@@ -79,7 +79,7 @@ impl ClassicGroup {
         }
     }
 
-    /// The leader's assignment is written, if this is still its generation.
+    /// Applies the leader's assignment after its write, unless the generation has changed.
     pub fn on_assignment_written(
         &mut self,
         ctx: &mut GroupContext<'_>,
@@ -102,13 +102,13 @@ impl ClassicGroup {
                 .and_then(|member| member.awaiting_sync.take());
             if let Some(to) = waiting {
                 ctx.reply(to, Reply::Sync(Ok(self.sync_result(&id))));
-                // Its silence was excused while it waited.
+                // The session did not expire while the member waited, so restart its timer.
                 self.reschedule_heartbeat(ctx, &id);
             }
         }
     }
 
-    /// The leader's assignment could not be written, if this is still its generation: it is made again.
+    /// Starts a rebalance after the write of the leader's assignment failed, unless the generation has changed.
     pub fn on_assignment_failed(
         &mut self,
         ctx: &mut GroupContext<'_>,
@@ -122,7 +122,7 @@ impl ClassicGroup {
         self.maybe_rebalance(ctx);
     }
 
-    /// Answers a heartbeat.
+    /// Handles a Heartbeat request.
     pub fn heartbeat(
         &mut self,
         ctx: &mut GroupContext<'_>,
@@ -146,7 +146,7 @@ impl ClassicGroup {
     }
 }
 
-/// The parts by member. A member that stands there twice gets the last one.
+/// Indexes assignments by member. If a member is listed twice, the last entry wins.
 fn assignments_by_member(assignments: &[(MemberId, Bytes)]) -> BTreeMap<&MemberId, &Bytes> {
     assignments
         .iter()
@@ -154,7 +154,7 @@ fn assignments_by_member(assignments: &[(MemberId, Bytes)]) -> BTreeMap<&MemberI
         .collect()
 }
 
-/// A member's part; whoever the leader forgot gets none.
+/// Returns a member's assignment, which is empty if the leader omitted the member.
 fn assignment_for(by_member: &BTreeMap<&MemberId, &Bytes>, member: &MemberId) -> Bytes {
     by_member
         .get(member)

@@ -1,4 +1,4 @@
-//! A log says the same after compaction, however far that has come.
+//! Tests that replay gives the same state before and after any amount of compaction.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -7,7 +7,7 @@ use super::fixture::settings;
 use crate::group::classic::ClassicGroup;
 use crate::group::{Generation, GroupValue, MemberValue, OffsetValue, Record, Shard};
 
-/// Key 0 is the group's own, the others are partitions; a value of 0 is a tombstone.
+/// Key 0 is the group record, and other keys are partitions. Value 0 is a tombstone.
 type LogEntry = (i32, i32);
 
 fn record((key, value): LogEntry) -> Record {
@@ -36,7 +36,8 @@ fn record((key, value): LogEntry) -> Record {
     }
 }
 
-/// The group, unless it has neither a record nor an offset: such a one goes at the next look, if it is there at all.
+/// Returns the loaded group, unless it has neither a group record nor an offset. The next expiry check removes such a
+/// group anyway.
 fn loaded(log: &[LogEntry]) -> Option<ClassicGroup> {
     let mut shard = Shard::new(settings());
     log.iter().for_each(|written| shard.replay(record(*written)));

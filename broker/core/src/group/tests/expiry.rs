@@ -1,4 +1,4 @@
-//! When offsets and groups are forgotten, and when they are not. They are kept for 100 s here, and looked at every 10 s.
+//! Tests of offset and group expiry, with a retention of 100 s and a check every 10 s.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ fn fixture() -> Fixture {
     })
 }
 
-/// A consumer of this topic, which is waited for longer than any test takes.
+/// Returns the join of a consumer of `topic` whose timeouts outlast any test.
 fn consumer(name: &str, topic: &str) -> JoinGroup {
     let mut subscription = vec![0, 0, 0, 0, 0, 1];
     subscription.put_uint(topic.len() as u64, 2);
@@ -36,7 +36,7 @@ fn consumer(name: &str, topic: &str) -> JoinGroup {
     }
 }
 
-/// A stable group of this one, which has committed offset 7 of partition 0 at second 3.
+/// Returns a stable group with this one member, which committed offset 7 for partition 0 at second 3.
 fn with_member(join: JoinGroup) -> (Fixture, String) {
     let mut bench = fixture();
     let to = bench.send(Request::Join(join));
@@ -58,14 +58,14 @@ fn committed(fixture: &mut Fixture, commit: OffsetCommit) {
     fixture.commit_writes();
 }
 
-/// What is committed in partition 0 so many seconds later.
+/// Advances the clock and returns the committed offset of partition 0.
 fn after(fixture: &mut Fixture, seconds: u64) -> Option<i64> {
     fixture.advance(seconds);
     fixture.commit_writes();
     fixture.fetch_offset(0)
 }
 
-/// A group without members that has so many offsets.
+/// Returns an empty group with `count` offsets.
 fn with_offsets(count: i32) -> Fixture {
     let mut bench = fixture();
     let offsets = (0..count).map(|partition| commit(partition, 7).offsets.remove(0));
@@ -122,7 +122,7 @@ fn a_stable_group_expires_offsets_of_unsubscribed_topics() {
     assert_eq!((after(&mut fixture, 10), fixture.state()), (None, "Stable"));
 }
 
-/// BC-117: a member did not join again, and the others came back to a group without offsets.
+/// BC-117: if one member fails to rejoin, the others must not come back to a group without offsets.
 #[test]
 fn nothing_expires_while_a_group_rebalances() {
     let (mut fixture, member) = with_member(consumer("a", "another"));

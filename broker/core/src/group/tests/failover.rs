@@ -1,4 +1,4 @@
-//! A new leader: everything that was committed is there, and members go on as if nothing had happened.
+//! Tests of coordinator failover: committed state survives, and members continue undisturbed.
 
 use super::fixture::{Fixture, GROUP, commit, join, settings};
 use crate::group::{Generation, OffsetCommit, Record, Refusal, Request};

@@ -1,4 +1,4 @@
-//! A shard with a log beside it that takes everything when it is told to, and a clock that goes when it is told to.
+//! Test fixture: a group shard with a manually committed log and a manual clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,12 +17,12 @@ use crate::shard::{Now, ReplyId, WriteId, WriteOutcome};
 pub const GROUP: &str = "g";
 pub const TOPIC: &str = "t";
 
-/// The newest version of JoinGroup.
+/// The capabilities of the newest JoinGroup version.
 pub const LATEST_JOIN: JoinCapabilities = JoinCapabilities {
     requires_known_member_id: true,
     supports_skip_assignment: true,
 };
-/// One that joins at once and cannot keep an assignment.
+/// An old client that joins in one step and cannot skip assignment.
 pub const LEGACY_JOIN: JoinCapabilities = JoinCapabilities {
     requires_known_member_id: false,
     supports_skip_assignment: false,
@@ -45,15 +45,15 @@ pub struct Fixture {
     now: Moment,
     next: u64,
     responses: BTreeMap<ReplyId, Reply>,
-    /// Asked for and not settled.
+    /// Writes that have not completed.
     pub pending: Vec<(WriteId, Vec<Record>)>,
-    /// What each write is to a transaction.
+    /// The transactional role of each write.
     txn_writes: BTreeMap<WriteId, TxnWrite>,
-    /// Of those that are committed: how many records of the log stand before it, and its own.
+    /// Committed transactional writes, each with the number of log records before it.
     transactions: Vec<(usize, TxnWrite, Vec<Record>)>,
-    /// Committed.
+    /// The committed records.
     pub log: Vec<Record>,
-    /// What the operator was told.
+    /// The reported expirations.
     pub expired: Vec<ExpiredOffsets>,
 }
 
@@ -62,7 +62,7 @@ impl Fixture {
         Fixture::with_shard(Shard::new(settings), Moment::START)
     }
 
-    /// A shard that has read this log, some time later.
+    /// Returns a new coordinator that has loaded this log.
     pub fn fail_over(&self) -> Fixture {
         let mut shard = Shard::new(self.shard.services.settings);
         let (mut plain, mut read) = (self.log.iter().cloned(), 0);
@@ -137,14 +137,14 @@ impl Fixture {
         to
     }
 
-    /// The log takes everything that waits.
+    /// Commits all pending writes.
     pub fn commit_writes(&mut self) {
         while !self.pending.is_empty() {
             self.complete_write(0, WriteOutcome::Committed);
         }
     }
 
-    /// What became of the write at this place.
+    /// Completes the pending write at `index`.
     pub fn complete_write(&mut self, index: usize, outcome: WriteOutcome) {
         let (write, records) = self.pending[index].clone();
         if outcome != WriteOutcome::TimedOut {
@@ -158,7 +158,7 @@ impl Fixture {
         self.step(Event::WriteCompleted(write, outcome));
     }
 
-    /// Time passes; every timer fires when it is due.
+    /// Advances the clock, firing each timer when it is due.
     pub fn advance(&mut self, seconds: u64) {
         let until = self.now.after(Duration::from_secs(seconds));
         while let Some(due) = self.shard.next_tick().filter(|due| *due <= until) {
@@ -172,7 +172,7 @@ impl Fixture {
         self.step(Event::TopicsDeleted(topics));
     }
 
-    /// The answer, if there is one.
+    /// Returns the response, if one was sent.
     pub fn response(&self, to: ReplyId) -> Option<&Reply> {
         self.responses.get(&to)
     }
@@ -191,7 +191,7 @@ impl Fixture {
         }
     }
 
-    /// Joins with the id that the first answer gives.
+    /// Joins with the member ID from the first response.
     pub fn join_member(&mut self, name: &str) -> (ReplyId, String) {
         let first = self.send(Request::Join(join(name, "")));
         let (reason, member) = self.join_error(first);
@@ -200,7 +200,7 @@ impl Fixture {
         (self.send(Request::Join(join(name, &member))), member)
     }
 
-    /// A stable group of one.
+    /// Creates a stable group with one member.
     pub fn stable_group(&mut self, name: &str) -> String {
         let (to, member) = self.join_member(name);
         self.advance(3);
@@ -210,7 +210,7 @@ impl Fixture {
         member
     }
 
-    /// A stable group of two in generation 2: leader, follower.
+    /// Creates a stable group in generation 2. Returns the leader and the follower.
     pub fn stable_pair(&mut self) -> (String, String) {
         let leader = self.stable_group("a");
         let (to, follower) = self.join_member("b");
@@ -244,7 +244,7 @@ impl Fixture {
         }
     }
 
-    /// The state's name; "Dead" if there is no group.
+    /// Returns the state's name, or "Dead" if the group does not exist.
     pub fn state(&mut self) -> &'static str {
         self.describe().map_or("Dead", |described| described.state.name())
     }
@@ -253,7 +253,7 @@ impl Fixture {
         self.fetch_offset_for(None, partition)
     }
 
-    /// As [`Self::fetch_offset`], of the topic that has the name now, if any.
+    /// Like [`Self::fetch_offset`], with the ID of the topic that currently has the name.
     pub fn fetch_offset_for(&mut self, topic: Option<TopicId>, partition: i32) -> Option<i64> {
         let mut requested = fetch(partition, OffsetStability::Any);
         requested.topics.as_mut().unwrap()[0].id = topic;
@@ -261,7 +261,7 @@ impl Fixture {
         self.offset_in(to).unwrap()
     }
 
-    /// The one offset in an answer, if there is an answer.
+    /// Returns the single offset in a response, if one was sent.
     pub fn offset_in(&self, to: ReplyId) -> Option<Option<i64>> {
         match self.response(to)? {
             Reply::Fetch(topics) => Some(topics[0].partitions[0].1.as_ref().map(|value| value.offset)),
@@ -282,7 +282,7 @@ impl Fixture {
     }
 }
 
-/// A client of the newest version.
+/// Returns a JoinGroup request of the newest version.
 pub fn join(name: &str, member: &str) -> JoinGroup {
     JoinGroup {
         group: GROUP.into(),
@@ -323,7 +323,7 @@ pub fn sync(member: &str, generation: Generation, parts: &[(&str, &str)]) -> Syn
     }
 }
 
-/// A commit from outside of a group.
+/// Returns a commit from outside a group.
 pub fn commit(partition: i32, offset: i64) -> OffsetCommit {
     OffsetCommit {
         group: GROUP.into(),

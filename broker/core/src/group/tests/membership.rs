@@ -1,4 +1,4 @@
-//! Dynamic members: joining, assigning, leaving, falling silent.
+//! Tests of dynamic members: joining, assignment, leaving and session timeouts.
 
 use std::time::Duration;
 
@@ -334,7 +334,7 @@ fn a_failed_group_write_removes_all_members() {
     assert_eq!(fixture.shard.group_count(), 0);
 }
 
-/// Comparing every name with every name of every member took minutes, in which no group of the lane moved.
+/// A quadratic comparison of protocol names would block every group of the lane for minutes.
 #[test]
 fn comparing_100_000_protocols_is_fast() {
     let mut fixture = Fixture::new(settings());

@@ -1,4 +1,4 @@
-//! Groups by hand: what is asked, what is written, what time does.
+//! Tests of the group shard, driven by requests, write outcomes and time.
 
 mod compacted;
 mod expiry;

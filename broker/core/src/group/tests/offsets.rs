@@ -1,4 +1,4 @@
-//! Committed offsets: who may commit, when they count, when they go.
+//! Tests of committed offsets: validation, visibility and deletion.
 
 use std::collections::BTreeSet;
 
@@ -183,8 +183,8 @@ fn deleting_a_topic_deletes_its_offsets() {
     );
 }
 
-/// The coordinator heard late that a topic was gone: a commit for the next one of its name was on its way into the log, and
-/// the tombstone for the old one would have come behind it, under the same key.
+/// The coordinator learns of a topic deletion late, while a commit for the recreated topic is in flight. A tombstone
+/// for the old topic would follow that commit under the same key.
 #[test]
 fn an_in_flight_commit_for_a_recreated_topic_is_kept() {
     let mut fixture = Fixture::new(settings());
@@ -230,7 +230,7 @@ fn a_recreated_topic_inherits_no_offsets() {
     assert_eq!(fixture.fetch_offset_for(Some(TopicId(Uuid(2))), 0), None);
 }
 
-/// The metadata knew that a topic was gone, its coordinator had not heard of it yet, and told what was committed for it.
+/// The metadata already shows that the topic is deleted, but the coordinator has not been notified yet.
 #[test]
 fn offsets_of_a_deleted_topic_are_hidden_before_they_are_removed() {
     let mut fixture = Fixture::new(settings());

@@ -1,4 +1,4 @@
-//! Static members: they keep their place while they are away, and take it over under a new id.
+//! Tests of static members, which keep their place while away and reclaim it under a new member ID.
 
 use super::fixture::{Fixture, LEGACY_JOIN, join, settings, sync};
 use crate::group::{Generation, GroupHeartbeat, JoinCapabilities, JoinGroup, Refusal, Reply, Request};
@@ -13,7 +13,7 @@ fn static_join(member: &str, capabilities: JoinCapabilities, member_id_suffix: &
     })
 }
 
-/// A stable group of one static member.
+/// Creates a stable group with one static member.
 fn stable(fixture: &mut Fixture) -> String {
     let to = fixture.send(static_join("", super::fixture::LATEST_JOIN, "1"));
     fixture.advance(3);

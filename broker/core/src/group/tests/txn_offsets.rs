@@ -1,4 +1,4 @@
-//! Offsets that are committed in transactions.
+//! Tests of transactional offset commits.
 
 use std::collections::BTreeSet;
 

@@ -9,11 +9,12 @@ use crate::mutants::{self, Mutant};
 use crate::offsets::HighWatermark;
 use crate::replica::effect::Effect;
 
-/// A follower that is not in sync, and no longer catches up, is waited for so long: it may not be able to write.
+/// The longest that the high watermark waits for a follower outside the ISR that has stopped catching up. Such a
+/// follower may be unable to write.
 const ISR_EXPAND_LAG_MAX: Duration = Duration::from_secs(1);
 
 impl LeaderState {
-    /// Moves the watermark up as far as both laws allow, and releases those who waited for it.
+    /// Advances the high watermark as far as both invariants allow, and completes the waiters that it covers.
     pub(super) fn advance_high_watermark(&mut self, now: Moment) -> Vec<Effect> {
         let ignores_min = mutants::is_selected(Mutant::WatermarkIgnoresMinIsr);
         if self.is_under_min_isr() && !ignores_min {
@@ -47,8 +48,8 @@ impl LeaderState {
         .collect()
     }
 
-    /// The least log end among the leader, everyone who is or may already be in sync, and whoever is about to join:
-    /// caught up and eligible (F-34). Nothing while one of the first two is unknown.
+    /// Returns the smallest log end offset of the leader, the maximal ISR, and the caught-up eligible followers that
+    /// are about to join (F-34). Returns `None` while the offset of a member of the maximal ISR is unknown.
     fn high_watermark_candidate(&self, now: Moment) -> Option<Offset> {
         let mut min = self.log.end;
         let lag_max = self.lag_max.min(ISR_EXPAND_LAG_MAX);
@@ -63,7 +64,7 @@ impl LeaderState {
         Some(min.0)
     }
 
-    /// Whether everyone who is, or may already be, in sync holds everything before `offset`.
+    /// Returns true if every member of the maximal ISR has all records before `offset`.
     fn is_replicated_to_isr(&self, offset: Offset) -> bool {
         self.isr
             .maximal()

@@ -1,7 +1,8 @@
-//! A replica that leads: it knows how far its followers are, moves the watermark, and asks for changes of the in-sync
-//! set. Two laws stand above everything here:
-//! 1. the watermark never passes the log end of anyone who is, or may already be, in sync (F-34);
-//! 2. the watermark never moves while the in-sync set is below its minimum (F-35).
+//! A replica in the leader role. It tracks follower progress, advances the high watermark, and proposes ISR changes.
+//! Two invariants always hold:
+//!
+//! 1. The high watermark never passes the log end offset of a member of the maximal ISR (F-34).
+//! 2. The high watermark never advances while the ISR is below its minimum size (F-35).
 
 mod high_watermark;
 
@@ -24,23 +25,23 @@ use crate::produce::{Acks, ProduceRefusal, WaitOutcome, WaiterId, Waiters};
 pub struct LeaderState {
     assignment: ReplicaAssignment,
     pub(super) log: LogOffsets,
-    /// Where the log ended when this leadership began.
+    /// The log end offset when this leader epoch started.
     epoch_start: LogEnd,
     isr: Isr,
-    /// The newest partition epoch known, from the image or from an answer of the controller (R5.54).
+    /// The newest known partition epoch, from the image or from a controller response (R5.54).
     partition_epoch: PartitionEpoch,
-    /// Every replica but this one.
+    /// All replicas except the leader.
     followers: BTreeMap<BrokerId, FollowerProgress>,
     waiters: Waiters,
-    /// Requests to delete records, by the log start that every replica must have reached. Apart, for they are rare.
+    /// DeleteRecords waiters, by the log start offset that every replica must reach. Boxed because they are rare.
     pub(super) delete_records_waiters: Box<Waiters>,
     lag_max: Duration,
     next_shrink_check: Moment,
 }
 
 impl LeaderState {
-    /// Begins to lead: the epoch is written at the log's end, and nothing that an earlier leadership learned of the
-    /// followers counts any longer (F-37).
+    /// Becomes leader. The new epoch starts at the log end offset, and follower progress from earlier epochs is
+    /// discarded (F-37).
     pub(super) fn start(
         assignment: ReplicaAssignment,
         log: LogOffsets,
@@ -64,8 +65,8 @@ impl LeaderState {
         (leader_state, effects)
     }
 
-    /// Leads again under a newer epoch without having followed in between: the log was not touched by anyone else, so
-    /// those who wait go on waiting.
+    /// Continues as leader in a newer epoch without having been a follower in between. No other broker has changed the
+    /// log, so waiters keep waiting.
     pub(super) fn bump_leader_epoch(&mut self, new: ReplicaAssignment, at: Moment) -> Vec<Effect> {
         self.isr = Isr::confirmed(new.state.isr.clone());
         self.partition_epoch = new.state.epoch;
@@ -88,15 +89,15 @@ impl LeaderState {
         ]
     }
 
-    /// Whether `new` leaves this leadership as it is: the same one, or an older state than is known (R5.54).
+    /// Returns true if `new` has the same leader epoch, or is older than the known state (R5.54).
     pub(super) fn is_same_leadership(&self, new: &ReplicaAssignment) -> bool {
         new.state.epoch < self.partition_epoch
             || new.is_local_leader() && new.state.leader_epoch == self.assignment.state.leader_epoch
     }
 
-    /// Takes in what the image says of the same leadership. The peers' registrations and the minimum always count; the
-    /// partition's own state only if it is newer than what is known. An equal one says nothing new, and a change that
-    /// is on its way stays on its way.
+    /// Applies a new assignment within the same leader epoch. Registrations and the minimum ISR size always apply. The
+    /// partition state applies only if it is newer than the known one, so an equal partition epoch leaves a pending ISR
+    /// change in place.
     pub(super) fn update_assignment(&mut self, new: ReplicaAssignment, at: Moment) -> Vec<Effect> {
         let mut effects = Vec::new();
         let newer = self.partition_epoch < new.state.epoch;
@@ -123,7 +124,7 @@ impl LeaderState {
         effects
     }
 
-    /// Replicas may come and go within one leadership (R3.61).
+    /// Adds and removes followers, because replicas may change within one leader epoch (R3.61).
     fn update_followers(&mut self, new: &ReplicaAssignment) {
         let others = || {
             new.state
@@ -139,7 +140,7 @@ impl LeaderState {
         }
     }
 
-    /// The leadership is over: everyone who waits is told (F-38).
+    /// Ends the leadership and completes all waiters with `outcome` (F-38).
     pub(super) fn resign(mut self, outcome: WaitOutcome) -> Vec<Effect> {
         let completions = self
             .waiters
@@ -188,8 +189,8 @@ impl LeaderState {
         Ok(effects)
     }
 
-    /// Asks for `follower` to join, if it holds everything that is committed and everything below this leadership, and
-    /// its incarnation may be in sync (F-31, R3.57).
+    /// Proposes `follower` for the ISR if it is eligible and has reached both the high watermark and the start of this
+    /// leader epoch (F-31, R3.57).
     fn maybe_expand_isr(&mut self, follower: BrokerId) -> Vec<Effect> {
         let progress = self.followers[&follower];
         let is_caught_up = progress
@@ -206,7 +207,7 @@ impl LeaderState {
         vec![self.propose_isr(&proposed_isr)]
     }
 
-    /// Whether this incarnation of a follower may be in sync, as far as is known here (R3.57).
+    /// Returns true if this incarnation of a follower is eligible for the ISR according to the local metadata (R3.57).
     fn is_isr_eligible(&self, follower: BrokerId, progress: &FollowerProgress) -> bool {
         self.assignment
             .registrations
@@ -252,7 +253,7 @@ impl LeaderState {
         let Some(in_flight) = self.isr.in_flight() else {
             return Vec::new();
         };
-        // What the image has said since then is newer than this answer.
+        // The image has changed since the proposal, so this response is stale.
         if response.leader_epoch != self.assignment.state.leader_epoch
             || response.partition_epoch != self.partition_epoch
         {
@@ -282,13 +283,13 @@ impl LeaderState {
     fn on_isr_committed(&mut self, state: LeaderAndIsr, at: Moment) -> Vec<Effect> {
         let other_leadership = state.leader_epoch != self.assignment.state.leader_epoch
             || state.leader != Some(self.assignment.me);
-        // The change may have ended a reassignment, and raised the minimum with it: only the image tells.
+        // The change may have completed a reassignment and so raised the minimum ISR size. Only the image shows that.
         if other_leadership || self.assignment.state.is_reassigning() || state.epoch < self.partition_epoch {
             self.isr.await_metadata();
             return Vec::new();
         }
         let changed = self.isr.members() != state.isr;
-        // The image that tells of this change will not be newer than the answer, and is passed over.
+        // The image with this change will not be newer than the response, so it will be ignored.
         Arc::make_mut(&mut self.assignment.state)
             .isr
             .clone_from(&state.isr);
@@ -314,8 +315,8 @@ impl LeaderState {
         effects
     }
 
-    /// Asks for members that fell behind to leave (F-30). The set may fall below its minimum by that: the watermark
-    /// then stands still, and the controller remembers who still has everything.
+    /// Proposes to remove lagging followers from the ISR (F-30). The ISR may fall below its minimum size as a result.
+    /// The high watermark then stops, and the controller tracks which replicas still have all committed records.
     fn maybe_shrink_isr(&mut self, now: Moment) -> Vec<Effect> {
         if !self.isr.is_committed() {
             return Vec::new();
@@ -388,38 +389,38 @@ impl LeaderState {
         &self.assignment
     }
 
-    /// What its own log holds.
+    /// Returns the offsets of the local log.
     #[must_use]
     pub fn log(&self) -> LogOffsets {
         self.log
     }
 
-    /// Where this leadership began: no follower that ends before it may join (F-31), and no offset below the watermark
-    /// that lies before it is final (L-49).
+    /// Returns the start offset of this leader epoch. A follower must reach it to join the ISR (F-31), and a high
+    /// watermark below it is not final (L-49).
     #[must_use]
     pub fn epoch_start(&self) -> LogEnd {
         self.epoch_start
     }
 
-    /// Who is in sync.
+    /// Returns the ISR.
     #[must_use]
     pub fn isr(&self) -> &Isr {
         &self.isr
     }
 
-    /// How far the followers are.
+    /// Returns the progress of each follower.
     #[must_use]
     pub fn followers(&self) -> &BTreeMap<BrokerId, FollowerProgress> {
         &self.followers
     }
 
-    /// When it looks for followers that fell behind next.
+    /// Returns the time of the next check for lagging followers.
     #[must_use]
     pub fn next_shrink_check(&self) -> Moment {
         self.next_shrink_check
     }
 
-    /// How many produce waits are open.
+    /// Returns the number of produce waiters.
     #[must_use]
     pub fn waiter_count(&self) -> usize {
         self.waiters.len()

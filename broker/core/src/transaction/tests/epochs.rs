@@ -1,4 +1,4 @@
-//! Who the producer of an id is: fencing, repeated requests, and epochs that run out.
+//! Tests of producer epochs: fencing, retried requests and epoch exhaustion.
 
 use ids::ProducerId;
 
@@ -169,8 +169,9 @@ fn a_producer_id_is_consumed_only_when_it_is_assigned() {
     assert_eq!(fixture.next_id, Some(101));
 }
 
-/// A version 0 transaction does not bump the epoch, so the previous epoch belongs to the producer that was fenced. Its EndTxn was
-/// taken for a retry, and it got its successor's epoch. Leaders then dropped its records as duplicates, and it committed nothing.
+/// A version 0 transaction does not bump the epoch, so the previous epoch belongs to the fenced producer. If its EndTxn
+/// counted as a retry, it would get its successor's epoch. Leaders would then drop its records as duplicates, and it
+/// would commit nothing.
 #[test]
 fn a_fenced_version_2_producer_does_not_get_the_epoch_of_a_version_0_successor() {
     let mut fixture = Fixture::new();

@@ -1,4 +1,4 @@
-//! The shard, its log, its markers and its clock.
+//! Test fixture: a transaction shard with a manual log, markers and clock.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -28,15 +28,15 @@ pub struct Fixture {
     coordinator_epoch: LeaderEpoch,
     responses: BTreeMap<ReplyId, Reply>,
     request_count: u64,
-    /// The cluster's.
+    /// The cluster's transaction version.
     pub level: TransactionVersion,
-    /// The next that the controller gives, if it gives any.
+    /// The next producer ID from the controller, if one is available.
     pub next_id: Option<i64>,
-    /// Asked for and not settled.
+    /// Writes that have not completed.
     pub pending: Vec<(WriteId, Vec<Record>)>,
-    /// Committed.
+    /// The committed records.
     pub log: Vec<Record>,
-    /// Asked for and not answered.
+    /// Marker requests without a result.
     pub marker_requests: Vec<MarkerRequest>,
     pub notices: Vec<TxnNotice>,
 }
@@ -46,7 +46,7 @@ impl Fixture {
         Fixture::from_log(Vec::new(), Moment::START, LeaderEpoch(3), Some(100))
     }
 
-    /// One whose log has the id at this epoch.
+    /// Returns a fixture whose log has the transactional ID at this epoch.
     pub fn at_epoch(epoch: i16) -> (Fixture, ProducerIdAndEpoch) {
         let mut fixture = Fixture::new();
         fixture.init(None).unwrap();
@@ -56,7 +56,7 @@ impl Fixture {
         (fixture.fail_over(), producer)
     }
 
-    /// The next leader, which has read what is committed, and nothing that no record holds.
+    /// Returns a new coordinator that has loaded the committed records, and has no in-memory state.
     pub fn fail_over(&self) -> Fixture {
         let mut log = self.log.clone();
         log.iter_mut()
@@ -140,21 +140,21 @@ impl Fixture {
         self.responses.get(&to).cloned()
     }
 
-    /// Asks, and lets the log take what follows.
+    /// Sends a request, commits its writes, and returns the reply.
     pub fn call(&mut self, request: Request) -> Reply {
         let to = self.send(request);
         self.commit_writes();
         self.response(to).unwrap()
     }
 
-    /// The log takes everything that waits.
+    /// Commits all pending writes.
     pub fn commit_writes(&mut self) {
         while !self.pending.is_empty() {
             self.complete_write(WriteOutcome::Committed);
         }
     }
 
-    /// What became of the oldest write.
+    /// Completes the oldest write.
     pub fn complete_write(&mut self, outcome: WriteOutcome) {
         let (write, records) = self.pending[0].clone();
         if outcome != WriteOutcome::TimedOut {
@@ -166,7 +166,7 @@ impl Fixture {
         self.step(Event::WriteCompleted(write, outcome));
     }
 
-    /// The markers that were asked for are written, but for those of these partitions.
+    /// Writes the requested markers, failing those of these partitions.
     pub fn write_markers_except(&mut self, failing: &[i32]) {
         for MarkerRequest { id, partitions, .. } in std::mem::take(&mut self.marker_requests) {
             let (failed, done) = partitions
@@ -176,14 +176,14 @@ impl Fixture {
         }
     }
 
-    /// Whatever is under way comes to its end.
+    /// Completes all in-flight writes and markers.
     pub fn drain(&mut self) {
         self.commit_writes();
         self.write_markers_except(&[]);
         self.commit_writes();
     }
 
-    /// Time passes; every timer fires when it is due.
+    /// Advances the clock, firing each timer when it is due.
     pub fn advance(&mut self, millis: u64) {
         let until = self.now.after(Duration::from_millis(millis));
         while let Some(due) = self.shard.next_tick().filter(|due| *due <= until) {
@@ -206,7 +206,7 @@ impl Fixture {
         self.call(end(producer, txn_result, version)).map(expect_producer)
     }
 
-    /// A new producer with partitions 0 and 1 in its transaction.
+    /// Starts a transaction of a new producer with partitions 0 and 1.
     pub fn begin_txn(&mut self) -> ProducerIdAndEpoch {
         let producer = self.init(None).unwrap();
         self.call(add(producer, &[0, 1])).unwrap();

@@ -1,4 +1,4 @@
-//! From a decision to its last marker, and what comes meanwhile.
+//! Tests of writing transaction markers, and of requests that arrive meanwhile.
 
 use ids::LeaderEpoch;
 
@@ -115,7 +115,8 @@ fn a_deferred_request_times_out() {
     assert_eq!(fixture.state(), "CompleteCommit");
 }
 
-/// Held behind the next transaction's first request, they would count for that one: it has the same epoch.
+/// If they were deferred behind the next transaction's first request, they would apply to that transaction, which has
+/// the same epoch.
 #[test]
 fn late_requests_of_a_producer_that_keeps_its_epoch_are_not_deferred() {
     let mut fixture = Fixture::new();
@@ -232,7 +233,7 @@ fn unused_transactional_ids_expire_in_small_batches() {
         .iter()
         .map(|(_, records)| records.iter().map(|record| 32 + record.id.as_str().len()).sum());
     assert!(1 < fixture.pending.len() && sizes.into_iter().all(|size: usize| size <= TOMBSTONES_BYTES_MAX));
-    // Who comes back meanwhile is a new producer, and stays.
+    // A producer that returns meanwhile is treated as new, and its ID is kept.
     let back = fixture.call(init("id-7", None));
     assert!(matches!(back, Ok(TxnResponse::Producer(producer)) if producer.epoch == 0));
     let Ok(TxnResponse::Listing(left)) = fixture.fail_over().call(Request::List) else {

@@ -1,4 +1,4 @@
-//! A shard that is asked what producers ask, beside a log and partitions that answer when they are told to.
+//! Tests of the transaction shard, with a log and partitions that respond on demand.
 
 mod epochs;
 mod fixture;
