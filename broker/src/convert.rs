@@ -7,7 +7,7 @@ use ids::BrokerEpoch;
 use partition_log::{CleanShutdown, EpochPolicy, LogBounds, TxnAppend};
 use wire::batch::Batch;
 
-/// What the core must know of a log.
+/// Converts log bounds to the core's log offsets.
 pub fn log_offsets(bounds: LogBounds) -> LogOffsets {
     LogOffsets::recovered(
         LogStart(bounds.log_start),
@@ -16,7 +16,7 @@ pub fn log_offsets(bounds: LogBounds) -> LogOffsets {
     )
 }
 
-/// The mark of an orderly stop as the core has it; nothing where it does not say whose it is.
+/// Converts the clean shutdown marker to the core's type. Returns `None` if it has no broker epoch.
 pub fn parse_clean_shutdown(mark: &CleanShutdown) -> Option<CleanShutdownMarker> {
     Some(CleanShutdownMarker {
         epoch: BrokerEpoch(mark.broker_epoch?),
@@ -24,7 +24,7 @@ pub fn parse_clean_shutdown(mark: &CleanShutdown) -> Option<CleanShutdownMarker>
     })
 }
 
-/// The mark of an orderly stop as the log has it.
+/// Converts the clean shutdown marker to the log's type.
 pub fn to_clean_shutdown(stop: &CleanShutdownMarker) -> CleanShutdown {
     CleanShutdown {
         broker_epoch: Some(stop.epoch.0),
@@ -32,7 +32,7 @@ pub fn to_clean_shutdown(stop: &CleanShutdownMarker) -> CleanShutdown {
     }
 }
 
-/// What a transaction version means to a log.
+/// Returns the producer epoch policy of a transaction version.
 pub fn epoch_policy(version: TransactionVersion) -> EpochPolicy {
     match version {
         TransactionVersion::Zero | TransactionVersion::One => EpochPolicy::Kept,
@@ -40,12 +40,12 @@ pub fn epoch_policy(version: TransactionVersion) -> EpochPolicy {
     }
 }
 
-/// Records with a guard, as the log takes them.
+/// Converts a verification token to the log's transactional append.
 pub fn verified_records(guard: VerificationToken) -> TxnAppend {
     TxnAppend::Records(partition_log::VerificationGuard(guard.0))
 }
 
-/// A marker as the log takes it, with this time in ms since 1970.
+/// Builds the batch for a transaction marker, with `wall_ms` (Unix time) as its timestamp.
 pub fn marker_batch(marker: TxnMarker, wall_ms: i64) -> (Batch, TxnAppend) {
     let written = wire::batch::EndTxnMarker {
         producer_id: marker.producer.id.0,

@@ -1,7 +1,9 @@
-//! Tasks and threads without which the node must not live on.
+//! Tasks and threads that the broker cannot run without.
 //!
-//! A broken assertion in one of them means that what this node believes is wrong. A broker that ends is fenced and
-//! replaced; one that lives on without its lanes, its session or its metadata would lie. Must not: catch and go on.
+//! A panic in one of them means that the broker's state is wrong. A broker that exits is fenced and replaced, but one
+//! that runs without its lanes, session or metadata would give wrong responses.
+//!
+//! Must not: catch a panic and continue.
 
 use std::future::Future;
 use std::panic::AssertUnwindSafe;
@@ -9,7 +11,7 @@ use std::panic::AssertUnwindSafe;
 use futures::FutureExt;
 use tracing::error;
 
-/// Runs a task; a panic in it ends the process.
+/// Spawns a task that aborts the process if it panics.
 pub fn spawn(name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
     tokio::spawn(async move {
         if AssertUnwindSafe(task).catch_unwind().await.is_err() {
@@ -18,10 +20,10 @@ pub fn spawn(name: &'static str, task: impl Future<Output = ()> + Send + 'static
     });
 }
 
-/// Runs a thread; a panic in it ends the process.
+/// Spawns a thread that aborts the process if it panics.
 ///
 /// # Errors
-/// When the system gives no thread.
+/// The thread cannot be spawned.
 pub fn spawn_thread(
     name: String,
     task: &'static str,
@@ -33,7 +35,7 @@ pub fn spawn_thread(
     Ok(())
 }
 
-/// Does something on this thread; a panic in it ends the process.
+/// Runs `body` on this thread and aborts the process if it panics.
 pub fn call<T>(task: &'static str, body: impl FnOnce() -> T) -> T {
     std::panic::catch_unwind(AssertUnwindSafe(body)).unwrap_or_else(|_| abort_process(task))
 }

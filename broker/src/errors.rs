@@ -1,6 +1,6 @@
-//! The one place where Kafka's error codes are chosen, from typed refusals.
+//! The only place that maps typed errors to Kafka error codes.
 //!
-//! Must not: decide anything else. A handler that needs a code asks here, or names the rule that fixes it.
+//! Must not: decide anything else. A handler gets its codes here, or cites the rule that fixes the code.
 
 use broker_core::coordinator::CoordinatorUnavailable;
 use broker_core::fetch::FetchRefusal;
@@ -18,7 +18,8 @@ use crate::controller_client::forwarding::ForwardError;
 use crate::storage::event::DeletionFailure;
 use crate::storage::partition_handle::PartitionUnavailable;
 
-/// A partition is not served by this broker: a client looks for its leader again, or waits for the disk of this one.
+/// Returns the code for a partition that this broker does not serve. The client then looks up the leader again, or
+/// waits for this broker's disk.
 pub fn code_for_unavailable(reason: PartitionUnavailable) -> ErrorCode {
     match reason {
         PartitionUnavailable::LogOffline => ErrorCode::KAFKA_STORAGE_ERROR,
@@ -28,10 +29,11 @@ pub fn code_for_unavailable(reason: PartitionUnavailable) -> ErrorCode {
 
 /// A handler panicked.
 pub const HANDLER_PANICKED: ErrorCode = ErrorCode::UNKNOWN_SERVER_ERROR;
-/// The client's time was over before there was an answer (R5.42).
+/// The client's timeout expired before a result was available (R5.42).
 pub const TIMED_OUT: ErrorCode = ErrorCode::REQUEST_TIMED_OUT;
 
-/// Why a controller gives no reply. What is too large for it is more than one request may ask for (R2.2).
+/// Returns the code for a command without a reply. A command too large for the controller exceeds what one request may
+/// ask for (R2.2).
 pub fn code_for_forward_error(reason: ForwardError) -> ErrorCode {
     match reason {
         ForwardError::TimedOut(_) => TIMED_OUT,
@@ -39,12 +41,12 @@ pub fn code_for_forward_error(reason: ForwardError) -> ErrorCode {
     }
 }
 
-/// The code for a refusal of the controller.
+/// Returns the code for a controller's rejection.
 pub fn code_for_refusal(refusal: &Refusal) -> ErrorCode {
     match refusal.kind() {
-        // A client never learns that a controller changed: forwarding tries again until the time is over (R5.41).
+        // Clients never see a controller change: forwarding retries until the timeout (R5.41).
         RefusalKind::NotActive | RefusalKind::TimedOut => ErrorCode::REQUEST_TIMED_OUT,
-        // The controller's disk is low, or its log cannot be replayed further; the words say which.
+        // The controller is low on disk space or cannot replay its log; the message says which.
         RefusalKind::Unavailable => ErrorCode::KAFKA_STORAGE_ERROR,
         RefusalKind::InconsistentClusterId => ErrorCode::INCONSISTENT_CLUSTER_ID,
         RefusalKind::DuplicateBrokerRegistration => ErrorCode::DUPLICATE_BROKER_REGISTRATION,
@@ -92,35 +94,32 @@ pub fn code_for_refusal(refusal: &Refusal) -> ErrorCode {
     }
 }
 
-/// The text that goes with the refusal of a change to a topic. Out of time and over a quota, Kafka says nothing more (R0.4).
+/// Returns the message for a rejected topic change. Like Kafka, returns none for timeouts and quota violations (R0.4).
 pub fn error_message(code: ErrorCode, message: &str) -> Option<String> {
     (![TIMED_OUT, ErrorCode::THROTTLING_QUOTA_EXCEEDED].contains(&code)).then(|| message.to_owned())
 }
 
-/// Whether a Produce error tells where the log starts.
+/// Controls whether a Produce error includes the log start offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogStartVisibility {
-    /// It does.
     Included,
-    /// It says −1.
+    /// The response has −1.
     Omitted,
 }
 
-/// How an error of Produce looks to a client.
+/// A Produce error as the client sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProduceError {
-    /// The code.
     pub code: ErrorCode,
-    /// Whether the log start goes with it.
     pub log_start: LogStartVisibility,
-    /// The records that are at fault.
+    /// The invalid records.
     pub records: Vec<RecordError>,
-    /// What goes with them.
+    /// The error message that accompanies `records`.
     pub message: Option<String>,
 }
 
 impl ProduceError {
-    /// An error that says nothing but its code.
+    /// Creates an error with only a code.
     pub fn without_log_start(code: ErrorCode) -> ProduceError {
         ProduceError {
             code,
@@ -130,7 +129,7 @@ impl ProduceError {
         }
     }
 
-    /// An error that also tells where the log starts.
+    /// Creates an error that also includes the log start offset.
     pub fn with_log_start(code: ErrorCode) -> ProduceError {
         ProduceError {
             log_start: LogStartVisibility::Included,
@@ -139,7 +138,7 @@ impl ProduceError {
     }
 }
 
-/// Why a payload was refused before its partition was asked: the log start is never told.
+/// Maps a payload rejected before it reached its partition. The log start offset is never included.
 pub fn code_for_payload(refusal: &AppendRefusal) -> ProduceError {
     ProduceError::without_log_start(match refusal {
         AppendRefusal::Corrupt { .. } => ErrorCode::CORRUPT_MESSAGE,
@@ -148,7 +147,7 @@ pub fn code_for_payload(refusal: &AppendRefusal) -> ProduceError {
     })
 }
 
-/// Why an append failed.
+/// Maps a failed append.
 pub fn code_for_append(error: AppendError) -> ProduceError {
     match error {
         AppendError::Fault(_) => ProduceError::without_log_start(ErrorCode::KAFKA_STORAGE_ERROR),
@@ -168,7 +167,7 @@ fn code_for_append_refusal(refusal: AppendRefusal) -> ProduceError {
         R::BaseOffsetNotZero { .. } | R::Malformed { .. } | R::ControlBatch | R::MissingSequence { .. } => {
             ProduceError::with_log_start(ErrorCode::INVALID_RECORD)
         }
-        // Kafka answers both with UNKNOWN_SERVER_ERROR, which tells a producer nothing.
+        // Kafka returns UNKNOWN_SERVER_ERROR for both, which does not help the producer.
         R::UnknownCodec { .. } => ProduceError::with_log_start(ErrorCode::UNSUPPORTED_COMPRESSION_TYPE),
         R::DecompressionFailed { .. } => ProduceError::with_log_start(ErrorCode::INVALID_RECORD),
         R::InvalidRecords { records } => code_for_records(records),
@@ -206,7 +205,7 @@ fn code_for_records(records: Vec<RecordError>) -> ProduceError {
     }
 }
 
-/// Why a partition would not take a batch at all.
+/// Maps a partition's rejection of a batch before the append.
 pub fn code_for_produce_refusal(refusal: ProduceRefusal) -> ProduceError {
     match refusal {
         ProduceRefusal::NotLeader { .. } => {
@@ -219,7 +218,7 @@ pub fn code_for_produce_refusal(refusal: ProduceRefusal) -> ProduceError {
     }
 }
 
-/// How a wait for the in-sync replicas ended (F-38, F-41).
+/// Returns the code for the outcome of waiting for the ISR (F-38, F-41).
 pub fn code_for_wait(outcome: WaitOutcome) -> ErrorCode {
     match outcome {
         WaitOutcome::Replicated => ErrorCode::NONE,
@@ -231,7 +230,7 @@ pub fn code_for_wait(outcome: WaitOutcome) -> ErrorCode {
     }
 }
 
-/// Why no records are deleted (L-27).
+/// Returns the code for a failed DeleteRecords (L-27).
 pub fn code_for_deletion(failure: &DeletionFailure) -> ErrorCode {
     match failure {
         DeletionFailure::Refused(DeleteRecordsRefusal::NotLeader { .. }) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
@@ -243,7 +242,7 @@ pub fn code_for_deletion(failure: &DeletionFailure) -> ErrorCode {
     }
 }
 
-/// Why nothing was read.
+/// Returns the code for a failed read.
 pub fn code_for_read(error: &ReadError) -> ErrorCode {
     match error {
         ReadError::OffsetOutOfRange { .. } => ErrorCode::OFFSET_OUT_OF_RANGE,
@@ -251,7 +250,7 @@ pub fn code_for_read(error: &ReadError) -> ErrorCode {
     }
 }
 
-/// The machine failed, or its disk holds something else than was written.
+/// Returns the code for an I/O or resource failure, or for corrupt data.
 pub fn code_for_fault(fault: &LogFault) -> ErrorCode {
     match fault {
         LogFault::Corrupt { .. } => ErrorCode::CORRUPT_MESSAGE,
@@ -261,12 +260,12 @@ pub fn code_for_fault(fault: &LogFault) -> ErrorCode {
     }
 }
 
-/// A fetch with a limit below 0 (F-10). Kafka answers UNKNOWN_SERVER_ERROR, which tells a client nothing.
+/// The code for a negative fetch size (F-10). Kafka returns UNKNOWN_SERVER_ERROR, which does not help the client.
 pub const NEGATIVE_FETCH_SIZE: ErrorCode = ErrorCode::INVALID_FETCH_SIZE;
-/// An isolation level that does not exist. Kafka answers UNKNOWN_SERVER_ERROR.
+/// The code for an unknown isolation level. Kafka returns UNKNOWN_SERVER_ERROR.
 pub const UNKNOWN_ISOLATION: ErrorCode = ErrorCode::INVALID_REQUEST;
 
-/// Why a partition is not read (F-2 to F-7, F-22).
+/// Returns the code for a rejected partition fetch (F-2 to F-7, F-22).
 pub fn code_for_fetch(refusal: &FetchRefusal) -> ErrorCode {
     match refusal {
         FetchRefusal::InconsistentTopicId { .. } => ErrorCode::INCONSISTENT_TOPIC_ID,
@@ -281,7 +280,7 @@ pub fn code_for_fetch(refusal: &FetchRefusal) -> ErrorCode {
     }
 }
 
-/// Why a fetch session cannot be continued (F-18).
+/// Returns the code for a fetch session that cannot continue (F-18).
 pub fn code_for_session(refusal: &SessionRefusal) -> ErrorCode {
     match refusal {
         SessionRefusal::NotFound(_) => ErrorCode::FETCH_SESSION_ID_NOT_FOUND,
@@ -290,7 +289,7 @@ pub fn code_for_session(refusal: &SessionRefusal) -> ErrorCode {
     }
 }
 
-/// Why a coordinator gives no answer (G-1).
+/// Returns the code for an unavailable coordinator (G-1).
 pub fn code_for_coordinator(reason: CoordinatorUnavailable) -> ErrorCode {
     match reason {
         CoordinatorUnavailable::NotCoordinator => ErrorCode::NOT_COORDINATOR,
@@ -299,7 +298,7 @@ pub fn code_for_coordinator(reason: CoordinatorUnavailable) -> ErrorCode {
     }
 }
 
-/// Why a group does not do what it is asked (G-2, G-6 to G-58).
+/// Returns the code for a rejected group request (G-2, G-6 to G-58).
 pub fn code_for_group(refusal: group::Refusal) -> ErrorCode {
     use group::Refusal as R;
     match refusal {
@@ -320,7 +319,7 @@ pub fn code_for_group(refusal: group::Refusal) -> ErrorCode {
     }
 }
 
-/// Why a coordinator's write does not count (G-2, T-33).
+/// Returns the code for a failed coordinator write (G-2, T-33).
 fn code_for_write_error(reason: WriteError) -> ErrorCode {
     match reason {
         WriteError::NotEnoughReplicas => ErrorCode::COORDINATOR_NOT_AVAILABLE,
@@ -332,7 +331,8 @@ fn code_for_write_error(reason: WriteError) -> ErrorCode {
     }
 }
 
-/// Why a group's coordinator has not written a marker: who sent it looks for a leader, not for a coordinator (T-28).
+/// Returns the code for a marker that the group coordinator did not write. The sender looks for a partition leader, not
+/// a coordinator (T-28).
 pub fn code_for_group_marker(refusal: group::Refusal) -> ErrorCode {
     match refusal {
         group::Refusal::WriteFailed(WriteError::NotEnoughReplicas | WriteError::NotLeader) => {
@@ -342,7 +342,7 @@ pub fn code_for_group_marker(refusal: group::Refusal) -> ErrorCode {
     }
 }
 
-/// Why a transaction's coordinator does not do what it is asked (T-13 to T-33).
+/// Returns the code for a rejected transaction request (T-13 to T-33).
 pub fn code_for_transaction(refusal: transaction::Refusal) -> ErrorCode {
     use transaction::Refusal as R;
     match refusal {
@@ -357,11 +357,11 @@ pub fn code_for_transaction(refusal: transaction::Refusal) -> ErrorCode {
     }
 }
 
-/// Another broker did not answer.
+/// Another broker did not respond.
 pub const UNREACHABLE: ErrorCode = ErrorCode::NETWORK_EXCEPTION;
 
-/// What a producer is told of what its coordinator said to a partition's leader (T-21, T-22). `later` is the code at which a
-/// client of that request asks again: it would give up at one that speaks of a coordinator, or of a partition that it did not
+/// Translates the coordinator's verification result for the producer (T-21, T-22). `retriable` is a code on which
+/// clients retry this API. They would fail on a coordinator error, or on an error about a partition that they did not
 /// name (BC-110).
 pub fn code_for_verification(
     code: ErrorCode,
@@ -378,7 +378,7 @@ pub fn code_for_verification(
         | ErrorCode::COORDINATOR_LOAD_IN_PROGRESS
         | ErrorCode::COORDINATOR_NOT_AVAILABLE
         | ErrorCode::NOT_COORDINATOR
-        // The coordinator has not heard of a new topic yet.
+        // The coordinator's metadata does not have the new topic yet.
         | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
         | ErrorCode::OPERATION_NOT_ATTEMPTED => retriable,
         code => code,

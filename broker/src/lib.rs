@@ -1,7 +1,9 @@
-//! The broker: sockets, lanes and files around the decisions of `broker-core`, the log and the wire.
+//! The broker: the sockets, lanes and files around `broker-core`, the log and the wire protocol.
 //!
-//! A shell: it carries out. What must never be in it: a decision that the simulator should judge, anything of the
-//! controller, Kafka's bytes beyond the handlers, protobuf beyond `controllers` and `replication`.
+//! This crate is a shell that applies the core's decisions.
+//!
+//! Must not: contain a decision that the simulator should check, controller code, Kafka's wire format beyond the
+//! handlers, or protobuf beyond `controller_client` and `replication`.
 #![deny(clippy::unwrap_used)]
 
 mod cleaner;

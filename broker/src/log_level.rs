@@ -1,26 +1,26 @@
-//! The level at which this process logs, and how it changes while it runs.
+//! The process's log level, which can change at runtime. Kafka has a logger per class; this broker has one, named after
+//! Kafka's root logger.
 //!
-//! Must not: know who asks. Kafka has a logger for each of its classes; here there is one, and it has the name of theirs
-//! that stands above all.
+//! Must not: know its callers.
 
 use std::sync::OnceLock;
 
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::{Registry, reload};
 
-/// Kafka's name for the logger above all others.
+/// Kafka's name for the root logger.
 pub const ROOT: &str = "root";
 
 type Reload = reload::Handle<Targets, Registry>;
 
 static RELOAD: OnceLock<Reload> = OnceLock::new();
 
-/// Notes how the level of this process is changed. The first word counts.
+/// Installs the handle that changes the log level. Only the first call has an effect.
 pub fn install(reload: Reload) {
     let _ = RELOAD.set(reload);
 }
 
-/// The level in force, in Kafka's words.
+/// Returns the current level by its Kafka name.
 pub fn current() -> String {
     match LevelFilter::current() {
         LevelFilter::OFF => "OFF".to_owned(),
@@ -28,7 +28,7 @@ pub fn current() -> String {
     }
 }
 
-/// A level in Kafka's words, which are capital letters. Its fatal errors are errors here.
+/// Parses an uppercase Kafka level name. FATAL maps to ERROR.
 pub fn parse(level: &str) -> Option<LevelFilter> {
     Some(match level {
         "OFF" => LevelFilter::OFF,
@@ -41,10 +41,10 @@ pub fn parse(level: &str) -> Option<LevelFilter> {
     })
 }
 
-/// Logs at this level from now on, whatever the environment said.
+/// Sets the log level, overriding the environment.
 ///
 /// # Errors
-/// When this process cannot change its level.
+/// This process cannot change its log level.
 pub fn set(level: LevelFilter) -> Result<(), String> {
     let reload = RELOAD.get().ok_or("this process cannot change its log level")?;
     reload

@@ -1,8 +1,8 @@
-//! A pause that may have no end.
+//! A sleep with an optional duration.
 
 use std::time::Duration;
 
-/// Ends after this time, or never.
+/// Sleeps for `duration`, or forever if it is `None`.
 pub async fn sleep_or_pending(duration: Option<Duration>) {
     match duration {
         Some(duration) => tokio::time::sleep(duration).await,

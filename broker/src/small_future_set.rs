@@ -1,28 +1,31 @@
-//! A few futures that one task waits for. All are polled whenever it is woken.
+//! A small set of futures that one task awaits. All are polled on every wakeup.
 //!
-//! `FuturesUnordered` wakes its task again each time that it has polled all that it holds, and the runtime then wakes another thread
-//! to share that work: with one or two futures, that is at every request. Must not: hold many.
+//! `FuturesUnordered` wakes its task again whenever it has polled all its futures, and the runtime then wakes another
+//! thread to share the work. With one or two futures, that happens on every request.
+//!
+//! Must not: hold many futures.
 
 use std::future::poll_fn;
 use std::task::Poll;
 
 use futures::FutureExt;
 
-/// In the order in which they came.
+/// A set of futures in insertion order.
 pub struct SmallFutureSet<F>(Vec<F>);
 
 impl<F: Future + Unpin> SmallFutureSet<F> {
-    /// None yet.
+    /// Creates an empty set.
     pub const fn new() -> SmallFutureSet<F> {
         SmallFutureSet(Vec::new())
     }
 
-    /// One more.
+    /// Adds a future.
     pub fn push(&mut self, future: F) {
         self.0.push(future);
     }
 
-    /// Waits until one has ended, for ever where there is none; gives all that have, in order. Nothing is lost when it is dropped.
+    /// Waits until at least one future completes, and returns all completed outputs in order. Waits forever if the set
+    /// is empty. Cancel-safe.
     pub async fn next_completed(&mut self) -> Vec<F::Output> {
         poll_fn(|context| {
             let mut completed = Vec::new();

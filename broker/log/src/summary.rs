@@ -1,6 +1,6 @@
-//! What a log looks like to somebody who must choose among several copies of it.
+//! A summary of a log, for choosing among several copies of it.
 //!
-//! Must not: change anything, or need the log to be whole.
+//! Must not: change anything, or require the log to be intact.
 
 use std::path::Path;
 
@@ -11,19 +11,18 @@ use crate::files::{LogHost, PARTITION_METADATA, file_name, parse_file_name, read
 use crate::segment::{FileSizes, Segment, find_end_offset};
 use ids::{Offset, TopicId};
 
-/// What tells one copy of a log from another. What cannot be read is not known.
+/// The facts that distinguish copies of a log. A field is `None` if it cannot be read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogSummary {
-    /// The topic that it was written for.
     pub topic_id: Option<TopicId>,
-    /// Behind its last record.
+    /// The log end offset.
     pub log_end: Option<Offset>,
-    /// When its newest segment was last written to.
+    /// The modification time of the newest segment.
     pub modified: Option<WallMs>,
 }
 
 impl LogSummary {
-    /// Looks at the log in a directory.
+    /// Reads the summary of the log in `dir`.
     #[must_use]
     pub fn read(host: &LogHost, dir: &Path) -> LogSummary {
         let newest = newest_segment(host, dir);
@@ -43,7 +42,7 @@ impl LogSummary {
     }
 }
 
-/// Its indexes are left out: what they say is not needed, and need not be right.
+/// Finds the newest segment. Its indexes are ignored because they are not needed and may be wrong.
 fn newest_segment(host: &LogHost, dir: &Path) -> Option<(Offset, FileSizes)> {
     let entries = host.disk.list(dir).ok()?;
     let segments = entries.iter().filter_map(|entry| {

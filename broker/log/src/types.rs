@@ -1,6 +1,6 @@
-//! The numbers of a partition log, each with its own type.
+//! Newtypes for the numbers of a partition log.
 //!
-//! Must not: hold a sentinel. What Kafka writes as −1 is `None` here; only the file formats know better.
+//! Must not: hold a sentinel. Kafka's −1 is `None` here; only the file formats use −1.
 
 use std::fmt;
 
@@ -19,30 +19,27 @@ macro_rules! number {
 }
 
 number!(
-    /// Which incarnation of a producer id wrote.
+    /// The epoch of a producer ID.
     ProducerEpoch(i16)
 );
 number!(
-    /// Which incarnation of the transaction coordinator wrote a marker.
+    /// The epoch of the transaction coordinator that wrote a marker.
     CoordinatorEpoch(i32)
 );
 
-/// A partition by name: `<topic>-<partition>` is its directory.
+/// A partition identified by topic name. Its directory is `<topic>-<partition>`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {
-    /// The topic's name.
     pub topic: String,
-    /// The partition's number.
     pub partition: i32,
 }
 
 impl TopicPartition {
-    /// The partition whose directory has this name; `None` for directories that are no partition, such as those
-    /// being deleted or set aside.
+    /// Parses a partition directory name. Returns `None` for other directories, such as deleted or stray ones.
     pub fn parse(name: &str) -> Option<TopicPartition> {
         let (topic, number) = name.rsplit_once('-')?;
         let partition: i32 = number.parse().ok()?;
-        // One spelling only: `orders-007` beside `orders-7` would be one partition in two places.
+        // Accept only the canonical form, or `orders-007` and `orders-7` would be the same partition.
         let is_canonical = 0 <= partition && number == partition.to_string();
         (!topic.is_empty() && is_canonical).then(|| TopicPartition {
             topic: topic.to_owned(),

@@ -322,7 +322,7 @@ fn full_disk_at_any_point_loses_no_appended_records() {
         disk.set_capacity(None);
         for _ in 0..10 {
             let end = log.log_end();
-            // Epochs never go back: a log in which they did would be cut there.
+            // Epochs must not decrease, or recovery would truncate the log there.
             let batch = idempotent_batch(9, 0, end.0 as i32, 1);
             assert_eq!(
                 log.append_as_leader(None, &batch, leader_params(3))
@@ -343,8 +343,8 @@ fn full_disk_at_any_point_loses_no_appended_records() {
     assert!(500 < refused, "{refused} appends met a full disk");
 }
 
-/// A fetch brings many batches for several segments. Where the room ends between two of them, the log ends there too, and so
-/// does what it knows of producers: nothing is half there.
+/// One fetch can span several segments. If the disk fills between two batches, the log and the producer state both end
+/// there, with no partial batch.
 #[test]
 fn follower_keeps_the_batches_appended_before_the_disk_filled() {
     let config = LogConfig {
@@ -379,7 +379,7 @@ fn follower_keeps_the_batches_appended_before_the_disk_filled() {
         }
         in_part += usize::from(Offset::ZERO < end && end < Offset(30));
         for (n, batch) in batches.iter().enumerate() {
-            // The last five of a producer are known.
+            // The log remembers a producer's last five batches.
             let is_known = (end.0 - 5..end.0).contains(&(n as i64));
             assert_eq!(log.is_duplicate(batch), is_known, "{capacity}: {n} of {end}");
         }
@@ -490,7 +490,7 @@ fn coordinator_records_need_no_sequence_and_truncation_invalidates_a_pending_syn
     assert_eq!(log.recovery_point(), Offset(0));
 }
 
-/// A replica was removed and made anew while its sync was on the way.
+/// A replica was deleted and recreated while its sync was in flight.
 #[test]
 fn sync_of_a_deleted_log_does_not_advance_its_successor() {
     let ((_disk, mut deleted), (_other, mut next)) =
@@ -504,8 +504,8 @@ fn sync_of_a_deleted_log_does_not_advance_its_successor() {
     assert_eq!(next.recovery_point(), Offset(0));
 }
 
-/// The records are there, so that they can be made durable; what a full disk leaves out of the indexes is made again at
-/// the next start. Nothing of this may end a process.
+/// The records are written, so they can be made durable. Index entries that do not fit on the disk are rebuilt at the
+/// next start. None of this may crash the process.
 #[test]
 fn records_become_durable_when_index_entries_do_not_fit_on_disk() {
     let config = LogConfig {

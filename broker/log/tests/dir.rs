@@ -1,4 +1,4 @@
-//! A log directory: whose it is, what it remembers, what it deletes.
+//! Log directories: identity, checkpoints and deletion.
 
 mod support;
 
@@ -186,7 +186,7 @@ fn a_partition_lives_across_restarts_until_it_is_deleted() {
     assert_eq!(dir.pending_deletions().unwrap(), Vec::<std::path::PathBuf>::new());
 }
 
-/// Kafka gives its directories an id since 3.7. One from before could not be used.
+/// Kafka writes a directory ID only since 3.7. Regression: older directories were unusable.
 #[test]
 fn a_directory_without_an_id_gets_one_and_keeps_it() {
     let disk = SimDisk::new();
@@ -213,7 +213,7 @@ fn a_directory_without_an_id_gets_one_and_keeps_it() {
     );
 }
 
-/// What lies in the directories of a Kafka that was moved over.
+/// Covers the directory names found in a log directory migrated from Kafka.
 #[test]
 fn directory_names_are_classified_as_in_kafka() {
     let disk = SimDisk::new();
@@ -269,7 +269,7 @@ fn a_stray_partition_is_kept_and_not_listed() {
     assert_eq!(dir.pending_deletions().unwrap(), Vec::<std::path::PathBuf>::new());
 }
 
-/// A mark that could not be lowered on a full disk counted as lowered, and was never written down.
+/// Regression: a recovery point that could not be lowered on a full disk counted as lowered and was never written.
 #[test]
 fn checkpoint_update_that_failed_on_a_full_disk_is_written_on_retry() {
     let disk = SimDisk::new();

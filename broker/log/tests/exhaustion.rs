@@ -1,5 +1,5 @@
-//! What runs out is not broken: whichever call is refused once, for want of a descriptor or of memory, costs no more than
-//! another attempt.
+//! Resource exhaustion is not a disk failure: any single call that fails for lack of file descriptors or memory only
+//! needs a retry.
 
 #[path = "support/failing_disk.rs"]
 mod failing_disk;
@@ -62,7 +62,7 @@ fn open_succeeds_on_retry_after_any_single_call_fails() {
 
 #[test]
 fn append_and_sync_succeed_on_retry_after_any_single_call_fails() {
-    // What is open is synced without the rest, so that logs do not wait for each other's descriptors.
+    // Open files are synced without the rest, so logs do not wait for each other's descriptors.
     let mut synced_in_part = 0;
     for nth in 1.. {
         let (disk, log) = new_log(small_segments());
@@ -107,7 +107,7 @@ fn append_and_sync_succeed_on_retry_after_any_single_call_fails() {
     assert_ne!(synced_in_part, 0);
 }
 
-/// As the owner of a log does it.
+/// Syncs the log the way its lane does.
 fn make_durable(log: &mut Log) -> Result<(), partition_log::LogFault> {
     if log.needs_rewrite() {
         return log.rewrite_unsynced();

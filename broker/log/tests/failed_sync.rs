@@ -1,4 +1,5 @@
-//! A sync that fails tells so once, and the disk then seems to be well. Nothing that it was to save is taken for saved.
+//! A failed fsync reports its error only once, and the disk then looks healthy. The data that it covered must never
+//! count as durable.
 
 mod support;
 
@@ -21,7 +22,7 @@ fn fail_sync(disk: &host::SimDisk, log: &mut Log) {
     assert!(matches!(job.run(), Err(LogFault::Io { .. })));
 }
 
-/// As a process that is killed: it says nothing of what it knew.
+/// Simulates a killed process, which loses its knowledge of the failed sync.
 fn kill_and_reopen(disk: &host::SimDisk, log: Log) -> Log {
     let point = log.recovery_point();
     drop(log);
@@ -61,7 +62,8 @@ fn data_of_a_failed_sync_survives_a_power_loss_after_restart() {
     }
 }
 
-/// Two syncs of one log ran together. One was told of the failure, and the other vouched for what was lost.
+/// Regression: two syncs of one log ran concurrently. One got the error, and the other reported the lost data as
+/// durable.
 #[test]
 fn syncs_after_a_failed_sync_also_fail() {
     let (disk, mut log) = new_log(small_segments());
@@ -80,7 +82,7 @@ fn syncs_after_a_failed_sync_also_fail() {
     assert_eq!(log.recovery_point(), Offset(0));
 }
 
-/// Where a sync failed because something ran out, the process that knows of it goes on.
+/// If a sync fails because a resource ran out, the process keeps running and rewrites the data.
 #[test]
 fn rewrite_makes_a_log_durable_after_a_failed_sync() {
     for seed in 0..24 {
@@ -101,7 +103,7 @@ fn rewrite_makes_a_log_durable_after_a_failed_sync() {
     }
 }
 
-/// The recovery point passes them, and nobody would look for the epochs of what lies before it.
+/// Recovery never rebuilds epochs below the recovery point, so they must be durable before it advances.
 #[test]
 fn epochs_are_written_again_before_the_recovery_point_passes_them() {
     for seed in 0..24 {
@@ -133,7 +135,7 @@ fn epochs_are_written_again_before_the_recovery_point_passes_them() {
     }
 }
 
-/// Ten thousand of them are opened at a start.
+/// Startup may open ten thousand such logs.
 #[test]
 fn fully_synced_log_is_not_rewritten_on_open() {
     let (disk, mut log) = new_log(small_segments());
@@ -145,7 +147,7 @@ fn fully_synced_log_is_not_rewritten_on_open() {
     assert_eq!(log.log_end(), Offset(20));
 }
 
-/// The first time it was not answered, for its sync was under way when the producer lost its connection.
+/// The producer lost its connection during the sync, so the first attempt got no response.
 #[test]
 fn duplicate_is_acknowledged_only_after_the_original_is_durable() {
     let config = LogConfig {
@@ -170,7 +172,7 @@ fn duplicate_is_acknowledged_only_after_the_original_is_durable() {
     );
 }
 
-/// One segment held everything, and the disk was full: all its records were deleted, and no byte came back.
+/// Regression: a single segment held all records on a full disk. Deleting every record freed no space.
 #[test]
 fn fully_deleted_active_segment_is_removed_on_a_full_disk() {
     let (disk, mut log) = new_log(LogConfig::default());

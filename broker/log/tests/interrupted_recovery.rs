@@ -51,7 +51,7 @@ fn try_open(disk: &SimDisk) -> bool {
     Log::open(&host_on(disk.clone()), &dir(), config(), clean_options(), NOW).is_ok()
 }
 
-/// Opens the log as a start does that follows an unclean shutdown, or one that could not open it.
+/// Opens the log as after an unclean shutdown or a failed open, and checks its indexes.
 fn assert_indexes_are_complete(disk: &SimDisk, options: partition_log::OpenOptions, case: &str) {
     let (log, _) = reopen(disk, config(), options);
     let aborted = log.view().aborted_transactions(Offset::ZERO, log.log_end());

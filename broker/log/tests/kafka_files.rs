@@ -1,4 +1,4 @@
-//! Files as Apache Kafka leaves them when it ends in the middle of something.
+//! Recovery from the files that Apache Kafka leaves when it crashes mid-operation.
 
 mod support;
 
@@ -22,7 +22,7 @@ fn small_segments() -> LogConfig {
     }
 }
 
-/// A closed log of 30 batches of 3 records, its bytes, and where its segments begin.
+/// Returns a closed log of 30 batches of 3 records, its bytes, and its segment base offsets.
 fn closed_log() -> (SimDisk, Bytes, Vec<i64>) {
     let (disk, mut log) = new_log(small_segments());
     for _ in 0..30 {
@@ -60,7 +60,7 @@ fn exists(disk: &SimDisk, name: &str) -> bool {
     disk.exists(&dir().join(name)).unwrap()
 }
 
-/// Gives all files of a segment another ending.
+/// Appends `ending` to the name of each file of a segment.
 fn add_suffix(disk: &SimDisk, base: i64, ending: &str) {
     for suffix in SUFFIXES {
         let name = name(base, suffix);
@@ -80,7 +80,7 @@ fn leftovers(disk: &SimDisk) -> Vec<String> {
     names.filter(|name| !known(name)).collect()
 }
 
-/// Opens it after each kind of end, and expects these bytes.
+/// Opens the log after clean and unclean shutdowns and expects these bytes.
 fn assert_recovers(disk: &SimDisk, expected: &Bytes, label: &str) -> (Log, OpenReport) {
     let mut last = None;
     for options in [unclean_options(0), unclean_options(40), clean_options()] {
@@ -105,7 +105,7 @@ fn swap_segment_replaces_an_already_deleted_segment() {
     }
 }
 
-/// The new files take their names one after the other.
+/// The new files are renamed one at a time.
 #[test]
 fn swap_interrupted_at_any_file_is_completed() {
     for names in 1..8_u8 {
@@ -120,7 +120,7 @@ fn swap_interrupted_at_any_file_is_completed() {
     }
 }
 
-/// Two segments became one. The old ones are all there, or the second one, or none.
+/// Two segments were merged. Both old segments remain, or only the second, or neither.
 #[test]
 fn merged_swap_segment_replaces_its_source_segments() {
     for left in 0..=2_usize {
@@ -139,7 +139,7 @@ fn merged_swap_segment_replaces_its_source_segments() {
     }
 }
 
-/// One segment became two, the higher one first. As long as one file is still being written, nothing was replaced.
+/// One segment was split in two, the higher part first. Nothing is replaced while a `.cleaned` file remains.
 #[test]
 fn split_segment_is_kept_until_both_parts_are_complete() {
     let (template, expected, bases) = closed_log();
@@ -168,7 +168,7 @@ fn split_segment_is_kept_until_both_parts_are_complete() {
     }
 }
 
-/// What cannot be read to its end replaces nothing that is still there.
+/// A swap file that cannot be read to its end does not replace existing segments.
 #[test]
 fn incomplete_swap_file_loses_no_records() {
     let (disk, expected, bases) = closed_log();
@@ -185,7 +185,7 @@ fn incomplete_swap_file_loses_no_records() {
     }
 }
 
-/// A power loss in the middle of the start that finishes a replacement.
+/// Power is lost while startup completes a swap.
 #[test]
 fn swap_recovery_survives_a_power_loss() {
     for seed in 0..60 {
@@ -211,7 +211,8 @@ fn swap_recovery_survives_a_power_loss() {
     }
 }
 
-/// Compaction took the last records of a segment, or somebody the whole segment, and the topic is not compacted any more.
+/// Compaction removed the last records of a segment, or an operator removed a whole segment, and the topic may no
+/// longer be compacted.
 #[test]
 fn gap_between_segments_causes_no_truncation() {
     for cleanup in [CleanupPolicy::Delete, CleanupPolicy::Compact] {
@@ -237,8 +238,8 @@ fn gap_between_segments_causes_no_truncation() {
     }
 }
 
-/// The power was lost: the names of all segments are there, and of each file some of its bytes. What looks like a gap is a loss,
-/// and the leader has the records.
+/// After a power loss every segment file exists, but each may be incomplete. The apparent gap is lost data, which the
+/// leader still has.
 #[test]
 fn segments_after_one_that_lost_its_tail_are_truncated() {
     let mut cut = 0;
@@ -268,8 +269,8 @@ fn segments_after_one_that_lost_its_tail_are_truncated() {
     assert!(10 < cut, "only {cut} of them had a gap");
 }
 
-/// Compaction takes batches out of a segment; and before Kafka 2.0 it could join segments that then held more offsets than fit
-/// into half of what an index has room for.
+/// Compaction removes batches from a segment. Before Kafka 2.0 it could also merge segments whose offsets then spanned
+/// more than half the range of an index entry.
 #[test]
 fn offsets_may_jump_within_a_segment() {
     for options in [unclean_options(0), unclean_options(60), clean_options()] {
@@ -293,8 +294,8 @@ fn offsets_may_jump_within_a_segment() {
     }
 }
 
-/// Kafka began a segment, and compaction then took the end of the one before: the next record must not get an offset that was
-/// given before.
+/// Kafka rolled a segment, and compaction then removed the end of the previous one. The next record must not reuse an
+/// offset.
 #[test]
 fn empty_segment_after_a_gap_preserves_the_log_end() {
     for options in [unclean_options(0), unclean_options(200), clean_options()] {

@@ -1,4 +1,4 @@
-//! What compressed batches cost: memory follows the blocks of their codec, and not what they hold.
+//! Memory use for compressed batches depends on the codec's block size, not on the decompressed size.
 
 #[path = "../../../proto/wire/tests/protocol/counting_allocator.rs"]
 mod counting_allocator;
@@ -11,7 +11,7 @@ use wire::batch::{Batch, BatchBuilder};
 use wire::codec::Codec;
 
 const MIB: usize = 1 << 20;
-/// A batch that may be stored has a MiB at most; a block of LZ4 may be of 4 MiB.
+/// A stored batch is at most 1 MiB, and an LZ4 block can be 4 MiB.
 const MEMORY_LIMIT_BYTES: usize = 8 * MIB;
 
 /// A large record of zeros between two small ones.
@@ -23,7 +23,7 @@ fn highly_compressed_batch(codec: Codec) -> Batch {
     build_parsed(builder)
 }
 
-/// Snappy makes no less than a twentieth.
+/// Snappy compresses by a factor of 20 at most, so the batch limit is raised.
 fn config() -> LogConfig {
     LogConfig {
         max_message_bytes: 4 * MIB as u32,
@@ -61,7 +61,7 @@ fn highly_compressed_batch_is_recompressed_in_bounded_memory() {
         });
         let (appended, peak) = measure_peak(|| append(&mut log, &batch));
         assert_eq!(appended.last_offset.0, 2, "{compression:?}");
-        // What was compressed so far grows by doubling, and the disk of the test is memory too.
+        // The output buffer grows by doubling, and the simulated disk also uses memory.
         assert!(peak < 2 * MEMORY_LIMIT_BYTES, "{compression:?}: {peak} bytes");
     }
 }

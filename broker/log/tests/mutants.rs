@@ -1,4 +1,5 @@
-//! A planted fault breaks the law that guards against it, so that law can fail. Runs with `--features mutants`.
+//! Checks that each mutant breaks the property that guards against it, which shows that the property can fail. Runs
+//! with `--features mutants`.
 #![cfg(feature = "mutants")]
 
 mod support;

@@ -1,4 +1,4 @@
-//! What a log knows of those who write to it, after all of its replicas ended at once.
+//! Producer state after all replicas of a partition stop at the same time.
 
 mod support;
 
@@ -7,7 +7,7 @@ use ids::Offset;
 use partition_log::{AppendOutcome, AppendRefusal, Log, LogConfig, OpenOptions};
 use support::*;
 
-/// What a client may have on the way at once.
+/// The maximum number of in-flight requests of a client.
 const IN_FLIGHT: i32 = 5;
 
 fn small_segments() -> LogConfig {
@@ -22,7 +22,7 @@ fn close(log: &mut Log) {
     log.finish_sync(synced);
 }
 
-/// The client never heard of its last requests: all of them come again, are known, and it goes on.
+/// Retries the client's last unacknowledged requests, asserts that they are deduplicated, and then writes new batches.
 fn assert_retries_deduplicated(disk: &SimDisk, options: OpenOptions, producers: i64, sent: i32, label: &str) {
     let (mut log, _) = reopen(disk, small_segments(), options);
     let end = log.log_end();
@@ -53,7 +53,7 @@ fn assert_retries_deduplicated(disk: &SimDisk, options: OpenOptions, producers: 
     }
 }
 
-/// It was told that its sequence is out of order, and gave up for good, though nothing was lost.
+/// Regression: the producer got a fatal out-of-order sequence error although nothing was lost.
 #[test]
 fn last_five_batches_per_producer_are_deduplicated_after_any_shutdown() {
     for sent in [9, 17] {
@@ -83,7 +83,7 @@ fn last_five_batches_per_producer_are_deduplicated_after_any_shutdown() {
     }
 }
 
-/// A stop that follows on another at once, and a cut by a new leader, read what the stop before wrote.
+/// Back-to-back restarts and truncation by a new leader both rely on the snapshot of the previous shutdown.
 #[test]
 fn producer_state_survives_repeated_restarts_and_truncation() {
     let (disk, mut log) = new_log(small_segments());
@@ -103,7 +103,7 @@ fn producer_state_survives_repeated_restarts_and_truncation() {
     assert_retries_deduplicated(&disk, clean_options(), 1, 8, "the fourth start");
 }
 
-/// Keeps the last entry of each producer, as Kafka and earlier versions of this program write a snapshot.
+/// Keeps only the last entry of each producer, which is how Kafka and earlier Millrace releases write snapshots.
 fn downgrade_snapshots(disk: &SimDisk) {
     const ENTRY_BYTES: usize = 46;
     for name in files(disk, ".snapshot") {
@@ -132,7 +132,7 @@ fn downgrade_snapshots(disk: &SimDisk) {
     }
 }
 
-/// All brokers were stopped at once to be replaced by a newer version.
+/// All brokers were stopped together for an upgrade.
 #[test]
 fn batches_missing_from_an_older_snapshot_are_read_from_the_log() {
     for sent in 7..15 {

@@ -1,4 +1,4 @@
-//! Readers on other threads while the owner appends, rolls, cuts and deletes; and idle logs.
+//! Concurrent readers while the owner appends, rolls, truncates and deletes; and idle logs.
 
 mod support;
 
@@ -11,7 +11,7 @@ use partition_log::{FirstBatch, Log, LogConfig, LogFault, ReadError, ReadView};
 use support::*;
 use wire::batch::Batches;
 
-/// The first value of a batch is its base offset, so that a reader can tell whether it got what was written there.
+/// Builds a batch whose values are their own offsets, so that a reader can verify what it read.
 fn numbered_batch(offset: i64) -> wire::batch::Batch {
     let mut builder = wire::batch::BatchBuilder::new(wire::codec::Codec::None);
     for n in 0..3 {
@@ -36,7 +36,7 @@ fn check_numbers(bytes: Vec<u8>) -> u64 {
     seen
 }
 
-/// Reads at a place that `step` chooses, and looks a time up there; how many records came.
+/// Reads at an offset derived from `step` and looks up a timestamp there. Returns the number of records read.
 fn read_at_step(view: &ReadView, step: i64) -> u64 {
     let bounds = view.bounds();
     let width = bounds.high_watermark.0 - bounds.log_start.0;
@@ -52,7 +52,7 @@ fn read_at_step(view: &ReadView, step: i64) -> u64 {
     }
 }
 
-/// One append, and now and then a cut of what is not committed, a deletion, a release or a commit.
+/// Appends once, and sometimes truncates uncommitted records, deletes segments, releases files or commits.
 fn mutate_log(log: &mut Log, round: i64) {
     log.append_as_leader(None, &numbered_batch(log.log_end().0), leader_params(0))
         .unwrap();

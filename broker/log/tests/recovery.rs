@@ -1,4 +1,4 @@
-//! Opening after a clean end, after a kill, after a power loss, after damage.
+//! Opening a log after a clean shutdown, a kill, a power loss or corruption.
 
 mod support;
 
@@ -84,7 +84,7 @@ fn recovery_begins_near_the_recovery_point() {
 
     assert!(report.scanned_bytes < u64::from(size) * 6, "{report:?}");
     assert_eq!(read_all(&log.view(), Offset::ZERO), before);
-    // The rebuilt indexes are as if there had been no crash.
+    // The rebuilt indexes work as if there had been no crash.
     for _ in 0..20 {
         append(&mut log, &sized_batch(3, 30));
     }
@@ -112,7 +112,7 @@ fn corrupt_batch_truncates_the_log_and_removes_later_segments() {
     assert_eq!(offset_ranges(&log.view()).last(), Some(&(base, base + 2)));
 }
 
-/// BC-085: tail sizes that are no sizes, and a magic that is none.
+/// BC-085: invalid batch lengths and an invalid magic byte in the tail.
 #[test]
 fn invalid_batch_length_truncates_the_tail() {
     for (at, bytes) in [
@@ -139,8 +139,8 @@ fn invalid_batch_length_truncates_the_tail() {
     }
 }
 
-/// A log was cut, a batch of a newer leader written in the place of what went, and the power lost before the cut was
-/// durable: what was cut is back behind the newer batch, whole, and at the right offsets.
+/// A log was truncated, a newer leader's batch was appended, and power was lost before the truncation was durable. The
+/// truncated batches reappear after the newer batch, intact and with contiguous offsets.
 #[test]
 fn decreasing_leader_epoch_truncates_the_log() {
     let (disk, mut log) = new_log(LogConfig::default());
@@ -364,7 +364,7 @@ fn short_log_is_recovered_without_writes_and_ignores_its_stale_time_index() {
     );
 }
 
-/// What the disk of a log looked like, and what had been promised about it.
+/// An operation on the log before the power loss.
 #[derive(Clone, Debug)]
 enum Step {
     Append(usize, usize),
@@ -386,8 +386,8 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 192, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Power is lost at any moment: what was synced is there, nothing that is served was not written, and the log goes
-    /// on. A recovery point is checkpointed only after the sync that moved it.
+    /// After a power loss at any point, synced data survives, only written data is served, and appends still work. A
+    /// recovery point is checkpointed only after the sync that advanced it.
     #[test]
     fn nothing_synced_is_lost_and_nothing_else_is_served(steps in steps(), seed in any::<u64>()) {
         let config = small_segments();
@@ -407,7 +407,7 @@ proptest! {
                     synced = read_all(&log.view(), Offset::ZERO);
                 }
                 Step::Truncate(percent) => {
-                    // As a follower does: to the end of a batch, and its recovery point is checkpointed again.
+                    // Like a follower: truncate at a batch boundary and checkpoint the recovery point again.
                     let end = log.log_end().0 * i64::from(percent) / 100;
                     let bases: Vec<_> = offset_ranges(&log.view()).iter().map(|span| span.0).collect();
                     let end = bases.into_iter().rev().find(|base| *base <= end).unwrap_or(0);
@@ -436,7 +436,7 @@ proptest! {
         prop_assert_eq!(batches(&log.view(), end).len(), 1);
     }
 
-    /// Any cut of the last file, with any garbage behind the cut: the whole batches before it are served.
+    /// With the last file cut at any position and any garbage after the cut, the complete batches before it are served.
     #[test]
     fn any_torn_tail_ends_at_a_whole_batch(cut in 0..6_000_u64, garbage in proptest::collection::vec(any::<u8>(), 0..90)) {
         let (disk, mut log) = new_log(LogConfig { index_interval_bytes: 200, ..LogConfig::default() });
@@ -453,11 +453,11 @@ proptest! {
 
         let whole: usize = Batches::new(written.slice(..cut as usize)).map(|b| b.unwrap().bytes.len()).sum();
         let found = read_all(&log.view(), Offset::ZERO);
-        // The garbage may happen to be what was there.
+        // The garbage may happen to equal the original bytes.
         prop_assert!(whole <= found.len() && written.starts_with(&found), "{} of {whole}", found.len());
     }
 
-    /// Whatever is in the files, opening neither panics nor serves a batch with a wrong checksum.
+    /// For any file contents, opening neither panics nor serves a batch with a wrong checksum.
     #[test]
     fn corruption_never_panics(flips in proptest::collection::vec((any::<prop::sample::Index>(), any::<u16>(), 0..8_u8), 1..12), clean_end in any::<bool>()) {
         let (disk, mut log) = new_log(small_segments());
@@ -474,12 +474,12 @@ proptest! {
         }
         let options = if clean_end { clean_options() } else { unclean_options(0) };
         match Log::open(&host_on(disk.clone()), &dir(), small_segments(), options, NOW) {
-            // A first segment that is damaged as a whole takes its offsets along.
+            // If the whole first segment is corrupt, its offsets are lost too.
             Ok((log, _)) if !clean_end => {
                 let view = log.view();
                 batches(&view, view.bounds().log_start).iter().for_each(|b| b.check().unwrap());
             }
-            // What is trusted is not checked; where it cannot even be walked, nothing is deleted.
+            // A cleanly closed log is not verified. If it cannot even be scanned, nothing is deleted.
             Ok(_) => {}
             Err(e) => prop_assert!(clean_end && matches!(e, LogFault::Corrupt { .. }), "{e}"),
         }
@@ -504,8 +504,8 @@ fn write_segment_file(disk: &SimDisk, base: i64, bytes: &[u8]) {
         .unwrap();
 }
 
-/// Somebody copies a file into the directory that has the name of a segment and holds something else. It moved the log
-/// end: up, so that offsets were skipped, or down, so that records were gone.
+/// Regression: a foreign file named like a segment moved the log end offset, either up, skipping offsets, or down,
+/// losing records.
 #[test]
 fn foreign_file_named_like_a_segment_does_not_move_the_log_end() {
     for options in [clean_options(), unclean_options(0), unclean_options(120)] {
@@ -562,7 +562,7 @@ fn foreign_file_before_the_oldest_segment_loses_no_records() {
     assert_eq!(read_all(&log.view(), Offset(500)), before);
 }
 
-/// One record of a producer, a millisecond after the one before.
+/// Returns the producer's `n`th single-record batch. Timestamps are 1 ms apart.
 fn nth_batch(n: i32) -> Batch {
     let state = ProducerState {
         id: 9,
@@ -574,7 +574,7 @@ fn nth_batch(n: i32) -> Batch {
     build_parsed(builder)
 }
 
-/// Everything that readers can find out.
+/// Returns all state that readers can observe.
 fn observable_state(log: &mut Log) -> (Bytes, Arc<LeaderEpochCache>, Vec<Option<TimestampedOffset>>) {
     publish_all(log);
     let view = log.view();
@@ -582,8 +582,8 @@ fn observable_state(log: &mut Log) -> (Bytes, Arc<LeaderEpochCache>, Vec<Option<
     (read_all(&view, Offset::ZERO), view.epochs(), times.collect())
 }
 
-/// Every broker was restarted while its disk was full. The indexes behind the recovery point had no room, so no log was
-/// opened, and nobody served what all of them had.
+/// Regression: every broker restarted with a full disk. The indexes after the recovery point could not be written, so
+/// no log opened and no broker served the data.
 #[test]
 fn log_opens_and_reads_on_a_full_disk_and_appends_when_space_is_freed() {
     let config = LogConfig {
@@ -617,7 +617,7 @@ fn log_opens_and_reads_on_a_full_disk_and_appends_when_space_is_freed() {
             matches!(refused, Err(AppendError::Fault(LogFault::DiskFull { .. }))),
             "{refused:?}"
         );
-        // An idle one may keep what there is no room for; then the process is killed, and what was synced is trusted.
+        // The release may fail on the full disk. Then the process is killed, and synced data is trusted.
         let _ = log.release_idle();
         assert!(!log.has_open_files(), "room {capacity}");
         drop(log);

@@ -1,4 +1,4 @@
-//! When a segment ends, and what stands in its files then (L-6 to L-15).
+//! Segment rolling, and the file contents after a roll (L-6 to L-15).
 
 mod support;
 
@@ -146,7 +146,7 @@ fn l6_l7_the_index_files_have_kafkas_entries() {
         index_interval_bytes: 150,
         ..LogConfig::default()
     });
-    // Batches of 69 bytes; an entry whenever more than 150 bytes lie behind the last one.
+    // Batches have 69 bytes. An entry is added after more than 150 bytes since the last one.
     let size = batch_at(NOW.0).bytes.len() as u32;
     assert_eq!(size, 69);
     for ms in [10, 20, 5, 40, 7, 7, 7, 30] {

@@ -1,4 +1,4 @@
-//! What idempotent producers rely on.
+//! The guarantees that idempotent producers rely on.
 
 mod support;
 

@@ -1,5 +1,5 @@
-//! Sync jobs run on other threads, in any order or not at all. A power loss must never take what was durable before, or what a
-//! finished job has covered.
+//! Sync jobs run on other threads, in any order or not at all. A power loss must never lose data that was already
+//! durable or that a finished job covered.
 
 mod support;
 

@@ -1,4 +1,4 @@
-//! Offsets by time (L-47, L-48).
+//! Offset lookup by timestamp (L-47, L-48).
 
 mod support;
 

@@ -1,4 +1,4 @@
-//! What markers do to a log: last stable offset, aborted transactions, restarts (F-7, F-8, T-6, L-9).
+//! The effect of transaction markers: last stable offset, aborted transactions and restarts (F-7, F-8, T-6, L-9).
 
 mod support;
 
@@ -41,7 +41,7 @@ fn open_transactions_hold_the_last_stable_offset_and_aborted_ones_are_listed() {
     assert_eq!(log.bounds().last_stable, Offset(9));
     assert_eq!(aborted(&log, 0, 9), [(1, 3)]);
     assert_eq!(aborted(&log, 8, 9), []);
-    // A marker above the watermark decides nothing yet.
+    // A marker above the high watermark has no effect yet.
     assert_eq!(log.last_stable_offset(Offset(7)), Offset(7));
 
     let indexes: Vec<_> = files(&disk, ".txnindex");
@@ -111,7 +111,7 @@ fn a_follower_learns_transactions_from_what_it_fetches() {
     assert_eq!(aborted(&follower, 0, 3), [(2, 1)]);
 }
 
-/// A log of several segments with many aborted transactions, stopped in order; and what readers are told of it.
+/// Returns a cleanly closed log of several segments with many aborted transactions, and the list of those transactions.
 fn with_many_aborts() -> (host::SimDisk, LogConfig, Vec<(i64, i64)>) {
     let config = LogConfig {
         segment_bytes: 60_000,
@@ -137,7 +137,7 @@ fn corrupt_txn_index_is_rebuilt_from_the_log() {
         |bytes| Some(bytes[..34].to_vec()),
         |bytes| Some(vec![0; bytes.len()]),
         |bytes| Some([bytes, b"rest"].concat()),
-        // Another producer's.
+        // Changes the producer ID.
         |bytes| Some([&bytes[..9], &[bytes[9] ^ 1], &bytes[10..]].concat()),
     ];
     for (corruption, index) in corruptions.into_iter().zip([0, 1, 2].into_iter().cycle()) {
@@ -193,8 +193,8 @@ fn read_reports_its_aborted_transactions_and_few_others() {
     }
 }
 
-/// The marker's append failed at the index, with its transaction ended already: when it came again it ended none, and readers were
-/// given the aborted record.
+/// Regression: a marker's append failed at the index after the transaction had ended. The retry ended no transaction,
+/// so consumers received the aborted record.
 #[test]
 fn abort_is_reported_when_the_txn_index_cannot_be_created() {
     let (disk, mut log) = new_log(LogConfig::default());

@@ -1,4 +1,4 @@
-//! Cutting a log at either end, and what goes with it.
+//! Truncation at both ends of a log, and the state that is removed with the records.
 
 mod support;
 
@@ -92,8 +92,8 @@ fn truncation_lowers_epochs_high_watermark_and_recovery_point() {
     assert_eq!(end(2), EpochEnd::Undefined);
 }
 
-/// A replica led in an epoch without writing anything, and was deposed. Its next leader has never heard of that epoch and
-/// answers every fetch with the same divergence, at the log end: the epoch has to go, or this repeats for ever.
+/// A replica led for an epoch without writing and lost leadership. The new leader does not know that epoch and reports
+/// the same divergence, at the log end, for every fetch. The epoch must be removed, or this repeats forever.
 #[test]
 fn truncation_to_the_log_end_removes_an_empty_epoch() {
     let (_disk, mut log) = new_log(small_segments());
@@ -126,7 +126,7 @@ fn truncation_rolls_back_producer_state() {
     );
 }
 
-/// A broker that starts may lead thousands of logs in one moment, most of them without a record to come.
+/// A starting broker may become leader of thousands of logs at once, and most never receive a record.
 #[test]
 fn a_new_leader_knows_its_epoch_at_once_and_writes_it_with_the_first_record() {
     let (disk, mut log) = new_log(small_segments());
@@ -302,7 +302,7 @@ fn time_retention_can_delete_every_record() {
     assert_eq!(append(&mut log, &batch_at(NOW.0)).first_offset, Offset(20));
 }
 
-/// Who has no room deletes records to make some: that must not need room itself.
+/// Operators delete records to free space, so deletion must not need space itself.
 #[test]
 fn records_can_be_deleted_on_a_full_disk() {
     let config = LogConfig {
@@ -341,8 +341,8 @@ fn records_can_be_deleted_on_a_full_disk() {
     assert_eq!(log.view().epochs(), rendered);
 }
 
-/// A follower cut its log on a full disk, where the indexes and the epochs had no room. What was cut off was gone, yet its
-/// producer counted as one that had written it: leading, the replica acknowledged the repeated batch, and had it nowhere.
+/// Regression: a follower truncated on a full disk, where indexes and epochs could not be written. The producer state
+/// still contained the truncated batch, so as leader the replica acknowledged its retry without storing it.
 #[test]
 fn truncation_on_a_full_disk_rolls_back_producer_state() {
     let config = small_segments();

@@ -1,4 +1,4 @@
-//! What a produced batch is asked, rule by rule and in order.
+//! Validation of a produced batch, rule by rule and in order.
 
 mod support;
 
@@ -12,7 +12,7 @@ use support::*;
 use wire::batch::{Batch, BatchBuilder, BatchHeader, HEADER_SIZE, TimestampType, update_checksum};
 use wire::codec::Codec;
 
-/// The batch with another header, its checksum made to fit.
+/// Returns the batch with a modified header and an updated checksum.
 fn with_header(batch: &Batch, change: impl FnOnce(&mut BatchHeader)) -> Batch {
     let mut header = batch.header;
     change(&mut header);
@@ -36,7 +36,7 @@ fn stored(config: LogConfig, batch: &Batch) -> Batch {
     stored
 }
 
-/// The bytes as the leader of epoch 0 stores them at offset 0 when nothing else has to change.
+/// Returns the bytes that the leader of epoch 0 stores at offset 0 if nothing else changes.
 fn as_stored(sent: &Batch) -> Bytes {
     let mut bytes = sent.bytes.to_vec();
     bytes[12..16].copy_from_slice(&[0; 4]);
@@ -127,7 +127,7 @@ fn r16_the_checksum_must_match() {
         expect_rejected(LogConfig::default(), &batch),
         AppendRefusal::Corrupt { .. }
     ));
-    // The leader epoch is not covered: the broker writes it anyway.
+    // The checksum does not cover the leader epoch, which the broker overwrites.
     let mut bytes = values(1).bytes.to_vec();
     bytes[12] ^= 1;
     stored(LogConfig::default(), &Batch::parse(&Bytes::from(bytes)).unwrap());
@@ -228,7 +228,7 @@ fn r21_timestamps_must_be_near_the_broker_clock() {
             matches!(records[0].reason, InvalidRecord::TimestampOutOfRange { actual, .. } if actual == far)
         );
     }
-    // With the default nothing but the end of the numbers is too old.
+    // With the default config, only the minimum timestamp is too old.
     stored(LogConfig::default(), &batch_at(-2));
     expect_rejected(LogConfig::default(), &batch_at(i64::MIN));
 }
@@ -285,7 +285,7 @@ fn r23_the_batch_fits_into_a_segment() {
 
 #[test]
 fn rules_are_checked_in_kafkas_order() {
-    // Each batch breaks one rule more than the next one; the first of them is the answer.
+    // Each batch breaks one more rule than the next; the first broken rule is reported.
     let config = LogConfig {
         max_message_bytes: 100,
         segment_bytes: 200,

@@ -1,4 +1,5 @@
-//! What a leader's log lets into a transaction, and which markers end one (T-4, T-5, T-20, T-23, T-27).
+//! Transaction verification in the leader's log, and the markers that may end a transaction (T-4, T-5, T-20, T-23,
+//! T-27).
 
 mod support;
 
@@ -135,7 +136,7 @@ fn marker_between_verification_and_append_rejects_the_batch() {
         AppendRefusal::TransactionEnded { .. }
     ));
 
-    // Nor does the next transaction's guard let it in.
+    // The next transaction's guard does not admit the late batch either.
     let next = guard(&mut log, 0, 0, EpochPolicy::Kept);
     assert!(matches!(
         refusal(write(&mut log, 0, 0, late)),

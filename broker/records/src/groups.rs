@@ -8,19 +8,19 @@ use wire::internal_topics::{
     self, GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue, RecordKey,
 };
 
-/// How offsets are written; with an explicit end only this older version has a place for it.
+/// The version for offset values. Only the older version below has a field for an explicit expiry time.
 const OFFSET_VERSION: i16 = 4;
 const OFFSET_VERSION_WITH_EXPIRY: i16 = 1;
 const GROUP_VERSION: i16 = 3;
-/// Keys of offsets from before they had a kind of their own; the same otherwise.
+/// The legacy key type of offsets. The format is otherwise identical.
 const LEGACY_OFFSET_KIND: i16 = 0;
-/// "None", for times and epochs.
+/// The wire value for an absent timestamp or epoch.
 const NONE: i64 = -1;
 
-/// The key and the value of a record.
+/// Encodes a record's key and value.
 ///
 /// # Errors
-/// When a text is too long for its field.
+/// A string is too long for its field.
 pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
     match record {
         Record::Group { group, value } => {
@@ -54,10 +54,10 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
     }
 }
 
-/// The record of a key and a value; nothing for kinds that are not known here (T-36).
+/// Decodes a key and value. Returns `None` for an unknown key type (T-36).
 ///
 /// # Errors
-/// When the bytes are no record of their kind, or of a newer version.
+/// The bytes are malformed or have a newer version.
 pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Record>, wire::DecodeError> {
     match internal_topics::kind_of(key) {
         Some(LEGACY_OFFSET_KIND | OffsetCommitKey::KIND) => {
@@ -138,7 +138,7 @@ fn group_from_wire(value: GroupMetadataValue) -> GroupValue {
         instance: member.group_instance_id.map(Into::into),
         client_id: member.client_id,
         client_host: member.client_host,
-        // The oldest version has one time for both.
+        // The oldest version has a single timeout for both.
         rebalance_timeout_ms: match member.rebalance_timeout {
             -1 => member.session_timeout,
             timeout => timeout,
@@ -185,7 +185,7 @@ mod tests {
         };
         round_trip(of(Some(offset.clone())));
         round_trip(of(None));
-        // The version with an explicit end has neither epoch nor topic.
+        // The version with an expiry time has neither a leader epoch nor a topic ID.
         round_trip(of(Some(OffsetValue {
             leader_epoch: None,
             topic: None,

@@ -1,4 +1,4 @@
-//! The records of coordinators in Kafka's formats, in the versions that Kafka 4.4 writes.
+//! Coordinator records in Kafka's formats, in the versions that Kafka 4.4 writes.
 //!
 //! Must not: decide what is written.
 #![deny(clippy::unwrap_used)]
@@ -13,21 +13,21 @@ use wire::EncodeError;
 
 pub use self::partitions::{group_by_topic, topic_partitions};
 
-/// Bytes are no record of their kind, or one of a newer version.
+/// A record is malformed or has a newer version.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordDecodeError {
-    /// They have another shape.
+    /// The bytes do not match the schema.
     #[error(transparent)]
     Malformed(#[from] wire::DecodeError),
-    /// They name a state that there is not.
+    /// The record has an unknown transaction state.
     #[error("unknown transaction state {0}")]
     UnknownState(i8),
 }
 
-/// The key and the value of a record.
+/// Encodes a record's key and value.
 ///
 /// # Errors
-/// When a text is too long for its field.
+/// A string is too long for its field.
 pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
     match record {
         Record::Group(record) => groups::encode(record),
@@ -35,7 +35,7 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
     }
 }
 
-/// The record of a key and a value; nothing for kinds of keys that are not known here (T-36).
+/// Decodes a key and value. Returns `None` for an unknown key type (T-36).
 ///
 /// # Errors
 /// [`RecordDecodeError`].

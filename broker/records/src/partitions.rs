@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use broker_core::shard::TopicName;
 use broker_core::transaction::TopicPartition;
 
-/// Partitions as the wire has them: each topic once, with its numbers.
+/// Groups partitions by topic, as the wire format does.
 pub fn group_by_topic<'a>(
     partitions: impl IntoIterator<Item = &'a TopicPartition>,
 ) -> Vec<(String, Vec<i32>)> {
@@ -19,7 +19,7 @@ pub fn group_by_topic<'a>(
         .collect()
 }
 
-/// The partitions of one topic from the wire.
+/// Expands one topic's partition indexes from the wire format.
 pub fn topic_partitions<'a>(
     topic: &str,
     indexes: &'a [i32],

@@ -11,17 +11,19 @@ use wire::{DecodeError, EncodeError};
 
 use crate::partitions::{group_by_topic, topic_partitions};
 
-/// "None", for ids and times.
+/// The wire value for an absent ID or timestamp.
 const NONE: i64 = -1;
-/// The state of an id that is about to be forgotten; it comes behind those that are kept.
+/// The state of a transactional ID that is about to be removed. It is numbered after the states that are kept.
 const DEAD: i8 = 6;
 
+/// Encodes a record's key and value in the oldest version that holds its fields.
 pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
     let key = TransactionLogKey {
         transactional_id: record.id.as_str().to_owned(),
     };
     let value = record.value.as_ref().map(|value| {
-        // At level 0 too a client may speak version 2, and what it was told must not be lost for want of a field (T-32).
+        // A client may use transaction version 2 even at feature level 0, and the producer IDs returned to it must be
+        // stored (T-32).
         let has_tags = value.version != TransactionVersion::Zero
             || value.previous_producer_id.or(value.next_producer_id).is_some();
         internal_topics::encode_value(
@@ -32,7 +34,8 @@ pub fn encode(record: &Record) -> Result<(Bytes, Option<Bytes>), EncodeError> {
     Ok((internal_topics::encode_key(&key)?, value.transpose()?))
 }
 
-/// Nothing for another kind of key; the number of a state that is not known in the place of its record.
+/// Decodes a key and value. Returns `None` for another key type, and the state's number as the inner error if the state
+/// is unknown.
 pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<Option<Result<Record, i8>>, DecodeError> {
     if internal_topics::kind_of(key) != Some(TransactionLogKey::KIND) {
         return Ok(None);
@@ -55,7 +58,7 @@ fn to_wire(value: &TransactionMetadata) -> TransactionLogValue {
     let status = (0..).zip(TxnState::ALL).find(|(_, state)| *state == value.state);
     TransactionLogValue {
         producer_id: value.producer.id.0,
-        // As in Kafka, one that had no other is its own.
+        // As in Kafka, a producer without a previous ID stores its current ID.
         previous_producer_id: value.previous_producer_id.unwrap_or(value.producer.id).0,
         next_producer_id: value.next_producer_id.map_or(NONE, |id| id.0),
         producer_epoch: value.producer.epoch,
@@ -125,7 +128,7 @@ mod tests {
         }
     }
 
-    /// The version in which it was written.
+    /// Asserts that the record round-trips, and returns the version in which it was written.
     fn round_trip(record: &Record) -> u8 {
         let (key, value) = encode(record).unwrap();
         let read = decode(&key, value.clone()).unwrap().unwrap().unwrap();

@@ -1,11 +1,12 @@
-//! The log cleaner: threads that compact the logs which need it most (L-34 to L-43).
+//! The log cleaner: threads that compact the dirtiest logs first (L-34 to L-43). Kafka's equivalent is `LogCleaner`.
 //!
 //! ```text
-//!  mod ───── as many threads as are configured, and their pace
-//!  queue ─── which log is next; which could not be cleaned, and when they are tried again
-//!  round ─── one cleaning: handed out by the log's lane, worked here, put in place by the lane
+//!  mod ──────── starts the configured number of threads
+//!  queue ────── picks the next log; tracks uncleanable logs and their retries
+//!  pass ─────── one compaction pass: the log's lane starts it and installs its result
+//!  throttler ── limits the number of threads and their I/O rate
 //! ```
-//! Must not: decide what stays of a log, [`partition_log::CleaningPass`] does; or hold a lane up.
+//! Must not: decide which records are kept ([`partition_log::CleaningPass`] does), or block a lane.
 
 mod pass;
 mod queue;
@@ -27,7 +28,7 @@ use crate::critical_task;
 use crate::node::Node;
 use crate::storage::event::LaneHandle;
 
-/// `log.cleaner.backoff.ms=0` must not keep the lanes busy with questions.
+/// The minimum backoff, so that `log.cleaner.backoff.ms=0` cannot flood the lanes with queries.
 const BACKOFF_MIN: Duration = Duration::from_millis(10);
 
 struct LogCleaner {
@@ -36,7 +37,7 @@ struct LogCleaner {
     queue: Mutex<CleanerQueue>,
 }
 
-/// Ends the threads when the task that started them is ended.
+/// Stops the cleaner threads when the task that started them is dropped.
 struct StopOnDrop(Arc<LogCleaner>);
 
 impl Drop for StopOnDrop {
@@ -45,10 +46,10 @@ impl Drop for StopOnDrop {
     }
 }
 
-/// Keeps the cleaner at work, by the newest settings, for as long as it is polled.
+/// Runs the cleaner and applies settings changes for as long as the future is polled.
 pub async fn run(node: Arc<Node>, lanes: Vec<LaneHandle>) {
     let mut visible = node.applied_offset();
-    // Values for all brokers come with the first metadata; so do the logs.
+    // Cluster-wide defaults and the logs both arrive with the first metadata.
     let _ = visible.wait_for(|offset| 0 < offset.0).await;
     let mut settings = effective_settings(&node, &node.published.load().image);
     let cleaner = StopOnDrop(Arc::new(LogCleaner {
@@ -92,7 +93,7 @@ fn effective_settings(node: &Node, image: &Image) -> CleanerSettings {
 }
 
 impl LogCleaner {
-    /// The life of one thread. One that is not wanted any more waits until it is.
+    /// Runs one cleaner thread. A thread beyond the configured count waits until it is enabled again.
     fn run_worker(&self, index: usize) {
         host::lower_thread_priority();
         while let Some(settings) = self.throttler.wait_until_enabled(index) {

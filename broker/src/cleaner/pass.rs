@@ -1,4 +1,4 @@
-//! One cleaning of one log, on a thread of the cleaner.
+//! One compaction pass over one log, on a cleaner thread.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use crate::storage::cleaning::CleaningStep;
 use crate::storage::event::Event;
 use crate::storage::partition_handle::PartitionHandle;
 
-/// A cleaning that takes longer says so often how far it is.
+/// The interval between progress messages during a long pass.
 const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(30);
 
-/// A log that is to be cleaned.
+/// A log that needs compaction.
 pub(super) struct LogToClean {
     pub handle: Arc<PartitionHandle>,
     pub cleanable: CleanableRange,
@@ -29,12 +29,12 @@ pub(super) struct LogToClean {
 
 pub(super) enum CleaningOutcome {
     Cleaned,
-    /// It was not due any more, or was called off.
+    /// The log no longer needed compaction, or the pass was cancelled.
     Skipped,
     Failed(CleaningError),
 }
 
-/// Cleans it; `pace` is told of the bytes that are read and written.
+/// Compacts a log, passing the bytes read and written to `throttler`.
 pub(super) fn clean(
     node: &Node,
     due: &LogToClean,
@@ -97,7 +97,7 @@ fn run_cleaning(
         let mut removing = None;
         loop {
             let progress = cleaning.advance(pacer);
-            // Before the next replacement, whose old files may get the same names.
+            // Finish first: the next replacement's old files may get the same names.
             removing.take().map_or(Ok(()), join_removal)?;
             match progress? {
                 CleaningProgress::Done(cleaned) => return Ok(cleaned),
@@ -113,7 +113,8 @@ fn run_cleaning(
 
 type RemovalHandle<'a> = ScopedJoinHandle<'a, Result<(), LogFault>>;
 
-/// Giving back the room of large files takes about as long as sieving the next ones.
+/// Removes replaced files on another thread, because deleting large files takes about as long as filtering the next
+/// ones.
 fn spawn_removal<'a>(
     scope: &'a Scope<'a, '_>,
     replaced: ReplacedFiles,
@@ -124,7 +125,7 @@ fn spawn_removal<'a>(
         drop(old);
         replaced.remove()
     });
-    // What stays behind goes at the next start.
+    // Leftover files are removed at the next start.
     removing.map_err(|_| CleaningError::Cancelled)
 }
 

@@ -1,6 +1,6 @@
-//! Which log is cleaned next (L-36), and what becomes of those that cannot be (L-43).
+//! Picks the next log to compact (L-36) and tracks uncleanable logs (L-43). Kafka's equivalent is `LogCleanerManager`.
 //!
-//! Must not: give two threads logs of one name: a topic that is made anew has the files' names of the old one.
+//! Must not: give two threads logs with the same name. A recreated topic uses the same file names as the old one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,13 +17,13 @@ use crate::storage::cleaning::UncleanableLog;
 use crate::storage::event::{Event, LaneHandle};
 use crate::storage::partition_handle::PartitionHandle;
 
-/// Bounds of the pause before a log is tried again; it doubles with each failure.
+/// The minimum and maximum retry backoff for a log. The backoff doubles with each failure.
 const RETRY_BACKOFF_RANGE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(600));
 
 #[doc(alias = "LogCleanerManager")]
 pub(super) struct CleanerQueue {
     lanes: Vec<LaneHandle>,
-    /// As they were found at the last look, the most urgent last.
+    /// The logs found by the last scan, with the most urgent last.
     due: Vec<LogToClean>,
     in_progress: BTreeSet<TopicPartition>,
     failed: BTreeMap<PartitionId, RetryState>,
@@ -44,7 +44,7 @@ impl CleanerQueue {
         }
     }
 
-    /// The log to clean now. [`CleanerQueue::on_finished`] follows.
+    /// Returns the next log to compact. The caller must then call [`CleanerQueue::on_finished`].
     pub(super) fn next_log(&mut self, node: &Node) -> Option<LogToClean> {
         if self.due.is_empty() {
             self.refresh(node);
@@ -95,7 +95,7 @@ impl CleanerQueue {
         node.metrics.cleaner.record_scan(dirtiest_ppm, overdue_ms);
     }
 
-    /// Returns whether that was the last one of those that were due.
+    /// Records the outcome of a pass. Returns true if no more logs are queued.
     pub(super) fn on_finished(
         &mut self,
         node: &Node,
@@ -128,7 +128,7 @@ impl CleanerQueue {
         stop: &CleaningError,
         backoff: Duration,
     ) {
-        // Where the next topic of this name has taken it, the files went with the name, and the disk is well.
+        // If a recreated topic now owns the name, the files were renamed away and the disk is healthy.
         if !node.dirs.owns_name(&handle.name, handle.id.topic) {
             return;
         }

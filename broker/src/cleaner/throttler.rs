@@ -1,6 +1,6 @@
-//! When the threads of the cleaner work and when they wait: `log.cleaner.threads` and `log.cleaner.io.max.bytes.per.second`.
+//! Throttles the cleaner threads by `log.cleaner.threads` and `log.cleaner.io.max.bytes.per.second`.
 //!
-//! Must not: let anybody sleep through other settings, or through the end.
+//! Must not: let a thread sleep through a settings change or shutdown.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -12,8 +12,7 @@ use metadata::config::CleanerSettings;
 use parking_lot::{Condvar, Mutex};
 use partition_log::CancelToken;
 
-/// How soon a thread that is held back notices that its cleaning was called off; and how much of the time in which it moved
-/// nothing is to its credit.
+/// The interval at which a throttled thread checks for cancellation. Also the maximum idle time that counts as credit.
 const THROTTLE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) struct Throttler {
@@ -23,9 +22,9 @@ pub(super) struct Throttler {
 }
 
 struct State {
-    /// Nothing once the broker stops.
+    /// `None` once the broker is stopping.
     settings: Option<CleanerSettings>,
-    /// What was moved and is not paid for by time yet, as of `at`; below zero it is credit.
+    /// Bytes transferred beyond the allowed rate as of `updated_at`. A negative value is credit.
     debt_bytes: f64,
     updated_at: Moment,
 }
@@ -53,7 +52,7 @@ impl Throttler {
         self.changed.notify_all();
     }
 
-    /// Waits until there are to be more than `index` threads; nothing if the broker stops.
+    /// Waits until more than `index` threads are configured. Returns `None` if the broker stops.
     pub(super) fn wait_until_enabled(&self, index: usize) -> Option<CleanerSettings> {
         let mut state = self.state.lock();
         while state.settings?.threads <= index {
@@ -62,7 +61,7 @@ impl Throttler {
         state.settings
     }
 
-    /// Waits so long, or until something changes.
+    /// Waits for `time`, or until the settings change.
     pub(super) fn pause(&self, time: Duration) {
         let mut state = self.state.lock();
         if state.settings.is_some() {
@@ -70,14 +69,14 @@ impl Throttler {
         }
     }
 
-    /// Thread `index` has read or written so much. Comes back when it may go on, or must not.
+    /// Charges `size_bytes` of I/O to thread `index` and blocks until it may continue. Returns `Break` if it must stop.
     pub(super) fn maybe_throttle(
         &self,
         index: usize,
         size_bytes: u64,
         cleaning: &CancelToken,
     ) -> ControlFlow<()> {
-        // Whoever became ready meanwhile would wait for the end of this thread's turn.
+        // Yield, or threads that became runnable would wait for the end of this time slice.
         std::thread::yield_now();
         let mut state = self.state.lock();
         let mut uncharged = size_bytes as f64;

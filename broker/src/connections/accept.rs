@@ -1,6 +1,6 @@
-//! Accepts the connections of clients, each a task of its own.
+//! Accepts client connections and spawns a task for each.
 //!
-//! Must not: read a byte of a connection.
+//! Must not: read from a connection.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::handlers::context::ConnectionContext;
 use crate::net::socket::Socket;
 use crate::node::Node;
 
-/// Where somebody has come in.
+/// The state shared by the connections of one listener.
 #[derive(Clone)]
 struct ListenerContext {
     listener: Arc<ClientListener>,
@@ -77,7 +77,7 @@ pub async fn accept(
 }
 
 impl ListenerContext {
-    /// Has somebody show who he is, and serves him then. Those who do not say a word take nobody's place among the clients.
+    /// Authenticates a client and then serves it. A client that sends nothing does not take a connection slot.
     async fn handshake_and_serve(self, stream: TcpStream, host: IpAddr) {
         let limits = self.node.connection_limits(host);
         if !self.node.connections.has_capacity(host, limits) {
@@ -88,7 +88,7 @@ impl ListenerContext {
         }
     }
 
-    /// Lets in those alone without whom the cluster cannot do. Gives back whoever else said something.
+    /// Serves only brokers and the CLI. Returns the connection of any other client that completed the handshake.
     async fn serve_if_internal(self, stream: TcpStream, host: IpAddr) -> Option<AcceptedConnection> {
         let mut accepted = self
             .listener
@@ -101,8 +101,8 @@ impl ListenerContext {
         None
     }
 
-    /// Closes a connection of an address that has made too many, and not at once: whoever tries again as soon as he can would
-    /// do so even more often.
+    /// Closes a connection from an address that exceeded its connection rate. The close is delayed, because otherwise a
+    /// client that reconnects immediately would connect even more often.
     fn throttle_connection(&self, stream: TcpStream, host: IpAddr, wait: Duration) {
         let reason = "the client's IP address exceeded its connection_creation_rate quota";
         let (client_listener, ctx) = (&self.listener, self.clone());

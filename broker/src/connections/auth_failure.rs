@@ -1,6 +1,6 @@
-//! Why somebody does not get in, and what he is told of it.
+//! Authentication failures: their reasons and the responses for the client.
 //!
-//! Must not: send it.
+//! Must not: send the response.
 
 use wire::messages::SaslAuthenticateResponse;
 use wire::{ErrorCode, RequestHeader};
@@ -8,29 +8,29 @@ use wire::{ErrorCode, RequestHeader};
 use crate::handlers::response::{HandlerResult, respond};
 use crate::net::response::Response;
 
-/// How much of a name that somebody gives himself is told.
+/// The maximum number of characters of a client-supplied name to log.
 const NAME_CHARS_MAX: usize = 64;
 
-/// Somebody does not get in.
+/// A failed authentication.
 pub struct AuthFailure {
-    /// What he is told, if anything.
+    /// The response for the client, if any.
     pub response: Option<Response>,
     pub reason: AuthFailureReason,
 }
 
-/// Why somebody does not get in.
+/// The reason an authentication failed.
 #[derive(Debug, PartialEq, Eq)]
 pub enum AuthFailureReason {
-    /// He went, as probes do.
+    /// The client disconnected, as health probes do.
     Disconnected,
-    /// He speaks TLS where it is not spoken.
+    /// The client used TLS on a plaintext listener.
     UnexpectedTls,
-    /// Something that the operator may want to know: in a word, and in a sentence.
+    /// A rejection to report to the operator: a metric label and a description.
     Rejected(&'static str, String),
 }
 
 impl AuthFailure {
-    /// He is told nothing.
+    /// Creates a failure that sends no response.
     pub fn without_response(reason: AuthFailureReason) -> AuthFailure {
         AuthFailure {
             response: None,
@@ -38,7 +38,7 @@ impl AuthFailure {
         }
     }
 
-    /// He is told so much, if there is an answer.
+    /// Creates a rejection that sends the response in `result`, if there is one.
     pub fn rejected(result: HandlerResult, reason: &'static str, detail: String) -> AuthFailure {
         let result = match result {
             HandlerResult::Send(response) => Some(response),
@@ -51,21 +51,21 @@ impl AuthFailure {
     }
 }
 
-/// He does not even try to log in.
+/// Returns the reason for a client that did not attempt to authenticate.
 pub fn not_authenticated(reason: String) -> AuthFailureReason {
     AuthFailureReason::Rejected("no_login", reason)
 }
 
-/// A name as somebody gives it, fit to be read by people.
+/// Truncates and quotes a client-supplied name for logging.
 pub fn truncate_name(name: &str) -> String {
     let start: String = name.chars().take(NAME_CHARS_MAX).collect();
     format!("{start:?}")
 }
 
-/// An answer that can be written.
+/// Extracts the response to send.
 ///
 /// # Errors
-/// One that cannot.
+/// The result has no response.
 pub fn require_response(result: HandlerResult) -> Result<Response, AuthFailure> {
     match result {
         HandlerResult::Send(response) => Ok(response),
@@ -75,7 +75,7 @@ pub fn require_response(result: HandlerResult) -> Result<Response, AuthFailure> 
     }
 }
 
-/// The last answer to somebody whose login failed. With raw tokens there is none.
+/// Builds the final response for a failed authentication. With raw SASL tokens there is no response.
 pub fn authentication_failed(
     header: Option<&RequestHeader>,
     client_message: String,

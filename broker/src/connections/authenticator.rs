@@ -1,7 +1,10 @@
-//! Where the clients of a listener log in: when they come, and again on an open connection before their time is over.
+//! SASL authentication for one listener: on connect, and again on an open connection before the session expires.
+//! Kafka's equivalent is `SaslServerAuthenticator`.
 //!
-//! Whoever has not logged in costs next to nothing: small frames, and the lobby's bounds on time and number. Must not: know a
-//! mechanism, or serve anybody.
+//! An unauthenticated client costs almost nothing: its frames are small, and `PendingHandshakes` limits their number
+//! and duration.
+//!
+//! Must not: know a mechanism, or serve requests.
 
 use std::fmt;
 use std::io;
@@ -23,20 +26,20 @@ use crate::net::socket::Socket;
 use crate::net::writer;
 use crate::node::Node;
 
-/// How long a login on an open connection may take; it asks nobody else.
+/// The timeout for re-authentication, which depends on no other service.
 const REAUTHENTICATION_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long somebody may take to hear why he is turned away.
+/// The timeout for sending a failure response.
 const FAILURE_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// So many may wait for it at a time; others are not told.
+/// The maximum number of clients waiting for a delayed failure response. Further clients get no response.
 const DELAYED_FAILURES_MAX: usize = 1024;
 
-/// Where clients log in.
+/// The SASL authenticator of one listener.
 #[doc(alias = "SaslServerAuthenticator")]
 pub struct SaslAuthenticator {
     listener: Arc<str>,
     server: Arc<SaslServer>,
     auth_metrics: AuthenticationMetrics,
-    /// How many more may wait for their refusal.
+    /// Permits for clients that wait for a delayed failure response.
     delayed_failures: Semaphore,
     metrics: Arc<BrokerMetrics>,
 }
@@ -49,18 +52,16 @@ impl fmt::Debug for SaslAuthenticator {
     }
 }
 
-/// Who has come in.
+/// A connection that has completed SASL authentication.
 pub struct AuthenticatedConnection {
-    /// Who he is.
     pub session: ClientSession,
-    /// The connection.
     pub socket: Socket,
-    /// What came over it already.
+    /// Holds any bytes already received.
     pub frame_reader: FrameReader,
 }
 
 impl SaslAuthenticator {
-    /// That of a listener; each has one.
+    /// Creates the authenticator of a listener.
     pub fn new(
         listener: &str,
         server: Arc<SaslServer>,
@@ -75,10 +76,10 @@ impl SaslAuthenticator {
         })
     }
 
-    /// Has somebody log in who has just connected. `None` where he does not.
+    /// Authenticates a new connection. Returns `None` if authentication fails.
     ///
     /// # Errors
-    /// Why he could not be heard: it is not his fault alone.
+    /// An I/O error or timeout, which is not necessarily the client's fault.
     pub async fn authenticate(
         &self,
         pending_handshakes: &PendingHandshakes,
@@ -128,11 +129,11 @@ impl SaslAuthenticator {
         }
     }
 
-    /// Has somebody log in again, who began with `request`. `None` where he does not: he has heard why, and the connection must
-    /// end.
+    /// Re-authenticates a client, starting with `request`. Returns `None` on failure: the error response has been sent,
+    /// and the caller must close the connection.
     ///
     /// # Errors
-    /// The socket's; `TimedOut`.
+    /// Socket errors, or `TimedOut`.
     pub async fn reauthenticate(
         &self,
         peer: &mut UnauthenticatedPeer<'_>,
@@ -153,7 +154,7 @@ impl SaslAuthenticator {
         }
     }
 
-    /// Somebody asked for something after his time.
+    /// Counts a request that arrived after its SASL session expired.
     pub fn record_expired(&self) {
         self.auth_metrics.expired.inc();
     }
@@ -176,7 +177,7 @@ impl SaslAuthenticator {
             .record(&self.listener, host, reason, &detail);
     }
 
-    /// Tells somebody late that he does not get in (S-3): passwords are not to be tried quickly. It takes a timer meanwhile, and no
+    /// Sends the failure response after a delay, to slow down password guessing (S-3). The delay uses a timer, not a
     /// thread.
     async fn send_delayed_failure(&self, socket: &mut Socket, response: Option<Response>) {
         let Ok(_permit) = self.delayed_failures.try_acquire() else {
@@ -184,7 +185,7 @@ impl SaslAuthenticator {
         };
         tokio::time::sleep(self.server.settings().failure_delay).await;
         if let Some(response) = response {
-            // He may have gone.
+            // The client may have disconnected.
             let _ = writer::send(socket, &response, Some(FAILURE_RESPONSE_TIMEOUT), None).await;
         }
     }

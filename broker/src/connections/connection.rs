@@ -1,7 +1,7 @@
-//! One connection: frames in, answers out. What may start when, and which answer leaves next, is decided by
-//! [`broker_core::pipeline`]; here it is carried out.
+//! One client connection: reads requests and writes responses. [`broker_core::pipeline`] decides when a request starts
+//! and which response is sent next; this module applies those decisions.
 //!
-//! Must not: know an API beyond whether it is Produce, or keep memory while nothing happens.
+//! Must not: know an API beyond whether it is Produce, or hold memory while idle.
 
 use std::collections::VecDeque;
 use std::future::pending;
@@ -43,45 +43,43 @@ use crate::replication::broker_client;
 use crate::sleep;
 use crate::small_future_set::SmallFutureSet;
 
-/// After so much work for what it has read a connection lets others go first. It appends on its own thread, and one whose client
-/// never pauses would else never wait: not even the fetches that it has woken would get their turn.
+/// The amount of work after which a connection yields. Appends run on the connection's own thread, so a client that
+/// never pauses would otherwise starve other tasks, including the fetches that its appends wake.
 const YIELD_AFTER: Duration = Duration::from_micros(500);
 
-/// Why a connection ended.
+/// The reason a connection closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CloseReason {
-    /// The peer closed it, or sent what no client sends.
+    /// The peer closed the connection or sent invalid data.
     PeerClosed,
-    /// The peer speaks TLS, and was told that it is not spoken here.
+    /// The peer used TLS on a plaintext listener and was sent an alert.
     UnexpectedTls,
-    /// Nothing came or went for too long.
+    /// The idle timeout expired.
     Idle,
     /// This node is stopping.
     Stopping,
 }
 
-/// A request that was read and not started.
+/// A request that was read but has not started.
 struct QueuedRequest {
     id: RequestId,
     first_byte: Moment,
     received_at: Moment,
-    /// Nothing when the bytes are no request: it ends the connection in its turn.
+    /// `None` if the frame is not a valid request. The connection then closes when this request's turn comes.
     request: Option<(RequestHeader, Reader)>,
-    /// Kept until the answer is there, where decoding makes copies: their room is that of the frame.
+    /// Held until the response is ready, because the frame's reservation also covers the copies that decoding makes.
     frame: Option<Bytes>,
-    /// What it is charged.
     meter: QuotaMeter,
-    /// Shows that it waits.
+    /// Counts the request in the queue size gauge.
     _queued: GaugeGuard,
 }
 
-/// A connection as it comes from the entrance.
+/// A connection that has passed the listener's handshake.
 pub struct Transport {
-    /// The socket.
     pub socket: Socket,
-    /// What came over it already, where the client had to log in.
+    /// Bytes already received, if the client authenticated with SASL.
     pub frame_reader: Option<FrameReader>,
-    /// Where he logs in again.
+    /// Handles re-authentication.
     pub authenticator: Option<Arc<SaslAuthenticator>>,
 }
 
@@ -96,23 +94,23 @@ struct Connection {
     pipeline: Pipeline,
     queued: VecDeque<QueuedRequest>,
     in_flight: SmallFutureSet<TimedStep>,
-    /// Requests whose time is counted: those that were started and have no answer sent.
+    /// Timings of the requests that have started and whose response is not sent yet.
     timings: Vec<(RequestId, RequestTimings, QuotaMeter)>,
     responses: Vec<(RequestId, Response)>,
-    /// Answers whose turn has come. They leave together when nothing more can be done without waiting.
+    /// Responses that are next in order. They are sent together when no more work can be done without waiting.
     send_queue: Vec<(RequestId, Response)>,
-    /// When bytes were read last, and when the first of those that are in the inbox were.
+    /// The time of the last read, and of the first byte still in the frame reader.
     read_at: Moment,
     first_byte: Option<Moment>,
-    /// How much of its turn it has used.
+    /// Time spent working since the last yield.
     busy_time: Duration,
     idle_timer: IdleTimer,
-    /// The frame of the request that is at work alone, if it is large.
+    /// The frame of the running non-Produce request, if it is large.
     frame: Option<Bytes>,
-    /// Room for its answer, if that may be long.
+    /// Memory reserved for that request's response, if it may be large.
     response_reservation: Option<Reservation>,
     peer_closed: bool,
-    /// Until then nothing is read: the client was told to wait, and may not have listened.
+    /// Nothing is read until this time, because a throttled client may ignore its throttle time.
     muted_until: Option<Moment>,
 }
 
@@ -124,10 +122,10 @@ enum Wakeup {
     Stopping,
 }
 
-/// Serves a connection until it ends.
+/// Serves a connection until it closes.
 ///
 /// # Errors
-/// The socket's.
+/// Socket errors.
 pub async fn serve(
     transport: Transport,
     node: Arc<Node>,
@@ -221,7 +219,7 @@ impl ConnectionState {
 }
 
 impl Connection {
-    /// Takes in the requests that are here, as far as the order wants them, and sends what is answered.
+    /// Feeds buffered requests to the pipeline while it accepts them, and sends completed responses.
     async fn process_buffered(&mut self) -> io::Result<ConnectionState> {
         loop {
             let state = match self.next_request() {
@@ -243,7 +241,7 @@ impl Connection {
         }
     }
 
-    /// The next request, if it is here and wanted.
+    /// Returns the next request if it is fully received and the pipeline accepts it.
     fn next_request(&mut self) -> Option<Event> {
         if self.frame_reader.is_empty() {
             return None;
@@ -304,14 +302,14 @@ impl Connection {
         }
     }
 
-    /// What counts what a request takes. Without any quota in the cluster this is all that is done for them.
+    /// Returns the quota meter for a request. This is the only quota work done if the cluster has no quotas.
     fn meter(&mut self, header: &RequestHeader) -> QuotaMeter {
         let published = self.node.published.load();
         if published.image.security.quotas.is_empty() || quotas::is_exempt(header.api_key) {
             return QuotaMeter::default();
         }
         let (peer, client_id) = (self.client.session.peer(), header.client_id.as_deref());
-        // Brokers come in where they speak to each other, and nowhere else: a client may call itself like one.
+        // Only exempt brokers on the inter-broker listener: any client can use a broker's client ID.
         let is_inter_broker = *self.client.listener == *self.node.settings.inter_broker_listener;
         let may_be_node = |node_security: &NodeSecurity| node_security.authorize_peer(&peer).is_ok();
         let node_security = self.node.node_security.as_ref();
@@ -327,7 +325,7 @@ impl Connection {
             .meter(&self.node.quotas, &published.image, user, client_id)
     }
 
-    /// Reports an event to the order and does what it asks for.
+    /// Passes an event to the pipeline and applies its effects.
     async fn step(&mut self, event: Event) -> io::Result<ConnectionState> {
         let mut events: SmallVec<[Event; 4]> = smallvec![event];
         while !events.is_empty() {
@@ -356,7 +354,8 @@ impl Connection {
         Ok(ConnectionState::Open)
     }
 
-    /// How the next request ends where it is a matter of its client's login, and of no handler.
+    /// Handles re-authentication and session expiry for the next request. Returns `None` if the request goes to a
+    /// handler.
     async fn maybe_reauthenticate(&mut self) -> io::Result<Option<RequestOutcome>> {
         let (Some(sasl_session), Some(authenticator)) =
             (self.client.session.sasl_session(), &self.authenticator)
@@ -419,7 +418,7 @@ impl Connection {
         Ok(ConnectionState::Open)
     }
 
-    /// The work is charged to this request.
+    /// Sends response parts and charges the CPU time to request `id`.
     async fn send(&mut self, id: RequestId, parts: &[ResponsePart]) -> io::Result<()> {
         let holds_memory = self.response_reservation.is_some()
             || self.frame_reader.holds_reservation()
@@ -435,15 +434,15 @@ impl Connection {
         match sending.as_mut().now_or_never() {
             Some(sent) => sent,
             None => {
-                // Nobody would come to take the room that it is given meanwhile.
+                // A reservation granted while sending would go unused.
                 self.frame_reader.cancel_pending_reservation();
                 sending.await
             }
         }
     }
 
-    /// Waits until there is room for the answer of the request that starts next, where it may be long. It is then the only
-    /// one of this connection.
+    /// Waits for memory for the next request's response if it may be large. That request then runs alone on this
+    /// connection.
     async fn reserve_response_memory(&mut self) {
         let next = self.queued.front().and_then(|next| next.request.as_ref());
         if next.is_some_and(|(header, _)| handlers::has_large_response(header.api_key)) {
@@ -451,7 +450,7 @@ impl Connection {
         }
     }
 
-    /// Hands a request to its handler. Returns how far it came at once.
+    /// Passes a request to its handler. Returns the resulting event if the handler made progress immediately.
     fn start(&mut self, id: RequestId) -> Option<Event> {
         let queued = self
             .queued
@@ -517,7 +516,7 @@ impl Connection {
         }
     }
 
-    /// Nothing more is done for the request.
+    /// Records the metrics and quota usage of a finished request.
     fn record_completion(&mut self, id: RequestId, sent: Option<&SentResponse<'_>>) {
         if let Some(index) = self.timings.iter().position(|(started, ..)| *started == id) {
             let (_, timings, meter) = self.timings.swap_remove(index);
@@ -552,7 +551,7 @@ impl Connection {
         }
     }
 
-    /// Does not hear the client for a while. He has his answers all the same.
+    /// Stops reading from the client for the throttle time. Responses are still sent.
     fn mute(&mut self, throttle: Duration) {
         if !throttle.is_zero() {
             let until = self.node.clock.now().after(throttle);
@@ -571,14 +570,15 @@ impl Connection {
             reports = self.in_flight.next_completed() => Wakeup::Reports(reports),
             read = read_or_detect_close(&mut self.frame_reader, &mut self.socket, is_muted), if may_read => Wakeup::Read(read),
             () = sleep::sleep_or_pending(muted), if is_muted => Wakeup::Unmuted,
-            // Also while something is at work: it may be a wait of weeks for a peer that has gone.
+            // Also with requests in flight: one may wait for weeks for a client that is gone.
             () = self.idle_timer.expired(now, &*self.node.clock), if !is_muted => Wakeup::Idle,
             () = stopped, if is_drained => Wakeup::Stopping,
         }
     }
 }
 
-/// Reads more. Of a client that is muted it is only found out whether it has gone: others would wait for its turn too.
+/// Reads more data. For a muted client, only detects a disconnect, because other connections would otherwise wait for
+/// its share of the quota.
 async fn read_or_detect_close(
     frame_reader: &mut FrameReader,
     socket: &mut Socket,

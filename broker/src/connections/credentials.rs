@@ -1,6 +1,6 @@
-//! What users log in with, as the newest metadata have it: whoever was deleted does not come in again.
+//! Looks up SCRAM credentials in the latest metadata, so a deleted user cannot authenticate again.
 //!
-//! Must not: keep any of it.
+//! Must not: cache credentials.
 
 use std::sync::Arc;
 
@@ -19,10 +19,10 @@ impl CredentialProvider for MetadataCredentials {
     }
 }
 
-/// Where clients log in, of each listener in their order.
+/// Builds the SASL authenticator of each listener, in listener order.
 ///
 /// # Errors
-/// What is wrong with the settings of one.
+/// A listener's SASL settings are invalid.
 pub fn build_authenticators(
     node: &Arc<Node>,
     fetch: &FetchFn,

@@ -1,4 +1,4 @@
-//! `connections.max.idle.ms`: finds out that nothing has happened on a connection for so long, with one timer for many requests.
+//! Implements `connections.max.idle.ms` with one timer shared by many requests.
 //!
 //! Must not: touch the runtime's timers while the connection is busy.
 
@@ -9,16 +9,16 @@ use host::Clock;
 use ids::Moment;
 use tokio::time::{Sleep, sleep};
 
-/// The limit, and a timer that ends no later than it can be reached.
+/// The idle limit, and a timer that fires no later than the limit can be reached.
 pub struct IdleTimer(Option<(Duration, Pin<Box<Sleep>>)>);
 
 impl IdleTimer {
-    /// A connection is idle after so long, or never.
+    /// Creates a timer with this limit. With `None` it never expires.
     pub fn new(limit: Option<Duration>) -> IdleTimer {
         IdleTimer(limit.map(|limit| (limit, Box::pin(sleep(limit)))))
     }
 
-    /// Ends when the limit has passed since this moment.
+    /// Completes when the limit has passed since `since`.
     pub async fn expired(&mut self, since: Moment, clock: &dyn Clock) {
         let Some((limit, timer)) = &mut self.0 else {
             return std::future::pending().await;

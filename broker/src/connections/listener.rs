@@ -1,7 +1,6 @@
-//! A listener as those see it who come: some have to show who they are first, and the operator is told why others did not
-//! get in.
+//! A client listener: runs the TLS and SASL handshakes and reports rejected connections to the operator.
 //!
-//! Must not: serve anybody.
+//! Must not: serve requests.
 
 use std::fmt::Display;
 use std::io::ErrorKind;
@@ -23,26 +22,24 @@ use crate::net::reader::FrameReader;
 use crate::net::socket::Socket;
 use crate::node::Node;
 
-/// Where descriptors run short, nobody may take long.
+/// The handshake timeout when file descriptors are scarce.
 const SHORT_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
-/// Nobody is told what he does wrong while so many others are.
+/// The maximum number of plaintext clients that are sent an error response at a time.
 const PLAINTEXT_REPLIES_MAX: usize = 64;
-/// Each keeps a descriptor for up to a window of the quotas, and may cost a handshake before it is known whether it is a node. Who
-/// comes beyond them is closed at once.
+/// The maximum number of throttled connections; further ones are closed immediately. Each holds a file descriptor for
+/// up to one quota window and may need a handshake to find out whether it is a node.
 const THROTTLED_CONNECTIONS_MAX: usize = 256;
 
-/// Somebody who may come in.
+/// A connection that has completed its handshakes.
 pub struct AcceptedConnection {
-    /// Who he is.
     pub session: ClientSession,
-    /// His connection.
     pub socket: Socket,
-    /// What came over it already, where he had to log in.
+    /// Bytes already received, if the client authenticated with SASL.
     pub frame_reader: Option<FrameReader>,
 }
 
 impl AcceptedConnection {
-    /// Somebody who need not log in.
+    /// Creates a connection that needs no SASL authentication.
     pub fn without_sasl(socket: Socket, peer: Peer) -> AcceptedConnection {
         AcceptedConnection {
             session: ClientSession::new(peer),
@@ -52,23 +49,22 @@ impl AcceptedConnection {
     }
 }
 
-/// A listener.
+/// A client listener and its security settings.
 pub struct ClientListener {
-    /// Its name.
     pub name: Arc<str>,
     tls: Option<Arc<Tls>>,
-    /// Where clients log in, if they have to.
+    /// The SASL authenticator, if the listener uses SASL.
     pub authenticator: Option<Arc<SaslAuthenticator>>,
     pending_handshakes: PendingHandshakes,
-    /// How many more of those who speak plain text are answered at a time.
+    /// Permits for sending error responses to plaintext clients.
     plaintext_permits: Semaphore,
-    /// How many more are kept waiting for having come too often.
+    /// Permits for holding connections that exceeded the connection rate.
     pub throttled_permits: Arc<Semaphore>,
     metrics: Arc<BrokerMetrics>,
 }
 
 impl ClientListener {
-    /// One that is protected like this, or not at all.
+    /// Creates a listener with optional TLS and SASL.
     pub fn new(
         name: &str,
         tls: Option<Arc<Tls>>,
@@ -86,12 +82,12 @@ impl ClientListener {
         }
     }
 
-    /// Whether everybody comes in as he is.
+    /// Returns true if the listener uses neither TLS nor SASL.
     pub fn is_plaintext(&self) -> bool {
         self.tls.is_none() && self.authenticator.is_none()
     }
 
-    /// Has somebody show who he is. Nothing where he does not; he is told why, if that is possible.
+    /// Runs the TLS and SASL handshakes. On failure, sends the reason to the client if possible and returns `None`.
     pub async fn handshake(
         &self,
         node: &Arc<Node>,
@@ -102,7 +98,7 @@ impl ClientListener {
         let Some(authenticator) = &self.authenticator else {
             return Some(AcceptedConnection::without_sasl(socket, peer));
         };
-        // Whoever logs in is who he says then, whatever certificate he has (S-9).
+        // The SASL principal takes precedence over the certificate (S-9).
         match authenticator
             .authenticate(&self.pending_handshakes, node, socket, host)
             .await
@@ -125,7 +121,7 @@ impl ClientListener {
         };
         match self.pending_handshakes.accept_tls(stream, tls).await {
             Ok((stream, peer)) => return Some((stream.into(), peer)),
-            // Probes of load balancers come and go without a word.
+            // Load balancer probes connect and close without sending anything.
             Err(TlsAcceptError::Failed(error))
                 if matches!(
                     error.kind(),
@@ -153,7 +149,7 @@ impl ClientListener {
         None
     }
 
-    /// The same, in little time.
+    /// Like [`Self::handshake`], with a short timeout.
     pub async fn handshake_with_timeout(
         &self,
         node: &Arc<Node>,
@@ -164,14 +160,14 @@ impl ClientListener {
         result.ok().flatten()
     }
 
-    /// Somebody spoke TLS, and this listener does not.
+    /// Records a TLS client on a plaintext listener.
     pub fn record_unexpected_tls(&self, host: IpAddr) {
         let reason = "the client uses TLS, but this listener uses plaintext; its security.protocol should be \
          PLAINTEXT";
         self.record_rejection(host, "tls", &reason);
     }
 
-    /// Somebody is not let in.
+    /// Counts and logs a rejected connection.
     pub fn record_rejection(&self, host: IpAddr, reason: &'static str, detail: &dyn Display) {
         self.metrics
             .rejected_connections

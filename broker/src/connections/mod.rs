@@ -1,11 +1,11 @@
-//! The connections of clients: requests in, through the handlers, answers out in the order of the requests.
+//! Client connections: requests go to the handlers, and responses are sent in request order.
 //!
 //! ```text
-//!  accept ─► entrance (TLS) ─► desk (login, by SASL) ─► connection ─► handlers
-//!                                       ▲                   │ a login on an open connection
+//!  accept ─► listener (TLS) ─► authenticator (SASL) ─► connection ─► handlers
+//!                                       ▲                   │ re-authentication
 //!                                       └───────────────────┘
 //! ```
-//! Must not: know an API beyond whether it is Produce, or part of a login.
+//! Must not: know an API beyond whether it is Produce or part of SASL authentication.
 
 pub mod accept;
 mod auth_failure;

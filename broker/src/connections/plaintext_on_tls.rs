@@ -1,5 +1,5 @@
-//! Who speaks plain text where TLS is spoken is told so in words that his client understands and gives up on: most try again
-//! for ever, and say nothing, when a connection just ends.
+//! Sends a plaintext client on a TLS listener an error that it understands and treats as fatal. Most clients retry
+//! forever, silently, if the connection just closes.
 //!
 //! Must not: serve a request.
 
@@ -16,13 +16,13 @@ use crate::net::reader::{FrameReader, ReadOutcome};
 use crate::net::socket::Socket;
 use crate::net::writer;
 
-/// How long somebody may take to ask, and to go.
+/// The time a client has to send its requests and disconnect.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
-/// No client begins with more.
+/// An upper bound for the size of a client's first request.
 const FIRST_BYTES_MAX: usize = 16 * 1024;
 
-/// Answers somebody who speaks plain text where TLS is spoken. An alert would be read as the length of an answer, of 352 MB; but
-/// every Kafka client first asks what is served, and ends with an error when he hears that nothing is.
+/// Responds to a plaintext client on a TLS listener. The client would read a TLS alert as a response length of 352 MB.
+/// But every Kafka client starts with ApiVersions, and fails with an error if no API is supported.
 pub async fn reject_plaintext(stream: TcpStream) {
     let mut socket = Socket::Plain(stream);
     let result = tokio::time::timeout(REPLY_TIMEOUT, respond_until_closed(&mut socket)).await;
@@ -31,7 +31,7 @@ pub async fn reject_plaintext(stream: TcpStream) {
     }
 }
 
-/// Answers until the other end goes. Some ask again.
+/// Responds until the client disconnects, because some clients retry.
 async fn respond_until_closed(socket: &mut Socket) -> io::Result<()> {
     let mut frame_reader = FrameReader::new(FIRST_BYTES_MAX);
     loop {

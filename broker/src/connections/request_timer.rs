@@ -1,4 +1,4 @@
-//! The work of a connection with a clock beside it: when a handler first had to wait, and how long a thread worked.
+//! Times request handlers: when a handler first waited, and how long a thread worked on it.
 //!
 //! Must not: know what the work is.
 
@@ -14,15 +14,15 @@ use ids::Moment;
 use crate::handlers::response::{HandlerStep, PendingStep};
 use crate::quotas::QuotaMeter;
 
-/// What a request at work reports.
+/// A progress report from a running request.
 pub struct StepReport {
     pub id: RequestId,
     pub step: HandlerStep,
-    /// When its handler first had to wait for something, or ended.
+    /// The time at which the handler first waited or completed.
     pub first_yield: Moment,
 }
 
-/// A report that is still to come.
+/// A future that resolves to a [`StepReport`].
 pub struct TimedStep {
     id: RequestId,
     step: PendingStep<HandlerStep>,
@@ -31,7 +31,7 @@ pub struct TimedStep {
 }
 
 impl TimedStep {
-    /// Of this request.
+    /// Wraps a pending step of request `id`.
     pub fn new(id: RequestId, step: PendingStep<HandlerStep>, clock: &Arc<dyn Clock>) -> TimedStep {
         TimedStep {
             id,
@@ -62,7 +62,7 @@ impl Future for TimedStep {
     }
 }
 
-/// Counts how long a thread works for a future; waits are not in it.
+/// Runs `work` and charges the time spent polling it, excluding waits, to the request quota.
 pub async fn charge_cpu_time<F: Future>(work: F, clock: &dyn Clock, meter: Option<&QuotaMeter>) -> F::Output {
     let mut work = pin!(work);
     let Some(meter) = meter else {

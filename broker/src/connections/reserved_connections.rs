@@ -1,7 +1,7 @@
-//! Who is served while clients hold all the connections that they may: the other brokers, without whom records are not
-//! replicated, and the operator's command, which shows what is the matter.
+//! Identifies the clients that are still served when all connection slots are taken: other brokers, which replication
+//! needs, and the CLI, which diagnoses the problem.
 //!
-//! Must not: take a byte from a connection; it only looks at those that wait there.
+//! Must not: consume bytes from a connection; it only peeks.
 
 use std::time::Duration;
 
@@ -11,16 +11,16 @@ use wire::{Reader, RequestHeader};
 use crate::net::socket::Socket;
 use crate::replication::broker_client;
 
-/// What the operator's command calls itself.
+/// The client ID of the `millrace` CLI.
 const CLI_CLIENT_ID: &str = "millrace";
-/// Both say at once who they are.
+/// Brokers and the CLI send their first request immediately.
 const PEEK_TIMEOUT: Duration = Duration::from_secs(1);
-/// The length before a request.
+/// The size of a request's length prefix.
 const PREFIX_BYTES: usize = 4;
-/// Enough for the header of what they ask first.
+/// Enough for the header of their first request.
 const HEADER_BYTES_MAX: usize = 128;
 
-/// Whether the peer is one of them, as its first request says.
+/// Returns true if the client ID in the first request is a broker's or the CLI's.
 pub async fn is_internal_client(socket: &mut Socket) -> bool {
     let mut first = [0; HEADER_BYTES_MAX];
     let peeked = tokio::time::timeout(PEEK_TIMEOUT, socket.peek(&mut first)).await;

@@ -1,6 +1,6 @@
-//! One login: frames in, through [`broker_core::state`] and the mechanism, answers out.
+//! One SASL exchange: passes frames through `SaslServerState` and the mechanism, and sends the responses.
 //!
-//! Must not: decide what may come when, or look into a token.
+//! Must not: decide which frame is valid when, or inspect a token.
 
 use std::io;
 use std::net::IpAddr;
@@ -33,22 +33,19 @@ use crate::net::writer;
 use crate::node::Node;
 use crate::quotas::QuotaMeter;
 
-/// Somebody at the other end of a connection.
+/// A client that is authenticating or re-authenticating.
 pub struct UnauthenticatedPeer<'a> {
-    /// The connection.
     pub socket: &'a mut Socket,
-    /// What came over it.
     pub frame_reader: &'a mut FrameReader,
-    /// The node that he wants to be served by.
     pub node: &'a Arc<Node>,
-    /// Who he is so far.
+    /// The client's identity before this exchange.
     pub client: &'a ConnectionContext,
 }
 
-/// A request with a header.
+/// A request header and its undecoded body.
 pub type Request = (RequestHeader, Reader);
 
-/// A frame: what it is to the order of a login, and what is needed to answer it.
+/// A frame's kind for the SASL state machine, and the data needed to respond to it.
 struct SaslFrame {
     kind: FrameKind,
     /// A raw token has no header.
@@ -63,18 +60,18 @@ enum FramePayload {
     Other,
 }
 
-/// A login as far as it is.
+/// A SASL exchange in progress.
 pub struct SaslExchange<'a> {
     server: &'a Arc<SaslServer>,
     state: SaslServerState,
     exchange: Option<ServerExchange>,
-    /// The mechanism and the user of a connection that is in already.
+    /// The current session and principal, if this is a re-authentication.
     previous: Option<(&'a SaslSession, Arc<Peer>)>,
     started_at: Moment,
 }
 
 impl<'a> SaslExchange<'a> {
-    /// One with somebody who may be in already.
+    /// Starts an exchange. It is a re-authentication if the client already has a SASL session.
     pub fn new(server: &'a Arc<SaslServer>, client: &'a ConnectionContext, now: Moment) -> SaslExchange<'a> {
         let sasl_session = client.session.sasl_session();
         SaslExchange {
@@ -88,10 +85,10 @@ impl<'a> SaslExchange<'a> {
         }
     }
 
-    /// Goes on until he is in or turned away. `first` is a request that was read already.
+    /// Runs until the client is authenticated or rejected. `first` is a request that was already read.
     ///
     /// # Errors
-    /// The socket's.
+    /// Socket errors.
     pub async fn run(
         mut self,
         peer: &mut UnauthenticatedPeer<'_>,
@@ -122,14 +119,14 @@ impl<'a> SaslExchange<'a> {
         }
     }
 
-    /// The next frame, as soon as all of it is here.
+    /// Reads the next complete frame.
     async fn read_frame(
         &self,
         peer: &mut UnauthenticatedPeer<'_>,
     ) -> io::Result<Result<SaslFrame, AuthFailureReason>> {
         loop {
             match peer.frame_reader.take_frame() {
-                // Whoever is in may send long requests, but no long tokens.
+                // An authenticated client may send large requests, but not large tokens.
                 Ok(Some(frame)) if (self.server.settings().receive_bytes_max as usize) < frame.len() => {
                     return Ok(Err(not_authenticated(format!(
                         "the client sent a SASL token of {} bytes, which exceeds the limit",
@@ -178,7 +175,7 @@ impl<'a> SaslExchange<'a> {
             |_| not_authenticated(format!("the client sent a malformed {} request", header.api_key));
         let body_copy = body.clone();
         let (kind, payload) = match header.api_key {
-            // Versions that are not served have an answer too.
+            // Unsupported versions also get a response.
             ApiKey::ApiVersions => (FrameKind::ApiVersions, FramePayload::Other),
             ApiKey::SaslHandshake | ApiKey::SaslAuthenticate if !is_supported => {
                 return Err(not_authenticated(format!(
@@ -214,7 +211,7 @@ impl<'a> SaslExchange<'a> {
         })
     }
 
-    /// The answer, and who is in once it is sent.
+    /// Returns the response, and the new session if the response completes the authentication.
     fn handle_frame(
         &mut self,
         peer: &UnauthenticatedPeer<'_>,
@@ -273,7 +270,7 @@ impl<'a> SaslExchange<'a> {
         }
     }
 
-    /// What is served, as anybody is told.
+    /// Responds to ApiVersions exactly as for an authenticated client.
     fn handle_api_versions(
         &mut self,
         peer: &UnauthenticatedPeer<'_>,
@@ -349,7 +346,8 @@ impl<'a> SaslExchange<'a> {
         }
     }
 
-    /// Some clients go, or go on, when they are told that their token is refused: it is still the reason.
+    /// Reports the mechanism's pending rejection as the reason, because some clients disconnect or send another request
+    /// after their token is rejected.
     fn with_mechanism_reason(&self, failure: AuthFailure) -> AuthFailure {
         let exchange = self.exchange.as_ref();
         let refusal = exchange.and_then(|exchange| Some((exchange.pending_refusal()?, exchange.mechanism())));
@@ -362,7 +360,7 @@ impl<'a> SaslExchange<'a> {
         }
     }
 
-    /// A connection belongs to one user as long as it is open.
+    /// Checks that re-authentication keeps the connection's principal.
     fn check_same_principal(
         &self,
         header: Option<&RequestHeader>,
@@ -382,14 +380,14 @@ impl<'a> SaslExchange<'a> {
     }
 }
 
-/// A refusal as the operator reads it.
+/// Formats a rejection for the broker log.
 fn format_refusal(refusal: &Refusal, mechanism: SaslMechanism) -> String {
     let user = refusal.user.as_deref();
     let prefix = user.map_or_else(String::new, |user| format!("{}: ", truncate_name(user)));
     format!("{prefix}{} ({})", refusal.reason, mechanism.name())
 }
 
-/// What somebody who speaks plain Kafka to this connection should have set.
+/// Returns the `security.protocol` that a client without SASL should have used.
 fn security_protocol(socket: &Socket) -> &'static str {
     match socket {
         Socket::Plain(_) => "SASL_PLAINTEXT",
@@ -401,7 +399,7 @@ fn time_until(end_ms: i64, now_ms: i64) -> Duration {
     Duration::from_millis(u64::try_from(end_ms.saturating_sub(now_ms)).unwrap_or(0))
 }
 
-/// The answer to a token that was taken.
+/// Builds the response to an accepted token.
 fn authenticate_response(
     header: Option<&RequestHeader>,
     token: Vec<u8>,
@@ -422,7 +420,7 @@ fn authenticate_response(
     require_response(respond(header, header.api_version, &response))
 }
 
-/// Who somebody is before he has logged in.
+/// Returns the connection context of a client that has not authenticated yet.
 pub fn anonymous_client(listener: &Arc<str>, host: IpAddr) -> ConnectionContext {
     ConnectionContext {
         listener: Arc::clone(listener),

@@ -1,4 +1,4 @@
-//! Asks which cluster this is, for a broker whose disk does not say.
+//! Fetches the cluster ID from the controllers when the log directories do not have one.
 //!
 //! Must not: give up. A broker that starts before its controllers waits for them (BC-049).
 
@@ -12,12 +12,10 @@ use tracing::{debug, info};
 
 use super::ControllerClient;
 
-/// Between two questions.
 const RETRY_BACKOFF: Duration = Duration::from_millis(100);
-/// How long one answer may take.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Asks until a controller knows its cluster.
+/// Retries until a controller returns its cluster ID.
 pub async fn fetch_cluster_id(controllers: &Arc<ControllerClient>, clock: &dyn Clock) -> String {
     info!("waiting for a controller to report the cluster ID");
     loop {
@@ -36,7 +34,7 @@ pub async fn fetch_cluster_id(controllers: &Arc<ControllerClient>, clock: &dyn C
     }
 }
 
-/// What one of them knows, or why it does not tell.
+/// Returns one controller's cluster ID, or the reason that it is unavailable.
 async fn query_controller(controllers: &ControllerClient, address: &str) -> Result<String, String> {
     let channel = controllers.channel(address);
     let mut client = MetadataClient::new(channel);

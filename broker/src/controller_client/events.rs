@@ -1,30 +1,30 @@
-//! What the parts of a node tell its session with the controller.
+//! Events that other parts of the broker send to the lifecycle manager.
 
 use std::collections::BTreeSet;
 
 use ids::{ControllerId, DirectoryId, MetadataOffset};
 use metadata::witness_report::WitnessReport;
 
-/// What the node tells its session.
+/// An input for the lifecycle manager.
 #[derive(Clone, Debug)]
 pub enum LifecycleInput {
-    /// Every lane has applied the metadata below this.
+    /// Every lane has applied the metadata below this offset.
     Applied(MetadataOffset),
     /// A log directory failed.
     DirectoryFailed(DirectoryId),
-    /// These log directories, and no others, have no room.
+    /// The complete set of log directories whose disk is full.
     DirectoriesFull(BTreeSet<DirectoryId>),
     /// Every log directory failed.
     AllDirectoriesFailed,
-    /// Another controller is active now.
+    /// The active controller changed.
     ActiveChanged(ControllerId),
-    /// What heartbeats are to say of other brokers.
+    /// Witness reports about other brokers, to include in heartbeats.
     WitnessReports {
-        /// All of it.
+        /// The complete current set.
         witness_reports: Vec<WitnessReport>,
-        /// The next one is to go at once.
+        /// True if the next heartbeat must be sent immediately.
         is_urgent: bool,
     },
-    /// The process is asked to stop.
+    /// The process was asked to shut down.
     ShutdownRequested,
 }

@@ -1,8 +1,9 @@
-//! Commands forwarded to the active controller, sent again until it has answered or the caller's time is over
-//! (R5.40 to R5.44).
+//! Forwards commands to the active controller and retries until it responds or the caller's timeout expires (R5.40 to
+//! R5.44).
 //!
-//! A command carries a request id, so that a retry after a failover gets the result of the first attempt. Must not:
-//! judge a command; the controller does.
+//! A command carries a request ID, so a retry after a failover gets the result of the first attempt.
+//!
+//! Must not: validate a command; the controller does.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -26,48 +27,47 @@ use tracing::debug;
 
 use super::{ControllerClient, MESSAGE_BYTES_MAX, REPLY_BYTES_MAX};
 
-/// One attempt may take this long: a controller that hangs is as good as one that is gone, and the command is safe to
-/// send again.
+/// The timeout of one attempt. A hung controller is treated as gone, and commands are safe to retry.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Between two attempts.
+/// The pause between attempts.
 const BACKOFF: Duration = Duration::from_millis(30);
-/// So often it may be said that nothing is decided for now, for about a second: another controller may take over
-/// meanwhile. Then the caller is told why, instead of only that its time is over.
+/// The number of `Unavailable` rejections to retry, about one second's worth, in case another controller takes over.
+/// After that the caller gets the rejection instead of a bare timeout.
 const UNAVAILABLE_RETRIES_MAX: usize = 30;
 
-/// No controller answered in time.
+/// No active controller responded in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("timed out waiting for the active controller")]
 pub struct ControllerTimeout;
 
-/// Why a command has no reply.
+/// The reason a command has no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ForwardError {
-    /// It may have been carried out all the same.
+    /// The command may still have been applied.
     #[error(transparent)]
     TimedOut(#[from] ControllerTimeout),
-    /// No controller takes in so much at once; it was sent to none.
+    /// The command exceeds the controller's message limit and was not sent.
     #[error(
         "the request has {given} bytes, but the controller accepts at most {MESSAGE_BYTES_MAX} in one request"
     )]
     TooLarge {
-        /// Its size, in bytes.
+        /// The command's size in bytes.
         given: usize,
     },
 }
 
-/// A command and its reply.
+/// A controller command and its reply type.
 pub trait ControllerRequest: Message + Clone + Send + 'static {
-    /// What the controller answers.
+    /// The controller's reply.
     type Reply: Send;
 
-    /// Sends it once.
+    /// Sends the command once.
     fn send(
         self,
         client: AdminClient<Channel>,
     ) -> impl Future<Output = Result<Response<Self::Reply>, Status>> + Send;
 
-    /// Why the whole command was refused.
+    /// Returns the rejection of the whole command, if any.
     fn refusal(reply: &Self::Reply) -> Option<&Refusal>;
 }
 
@@ -120,16 +120,16 @@ command!(
     allocate_producer_ids
 );
 
-/// Sends a command until an active controller answers.
+/// Sends a command, retrying until an active controller responds.
 ///
 /// # Errors
-/// [`ForwardError`] when none did within `time`, or none would.
+/// [`ForwardError`] if none responds within `timeout` or the command is too large.
 pub async fn forward<C: ControllerRequest>(
     controllers: &Arc<ControllerClient>,
     command: C,
     timeout: Duration,
 ) -> Result<C::Reply, ForwardError> {
-    // Sent, it would look like a controller that is gone, and be sent again and again until the time is over.
+    // If sent, it would fail like an unreachable controller and be retried until the timeout.
     let size_bytes = command.encoded_len();
     if MESSAGE_BYTES_MAX < size_bytes {
         return Err(ForwardError::TooLarge { given: size_bytes });
@@ -176,7 +176,7 @@ async fn attempt<C: ControllerRequest>(
         .map(Response::into_inner)
 }
 
-/// Where `unavailable` says how often nobody could decide before.
+/// Returns true if the command should be retried. `unavailable` counts the earlier `Unavailable` rejections.
 fn is_retriable(refusal: &Refusal, unavailable: usize) -> bool {
     match refusal.kind() {
         RefusalKind::NotActive => true,

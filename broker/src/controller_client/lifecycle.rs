@@ -1,7 +1,7 @@
-//! Carries out [`broker_core::lifecycle`]: the session stream with the active controller, from the registration to the
-//! last word.
+//! Applies [`broker_core::lifecycle`]: runs the session stream with the active controller, from registration to the
+//! goodbye message. Kafka's equivalent is `BrokerLifecycleManager`.
 //!
-//! Must not: decide when to ask, or what an answer means.
+//! Must not: decide when to send a request or what a response means.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,28 +28,28 @@ use super::events::LifecycleInput;
 use super::metadata_loader::followed_lineage;
 use crate::node::Node;
 
-/// Words that may wait to be sent; one question is open at a time, and a goodbye may follow it.
+/// The send queue size. One request is outstanding at a time, and a goodbye may follow it.
 const SEND_QUEUE_CAPACITY: usize = 4;
 
-/// How long the last word may take to reach the controller.
+/// The time allowed for the goodbye message to reach the controller.
 const GOODBYE_TIMEOUT: Duration = Duration::from_millis(200);
 
-/// What the rest of the node hears of this broker's life.
+/// The lifecycle state that the rest of the broker sees.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LifecycleStatus {
-    /// Nothing to be done yet.
+    /// Not serving yet.
     Starting,
     /// Unfenced for the first time: serve clients.
     Serving,
-    /// Close the logs and end.
+    /// Close the logs and exit.
     Stopped(StopCause),
 }
 
 enum Incoming {
-    /// Of the stream with this number.
+    /// An event from the stream with this number.
     Stream(u64, Event),
     Input(LifecycleInput),
-    /// What the look for controllers showed.
+    /// The result of probing the controllers.
     Probed(ProbeOutcome),
 }
 
@@ -58,7 +58,7 @@ struct SessionStream {
     reader: JoinHandle<()>,
 }
 
-/// The session until the broker's life ends.
+/// The task that runs the controller session until the broker stops.
 #[doc(alias = "BrokerLifecycleManager")]
 pub struct LifecycleManager {
     node: Arc<Node>,
@@ -76,7 +76,7 @@ pub struct LifecycleManager {
 }
 
 impl LifecycleManager {
-    /// A life that has not begun, and the way to tell it something.
+    /// Creates a manager that has not started yet.
     pub fn new(
         node: Arc<Node>,
         lifecycle: BrokerLifecycle,
@@ -99,7 +99,7 @@ impl LifecycleManager {
         }
     }
 
-    /// Passes on what the node tells.
+    /// Spawns a task that forwards `input` to the manager.
     pub fn forward_inputs(&self, mut input: UnboundedReceiver<LifecycleInput>) {
         let sender = self.sender.clone();
         tokio::spawn(async move {
@@ -111,7 +111,7 @@ impl LifecycleManager {
         });
     }
 
-    /// Lives.
+    /// Runs the lifecycle until the broker stops.
     pub async fn run(mut self) {
         let mut events = vec![Event::Tick];
         loop {
@@ -135,7 +135,7 @@ impl LifecycleManager {
                     Some(Incoming::Stream(number, event)) if number == self.streams_opened => event,
                     Some(Incoming::Stream(..)) => continue,
                     Some(Incoming::Input(LifecycleInput::Applied(offset))) => {
-                        // Behind the one that is pushed last.
+                        // `events` is a stack, so this runs after `Applied`.
                         events.extend(self.event_for_applied(offset));
                         Event::Applied(offset)
                     }
@@ -157,7 +157,7 @@ impl LifecycleManager {
         }
     }
 
-    /// What the controller must hear at once, now that every lane has applied the metadata below an offset.
+    /// Returns an event that needs an immediate heartbeat, now that every lane has applied the metadata below `offset`.
     fn event_for_applied(&mut self, offset: MetadataOffset) -> Option<Event> {
         let (node, image) = (&self.node, Arc::clone(&self.node.published.load().image));
         let peer_leaving = is_peer_shutting_down(&image, node.id).then_some(Event::PeerShuttingDown);
@@ -200,7 +200,7 @@ impl LifecycleManager {
             Effect::Heartbeat(heartbeat) => {
                 self.send(Says::Heartbeat(self.build_heartbeat(&heartbeat))).await
             }
-            // The lanes open and recover their logs with the first image; only then is anything applied.
+            // Lanes open and recover their logs with the first image, before they report it as applied.
             Effect::RecoverLogs => return Some(Event::LogsRecovered),
             Effect::Serve => self.set_status(LifecycleStatus::Serving),
             Effect::Fenced(Fencing::Fenced) => {
@@ -231,7 +231,7 @@ impl LifecycleManager {
 
     async fn send(&self, message: Says) {
         if let Some(stream) = &self.stream {
-            // A stream that is gone is noticed by its reader.
+            // The reader task detects a closed stream.
             let _ = stream.outbound.send(v1::BrokerSays { says: Some(message) }).await;
         }
     }
@@ -240,7 +240,7 @@ impl LifecycleManager {
         let (node, sender) = (Arc::clone(&self.node), self.sender.clone());
         tokio::spawn(async move {
             let probe_result = node.controllers.probe().await;
-            // The session has ended where nobody listens any more.
+            // The receiver is gone only if the session has ended.
             let _ = sender.send(Incoming::Probed(probe_result));
         });
     }
@@ -251,11 +251,11 @@ impl LifecycleManager {
         }
     }
 
-    /// Lets the last word out: the stream ends when the controller has taken it.
+    /// Closes the stream after the controller has received the goodbye message.
     async fn close_gracefully(&mut self) {
         if let Some(SessionStream { outbound, reader }) = self.stream.take() {
             drop(outbound);
-            // A controller that hangs is not waited for.
+            // Do not wait for a hung controller.
             let _ = tokio::time::timeout(GOODBYE_TIMEOUT, reader).await;
         }
     }
@@ -310,7 +310,7 @@ impl LifecycleManager {
         let texts = |ids: Vec<DirectoryId>| v1::Directories {
             ids: ids.iter().map(ToString::to_string).collect(),
         };
-        // One that is not ready may look at an old image, and asks a hundred times a second.
+        // A broker that is not ready may have an old image, and sends 100 heartbeats a second.
         let is_ready = heartbeat.desired_state != DesiredState::StayFenced;
         let requested = is_ready.then(|| log_reports::partitions_to_report(image, node.id));
         let logs = requested
@@ -365,7 +365,7 @@ async fn run_stream(
     Ok(())
 }
 
-/// The one word that an answer carries.
+/// Extracts the message from a session response.
 trait SessionMessage {
     fn into_message(self) -> Option<controller_says::Says>;
 }

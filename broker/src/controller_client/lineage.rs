@@ -1,9 +1,11 @@
-//! Which history of metadata this broker's logs go back to. A controller that lost its disk may found a cluster anew under
-//! the old id; it knows none of the topics, and a broker that followed it would put all its logs aside. So a broker tells
-//! what it followed, and is refused where that is not known.
+//! Tracks the metadata history that this broker's logs belong to. A controller that lost its disk may bootstrap a new
+//! cluster with the old cluster ID. It knows none of the topics, so a broker that followed it would rename all its logs
+//! as strays. The broker therefore reports its lineage, and a controller that does not know that lineage rejects it.
 //!
-//! It is kept in every log directory beside `meta.properties`. Directories of earlier releases have none, and nothing is
-//! refused then. Must not: judge.
+//! The lineage is stored in every log directory next to `meta.properties`. Directories from earlier releases have none,
+//! and are never rejected.
+//!
+//! Must not: compare lineages; the controller does.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,22 +19,22 @@ use millrace_proto::v1::Followed;
 use parking_lot::Mutex;
 use tracing::debug;
 
-/// The file in each log directory.
+/// The name of the file in each log directory.
 pub const FILE: &str = "metadata.lineage";
 const FILE_BYTES_MAX: u64 = 4096;
-/// Without any new topic it is written again after so many offsets.
+/// The file is rewritten after this many offsets even if no topic changed.
 const WRITE_INTERVAL_OFFSETS: i64 = 1_000;
-/// Changes of so long are written together.
+/// Changes within this delay are written together.
 const WRITE_DELAY: Duration = Duration::from_secs(1);
 
-/// What was followed, in memory and on the disks.
+/// The broker's metadata lineage, in memory and on disk.
 pub struct LineageFile {
     disk: Arc<dyn Disk>,
     dirs: Vec<PathBuf>,
     state: Mutex<State>,
-    /// One write at a time.
+    /// Serializes writes.
     write_lock: Mutex<()>,
-    /// Whether a write is under way or will be soon.
+    /// True while a write is in flight or scheduled.
     is_writing: AtomicBool,
 }
 
@@ -49,10 +51,10 @@ struct State {
 }
 
 impl LineageFile {
-    /// What the log directories say.
+    /// Reads the lineage from the log directories.
     pub fn read(disk: Arc<dyn Disk>, dirs: &[PathBuf]) -> Arc<LineageFile> {
         let stored = dirs.iter().filter_map(|dir| read(disk.as_ref(), &dir.join(FILE)));
-        // One of them may have been away for a while.
+        // A directory may have been offline for a while, so take the newest.
         let followed = stored.max_by_key(|followed| followed.end).unwrap_or_default();
         let state = State {
             written: followed.clone(),
@@ -67,18 +69,18 @@ impl LineageFile {
         })
     }
 
-    /// What was followed, if anything is known of it.
+    /// Returns the lineage, or `None` if it is unknown.
     pub fn followed(&self) -> Option<Followed> {
         let followed = self.state.lock().followed.clone();
         (followed != Followed::default()).then_some(followed)
     }
 
-    /// A controller that did not refuse says what its history goes back to. It is durable when this returns: before anything
+    /// Records the bootstrap ID of a controller that accepted this broker. The ID is durable on return, before any data
     /// of that history is.
     pub async fn set_bootstrap_id(self: &Arc<Self>, bootstrap_id: Option<String>) {
         {
             let mut state = self.state.lock();
-            // One that does not know it says nothing new.
+            // A controller that does not know the ID adds no information.
             let is_less_specific =
                 bootstrap_id.as_deref().is_none_or(str::is_empty) && state.followed.founding.is_some();
             if bootstrap_id.is_none() || is_less_specific || state.followed.founding == bootstrap_id {
@@ -93,7 +95,7 @@ impl LineageFile {
         self.write_async().await;
     }
 
-    /// Metadata up to there was published.
+    /// Records that the metadata up to `to` was published.
     pub fn advance(self: &Arc<Self>, to: SnapshotHeader, topics_changed: bool) {
         {
             let mut state = self.state.lock();
@@ -115,7 +117,7 @@ impl LineageFile {
 
     async fn write_async(self: &Arc<Self>) {
         let lineage = Arc::clone(self);
-        // A panic there is told by its own hook.
+        // The panic hook reports a panic in the task.
         let _ = tokio::task::spawn_blocking(move || lineage.write()).await;
     }
 
@@ -124,7 +126,7 @@ impl LineageFile {
         let followed = self.state.lock().followed.clone();
         let text = render(&followed);
         for dir in &self.dirs {
-            // A directory that failed, or has no room, lacks it; another may have it.
+            // A failed or full directory misses the update, but another may have it.
             if let Err(fault) = replace_file(self.disk.as_ref(), &dir.join(FILE), text.as_bytes()) {
                 debug!(dir = %dir.display(), %fault, "cannot write metadata.lineage in this log directory");
             }
@@ -147,7 +149,7 @@ fn render(followed: &Followed) -> String {
     lines.collect()
 }
 
-/// A file that is gone or damaged says nothing.
+/// Reads one lineage file. Returns `None` if it is missing or corrupt.
 fn read(disk: &dyn Disk, path: &Path) -> Option<Followed> {
     let bytes = disk.read_file(path, FILE_BYTES_MAX).ok()?;
     let pairs = parse_properties(std::str::from_utf8(&bytes).ok()?).ok()?;
@@ -155,7 +157,7 @@ fn read(disk: &dyn Disk, path: &Path) -> Option<Followed> {
         let found = pairs.iter().find(|(name, _)| name == key);
         found.map(|(_, value)| value.clone())
     };
-    // The last line: without it the file was cut.
+    // The version is the last line, so the file is truncated if it is missing.
     value("version").filter(|version| version == "1")?;
     Some(Followed {
         founding: value("founding.id"),

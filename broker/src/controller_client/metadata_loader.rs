@@ -1,5 +1,5 @@
-//! Carries out [`broker_core::follow`]: opens the stream of committed metadata, publishes images, hands their
-//! differences to the lanes.
+//! Applies `broker_core::metadata_loader`: opens the stream of committed metadata, publishes images and sends their
+//! changes to the lanes.
 //!
 //! Must not: decide what may be published, or wait for a lane.
 
@@ -29,20 +29,20 @@ use crate::node::stop::StopReason;
 use crate::storage::event::{Event as LaneEvent, LaneHandle};
 use crate::storage::shared::configured_min_isr;
 
-/// What reaches the task beside the clock.
+/// An input to the task, other than a timer tick.
 enum Incoming {
     Core(Event),
     Undecodable(metadata::codec::DecodeError),
 }
 
-/// Follows the metadata until the node stops.
+/// The task that follows the metadata until the broker stops.
 pub struct MetadataStream {
     node: Arc<Node>,
     loader: MetadataLoader,
     lanes: Vec<LaneHandle>,
     lane_count: NonZeroUsize,
     session: UnboundedSender<LifecycleInput>,
-    /// Who was followed last.
+    /// The address of the controller that was followed last.
     last_address: String,
     sender: UnboundedSender<Incoming>,
     incoming: UnboundedReceiver<Incoming>,
@@ -51,7 +51,7 @@ pub struct MetadataStream {
 }
 
 impl MetadataStream {
-    /// A follower that has not begun. The session is told how far every lane is, and who is active.
+    /// Creates the task. It notifies `session` of the applied offset and of the active controller.
     pub fn new(
         node: Arc<Node>,
         loader: MetadataLoader,
@@ -74,7 +74,7 @@ impl MetadataStream {
         }
     }
 
-    /// Follows. Ends when the node cannot go on.
+    /// Follows the metadata. Returns when the broker cannot continue.
     pub async fn run(mut self) {
         let mut event = Event::Tick;
         loop {
@@ -111,7 +111,7 @@ impl MetadataStream {
             Effect::Close { .. } => self.close(),
             Effect::ClusterIdLearned(cluster_id) => info!(%cluster_id, "learned the cluster ID"),
             Effect::Publish { before, after } => self.publish(&before, &after),
-            // Whoever listens lives as long as the node.
+            // The receiver lives as long as the node.
             Effect::Applied(offset) => {
                 self.node.set_applied_offset(offset);
                 let _ = self.session.send(LifecycleInput::Applied(offset));
@@ -199,7 +199,7 @@ impl MetadataStream {
         }
         let topics_changed = !before.topics.ptr_eq(&after.topics);
         lineage_file(&self.node).advance(after.snapshot_header(), topics_changed);
-        // Lanes first: whoever sees this image and sends a lane something finds the lane ahead of it.
+        // Notify lanes first, so an event sent on the basis of this image reaches a lane after the image.
         self.node.publish(Arc::clone(after));
     }
 }
@@ -209,7 +209,7 @@ fn lineage_file(node: &Node) -> &Arc<LineageFile> {
         .lineage(&node.dirs.host().disk, &node.settings.log_dirs)
 }
 
-/// The history that the logs here go back to. Without logs there is nothing to lose with another one.
+/// Returns the lineage of the local logs, or `None` if there are no logs that another history could destroy.
 pub(super) fn followed_lineage(node: &Node) -> Option<v1::Followed> {
     let followed = lineage_file(node).followed()?;
     (!node.dirs.partitions_on_disk().is_empty()).then_some(followed)

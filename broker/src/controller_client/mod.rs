@@ -1,7 +1,7 @@
-//! The broker's side of what it says to controllers: where they are, the session, the metadata stream, forwarded
-//! commands.
+//! The broker's controller client: addresses, the session, the metadata stream and forwarded commands. Kafka's
+//! equivalent is `NodeToControllerChannelManager`.
 //!
-//! Must not: remember an address that was resolved. Names are resolved again at every dial (BC-048).
+//! Must not: cache a resolved address. Names are resolved again on every connect (BC-048).
 
 pub mod cluster_id;
 pub mod events;
@@ -30,23 +30,24 @@ use tracing::{info, warn};
 use self::lineage::LineageFile;
 use self::unreachable::{UnreachableReport, UnreachableTracker};
 
-/// One that drops packets must not hold up the search for another controller.
+/// Short timeouts, so that a controller that drops packets does not delay trying another.
 const CHANNEL_TIMEOUTS: ChannelTimeouts = ChannelTimeouts {
     connect: Duration::from_secs(1),
     keep_alive: Some(Duration::from_secs(2)),
 };
-/// Largest message accepted: twice what a batch may have, as the quorum does.
+/// The largest accepted message: twice the metadata batch limit, as in the quorum.
 pub const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// Largest reply to a command accepted, as the controllers have it: they say something about each of the things named.
+/// The largest accepted command reply, matching the controllers' limit. A reply has a result for every item in the
+/// command.
 const REPLY_BYTES_MAX: usize = 32 * MESSAGE_BYTES_MAX;
 
-/// The controllers as far as this broker knows them.
+/// This broker's view of the controllers.
 #[derive(Debug)]
 #[doc(alias = "NodeToControllerChannelManager")]
 pub struct ControllerClient {
-    /// `host:port` of each, as configured; names stay names.
+    /// The configured `host:port` addresses, unresolved.
     configured: Vec<String>,
-    /// How they are reached by TLS; `None` is in plain text.
+    /// The security settings for controller connections; `None` for plaintext.
     node_security: Option<NodeSecurity>,
     state: Mutex<State>,
     unreachable: Mutex<UnreachableTracker>,
@@ -56,18 +57,18 @@ pub struct ControllerClient {
 #[derive(Debug, Default)]
 struct State {
     channels: HashMap<String, Channel>,
-    /// As controllers told of each other.
+    /// Addresses that controllers reported for each other.
     addresses: HashMap<ControllerId, String>,
-    /// The voters that are not configured.
+    /// The addresses of voters that are not in the configuration.
     discovered: Vec<String>,
-    /// Who said last to be active, or was said to be.
+    /// The address of the last known active controller.
     active: Option<String>,
-    /// Where to go on when nobody is believed to be active.
+    /// The round-robin position, used when no active controller is known.
     next_index: usize,
 }
 
 impl ControllerClient {
-    /// The controllers at these addresses, which are reached by TLS where `nodes` say how.
+    /// Creates a client for these addresses, secured by `node_security` if it is set.
     pub fn new(addresses: &[ControllerAddress], node_security: Option<NodeSecurity>) -> ControllerClient {
         let format_address = |address: &ControllerAddress| format_host_port(&address.host, address.port);
         ControllerClient {
@@ -79,13 +80,13 @@ impl ControllerClient {
         }
     }
 
-    /// Which history of metadata the logs in these directories go back to.
+    /// Returns the metadata lineage of the logs in these directories.
     pub fn lineage(&self, disk: &Arc<dyn Disk>, log_dirs: &[PathBuf]) -> &Arc<LineageFile> {
         self.lineage
             .get_or_init(|| LineageFile::read(Arc::clone(disk), log_dirs))
     }
 
-    /// The address to ask next: the one believed to be active, else each in turn.
+    /// Returns the address to try next: the active controller if known, otherwise each in turn.
     pub fn candidate(&self) -> String {
         let mut state = self.state.lock();
         if let Some(active) = &state.active {
@@ -94,12 +95,12 @@ impl ControllerClient {
         self.round_robin(&mut state)
     }
 
-    /// Some controller, each in turn: for what any of them can answer.
+    /// Returns the next controller in turn, for requests that any controller can serve.
     pub fn any(&self) -> String {
         self.round_robin(&mut self.state.lock())
     }
 
-    /// The same, but not this one again if there is another: it may have fallen silent.
+    /// Like [`Self::any`], but avoids `last` if possible, because it may be unresponsive.
     pub fn any_except(&self, last: &str) -> String {
         let mut state = self.state.lock();
         let next = self.round_robin(&mut state);
@@ -117,7 +118,7 @@ impl ControllerClient {
         all.nth(chosen).cloned().unwrap_or_default()
     }
 
-    /// Notes who may become active. Those that are configured may all be gone one day.
+    /// Records the current voters, because all configured controllers may eventually be replaced.
     pub fn update_voters(&self, voters: &[v1::ControllerAddress]) {
         let addresses = voters.iter().map(|voter| &voter.address);
         self.state.lock().discovered = addresses
@@ -126,13 +127,13 @@ impl ControllerClient {
             .collect();
     }
 
-    /// The address to open a session at: that of a named controller where it is known, else as [`Self::candidate`].
+    /// Returns the address for a new session: that of `prefer` if known, otherwise [`Self::candidate`].
     pub fn session_address(&self, prefer: Option<ControllerId>) -> String {
         let known = prefer.and_then(|id| self.state.lock().addresses.get(&id).cloned());
         known.unwrap_or_else(|| self.candidate())
     }
 
-    /// Notes who is active.
+    /// Records the active controller.
     pub fn set_active(&self, active: &v1::ControllerAddress) {
         if !active.address.is_empty() {
             let mut state = self.state.lock();
@@ -143,7 +144,7 @@ impl ControllerClient {
         }
     }
 
-    /// Notes that this one is not active, or does not answer; `hint` is whom it named.
+    /// Records that `address` is not active or not responding. `hint` is the active controller that it named.
     pub fn forget_active(&self, address: &str, hint: Option<&v1::ControllerAddress>) {
         let mut state = self.state.lock();
         match hint {
@@ -158,7 +159,7 @@ impl ControllerClient {
         }
     }
 
-    /// This one does not answer, or is of no use. That nobody is gets told.
+    /// Records a failed call to this controller, and warns, rate-limited, while no controller is reachable.
     pub fn record_unreachable(&self, address: &str, reason: &str, now: Moment) {
         let report = self
             .unreachable
@@ -172,14 +173,14 @@ impl ControllerClient {
         }
     }
 
-    /// One answers.
+    /// Records a successful call to a controller.
     pub fn record_reachable(&self) {
         if self.unreachable.lock().reset() {
             info!("a controller is reachable again");
         }
     }
 
-    /// A connection to an address; made when it is first used, and made again when it broke.
+    /// Returns the channel to an address. It connects on first use and reconnects after a failure.
     pub fn channel(&self, address: &str) -> Channel {
         let mut state = self.state.lock();
         let connect = || net::channel(address, CHANNEL_TIMEOUTS, self.node_security.as_ref());
@@ -188,7 +189,7 @@ impl ControllerClient {
     }
 }
 
-/// Why a controller does not answer, in words: the cause of a broken connection lies deep within.
+/// Describes a failed call, including the innermost source error, which has the cause of a broken connection.
 pub fn describe_status(status: &tonic::Status) -> String {
     let mut innermost: Option<&dyn std::error::Error> = std::error::Error::source(status);
     while let Some(source) = innermost.and_then(std::error::Error::source) {
@@ -240,7 +241,8 @@ mod tests {
         assert_eq!([controllers.candidate(), controllers.candidate()], ["c:2", "c:1"]);
     }
 
-    /// Those who ask share the turns, so the one that had just been left for its silence could be next again.
+    /// Callers share the round-robin position, so the controller just abandoned as unresponsive could otherwise be
+    /// chosen again.
     #[test]
     fn any_except_skips_the_last_address() {
         let controllers = controllers();

@@ -1,6 +1,6 @@
-//! Whether anything listens where controllers are.
+//! Checks whether any controller address accepts connections.
 //!
-//! Must not: take silence for absence. Who listens and does not answer may be busy, or about to lead.
+//! Must not: treat an unresponsive controller as absent. It may be busy, or about to become active.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use net::dial;
 use super::{CHANNEL_TIMEOUTS, ControllerClient};
 
 impl ControllerClient {
-    /// Dials every address that is known, all at once.
+    /// Connects to all known addresses concurrently.
     pub async fn probe(&self) -> ProbeOutcome {
         let mut addresses: BTreeSet<String> = self.configured.iter().cloned().collect();
         addresses.extend(self.state.lock().addresses.values().cloned());
@@ -40,7 +40,7 @@ mod tests {
 
     #[tokio::test]
     async fn one_listening_controller_is_reachable_even_if_unresponsive() {
-        // Bound for good, so that nobody else listens there.
+        // Keep the port bound so that no other process listens on it.
         let bound = || {
             let socket = TcpSocket::new_v4().unwrap();
             socket.bind(([127, 0, 0, 1], 0).into()).unwrap();

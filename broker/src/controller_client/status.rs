@@ -1,6 +1,6 @@
-//! What the active controller knows of the quorum.
+//! Queries the active controller for the quorum status.
 //!
-//! Must not: take the word of a controller that is not active.
+//! Must not: trust the status from a controller that is not active.
 
 use std::time::Duration;
 
@@ -11,17 +11,16 @@ use tracing::debug;
 use super::ControllerClient;
 use super::forwarding::ControllerTimeout;
 
-/// How long the active controller is looked for.
+/// The total time to look for the active controller.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(30);
-/// One attempt may take this long.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Between two attempts.
+/// The pause between attempts.
 const BACKOFF: Duration = Duration::from_millis(30);
 
-/// Asks the controllers until one answers that is active.
+/// Queries the controllers until the active one responds.
 ///
 /// # Errors
-/// [`ControllerTimeout`] when none was in half a minute.
+/// [`ControllerTimeout`] after 30 seconds without an active controller.
 pub async fn query_active(controllers: &ControllerClient) -> Result<StatusReply, ControllerTimeout> {
     tokio::time::timeout(DISCOVERY_TIMEOUT, find_active(controllers))
         .await

@@ -1,7 +1,7 @@
-//! That no controller answers, as an operator is told of it: once it has lasted, with whom was tried and why it failed, then
-//! ever more rarely.
+//! Decides when to warn that no controller is reachable: after a short delay, with each address and its error, and then
+//! at growing intervals.
 //!
-//! Must not: log, or decide whom to try.
+//! Must not: log, or choose the controller to try.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,41 +9,40 @@ use std::time::Duration;
 use ids::Moment;
 use observe::log_limiter::{LogInterval, LogLimiter};
 
-/// A controller that fails over, or starts a little later than its brokers, is nothing to be told of.
+/// The delay before the first warning, so that a failover or a controller that starts slightly late is not reported.
 const FIRST_WARNING_DELAY: Duration = Duration::from_secs(2);
 const INTERVAL: LogInterval = LogInterval {
     first: Duration::from_secs(10),
     max: Duration::from_mins(5),
 };
 
-/// Whether controllers answer.
+/// The reachability of the controllers.
 #[derive(Debug, Default)]
 pub enum UnreachableTracker {
-    /// As far as is known.
+    /// No failure is known.
     #[default]
     Reachable,
-    /// Nobody did since then.
+    /// Every recent call has failed.
     Unreachable {
-        /// The first time that nobody did.
+        /// The time of the first failure.
         since: Moment,
-        /// Why not, by address.
+        /// The last error by address.
         tried: BTreeMap<String, String>,
-        /// When it is told.
         limiter: LogLimiter,
     },
 }
 
-/// What is to be told.
+/// The content of a warning.
 #[derive(Debug, PartialEq, Eq)]
 pub struct UnreachableReport {
-    /// Whom, and why they did not answer.
+    /// The addresses that were tried, with their errors.
     pub tried: String,
-    /// How long it has been so.
+    /// The duration of the outage so far.
     pub duration: Duration,
 }
 
 impl UnreachableTracker {
-    /// This one did not answer, or is of no use.
+    /// Records a failed call. Returns a report if a warning is due.
     pub fn record_failure(
         &mut self,
         address: &str,
@@ -71,7 +70,7 @@ impl UnreachableTracker {
             .iter()
             .map(|(address, reason)| format!("{address}: {reason}"))
             .collect();
-        // Names may be other ones the next time.
+        // The addresses may differ by the next report.
         tried.clear();
         Some(UnreachableReport {
             tried: failures.join("; "),
@@ -79,7 +78,7 @@ impl UnreachableTracker {
         })
     }
 
-    /// One answers. Returns whether it was told that none did.
+    /// Records a successful call. Returns true if the outage had been reported.
     pub fn reset(&mut self) -> bool {
         match std::mem::take(self) {
             UnreachableTracker::Reachable => false,
@@ -96,7 +95,7 @@ mod tests {
         Moment::from_start(Duration::from_secs(seconds))
     }
 
-    /// A broker that reached no controller said nothing at all.
+    /// Regression: a broker that could not reach any controller logged nothing.
     #[test]
     fn outage_is_reported_after_a_delay_then_with_backoff_and_on_recovery() {
         let mut tracker = UnreachableTracker::default();

@@ -1,4 +1,4 @@
-//! From the writes of a post to batches: a write is in the log with all of its records or with none, and in its turn.
+//! Packs a coordinator's writes into batches. Each write is appended atomically and in order.
 //!
 //! Must not: append.
 
@@ -12,21 +12,21 @@ use wire::codec::Codec;
 
 use crate::convert;
 
-/// Records are sent off in batches of about this size, well below what a log takes.
+/// The target batch size, well below the log's limit.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// A batch of whole writes.
+/// A batch of complete writes.
 pub struct PendingBatch {
     pub batch: Batch,
     pub transaction: Option<TxnAppend>,
     pub writes: Vec<WriteId>,
 }
 
-/// Collects the writes of one post.
+/// Collects the writes of one coordinator partition into batches.
 pub struct BatchAccumulator {
     codec: Codec,
     wall_ms: i64,
-    /// What further records may join.
+    /// The batch that still accepts records.
     open: Option<(BatchBuilder, Vec<WriteId>)>,
     completed: Vec<PendingBatch>,
 }
@@ -34,6 +34,7 @@ pub struct BatchAccumulator {
 type EncodedRecords = Vec<(Bytes, Option<Bytes>)>;
 
 impl BatchAccumulator {
+    /// Creates an empty accumulator whose records get the timestamp `wall_ms`.
     pub fn new(codec: Codec, wall_ms: i64) -> BatchAccumulator {
         BatchAccumulator {
             codec,
@@ -43,10 +44,10 @@ impl BatchAccumulator {
         }
     }
 
-    /// Takes the next write.
+    /// Adds the next write.
     ///
     /// # Errors
-    /// When a text is too long for its field. The write is left out then.
+    /// A string is too long for its field. The write is then skipped.
     pub fn push(&mut self, write: WriteId, entry: &WriteEntry) -> Result<(), EncodeError> {
         let (batch, transaction) = match entry {
             WriteEntry::Records(records) => {
@@ -80,6 +81,7 @@ impl BatchAccumulator {
         Ok(())
     }
 
+    /// Returns all batches in order.
     pub fn finish(mut self) -> Vec<PendingBatch> {
         self.close();
         self.completed
@@ -89,7 +91,7 @@ impl BatchAccumulator {
         let sizes = records
             .iter()
             .map(|(key, value)| key.len() + value.as_ref().map_or(0, Bytes::len));
-        // Tombstones come by the thousand, in parts that must not grow together again.
+        // Tombstones come by the thousand, already split into parts that must not be merged again.
         let size_max = match records.iter().all(|(_, value)| value.is_none()) {
             true => TOMBSTONES_BYTES_MAX,
             false => BATCH_BYTES,

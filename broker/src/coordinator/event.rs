@@ -1,6 +1,6 @@
-//! What the lanes of the coordinators are told, and what they answer.
+//! The events that coordinator lanes receive, and their replies.
 //!
-//! Must not: know who tells it, or what a lane makes of it.
+//! Must not: know the sender of an event, or how a lane handles it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,26 +15,26 @@ use tokio::sync::oneshot;
 
 use crate::storage::partition_handle::PartitionHandle;
 
-/// What the shards of one kind on this broker answer, and whether that is all of them.
+/// The combined list replies of this broker's shards of one type.
 #[derive(Debug, Default)]
 pub struct ShardListing {
-    /// Of each that serves.
+    /// One reply from each available shard.
     pub replies: Vec<Reply>,
-    /// Why one does not.
+    /// Set if a shard is unavailable, which makes the listing incomplete.
     pub unavailable: Option<CoordinatorUnavailable>,
 }
 
-/// What a post needs of the rest of its broker. None of it waits.
+/// The broker services that a coordinator needs. None of them blocks.
 pub trait CoordinatorServices: Send + Sync {
-    /// The newest image.
+    /// Returns the latest metadata image.
     fn image(&self) -> Arc<Image>;
-    /// An id that no producer has had, if one is at hand.
+    /// Returns an unused producer ID if one is available.
     fn next_producer_id(&self) -> Option<ProducerId>;
-    /// Has markers written.
+    /// Sends transaction markers to the partition leaders.
     fn send_markers(&self, marker_request: MarkerRequest, coordinator_handle: CoordinatorHandle);
 }
 
-/// The way back to one post.
+/// A handle for reporting back to one coordinator partition in one leader epoch.
 #[derive(Clone, Debug)]
 pub struct CoordinatorHandle {
     pub(super) lane: Sender<Event>,
@@ -43,20 +43,20 @@ pub struct CoordinatorHandle {
 }
 
 impl CoordinatorHandle {
-    /// Tells what became of markers.
+    /// Reports the result of writing markers.
     pub fn on_markers_written(&self, marker_result: MarkerResult) {
         self.report(CoordinatorReport::MarkersWritten(marker_result));
     }
 
     pub(super) fn report(&self, report: CoordinatorReport) {
-        // A lane ends only with the process.
+        // A lane only stops when the process exits.
         let _ = self
             .lane
             .send(Event::Report(self.partition, self.leader_epoch, report));
     }
 }
 
-/// Something for a lane to do.
+/// An event for a coordinator lane.
 pub enum Event {
     Request {
         partition: PartitionId,
@@ -64,7 +64,7 @@ pub enum Event {
         reply_tx: oneshot::Sender<Result<Reply, CoordinatorUnavailable>>,
     },
     List(CoordinatorType, oneshot::Sender<ShardListing>),
-    /// This broker leads the partition from now on; these topics there are.
+    /// This broker became the partition's leader. `image` lists the existing topics.
     Elected {
         kind: CoordinatorType,
         leader_epoch: LeaderEpoch,
@@ -72,16 +72,16 @@ pub enum Event {
         image: Arc<Image>,
         services: Arc<dyn CoordinatorServices>,
     },
-    /// It does not any longer.
+    /// This broker is no longer the partition's leader.
     Resigned(PartitionId),
-    /// For the post of this leadership, and no other.
+    /// A report that applies only to this leader epoch.
     Report(PartitionId, LeaderEpoch, CoordinatorReport),
     TopicsDeleted(Arc<BTreeSet<TopicId>>),
 }
 
-/// What became of something that a post had done.
+/// The result of an operation that a coordinator started.
 pub enum CoordinatorReport {
-    /// What its log adds up to; nothing where it cannot be read.
+    /// The state replayed from the log, or `None` if the log cannot be read.
     Loaded(Option<Shard>),
     Written(Vec<WriteId>, WriteOutcome),
     MarkersWritten(MarkerResult),

@@ -1,7 +1,7 @@
-//! A coordinator lane: one thread that owns its share of the shards and alone changes them.
+//! A coordinator lane: one thread that exclusively owns a subset of the shards.
 //!
-//! It never waits for a disk, so a disk that stands still ends no member's session. Timers look at the time only after
-//! everything that has arrived is taken in; time in which this thread did not run is nobody's silence.
+//! It never waits for a disk, so a stalled disk cannot expire a member's session. Timers run only after all queued
+//! events are handled, and time during which the thread was paused does not count against any session.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -28,15 +28,15 @@ use crate::critical_task;
 use crate::metrics::BrokerMetrics;
 use crate::storage::partition_handle::PartitionHandle;
 
-/// Longest pause between two looks at the time.
+/// The maximum interval between timer checks.
 const TICK: Duration = Duration::from_millis(500);
-/// Events taken in before what they write is sent off together.
+/// The maximum number of events handled before their writes are flushed together.
 const BATCH_MAX: usize = 256;
 
 /// Starts a lane.
 ///
 /// # Errors
-/// When the system gives no thread.
+/// The thread cannot be spawned.
 pub fn start(
     index: usize,
     config: &Arc<NodeConfig>,
@@ -57,7 +57,7 @@ pub fn start(
     };
     let runtime = Handle::current();
     critical_task::spawn_thread(format!("coordinator-{index}"), "coordinator", move || {
-        // What waits is left to tasks of the runtime.
+        // Anything that waits runs in tasks on the runtime.
         let _guard = runtime.enter();
         lane.run(&events)
     })?;
@@ -112,7 +112,8 @@ impl Lane {
         }
     }
 
-    /// When this thread should have gone on is long ago: the process, or the machine, stood still.
+    /// Postpones the timers if the thread woke much later than `expected`, which means that the process or machine was
+    /// paused.
     fn compensate_pause(&mut self, expected: Moment) {
         let Some(late) = coordinator::detect_pause(expected, self.now()) else {
             return;
@@ -150,7 +151,7 @@ impl Lane {
                 self.next_reply += 1;
                 match self.runtimes.get_mut(&partition_id) {
                     Some(runtime) => runtime.handle_request(now, ReplyId(self.next_reply), request, reply_tx),
-                    // Whoever asked may have gone.
+                    // The caller may be gone.
                     None => drop(reply_tx.send(Err(CoordinatorUnavailable::NotCoordinator))),
                 }
             }
@@ -196,7 +197,7 @@ impl Lane {
         };
         let mut listing = ShardListing::default();
         for runtime in self.runtimes.values_mut().filter(|runtime| runtime.kind == kind) {
-            // Nobody else's question has this name.
+            // Real requests never use reply ID 0.
             match runtime.context.handle_request(ReplyId(0), request.clone(), now) {
                 Ok(effects) => listing.replies.extend(effects.into_iter().filter_map(reply)),
                 Err(reason) => listing.unavailable = Some(reason),
@@ -228,7 +229,7 @@ impl Lane {
             options,
             coordinator_handle.clone(),
         ));
-        // The post of an earlier leadership knows nothing of what others wrote since.
+        // Replace the state of any earlier epoch, which lacks what other leaders wrote since.
         let runtime = CoordinatorRuntime {
             kind,
             handle,
@@ -242,7 +243,7 @@ impl Lane {
         self.runtimes.insert(runtime.handle.id, runtime);
     }
 
-    /// Sends off what was decided since: everything for one partition together.
+    /// Appends the pending writes, batched by partition.
     fn flush(&mut self) {
         for runtime in self
             .runtimes

@@ -1,6 +1,6 @@
-//! Which partitions of the internal topics this broker leads, and which topics are no more: told to the lanes.
+//! Notifies the coordinator lanes of leadership changes on the internal topics and of deleted topics.
 //!
-//! Must not: tell of a leadership before the storage has taken it up.
+//! Must not: report a leadership before the storage layer has applied it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::event::{CoordinatorHandle, CoordinatorServices, Event};
 use crate::node::Node;
 use crate::transactions::markers;
 
-/// The node, as posts see it.
+/// Implements [`CoordinatorServices`] on the node.
 struct NodeServices(Arc<Node>);
 
 impl CoordinatorServices for NodeServices {

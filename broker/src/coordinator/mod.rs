@@ -1,15 +1,17 @@
-//! The coordinators' shell: one shard for each partition of `__consumer_offsets` and of `__transaction_state` that this broker
-//! leads.
+//! The coordinators' shell: one shard for each partition of `__consumer_offsets` and `__transaction_state` that this
+//! broker leads.
 //!
 //! ```text
-//!  handlers ─ask─► lane (a thread; owns shards) ─records─► storage lane ─► log ─► followers
-//!                    ▲  ▲        ▲                                   │
-//!  watch (leadership)┘  │        └──────── writes (what became) ◄────┘ watermark
-//!                     load (reads the log of a partition that this broker begins to lead)
+//!  handlers ─call─► lane (a thread; owns shards) ─records─► storage lane ─► log ─► followers
+//!                     ▲  ▲        ▲                                   │
+//!  metadata_listener ─┘  │        └──────── writes (results) ◄────────┘ high watermark
+//!                      load (reads the log when this broker becomes leader)
 //! ```
-//! A shard serves only after everything in its log is read and committed. Until then it says so: an offset that was
-//! committed is never unknown (BC-005). Decisions are [`broker_core::coordinator`]'s; lanes carry them out and never touch a
-//! disk. Must not: decide, or wait.
+//! A shard serves only after its whole log is read and committed. Until then it reports that it is loading, so a
+//! committed offset is never reported as unknown (BC-005). [`broker_core::coordinator`] makes the decisions; lanes
+//! apply them and never touch a disk.
+//!
+//! Must not: decide, or wait.
 
 mod batches;
 mod event;
@@ -35,19 +37,19 @@ pub use settings::internal_topic;
 use self::event::{Event, ShardListing};
 use crate::metrics::BrokerMetrics;
 
-/// The most lanes. Decisions take microseconds; more lanes would only wait for the storage.
+/// The maximum number of lanes. Decisions take microseconds, so more lanes would only wait for storage.
 const LANES_MAX: usize = 4;
 
-/// The way to the coordinator's lanes.
+/// The handles to the coordinator lanes.
 pub struct Coordinators {
     lanes: Vec<Sender<Event>>,
 }
 
 impl Coordinators {
-    /// Starts the lanes. Must be called inside the runtime, in which logs are read and writes are followed.
+    /// Starts the lanes. Must be called inside the runtime, which loads logs and tracks writes.
     ///
     /// # Errors
-    /// When the system gives no thread.
+    /// A thread cannot be spawned.
     pub fn start(config: &Arc<NodeConfig>, metrics: &Arc<BrokerMetrics>) -> std::io::Result<Coordinators> {
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get);
         let started = (0..cores.min(LANES_MAX)).map(|index| lane::start(index, config, metrics));
@@ -56,10 +58,10 @@ impl Coordinators {
         })
     }
 
-    /// Asks the post of a partition, if the image gives one to this broker.
+    /// Sends a request to the coordinator of a partition. `partition_id` is `None` if this broker does not lead it.
     ///
     /// # Errors
-    /// When it is not here, or does not serve yet.
+    /// This broker is not the coordinator, or is still loading.
     pub async fn call(
         &self,
         partition_id: Option<PartitionId>,
@@ -76,20 +78,20 @@ impl Coordinators {
             },
         );
         match reply_rx.await {
-            // The image says that it is here: it is about to be loaded.
+            // The image says that this broker leads it, so loading is about to start.
             Ok(Err(CoordinatorUnavailable::NotCoordinator)) => Err(CoordinatorUnavailable::LoadInProgress),
             Ok(reply_tx) => reply_tx,
-            // It was here, and its leadership ended.
+            // Leadership was lost while the request was pending.
             Err(_) => Err(CoordinatorUnavailable::NotCoordinator),
         }
     }
 
-    /// All groups, or all transactional ids, whose coordinator is here.
+    /// Lists all groups, or all transactional IDs, that this broker coordinates.
     pub async fn list(&self, image: &Image, broker_id: BrokerId, kind: CoordinatorType) -> ShardListing {
         let mut all = ShardListing::default();
         for lane in &self.lanes {
             let (reply_tx, reply_rx) = oneshot::channel();
-            // A lane ends only with the process.
+            // A lane only stops when the process exits.
             let _ = lane.send(Event::List(kind, reply_tx));
             if let Ok(listing) = reply_rx.await {
                 all.replies.extend(listing.replies);
@@ -100,7 +102,7 @@ impl Coordinators {
             .topic_by_name(kind.topic())
             .into_iter()
             .flat_map(|topic| topic.partitions.values());
-        // The image gives it more than it has taken up yet.
+        // The image has this broker leading more partitions than it has loaded.
         if all.replies.len()
             < partitions
                 .filter(|partition| partition.leader == Some(broker_id))
@@ -114,7 +116,7 @@ impl Coordinators {
 
     fn send(&self, partition_id: PartitionId, event: Event) {
         let lane = usize::try_from(partition_id.index.0).unwrap_or(0) % self.lanes.len();
-        // A lane ends only with the process.
+        // A lane only stops when the process exits.
         let _ = self.lanes[lane].send(event);
     }
 

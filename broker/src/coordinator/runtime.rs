@@ -1,4 +1,5 @@
-//! One post on its lane: who waits for it, and how what it wants is carried out.
+//! Runs one coordinator partition on its lane: tracks pending replies and applies effects. Kafka has a class of the
+//! same name, `CoordinatorRuntime`.
 //!
 //! Must not: wait, or decide.
 
@@ -26,10 +27,10 @@ use crate::storage::delayed_produce::DelayedProduce;
 use crate::storage::event::{AppendOptions, Event as StorageEvent};
 use crate::storage::partition_handle::PartitionHandle;
 
-/// Where an answer goes.
+/// The channel for a request's reply.
 pub type ReplySender = oneshot::Sender<Result<Reply, CoordinatorUnavailable>>;
 
-/// A partition that this broker leads.
+/// A coordinator partition that this broker leads.
 pub struct CoordinatorRuntime {
     pub kind: CoordinatorType,
     pub handle: Arc<PartitionHandle>,
@@ -37,13 +38,14 @@ pub struct CoordinatorRuntime {
     pub services: Arc<dyn CoordinatorServices>,
     pub coordinator: CoordinatorHandle,
     pub metrics: Arc<BrokerMetrics>,
-    /// Who waits for an answer. When the post ends they see their channels close.
+    /// Callers waiting for a reply. Their channels close when the runtime is dropped.
     pub pending_replies: HashMap<ReplyId, ReplySender>,
-    /// What is to be appended.
+    /// Writes to append at the next flush.
     pub pending_writes: Vec<(WriteId, WriteEntry)>,
 }
 
 impl CoordinatorRuntime {
+    /// Passes a request to the coordinator and registers its reply channel.
     pub fn handle_request(&mut self, now: Now, reply_id: ReplyId, request: Request, reply_tx: ReplySender) {
         self.provide_producer_id(Some(&request));
         match self.context.handle_request(reply_id, request, now) {
@@ -51,11 +53,12 @@ impl CoordinatorRuntime {
                 self.pending_replies.insert(reply_id, reply_tx);
                 self.apply_effects(effects);
             }
-            // Whoever asked may have gone.
+            // The caller may be gone.
             Err(reason) => drop(reply_tx.send(Err(reason))),
         }
     }
 
+    /// Handles the result of a load, a write or a marker request.
     pub fn handle_report(&mut self, now: Now, report: CoordinatorReport) {
         let effects = match report {
             CoordinatorReport::Loaded(shard) => self.context.on_loaded(shard, now),
@@ -71,6 +74,7 @@ impl CoordinatorRuntime {
         self.apply_effects(effects);
     }
 
+    /// Runs the coordinator's timers if any is due.
     pub fn tick(&mut self, now: Now) {
         if self.context.is_due(now.now) {
             self.provide_producer_id(None);
@@ -88,13 +92,14 @@ impl CoordinatorRuntime {
         }
     }
 
+    /// Applies the coordinator's effects. Writes are queued until the next flush.
     pub fn apply_effects(&mut self, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
                 Effect::Append(write, entry) => self.pending_writes.push((write, entry)),
                 Effect::Reply(reply_id, reply) => {
                     if let Some(reply_tx) = self.pending_replies.remove(&reply_id) {
-                        // Whoever asked may have gone.
+                        // The caller may be gone.
                         let _ = reply_tx.send(Ok(reply));
                     }
                 }
@@ -147,7 +152,7 @@ impl CoordinatorRuntime {
         }
     }
 
-    /// Sends off what was decided since, in its order. Must be called inside the runtime.
+    /// Appends the pending writes in order. Must be called inside the runtime.
     pub fn flush(&mut self, codec: Codec, wall_ms: i64, timeout: Duration) {
         let mut batches = BatchAccumulator::new(codec, wall_ms);
         for (write, entry) in self.pending_writes.drain(..) {

@@ -1,6 +1,6 @@
-//! The keys that coordinators go by, and their internal topics as they are made when they are first needed (G-1, T-35).
+//! Coordinator settings, and the definitions of the internal topics, which are created on first use (G-1, T-35).
 //!
-//! Must not: know who asks for them.
+//! Must not: know its callers.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use broker_core::{group, transaction};
 use metadata::config::NodeConfig;
 use millrace_proto::v1;
 
-/// What shards are told.
+/// Reads the shard settings from the node config.
 pub fn shard_settings(config: &NodeConfig) -> Settings {
     let size = |key: &str| usize::try_from(config.integer(key)).unwrap_or(0);
     let groups = group::Settings {
@@ -33,7 +33,7 @@ pub fn shard_settings(config: &NodeConfig) -> Settings {
     Settings { groups, transactions }
 }
 
-/// How many bytes of a log are read at once.
+/// Returns the number of bytes to read at a time while loading.
 pub fn load_buffer_size(config: &NodeConfig, kind: CoordinatorType) -> u32 {
     let key = match kind {
         CoordinatorType::Groups => "offsets.load.buffer.size",
@@ -42,7 +42,7 @@ pub fn load_buffer_size(config: &NodeConfig, kind: CoordinatorType) -> u32 {
     u32::try_from(config.integer(key)).unwrap_or(u32::MAX)
 }
 
-/// How a coordinator's topic is to be made.
+/// Returns the creation parameters of a coordinator's internal topic.
 pub fn internal_topic(config: &NodeConfig, kind: CoordinatorType) -> v1::NewTopic {
     let present = |key: &str| config.integer(key).to_string();
     let (partitions, replicas, extra_configs) = match kind {

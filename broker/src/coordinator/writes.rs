@@ -1,6 +1,6 @@
-//! Follows what became of the records that a lane asked the storage to append.
+//! Tracks the result of the records that a coordinator lane sent to storage.
 //!
-//! Must not: give up a write that is in the log. It counts when it is committed, whoever still waits.
+//! Must not: abandon a write that is in the log. It takes effect when it is committed, even if no caller still waits.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,20 +14,19 @@ use super::load;
 use crate::storage::delayed_produce::{AppendState, DelayedProduce};
 use crate::storage::partition_handle::PartitionHandle;
 
-/// One append of a lane.
+/// An in-flight append from a coordinator lane.
 pub struct PendingAppend {
-    /// Where to.
     pub handle: Arc<PartitionHandle>,
-    /// What it consists of.
+    /// The writes in the batch.
     pub writes: Vec<WriteId>,
     /// `offsets.commit.timeout.ms`
     pub timeout: Duration,
-    /// Whom to tell.
+    /// Receives the result.
     pub coordinator: CoordinatorHandle,
 }
 
 impl PendingAppend {
-    /// Tells the lane what became of it.
+    /// Waits for the append and reports its outcome to the lane.
     pub async fn run(self, delayed: Arc<DelayedProduce>) {
         if tokio::time::timeout(self.timeout, delayed.completion())
             .await
@@ -47,7 +46,7 @@ impl PendingAppend {
         }
     }
 
-    /// It is in the log, and too few replicas have it: they may come back.
+    /// Keeps waiting for a write that is in the log but under-replicated, because replicas may catch up.
     async fn wait_until_committed(&self, appended: AppendInfo) {
         self.report(WriteOutcome::TimedOut);
         if load::wait_for_high_watermark(
@@ -59,7 +58,7 @@ impl PendingAppend {
         {
             self.report(WriteOutcome::Committed);
         } else {
-            // The shard ends with its leadership; the next one reads what became of it.
+            // The shard ends with the leadership; the next leader learns the outcome from the log.
             self.report(WriteOutcome::Failed(WriteError::NotLeader));
         }
     }
@@ -70,7 +69,7 @@ impl PendingAppend {
     }
 }
 
-/// Why nothing was appended (G-2, T-33).
+/// Returns the reason that nothing was appended (G-2, T-33).
 fn write_error(state: Option<AppendState>) -> WriteError {
     match state {
         Some(AppendState::Rejected { refusal, .. }) => coordinator::write_error_for(refusal),

@@ -1,6 +1,7 @@
-//! What a client was allowed last. Looking the rules through anew would take longer than all else of a small request does.
+//! Caches a connection's recent topic authorizations. Evaluating the ACLs would take longer than the rest of a small
+//! request.
 //!
-//! Must not: remember a refusal, or anything when the rules have changed or somebody else has logged in.
+//! Must not: cache a denial, or keep entries after an ACL change or re-authentication.
 
 use std::sync::Arc;
 
@@ -9,10 +10,10 @@ use metadata::security::Operation;
 use parking_lot::Mutex;
 use tls::Peer;
 
-/// Clients that write to more topics than this in turn are looked up each time.
+/// The cache size. A client that cycles through more topics is authorized on every request.
 const TOPICS_MAX: usize = 16;
 
-/// The topics that a connection was let read from and write to.
+/// The topics that a connection was recently authorized to read or write.
 #[derive(Debug, Default)]
 pub struct AuthorizationCache(Mutex<Entries>);
 
@@ -20,16 +21,15 @@ pub struct AuthorizationCache(Mutex<Entries>);
 struct Entries {
     version: Option<CacheVersion>,
     allowed: Vec<(Operation, String)>,
-    /// Whose place is taken next, once all are.
+    /// The index to replace next when the cache is full.
     next_evicted: usize,
 }
 
-/// What a decision came from.
+/// The inputs that cached decisions depend on.
 #[derive(Clone, Debug)]
 pub struct CacheVersion {
-    /// The rules, by where they changed last.
+    /// The metadata offset of the last ACL change.
     pub acls_offset: MetadataOffset,
-    /// The client.
     pub peer: Arc<Peer>,
 }
 
@@ -40,7 +40,7 @@ impl PartialEq for CacheVersion {
 }
 
 impl AuthorizationCache {
-    /// Whether he was allowed this before, and still is.
+    /// Returns true if this operation was allowed under the same `version`.
     pub fn contains(&self, version: &CacheVersion, operation: Operation, topic: &str) -> bool {
         let entries = self.0.lock();
         let mut allowed = entries.allowed.iter();
@@ -48,7 +48,7 @@ impl AuthorizationCache {
             && allowed.any(|(found, name)| *found == operation && name == topic)
     }
 
-    /// He was allowed this.
+    /// Caches an allowed operation.
     pub fn insert(&self, version: CacheVersion, operation: Operation, topic: &str) {
         let mut entries = self.0.lock();
         if entries.version.as_ref() != Some(&version) {
@@ -92,7 +92,7 @@ mod tests {
         assert!(authorization_cache.contains(&before, Operation::Read, "orders"));
         assert!(!authorization_cache.contains(&before, Operation::Write, "orders"));
         assert!(!authorization_cache.contains(&before, Operation::Read, "returns"));
-        // The same name, but another login.
+        // The same principal name, but a different session.
         assert!(!authorization_cache.contains(&version(5), Operation::Read, "orders"));
         let after = CacheVersion {
             acls_offset: MetadataOffset(6),

@@ -1,6 +1,6 @@
-//! What a client may do, by the rules in the image that its request is answered from.
+//! Authorizes requests against the ACLs in the request's metadata image.
 //!
-//! Must not: know an API, or what its refusal looks like.
+//! Must not: know an API or the shape of its error response.
 
 use ids::BrokerId;
 use metadata::config::{NodeId, Role};
@@ -11,7 +11,7 @@ use super::context::RequestContext;
 use crate::node::identity::verify_broker;
 
 impl RequestContext {
-    /// Whether the client may do something to a resource. That he may not is counted, and told in the log.
+    /// Returns true if the client may perform `operation` on the resource. A denial is counted and logged.
     pub fn authorize(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         let is_allowed = self.authorize_quietly(operation, resource_type, name);
         if !is_allowed {
@@ -20,7 +20,7 @@ impl RequestContext {
         is_allowed
     }
 
-    /// As [`Self::authorize`], for what most requests ask: the same few topics, again and again.
+    /// Like [`Self::authorize`], but cached, because most requests use the same few topics.
     pub fn authorize_topic(&self, operation: Operation, topic: &str) -> bool {
         if self.node.settings.authorizer.is_none() {
             return true;
@@ -36,7 +36,8 @@ impl RequestContext {
         is_allowed
     }
 
-    /// As [`Self::authorize`], where nothing is refused: something is left out of an answer, or another right would do.
+    /// Like [`Self::authorize`], but a denial is not logged or counted. Use it to filter a response, or when another
+    /// ACL may still allow the request.
     pub fn authorize_quietly(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.with_authorizer(|authorizer, auth| {
             let acls = &self.image.security.acls;
@@ -45,17 +46,17 @@ impl RequestContext {
         })
     }
 
-    /// Whether he may do something to the cluster.
+    /// Like [`Self::authorize`], for the cluster.
     pub fn authorize_cluster(&self, operation: Operation) -> bool {
         self.authorize(operation, ResourceType::Cluster, CLUSTER_NAME)
     }
 
-    /// As [`Self::authorize_quietly`], for the cluster.
+    /// Like [`Self::authorize_quietly`], for the cluster.
     pub fn authorize_cluster_quietly(&self, operation: Operation) -> bool {
         self.authorize_quietly(operation, ResourceType::Cluster, CLUSTER_NAME)
     }
 
-    /// Whether he may write idempotently: that needs no right of its own where he may write to any topic.
+    /// Returns true if the client may write idempotently. Write permission on any topic is sufficient.
     pub fn authorize_idempotent_write(&self) -> bool {
         let can_write_any_topic = || {
             self.with_authorizer(|authorizer, auth| {
@@ -70,15 +71,16 @@ impl RequestContext {
         is_allowed
     }
 
-    /// Whether the client may ask what only this broker may. Nodes may; with an authorizer also who has the right of one. Without
-    /// one, and where brokers speak plain text to each other, nobody can be told from another.
+    /// Returns true if the client may act as broker `claimed`. Nodes may, and with an authorizer so may principals with
+    /// ClusterAction. Without an authorizer and with a plaintext inter-broker listener, clients cannot be told apart,
+    /// so all may.
     pub fn authorize_as_broker(&self, claimed: BrokerId) -> bool {
         let is_node = |node_security| verify_broker(node_security, &self.peer, claimed).is_ok();
         match (&self.node.node_security, &self.node.settings.authorizer) {
             (None, None) => true,
             (Some(node_security), None) => is_node(node_security),
             (node_security, Some(_)) => {
-                // Whose certificate names a node is that one and no other, whatever the rules say.
+                // A certificate that names a node is valid only for that node, regardless of ACLs.
                 let named = self.peer.node;
                 let is_other_node = named.is_some_and(|named| named != (Role::Broker, NodeId(claimed.0)));
                 node_security.as_ref().is_some_and(is_node)
@@ -87,7 +89,7 @@ impl RequestContext {
         }
     }
 
-    /// Whether the client may ask what brokers ask of each other for transactions: a node may, and who has the right of one.
+    /// Returns true if the client may send inter-broker transaction requests: it is a node or has ClusterAction.
     pub fn authorize_inter_broker(&self) -> bool {
         let is_node = self
             .node
@@ -97,7 +99,7 @@ impl RequestContext {
         is_node || self.authorize_cluster(Operation::ClusterAction)
     }
 
-    /// Without an authorizer everybody may do everything, and nothing is spent on it.
+    /// Runs `decide`, or allows everything at no cost if there is no authorizer.
     fn with_authorizer(&self, decide: impl FnOnce(&Authorizer, AuthContext<'_>) -> bool) -> bool {
         let authorizer = self.node.settings.authorizer.as_ref();
         authorizer.is_none_or(|authorizer| {

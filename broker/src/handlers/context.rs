@@ -1,4 +1,4 @@
-//! What surrounds a request: who asks, in which version, and the image that the whole answer is made from.
+//! The context of a request: the client, the API version, and the metadata image for the whole response.
 //!
 //! Must not: know an API.
 
@@ -17,50 +17,45 @@ use super::session::ClientSession;
 use crate::node::{Node, PublishedMetadata};
 use crate::quotas::QuotaMeter;
 
-/// What a connection knows of its client.
+/// The per-connection state of a client.
 #[derive(Clone)]
 pub struct ConnectionContext {
     /// The listener's name.
     pub listener: Arc<str>,
     /// The peer's address.
     pub host: IpAddr,
-    /// Who it is.
+    /// The client's identity.
     pub session: Arc<ClientSession>,
-    /// What it was allowed last.
     pub authorization_cache: Arc<AuthorizationCache>,
-    /// Its batches that were refused for the moment.
+    /// The client's batches that recently failed with a transient error.
     pub pipelined_errors: Arc<PipelinedErrors>,
 }
 
-/// Around one request.
+/// The context of one request.
 #[derive(Clone)]
 pub struct RequestContext {
-    /// The node that answers.
     pub node: Arc<Node>,
-    /// The image that the whole answer is made from (R5.53).
+    /// The metadata image for the whole response (R5.53).
     pub image: Arc<Image>,
-    /// Who else is in the answer.
+    /// The cluster ID and ACL offset published with `image`.
     published: Arc<PublishedMetadata>,
-    /// Name of the listener that the request came in on; addresses in answers are of the same.
+    /// The listener that received the request. Responses list addresses of the same listener.
     pub listener: Arc<str>,
-    /// What the client calls itself.
     pub client_id: Option<Arc<str>>,
-    /// Where it is.
     pub client_host: IpAddr,
-    /// Who it is.
+    /// The client's identity.
     pub peer: Arc<Peer>,
-    /// What the client was allowed last.
     pub authorization_cache: Arc<AuthorizationCache>,
-    /// Its batches that were refused for the moment.
+    /// The client's batches that recently failed with a transient error.
     pub pipelined_errors: Arc<PipelinedErrors>,
-    /// The version asked in.
+    /// The request's API version.
     pub version: ApiVersion,
-    /// What it is charged.
+    /// Charges the request to the client's quotas.
     pub meter: QuotaMeter,
 }
 
 impl RequestContext {
-    /// A request of a client, to be answered from the newest image.
+    /// Creates a context with the latest metadata image.
     pub fn new(
         node: &Arc<Node>,
         client: &ConnectionContext,
@@ -83,7 +78,7 @@ impl RequestContext {
         }
     }
 
-    /// The same call with the newest image.
+    /// Returns this context with the latest metadata image.
     pub fn with_latest_image(self) -> RequestContext {
         let published = self.node.published.load_full();
         RequestContext {
@@ -93,7 +88,7 @@ impl RequestContext {
         }
     }
 
-    /// What decisions on this client's rights come from.
+    /// Returns the inputs that this client's cached authorizations depend on.
     pub fn cache_version(&self) -> CacheVersion {
         CacheVersion {
             acls_offset: self.published.acls_offset,
@@ -101,12 +96,12 @@ impl RequestContext {
         }
     }
 
-    /// The cluster's id.
+    /// Returns the cluster ID.
     pub fn cluster_id(&self) -> &str {
         &self.published.cluster_id
     }
 
-    /// Who asks, for the provenance of what a controller decides.
+    /// Returns the caller identity that the controller records with its decision.
     pub fn caller(&self) -> v1::Caller {
         v1::Caller {
             principal: self.peer.principal.to_string(),
@@ -116,13 +111,13 @@ impl RequestContext {
         }
     }
 
-    /// Whether no broker is alive that the client could reach.
+    /// Returns true if no unfenced broker has the client's listener.
     pub fn has_no_live_brokers<R>(&self, _request: &R) -> bool {
         let reached = |broker: &Arc<Broker>| !broker.fenced && broker.endpoint(&self.listener).is_some();
         !self.image.brokers.values().any(reached)
     }
 
-    /// A broker that is alive, as the node to send admin requests to; −1 when there is none.
+    /// Returns a random unfenced broker for clients to send admin requests to, or −1 if there is none.
     pub fn any_live_broker(&self) -> i32 {
         let alive = |(_, broker): &(&BrokerId, &Arc<Broker>)| !broker.fenced;
         let count = self.image.brokers.iter().filter(alive).count();
@@ -134,8 +129,8 @@ impl RequestContext {
     }
 }
 
-/// Knows the shape in which an API reports that a whole request failed.
+/// Builds an API's response for a request that failed as a whole.
 pub trait ErrorResponse: Request {
-    /// The response that says `code` wherever the API has a place for it; nothing when no answer is expected.
+    /// Returns a response with `code` in every error field, or `None` if the request expects no response.
     fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<Self::Response>;
 }

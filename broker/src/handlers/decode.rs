@@ -1,6 +1,6 @@
-//! How a handler is started: its request is decoded, and a panic becomes an answer in the API's own shape.
+//! Starts a handler: decodes the request, and turns a panic into the API's own error response.
 //!
-//! Must not: let a panic of one handler reach another connection.
+//! Must not: let a handler's panic affect another connection.
 
 use std::future::Future;
 use std::panic::AssertUnwindSafe;
@@ -13,18 +13,15 @@ use super::context::{ErrorResponse, RequestContext};
 use super::response::{HandlerResult, HandlerState, HandlerStep, PendingStep, in_flight, respond_throttled};
 use crate::errors;
 
-/// A request that no handler has seen yet.
+/// A request whose body is not decoded yet.
 pub struct RawRequest {
-    /// What surrounds it.
     pub ctx: RequestContext,
-    /// Its header.
     pub header: RequestHeader,
-    /// The rest of its frame.
     pub body: Reader,
 }
 
 impl RawRequest {
-    /// For a handler that answers at once.
+    /// Runs a handler that responds immediately.
     pub fn run_sync<R: ErrorResponse + 'static>(
         self,
         handler: fn(&RequestContext, &R) -> R::Response,
@@ -35,9 +32,9 @@ impl RawRequest {
         })
     }
 
-    /// For a handler that answers at once, except where the connection is to be closed instead. So it is where an answer that
-    /// tells where brokers are would name nobody, as in a broker that leaves as the last one: clients take an empty answer for
-    /// the state of the cluster and forget every address, but without one they try their others.
+    /// Runs a handler that responds immediately, unless `should_close` says to close the connection. This is for
+    /// responses that would list no brokers, as on the last broker to shut down. Clients take an empty list as the
+    /// cluster's state and forget every address, whereas after a disconnect they try their other addresses.
     pub fn run_sync_or_close<R: ErrorResponse + 'static>(
         self,
         should_close: fn(&RequestContext, &R) -> bool,
@@ -51,7 +48,7 @@ impl RawRequest {
         })
     }
 
-    /// For a handler that has to wait for others.
+    /// Runs an asynchronous handler.
     pub fn run_async<R, F>(self, handler: fn(RequestContext, R) -> F) -> HandlerState
     where
         R: ErrorResponse + Send + 'static,
@@ -66,7 +63,7 @@ impl RawRequest {
         })
     }
 
-    /// For a handler that has to wait for others, except where the connection is to be closed instead.
+    /// Runs an asynchronous handler, unless `should_close` says to close the connection.
     pub fn run_async_or_close<R, F>(
         self,
         should_close: fn(&R) -> bool,
@@ -86,7 +83,7 @@ impl RawRequest {
         })
     }
 
-    /// For a handler that reports by itself how far it is.
+    /// Runs a handler that reports its own progress.
     pub fn dispatch<R: ErrorResponse + 'static>(
         self,
         start: impl FnOnce(RequestContext, RequestHeader, R) -> HandlerState,
@@ -131,7 +128,7 @@ impl RawRequest {
     }
 }
 
-/// The answer of a handler that panicked.
+/// Builds the response for a handler that panicked.
 fn panic_response<R: ErrorResponse>(
     ctx: &RequestContext,
     header: &RequestHeader,

@@ -1,20 +1,22 @@
-//! One file per API: typed request in, typed response out. This file only finds the handler.
+//! Request handlers, one file per API: typed request in, typed response out. This file only dispatches.
 //!
-//! A handler stands in the room of its subject, and has a line in [`HANDLERS`]:
+//! Each handler is in the module for its subject and has a line in [`HANDLERS`]:
 //!
-//! | Room | Subject |
+//! | Module | Subject |
 //! |---|---|
-//! | `records` | what is written to partitions and read from them |
-//! | `topics` | topics, their partitions, and who leads those |
-//! | `groups` | groups of every kind: coordinators, members, offsets |
-//! | `transactions` | ids of producers, and what they write together |
-//! | `configs` | configured resources |
-//! | `cluster` | what is served, brokers, controllers, disks |
-//! | `login` | what is left of logins: they come before all of this |
-//! | `access` | who may do what, and how much: rules, quotas, credentials |
+//! | `records` | writing to and reading from partitions |
+//! | `topics` | topics, partitions and leaders |
+//! | `groups` | all group types: coordinators, members, offsets |
+//! | `transactions` | producer IDs and transactions |
+//! | `configs` | config resources |
+//! | `cluster` | API versions, brokers, controllers, log directories |
+//! | `sasl` | SASL requests outside an exchange; authentication itself precedes the handlers |
+//! | `security` | ACLs, quotas, credentials |
 //!
-//! What every room may use stands beside this file: `call` and `answer` (around a request), `rights` (what a client may do),
-//! `partitions`, `topic_names`, `operations`. What one room shares is a file in it. Must not: decide what an API answers.
+//! Helpers for all modules are next to this file: `context`, `response`, `authorize`, `partitions`, `topic_names` and
+//! `authorized_operations`. Helpers for one module are in that module.
+//!
+//! Must not: decide what an API returns.
 
 mod authorization_cache;
 mod authorize;
@@ -72,10 +74,10 @@ use self::transactions::{
 use crate::node::Node;
 use crate::quotas::QuotaMeter;
 
-/// How a request gets to its handler.
+/// The entry point of a handler.
 type HandlerFn = fn(RawRequest) -> HandlerState;
 
-/// The APIs with a handler, by key: what ApiVersions advertises.
+/// The APIs with a handler, in key order. ApiVersions advertises these.
 #[rustfmt::skip] // One line each.
 const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::Produce, |asked| asked.dispatch(produce::start)),
@@ -140,13 +142,13 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::UnregisterController, |asked| asked.run_async(voters::unregister)),
 ];
 
-/// The keys of what is served, in their order.
+/// Returns the keys of the supported APIs in order.
 fn supported_apis() -> impl Iterator<Item = ApiKey> {
     HANDLERS.iter().map(|(api, _)| *api)
 }
 
-/// Answers somebody who cannot be served where he is: ApiVersions names nothing but itself, and everything else ends the
-/// connection.
+/// Responds to a client that this listener cannot serve: ApiVersions lists only itself, and any other request closes
+/// the connection.
 pub fn respond_unsupported(header: &RequestHeader) -> HandlerResult {
     let version = header.api_version;
     if header.api_key != ApiKey::ApiVersions {
@@ -162,7 +164,7 @@ pub fn respond_unsupported(header: &RequestHeader) -> HandlerResult {
     }
 }
 
-/// Whether the answer may be as long as the cluster is large, however short the request.
+/// Returns true if the response can grow with the cluster's size, however small the request.
 pub fn has_large_response(api: ApiKey) -> bool {
     matches!(
         api,
@@ -184,7 +186,7 @@ pub fn has_large_response(api: ApiKey) -> bool {
     )
 }
 
-/// Starts to answer one request.
+/// Starts handling one request.
 pub fn start(
     node: &Arc<Node>,
     client: &ConnectionContext,

@@ -1,23 +1,23 @@
-//! What several handlers say of partitions, from one image: who leads, as seen from a listener, and who cannot serve.
+//! Partition facts that several handlers report, from one image: the leader as seen from a listener, and the offline
+//! replicas.
 //!
-//! Must not: differ by API; what does is in the handler.
+//! Must not: differ by API; API-specific logic belongs in the handler.
 
 use ids::{BrokerId, PartitionIndex};
 use metadata::image::{Image, Partition, Topic};
 use wire::ErrorCode;
 
-/// Where the leader of a partition can be reached from a listener.
+/// The availability of a partition's leader on a listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeaderStatus {
-    /// There.
     Available(BrokerId),
-    /// Nobody leads, or the leader is not registered (R5.55).
+    /// The partition has no leader, or the leader is not registered (R5.55).
     NoLeader,
-    /// It has no endpoint under that listener.
+    /// The leader has no endpoint for the listener.
     Unreachable(BrokerId),
 }
 
-/// Who leads a partition, as seen from a listener.
+/// Returns a partition's leader as seen from a listener.
 pub fn leader_status(image: &Image, listener: &str, partition: &Partition) -> LeaderStatus {
     let Some(leader) = partition.leader else {
         return LeaderStatus::NoLeader;
@@ -29,7 +29,7 @@ pub fn leader_status(image: &Image, listener: &str, partition: &Partition) -> Le
     }
 }
 
-/// The replicas that cannot serve: unregistered, fenced, without this listener, or with their directory gone (R5.55).
+/// Returns the replicas that are unregistered, fenced, without this listener, or in an offline log directory (R5.55).
 pub fn offline_replicas(image: &Image, listener: &str, partition: &Partition) -> Vec<i32> {
     partition
         .replicas
@@ -45,17 +45,17 @@ pub fn offline_replicas(image: &Image, listener: &str, partition: &Partition) ->
         .collect()
 }
 
-/// Ids as the wire has them.
+/// Converts broker IDs for the wire.
 pub fn broker_ids(brokers: &[BrokerId]) -> Vec<i32> {
     brokers.iter().map(|broker| broker.0).collect()
 }
 
-/// A partition of a topic by the number in a request.
+/// Looks up a partition by the index in a request.
 pub fn by_index(topic: &Topic, index: i32) -> Option<&Partition> {
     topic.partitions.get(&PartitionIndex(index)).map(AsRef::as_ref)
 }
 
-/// The code for a leader that a client cannot be sent to.
+/// Returns the error code for a leader status.
 pub fn code_for_leader_status(
     leadership: LeaderStatus,
     supports_listener_error: SupportsListenerNotFound,
@@ -67,11 +67,9 @@ pub fn code_for_leader_status(
     }
 }
 
-/// Whether the version of a request knows LISTENER_NOT_FOUND (Metadata from 6 on).
+/// States whether the request version supports LISTENER_NOT_FOUND (Metadata from version 6).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SupportsListenerNotFound {
-    /// It does.
     Yes,
-    /// It does not.
     No,
 }

@@ -1,9 +1,9 @@
-//! Batches of a connection that were refused for the moment. Those that were sent behind one find a gap in their sequences,
-//! which is not their producer's fault: they are refused as it was.
+//! Remembers a connection's batches that failed with a transient error. Batches pipelined behind one hit a sequence gap
+//! that is not the producer's fault, so they get the same transient error.
 //!
-//! Told of the gap, librdkafka takes a new epoch, and nothing recognises what it then repeats, in any partition.
+//! On a sequence gap librdkafka bumps its epoch, and its retries are then no longer deduplicated in any partition.
 //!
-//! Must not: hide a gap for good. The same batch is told the truth when it comes again.
+//! Must not: hide a gap permanently. A retry of the same batch gets the real error.
 
 use std::collections::VecDeque;
 
@@ -11,10 +11,10 @@ use parking_lot::Mutex;
 use wire::ErrorCode;
 use wire::batch::BatchHeader;
 
-/// How many are remembered; the batch behind one comes within moments.
+/// The maximum number of entries. A pipelined batch arrives within moments.
 const ENTRIES_MAX: usize = 1024;
 
-/// Refusals that end by themselves.
+/// Errors that clear without intervention.
 const TRANSIENT_ERRORS: [ErrorCode; 5] = [
     ErrorCode::CONCURRENT_TRANSACTIONS,
     ErrorCode::NOT_LEADER_OR_FOLLOWER,
@@ -23,15 +23,16 @@ const TRANSIENT_ERRORS: [ErrorCode; 5] = [
     ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
 ];
 
-/// Partition, producer, epoch, sequence. Where two topics agree in all of them, a gap is told one attempt later.
+/// Partition index, producer ID, epoch and sequence. If two topics collide on all four, a gap is reported one attempt
+/// later.
 type BatchKey = (i32, i64, i16, i32);
 
-/// Where the batch behind each begins, and the code.
+/// The key of the batch that follows each failed batch, with the error code.
 #[derive(Debug, Default)]
 pub struct PipelinedErrors(Mutex<VecDeque<(BatchKey, ErrorCode)>>);
 
 impl PipelinedErrors {
-    /// The code to answer for a batch that came to `code`.
+    /// Returns the code to send for a batch whose result was `code`.
     pub fn resolve_error(&self, partition: i32, batch: &BatchHeader, mut code: ErrorCode) -> ErrorCode {
         let key = |sequence| (partition, batch.producer_id, batch.producer_epoch, sequence);
         if code == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER {

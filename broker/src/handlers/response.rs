@@ -1,4 +1,4 @@
-//! What becomes of a request: an answer at once, or reports that are still to come.
+//! The results of a handler: an immediate response, or pending progress reports.
 //!
 //! Must not: know an API.
 
@@ -14,46 +14,43 @@ use wire::{ApiVersion, Message, RequestHeader, frame};
 use crate::net::response::Response;
 use crate::quotas::QuotaMeter;
 
-/// What becomes of a request.
+/// The final result of a request.
 pub enum HandlerResult {
-    /// To be sent.
     Send(Response),
     /// Nothing is sent: acks=0.
     NoResponse,
-    /// The connection must be closed, after earlier answers are sent.
+    /// Close the connection after earlier responses are sent.
     Close,
 }
 
-/// Something that a request at work reports.
+/// A progress report from a running request.
 pub enum HandlerStep {
-    /// Everything that it appends is appended or refused (Produce only).
+    /// Every batch is appended or rejected (Produce only).
     Appended,
-    /// It ended.
     Completed(HandlerResult),
 }
 
-/// A report that is still to come.
+/// A pending progress report.
 pub type PendingStep<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// How far a request is when its handler returns.
+/// The state of a request when its handler returns.
 pub enum HandlerState {
-    /// It ended.
     Completed(HandlerResult),
-    /// Everything that it appends is appended or refused, and its end will come (Produce only).
+    /// Every batch is appended or rejected, and completion is pending (Produce only).
     Appended(PendingStep<HandlerStep>),
-    /// These reports will come, one of them its end.
+    /// These reports are pending; one of them is the completion.
     InFlight(SmallVec<[PendingStep<HandlerStep>; 2]>),
 }
 
-/// A request whose only report is its end.
+/// Wraps a future whose only report is the completion.
 pub fn in_flight(future: impl Future<Output = HandlerResult> + Send + 'static) -> HandlerState {
     HandlerState::InFlight(smallvec![
         Box::pin(future.map(HandlerStep::Completed)) as PendingStep<HandlerStep>
     ])
 }
 
-/// A response without records that says for how long its client is to wait: because of what he took here, or as the handler found
-/// out elsewhere.
+/// Encodes a response without records and sets its throttle time to the larger of this broker's quota throttle and the
+/// value that the handler set.
 pub fn respond_throttled<M: Message>(
     header: &RequestHeader,
     version: ApiVersion,
@@ -71,12 +68,12 @@ pub fn respond_throttled<M: Message>(
     }
 }
 
-/// As clients are told a time to wait: less than a millisecond is one, or they would come too early.
+/// Converts a throttle time to milliseconds, rounding up so that clients do not return too early.
 pub fn throttle_time_ms(throttle: Duration) -> i32 {
     i32::try_from(throttle.as_nanos().div_ceil(1_000_000)).unwrap_or(i32::MAX)
 }
 
-/// A response without records.
+/// Encodes a response without records.
 pub fn respond<M: Message>(header: &RequestHeader, version: ApiVersion, response: &M) -> HandlerResult {
     match frame::response(header.api_key, version, header.correlation_id, response) {
         Ok(encoded) => HandlerResult::Send(Response::new(encoded)),

@@ -1,4 +1,4 @@
-//! Who is at the other end of a connection, and until when. Whoever logs in again on an open one gets another.
+//! A connection's identity and its expiry. Re-authentication replaces the session.
 //!
 //! Must not: know a mechanism.
 
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use broker_core::sasl::SaslSession;
 use tls::Peer;
 
-/// What holds from one login to the next.
+/// The identity of a connection until its next authentication.
 #[derive(Debug)]
 pub struct ClientSession {
     peer: Arc<Peer>,
@@ -15,7 +15,7 @@ pub struct ClientSession {
 }
 
 impl ClientSession {
-    /// Of somebody who is known, and need not log in.
+    /// Creates a session for a client that needs no SASL authentication.
     pub fn new(peer: Peer) -> ClientSession {
         ClientSession {
             peer: Arc::new(peer),
@@ -23,7 +23,7 @@ impl ClientSession {
         }
     }
 
-    /// Of somebody who has logged in.
+    /// Creates a session for a client that authenticated with SASL.
     pub fn authenticated(peer: Peer, sasl_session: SaslSession) -> ClientSession {
         ClientSession {
             peer: Arc::new(peer),
@@ -31,12 +31,12 @@ impl ClientSession {
         }
     }
 
-    /// Who it is.
+    /// Returns the client's identity.
     pub fn peer(&self) -> Arc<Peer> {
         Arc::clone(&self.peer)
     }
 
-    /// What his login left behind, where he needed one.
+    /// Returns the SASL session, if the client authenticated with SASL.
     pub fn sasl_session(&self) -> Option<&SaslSession> {
         self.sasl_session.as_ref()
     }

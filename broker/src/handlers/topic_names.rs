@@ -1,4 +1,4 @@
-//! Names of topics: which there may be, and which are the cluster's own (A-28).
+//! Topic name validation, and the names of internal topics (A-28).
 //!
 //! Must not: know whether a topic exists.
 
@@ -8,12 +8,12 @@ const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__sha
 /// Longest topic name in bytes.
 const NAME_BYTES_MAX: usize = 249;
 
-/// Whether a topic belongs to the cluster itself.
+/// Returns true for an internal topic.
 pub fn is_internal(name: &str) -> bool {
     INTERNAL.contains(&name)
 }
 
-/// Whether a topic may have this name (A-28).
+/// Returns true for a valid topic name (A-28).
 pub fn is_valid(name: &str) -> bool {
     let legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
     !name.is_empty() && name.len() <= NAME_BYTES_MAX && name != "." && name != ".." && name.bytes().all(legal)

@@ -1,4 +1,4 @@
-//! Tells the controller in which directory logs lie that it takes to lie in another (R3.81), until the metadata say so.
+//! Reports logs that are not in their assigned directory to the controller (R3.81), until the metadata reflects it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,13 +8,12 @@ use tracing::debug;
 
 use crate::node::Node;
 
-/// Replicas in one request.
 const REPLICAS_PER_REQUEST: usize = 2_000;
 const TIMEOUT_MS: i32 = 5_000;
-/// Before it is tried again. A controller of an earlier release never takes it.
+/// The retry backoff. A controller of an earlier release never accepts the request.
 const RETRY_BACKOFF: Duration = Duration::from_secs(5);
 
-/// Runs for as long as it is polled.
+/// Reports assignments for as long as the future is polled.
 pub async fn run(node: Arc<Node>) {
     loop {
         let misplaced = node.dirs.misplaced(&node.published.load().image, node.id);

@@ -1,6 +1,8 @@
-//! Moves logs between the log directories of this broker, one after the other (AlterReplicaLogDirs, L-1).
+//! Moves logs between this broker's log directories, one at a time (AlterReplicaLogDirs, L-1).
 //!
-//! A move is its `-future` directory: one that a start finds is begun again. Must not: wait for a disk on a network worker.
+//! A move's only persistent state is its `-future` directory; startup restarts any move that it finds.
+//!
+//! Must not: wait for a disk on a network thread.
 
 pub mod directory_assignment;
 
@@ -21,17 +23,18 @@ use crate::storage::event::Event;
 use crate::storage::moves::{FinishMove, LogMove};
 use crate::storage::partition_handle::PartitionHandle;
 
-/// Bounds of what is copied at a time; between them it is what the throttle allows in [`THROTTLE_CHECK_INTERVAL`].
+/// The minimum and maximum chunk size. Within these bounds, a chunk is what the throttle allows in
+/// [`THROTTLE_CHECK_INTERVAL`].
 const CHUNK_BYTES: (u64, u64) = (4 << 10, 1 << 20);
-/// How soon a move that is held back notices another throttle, or that it is called off.
+/// The interval at which a throttled move checks for a new rate or cancellation.
 const THROTTLE_CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// A move that takes longer says so often how far it is.
+/// The interval between progress messages during a long move.
 const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Has a log moved to `to`; where it lies there, a move elsewhere is called off. Asks the disk.
+/// Starts moving a log to `to`. If the log is already there, cancels any move elsewhere. Blocks on the disk.
 ///
 /// # Errors
-/// Faults of that disk.
+/// Disk errors in the destination.
 pub fn start_move(node: &Node, handle: &PartitionHandle, to: DirIndex) -> Result<(), LogFault> {
     if handle.dir() == to {
         node.moves.set(handle.id, None);
@@ -51,10 +54,10 @@ pub fn start_move(node: &Node, handle: &PartitionHandle, to: DirIndex) -> Result
     Ok(())
 }
 
-/// Carries out moves for as long as it is polled.
+/// Runs moves for as long as the future is polled.
 pub async fn run(node: Arc<Node>) {
     let mut visible = node.applied_offset();
-    // The logs are open then.
+    // The logs are open once the first metadata is applied.
     let _ = visible.wait_for(|offset| 0 < offset.0).await;
     run_blocking(&node, resume).await;
     loop {
@@ -79,7 +82,7 @@ pub async fn run(node: Arc<Node>) {
             abort_move(&node, handle, &log_move, &fault);
         }
         node.moves.finish(id, &log_move);
-        // Beside a directory that has failed, the copy may be all that is left of the log: the next start sees to it.
+        // If the source directory failed, the copy may be all that is left. The next start handles it.
         if handle.is_none_or(|handle| !node.dirs.is_offline(handle.dir())) {
             node.moves.abandon(log_move.to, log_move.future_dir.path);
         }
@@ -97,12 +100,12 @@ async fn run_blocking<T: Send + 'static>(
     {
         Ok(done) => done,
         Err(Ok(panic)) => std::panic::resume_unwind(panic),
-        // The process is ending.
+        // The process is exiting.
         Err(Err(_)) => std::future::pending().await,
     }
 }
 
-/// Begins again what an earlier process, or Apache Kafka, was moving.
+/// Restarts the moves that an earlier process, or Apache Kafka, left unfinished.
 fn resume(node: &Node) {
     let handle = node.partitions.all();
     for (dir, copy, topic) in node.dirs.unfinished_moves() {
@@ -111,7 +114,7 @@ fn resume(node: &Node) {
         };
         match handle.iter().find(matches_copy) {
             Some(handle) => start_move_or_report(node, handle, dir),
-            // It may be all that is left of some log.
+            // Keep it: it may be the only copy of a log.
             None if topic.is_some() => continue,
             None => {}
         }
@@ -197,7 +200,7 @@ fn is_still_requested(node: &Node, handle: &Arc<PartitionHandle>, log_move: &Log
     is_hosted && handle.dir() != log_move.to && node.moves.update_progress(handle.id, log_move)
 }
 
-/// `replica.alter.log.dirs.io.max.bytes.per.second`.
+/// Returns `replica.alter.log.dirs.io.max.bytes.per.second`.
 fn throttle_rate(node: &Node) -> u64 {
     let image = &node.published.load().image;
     let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
@@ -216,13 +219,13 @@ fn throttle_rate(node: &Node) -> u64 {
         .unwrap_or(u64::MAX)
 }
 
-/// Waits as long as the last step takes at the rate that is allowed.
+/// Sleeps for the time that the last chunk takes at the allowed rate.
 async fn throttle(node: &Node, handle: &Arc<PartitionHandle>, log_move: &LogMove) {
     let mut debt_bytes = log_move.progress.step_bytes as f64;
     while 0.0 < debt_bytes && is_still_requested(node, handle, log_move) {
         let rate = throttle_rate(node) as f64;
         let wait = (debt_bytes / rate).min(THROTTLE_CHECK_INTERVAL.as_secs_f64());
-        // No timer is so short.
+        // Below the timer resolution.
         if wait < 1e-4 {
             return;
         }
@@ -232,7 +235,7 @@ async fn throttle(node: &Node, handle: &Arc<PartitionHandle>, log_move: &LogMove
 }
 
 fn abort_move(node: &Node, handle: &Arc<PartitionHandle>, log_move: &LogMove, fault: &LogFault) {
-    // A log that was deleted meanwhile has lost its files, and the disk is well.
+    // If the log was deleted meanwhile, its files are gone and the disk is healthy.
     if !is_still_requested(node, handle, log_move) || !node.dirs.owns_name(&handle.name, handle.id.topic) {
         return;
     }

@@ -1,31 +1,29 @@
-//! Logins at one listener.
+//! SASL authentication metrics of one listener.
 //!
-//! Must not: know who logs in.
+//! Must not: know who authenticates.
 
 use observe::{Counter, Metrics};
 
-/// How logins went.
+/// The authentication counters of one listener.
 #[derive(Clone)]
 pub struct AuthenticationMetrics {
-    /// Of those who came.
+    /// Initial authentications.
     pub authentication: AuthCounters,
-    /// Of those who were in, and logged in again on the same connection.
+    /// Re-authentications on an open connection.
     pub reauthentication: AuthCounters,
-    /// Connections that ended because their login had.
+    /// Connections closed because their SASL session expired.
     pub expired: Counter,
 }
 
-/// Those that succeeded and those that did not.
+/// Success and failure counters.
 #[derive(Clone)]
 pub struct AuthCounters {
-    /// Somebody was in.
     pub successful: Counter,
-    /// Somebody was turned away.
     pub failed: Counter,
 }
 
 impl AuthenticationMetrics {
-    /// None yet. Each listener is asked for once.
+    /// Registers the counters. Call it once per listener.
     pub fn new(metrics: &Metrics, listener: &str) -> AuthenticationMetrics {
         let counter = |name: &str, help: &str| {
             let name = format!("kafka_server_socket_server_metrics_{name}_total");

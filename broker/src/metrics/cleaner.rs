@@ -1,4 +1,4 @@
-//! What the log cleaner counts.
+//! Log cleaner metrics.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use observe::{Collected, Counter, Metrics};
 use parking_lot::Mutex;
 use partition_log::CleanerStats;
 
-/// The counts of the cleaner.
+/// The log cleaner's counters and gauges.
 pub struct CleanerMetrics {
     /// Bytes read and written.
     pub io: Counter,
@@ -19,7 +19,7 @@ pub struct CleanerMetrics {
     last: Arc<Mutex<LastRun>>,
 }
 
-/// The last look at the logs, and the last cleaning.
+/// The last scan of the logs and the last compaction pass.
 struct LastRun {
     scanned_at: Moment,
     dirtiest_ppm: u32,
@@ -54,13 +54,13 @@ impl CleanerMetrics {
         }
     }
 
-    /// The cleaner has looked for logs to clean.
+    /// Records a scan for logs to compact.
     pub fn record_scan(&self, dirtiest_ppm: u32, overdue_ms: u64) {
         let mut last = self.last.lock();
         (last.scanned_at, last.dirtiest_ppm, last.overdue_ms) = (self.clock.now(), dirtiest_ppm, overdue_ms);
     }
 
-    /// It has cleaned one.
+    /// Records a completed compaction pass.
     pub fn record_cleaning(&self, cleaned: &CleanerStats, elapsed: Duration) {
         self.removed
             .inc_by(cleaned.before_bytes.saturating_sub(cleaned.after_bytes));

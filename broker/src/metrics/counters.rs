@@ -1,6 +1,6 @@
-//! Everything that this broker counts, in one place that whoever counts holds.
+//! All of the broker's counters, in one shared struct.
 //!
-//! Must not: look at the state of the node; `gauges` does.
+//! Must not: read the node's state; `gauges` does.
 
 use std::sync::Arc;
 
@@ -14,49 +14,43 @@ use super::requests::RequestMetrics;
 use super::traffic::BrokerTopicStats;
 use super::transactions::TransactionMetrics;
 
-/// Everything that is counted.
+/// The broker's counters and histograms.
 pub struct BrokerMetrics {
-    /// By name, for the endpoint.
+    /// The registry that the metrics endpoint serves.
     pub metrics: Metrics,
-    /// For what takes its time.
+    /// The clock for measuring durations.
     pub clock: Arc<dyn Clock>,
-    /// Requests and their times.
     pub requests: RequestMetrics,
-    /// Requests that wait.
+    /// Waiting requests.
     pub purgatory: PurgatoryMetrics,
-    /// What the lanes do of their time.
+    /// The busy time of the lanes.
     pub lanes: BusyTime,
-    /// Records and bytes, in all and by topic.
+    /// Records and bytes, in total and by topic.
     pub traffic: Arc<BrokerTopicStats>,
-    /// Changes of in-sync sets that this broker, as a leader, brought about.
+    /// ISR changes that this broker proposed as leader.
     pub isr: IsrMetrics,
-    /// How long it took to make a log durable.
+    /// Log fsync times.
     pub syncs: Arc<LatencyHistogram>,
-    /// The work of the log cleaner.
     pub cleaner: CleanerMetrics,
-    /// Transactions, and how they ended.
     pub transactions: TransactionMetrics,
     /// Connections accepted so far.
     pub connections: Counter,
-    /// Connections that were not let in.
     pub rejected_connections: RejectedConnections,
-    /// What clients asked for and may not do.
+    /// Authorization denials.
     pub denials: DenialLog,
-    /// Times at which the controller fenced this broker.
+    /// The number of times the controller fenced this broker.
     pub fenced: Counter,
-    /// Committed records that were cut off after an unclean election.
+    /// Committed records truncated after an unclean leader election.
     pub committed_truncated: Counter,
-    /// Committed offsets whose time was over.
+    /// Committed offsets that expired.
     pub offset_expirations: Counter,
 }
 
-/// Changes of in-sync sets.
+/// ISR change counters.
 pub struct IsrMetrics {
-    /// Sets that shrank.
     pub shrinks: Counter,
-    /// Sets that grew.
     pub expands: Counter,
-    /// Proposals that the controller refused.
+    /// Proposals that the controller rejected.
     pub failed: Counter,
 }
 
@@ -67,7 +61,7 @@ impl std::fmt::Debug for BrokerMetrics {
 }
 
 impl BrokerMetrics {
-    /// Nothing is counted yet.
+    /// Registers all metrics, starting at zero.
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>) -> Arc<BrokerMetrics> {
         let metrics = Metrics::new(Arc::clone(&clock));

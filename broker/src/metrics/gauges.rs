@@ -1,4 +1,4 @@
-//! What is found out of the state of the node when somebody looks: partitions, leaders, in-sync sets.
+//! Gauges computed from the node's state at scrape time: partitions, leaders and ISRs.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -15,10 +15,11 @@ use crate::node::Node;
 use crate::storage::partition_handle::PartitionHandle;
 
 const LAST_APPLIED: &str = "kafka_server_brokermetadatametrics_last_applied_record_offset";
-/// By so much a transaction is over the longest timeout when no coordinator can be thought to end it (T-11).
+/// A transaction is late, and no coordinator is expected to end it, once it exceeds the maximum timeout by this much
+/// (T-11).
 const LATE_AFTER_MS: i64 = 5 * 60 * 1000;
 
-/// Of all partitions here.
+/// Totals over all local replicas.
 #[derive(Default)]
 struct ReplicaCounts {
     total: usize,
@@ -34,7 +35,7 @@ struct ReplicaCounts {
 }
 
 impl ReplicaCounts {
-    /// A transaction is late that held readers up before `late_before_ms`.
+    /// Adds one replica. A transaction is late if it has blocked the last stable offset since before `late_before_ms`.
     fn count(&mut self, handle: &PartitionHandle, late_before_ms: i64) {
         let snapshot = handle.snapshot.load();
         let state = &snapshot.assignment.state;
@@ -116,7 +117,7 @@ impl ReplicaCounts {
     }
 }
 
-/// Shows the state of a node for as long as it lives. Must be called inside the runtime that serves its connections.
+/// Registers the gauges of a node for its lifetime. Must be called inside the runtime that serves its connections.
 pub fn register_gauges(metrics: &Metrics, node: &Arc<Node>) {
     register_idle_gauges(metrics, node);
     metrics.add_alias(
@@ -131,13 +132,13 @@ pub fn register_gauges(metrics: &Metrics, node: &Arc<Node>) {
     });
 }
 
-/// Connections are served by the threads of the runtime, what they ask of logs by the lanes: as in Kafka network
-/// threads stand before request handlers.
+/// Registers the idle gauges. The runtime's threads correspond to Kafka's network threads, and the lanes to its request
+/// handlers.
 fn register_idle_gauges(metrics: &Metrics, node: &Arc<Node>) {
     let (clock, counters) = (Arc::clone(&node.clock), Arc::clone(&node.metrics));
     let runtime = Handle::current().metrics();
     let shares = Mutex::new((IdleRatio::new(clock.now()), IdleRatio::new(clock.now())));
-    // The counts hold what gathers them: they must not be held in turn.
+    // A weak reference, because the counters own this collector.
     let counters = Arc::downgrade(&counters);
     metrics.register_collector(move |collected| {
         let Some(counters) = counters.upgrade() else {
@@ -158,7 +159,7 @@ fn register_idle_gauges(metrics: &Metrics, node: &Arc<Node>) {
     });
 }
 
-/// The threads of a runtime, and how long they have all been at work.
+/// Returns the runtime's thread count and total busy time.
 fn busy_time(runtime: &RuntimeMetrics) -> (usize, Duration) {
     let threads = runtime.num_workers();
     let busy = (0..threads).map(|thread| runtime.worker_total_busy_duration(thread));
@@ -213,7 +214,7 @@ fn collect(node: &Node, collected: &mut Collected) {
     );
 }
 
-/// Asks the disks.
+/// Collects the log directory gauges. Blocks on the disks.
 fn collect_log_dirs(node: &Node, collected: &mut Collected) {
     collected.gauge(
         "kafka_log_logmanager_offlinelogdirectorycount",

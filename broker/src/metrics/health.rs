@@ -1,4 +1,4 @@
-//! What probes are told: whether this broker serves, whether the next one may go, and if not, why.
+//! Health probe results: whether this broker serves, whether it is safe to restart the next broker, and if not, why.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,30 +14,29 @@ use parking_lot::Mutex;
 use super::counters::BrokerMetrics;
 use crate::storage::recovery::RecoveryProgress;
 
-/// Where the broker is in its life.
+/// The broker's lifecycle state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "BrokerState")]
 pub enum HealthStatus {
-    /// Its directories are being opened.
+    /// Opening the log directories.
     Opening,
-    /// It asks for its registration.
+    /// Waiting for the controller to accept the registration.
     Registering,
-    /// It reads the metadata and recovers its logs.
+    /// Loading the metadata and recovering the logs.
     Recovering,
-    /// The controller has not unfenced it yet.
+    /// Waiting for the controller to unfence the broker.
     Unfencing,
-    /// It serves.
     Serving,
-    /// It served, and the controller fenced it.
+    /// Fenced by the controller after it had been serving.
     Fenced,
-    /// It hands its leaderships over.
+    /// Transferring partition leadership.
     ShuttingDown,
-    /// It closes its logs.
+    /// Closing the logs.
     Closing,
 }
 
 impl HealthStatus {
-    /// Kafka's number for it, as `BrokerState` shows it.
+    /// Returns the value of Kafka's `BrokerState` metric.
     fn kafka_code(&self) -> u8 {
         match self {
             HealthStatus::Opening | HealthStatus::Registering => 1,
@@ -64,7 +63,7 @@ impl HealthStatus {
     }
 }
 
-/// The broker's own view of its health, told by those who know and read by probes.
+/// The broker's view of its own health, updated by its components and read by probes.
 #[derive(Debug)]
 pub struct Health {
     inner: Mutex<HealthState>,
@@ -73,16 +72,16 @@ pub struct Health {
 #[derive(Debug)]
 struct HealthState {
     state: HealthStatus,
-    /// Of logs that were not closed in order.
+    /// The progress of log recovery after an unclean shutdown.
     recovery: Option<Arc<RecoveryProgress>>,
-    /// Whether clients can connect; a broker is unfenced a moment before.
+    /// True once clients can connect, which is shortly after the broker is unfenced.
     is_listening: bool,
-    /// The last answer of a controller, and how long none may come before this broker counts as fenced.
+    /// The time of the last controller response, and the session timeout after which this broker counts as fenced.
     last_response: Option<(Moment, Duration)>,
-    /// This broker, and the newest metadata. None is published before it has this process's registration, so what an earlier
-    /// process was in sync with does not count.
+    /// This broker's ID and the latest image. No image is published before it contains this process's registration, so
+    /// an earlier process's ISR membership does not count.
     metadata: Option<(BrokerId, Arc<Image>)>,
-    /// Why controllers do not let this broker follow the metadata: it cannot know then what it is in sync with.
+    /// The reason the controllers reject this broker's metadata stream. The broker then cannot know its ISR membership.
     metadata_refusal: Option<String>,
 }
 
@@ -102,12 +101,12 @@ impl Default for Health {
 }
 
 impl Health {
-    /// The broker has come this far.
+    /// Sets the lifecycle state.
     pub fn set_state(&self, state: HealthStatus) {
         self.inner.lock().state = state;
     }
 
-    /// The session with the controllers is in this phase.
+    /// Sets the lifecycle state from the phase of the controller session.
     pub fn set_phase(&self, phase: &BrokerState) {
         let state = match phase {
             BrokerState::Registering { .. } => HealthStatus::Registering,
@@ -121,27 +120,27 @@ impl Health {
         self.set_state(state);
     }
 
-    /// Logs are recovered, as this tells.
+    /// Attaches the progress of log recovery.
     pub fn set_recovery(&self, progress: Arc<RecoveryProgress>) {
         self.inner.lock().recovery = Some(progress);
     }
 
-    /// Clients can connect.
+    /// Records that clients can connect.
     pub fn set_listening(&self) {
         self.inner.lock().is_listening = true;
     }
 
-    /// A controller answered; after `timeout` without another answer it will have fenced this broker.
+    /// Records a controller response. After `timeout` without another, the controller will have fenced this broker.
     pub fn record_controller_response(&self, now: Moment, timeout: Duration) {
         self.inner.lock().last_response = Some((now, timeout));
     }
 
-    /// The metadata says this now.
+    /// Stores the latest metadata image.
     pub fn set_image(&self, broker_id: BrokerId, image: Arc<Image>) {
         self.inner.lock().metadata = Some((broker_id, image));
     }
 
-    /// A controller refuses the metadata for this reason, or gives it.
+    /// Sets the reason a controller rejects the metadata stream, or clears it with `None`.
     pub fn set_metadata_refusal(&self, reason: Option<&str>) {
         self.inner.lock().metadata_refusal = reason.map(str::to_owned);
     }
@@ -179,18 +178,15 @@ impl Health {
     }
 }
 
-/// What the endpoint asks.
+/// The data source of the metrics and probe endpoint.
 pub struct BrokerMonitor {
-    /// Counts.
     pub metrics: Arc<BrokerMetrics>,
-    /// State.
     pub health: Arc<Health>,
-    /// Time.
     pub clock: Arc<dyn Clock>,
 }
 
 impl BrokerMonitor {
-    /// A broker that begins. Its state is one of its metrics.
+    /// Creates the monitor of a starting broker and registers its state gauges.
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>) -> BrokerMonitor {
         let monitor = BrokerMonitor {

@@ -1,14 +1,14 @@
-//! How much of their time the threads that serve have nothing to do.
+//! The idle ratio of the serving threads.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use ids::Moment;
 
-/// Shorter stretches than this are not judged: the next look is told what the last one was.
+/// The minimum sampling interval. An earlier sample repeats the previous ratio.
 const SAMPLE_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
-/// How long the threads of a kind have been at work.
+/// The total busy time of a group of threads.
 #[derive(Debug, Default)]
 pub struct BusyTime {
     threads: AtomicUsize,
@@ -16,25 +16,25 @@ pub struct BusyTime {
 }
 
 impl BusyTime {
-    /// One thread more does it.
+    /// Adds a thread to the group.
     pub fn add_thread(&self) {
         self.threads.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// One of them was at work for so long.
+    /// Adds busy time.
     pub fn record(&self, time: Duration) {
         let time = u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
         self.busy_ns.fetch_add(time, Ordering::Relaxed);
     }
 
-    /// How many threads do it, and for how long they have all been at work.
+    /// Returns the thread count and the total busy time.
     pub fn snapshot(&self) -> (usize, Duration) {
         let busy = Duration::from_nanos(self.busy_ns.load(Ordering::Relaxed));
         (self.threads.load(Ordering::Relaxed), busy)
     }
 }
 
-/// The idle share of some threads between two looks.
+/// The idle ratio of a group of threads between two samples.
 #[derive(Debug)]
 pub struct IdleRatio {
     sampled_at: Moment,
@@ -43,7 +43,7 @@ pub struct IdleRatio {
 }
 
 impl IdleRatio {
-    /// Nobody has worked yet.
+    /// Creates a ratio that starts fully idle.
     pub fn new(now: Moment) -> IdleRatio {
         IdleRatio {
             sampled_at: now,
@@ -52,12 +52,13 @@ impl IdleRatio {
         }
     }
 
-    /// From 0, all busy all the time, to 1, since the last look; `busy` is the time that `threads` spent at work so far.
+    /// Returns the ratio since the last sample, from 0 (always busy) to 1 (always idle). `busy` is the total busy time
+    /// of `threads` so far.
     pub fn sample(&mut self, now: Moment, (threads, busy): (usize, Duration)) -> f64 {
         let elapsed = now.since(self.sampled_at);
         if SAMPLE_INTERVAL_MIN <= elapsed && 0 < threads {
             let worked = busy.saturating_sub(self.busy).as_secs_f64();
-            // Work is counted when it is done, also what began before the last look.
+            // Clamp: work is counted when it ends, even if it began before the last sample.
             self.ratio = (1.0 - worked / (elapsed.as_secs_f64() * threads as f64)).clamp(0.0, 1.0);
             self.sampled_at = now;
             self.busy = busy;

@@ -1,10 +1,10 @@
-//! What this broker counts, under the names that Kafka's operators chart, and what probes are told.
+//! The broker's metrics, under the names that Kafka operators use, and its health probes.
 //!
 //! ```text
-//!  counts (requests, traffic, waiting, idle, logins, cleaner) ◄─ storage, net, handlers: an atomic addition on what they hold already
-//!  gauges, watched ─► the state of the node, found out when somebody looks
+//!  counters (requests, traffic, purgatory, idle, authentication, cleaner) ◄─ storage, net, handlers: one atomic add
+//!  gauges, health ─► the node's state, read at scrape time
 //! ```
-//! Must not: be asked for a decision.
+//! Must not: be used for a decision.
 
 mod authentication;
 mod cleaner;

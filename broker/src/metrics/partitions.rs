@@ -1,5 +1,5 @@
-//! Series of single partitions. There may be tens of thousands, so only those in trouble and the largest are named; the others
-//! are added up in a series without labels, and sums are right at any size.
+//! Per-partition series. There may be tens of thousands of partitions, so only unhealthy ones and the largest get
+//! labels. The rest are summed in an unlabeled series, so totals stay correct.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use observe::Collected;
 
 use crate::storage::partition_handle::PartitionHandle;
 
-/// Partitions that are shown by name.
+/// The maximum number of partitions with labeled series.
 const LABELED_PARTITIONS_MAX: usize = 200;
 
-/// The names and what they say. Who has more of an earlier one is named first.
+/// Metric names and help texts. Partitions are ranked for labels by these values, in this order.
 const SERIES: [(&str, &str); 7] = [
     (
         "kafka_cluster_partition_underminisr",
@@ -45,21 +45,21 @@ const SERIES: [(&str, &str); 7] = [
     ),
 ];
 
-/// How a partition stands, as its leader sees it.
+/// A partition's ISR status as seen by its leader.
 #[derive(Default)]
 pub struct IsrStatus {
-    /// Fewer are in sync than it has replicas; those that are on their way while it is moved are not missed.
+    /// The ISR is smaller than the replica set, not counting replicas that a reassignment is adding.
     pub is_under_replicated: bool,
-    /// Fewer than `min.insync.replicas` are.
+    /// The ISR is smaller than `min.insync.replicas`.
     pub is_under_min_isr: bool,
-    /// Exactly so many are.
+    /// The ISR size equals `min.insync.replicas`.
     pub is_at_min_isr: bool,
     replicas: usize,
     isr_size: usize,
 }
 
 impl IsrStatus {
-    /// Of a partition that this broker leads.
+    /// Computes the status of a partition that this broker leads.
     pub fn new(assignment: &ReplicaAssignment) -> IsrStatus {
         let (state, min) = (&assignment.state, assignment.min_isr.0);
         let (replicas, isr_size) = (state.replicas.len(), state.isr.len());
@@ -73,7 +73,7 @@ impl IsrStatus {
     }
 }
 
-/// In the order of [`SERIES`].
+/// Returns the values in the order of [`SERIES`].
 fn series_values(handle: &PartitionHandle) -> [u64; SERIES.len()] {
     let (snapshot, bounds) = (handle.snapshot.load(), handle.log.bounds());
     let status = match snapshot.view.serving {
@@ -95,13 +95,13 @@ fn series_values(handle: &PartitionHandle) -> [u64; SERIES.len()] {
     ]
 }
 
-/// Shows the partitions with a replica here.
+/// Collects the series of the local replicas.
 pub fn collect(handle: &[Arc<PartitionHandle>], collected: &mut Collected) {
     let mut rows: Vec<_> = handle
         .iter()
         .map(|handle| (series_values(handle), handle))
         .collect();
-    // By id among equals, so that the same are named at each look.
+    // Break ties by ID, so that every scrape labels the same partitions.
     rows.sort_unstable_by_key(|(values, handle)| (Reverse(*values), handle.id));
     let (named, others) = rows.split_at(rows.len().min(LABELED_PARTITIONS_MAX));
     for (index, (name, help)) in SERIES.into_iter().enumerate() {

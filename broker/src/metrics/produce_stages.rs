@@ -1,7 +1,9 @@
-//! The stage clock: where the time went between the first byte of a Produce and its acknowledgement.
+//! Splits the time from the first byte of a Produce to its acknowledgement into stages.
 //!
-//! Kafka's split (see [`super::requests`]) has the disk, the wait for a lane and the decoding in one number, and cannot tell where
-//! the slow ones waited. The six stages here add up to the whole time. Must not: read a clock.
+//! Kafka's split (see [`super::requests`]) combines disk time, lane queueing and decoding in one number, and cannot
+//! show where slow requests waited. The six stages here add up to the total.
+//!
+//! Must not: read a clock.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,7 +12,7 @@ use std::time::Duration;
 use ids::Moment;
 use observe::{LatencyHistogram, Metrics};
 
-/// Each is called after what is true at its end.
+/// Each stage is named after the state at its end.
 const STAGES: [&str; 6] = [
     "received",
     "parsed",
@@ -19,21 +21,21 @@ const STAGES: [&str; 6] = [
     "replicated",
     "answered",
 ];
-/// What counts as slow, in ms.
+/// The thresholds for slow requests, in milliseconds.
 const SLOW_MS: [u64; 3] = [1, 10, 100];
 
-/// What the lanes did for a Produce.
+/// The timings of a Produce's appends.
 #[derive(Clone, Copy, Debug)]
 pub struct AppendTimings {
-    /// When its batches went to them.
+    /// The time at which the batches were sent to the lanes.
     pub dispatched: Moment,
-    /// How long they were at these batches, all together.
+    /// The total time that the lanes spent on the batches.
     pub write_time: Duration,
-    /// When nothing was waited for any more.
+    /// The time at which all waits had ended.
     pub completed: Moment,
 }
 
-/// When a Produce got where.
+/// The timestamps of one Produce.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ProduceTimings {
     pub first_byte: Moment,
@@ -45,7 +47,7 @@ pub(super) struct ProduceTimings {
 }
 
 impl ProduceTimings {
-    /// In the order of [`STAGES`].
+    /// Returns the durations in the order of [`STAGES`].
     fn stages(&self) -> [Duration; STAGES.len()] {
         let AppendTimings {
             dispatched: from,
@@ -54,7 +56,7 @@ impl ProduceTimings {
         } = self.append_timings;
         let appended = self.appended.min(completed);
         let lane_time = appended.since(from);
-        // Lanes may have written at the same time.
+        // Lanes may have written concurrently.
         let write_time = write_time.min(lane_time);
         [
             self.received.since(self.first_byte),
@@ -67,10 +69,10 @@ impl ProduceTimings {
     }
 }
 
-/// All acknowledgements so far.
+/// Stage metrics over all acknowledged Produce requests.
 pub(super) struct ProduceStageMetrics {
     histograms: [Arc<LatencyHistogram>; STAGES.len()],
-    /// By the stage that took longest, then by what they were slower than.
+    /// Indexed by the longest stage, then by threshold.
     slow: Arc<[[AtomicU64; SLOW_MS.len()]; STAGES.len()]>,
 }
 

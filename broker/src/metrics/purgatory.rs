@@ -1,15 +1,15 @@
-//! How many requests wait: to be started, or for others.
+//! Gauges of requests that are queued or delayed.
 
 use observe::{Gauge, Metrics};
 
-/// The numbers of those that wait.
+/// The gauges of waiting requests.
 pub struct PurgatoryMetrics {
     queued: Gauge,
     fetches: Gauge,
     produces: Gauge,
 }
 
-/// Counts somebody as waiting until it is dropped.
+/// Counts one waiting request until dropped.
 #[derive(Debug)]
 pub struct GaugeGuard(Gauge);
 
@@ -45,17 +45,17 @@ impl PurgatoryMetrics {
         }
     }
 
-    /// A request was read and is not started yet.
+    /// Counts a request that was read but has not started.
     pub fn queued(&self) -> GaugeGuard {
         GaugeGuard::new(&self.queued)
     }
 
-    /// A fetch waits for more data.
+    /// Counts a fetch that waits for more data.
     pub fn fetch(&self) -> GaugeGuard {
         GaugeGuard::new(&self.fetches)
     }
 
-    /// A Produce request waits for followers.
+    /// Counts a Produce that waits for followers.
     pub fn produce(&self) -> GaugeGuard {
         GaugeGuard::new(&self.produces)
     }

@@ -1,10 +1,10 @@
-//! Requests and where their time went, split as Kafka splits it.
+//! Request counts and times, split as Kafka splits them.
 //!
 //! ```text
-//!  arrived ─ queue ─► started ─ local ─► left ─ remote ─► ended ─ response queue ─► sending ─ send ─► sent
+//!  arrived ─ queue ─► started ─ local ─► local_done ─ remote ─► completed ─ response queue ─► sending ─ send ─► sent
 //! ```
-//! *Local* is what this broker does at once: for Produce until its batches are in their logs, else until the handler
-//! waits for the first time. *Remote* is the waiting for others after that.
+//! *Local* time is this broker's own processing: for Produce until the batches are appended, otherwise until the
+//! handler first waits. *Remote* time is the waiting after that.
 
 use std::sync::Arc;
 use std::sync::OnceLock;
@@ -17,12 +17,12 @@ use wire::{ApiKey, ApiVersion, ErrorCode, ErrorCounts};
 
 use super::produce_stages::{AppendTimings, ProduceStageMetrics, ProduceTimings};
 
-/// Versions that are told apart; no API has more.
+/// The number of version slots per API; no API has more versions.
 const VERSIONS: usize = 32;
 const REQUESTS: &str = "kafka_network_requestmetrics_requests_total";
 const ERRORS: &str = "kafka_network_requestmetrics_errors_total";
 
-/// Whose fetch it was: Kafka shows the two apart.
+/// The sender of a fetch. Kafka reports consumers and followers separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Requester {
     /// A client.
@@ -31,31 +31,29 @@ pub enum Requester {
     Follower,
 }
 
-/// When a request reached which stage.
+/// The time at which a request reached each stage.
 #[derive(Clone, Copy, Debug)]
 pub struct RequestTimings {
-    /// What is asked.
     pub api: ApiKey,
-    /// In which version.
     pub version: ApiVersion,
-    /// Its first bytes were read.
+    /// The first bytes were read.
     pub first_byte: Moment,
-    /// Its frame was whole.
+    /// The frame was complete.
     pub arrived: Moment,
-    /// Its handler was called.
+    /// The handler was called.
     pub started: Option<Moment>,
-    /// This broker had done its part.
+    /// Local processing ended.
     pub local_done: Option<Moment>,
-    /// Its answer was there.
+    /// The response was ready.
     pub completed: Option<Moment>,
-    /// Who asked, as far as its answer tells.
+    /// The sender, as recorded in the response.
     pub requester: Requester,
-    /// What the lanes did for it, where it is a Produce that is acknowledged.
+    /// Set for an acknowledged Produce.
     pub append_timings: Option<AppendTimings>,
 }
 
 impl RequestTimings {
-    /// A request whose frame is here.
+    /// Starts the timings of a request whose frame is complete.
     pub fn arrived(api: ApiKey, version: ApiVersion, now: Moment) -> RequestTimings {
         RequestTimings {
             api,
@@ -70,13 +68,13 @@ impl RequestTimings {
         }
     }
 
-    /// How long this broker was at it, without waiting for others.
+    /// Returns the local processing time, excluding waits.
     pub fn local_time(&self) -> Duration {
         let (started, local_done, _) = self.handler_instants();
         local_done.since(started)
     }
 
-    /// When its handler was called, had done its part, and ended.
+    /// Returns the times at which the handler started, finished local processing and completed.
     fn handler_instants(&self) -> (Moment, Moment, Moment) {
         let started = self.started.unwrap_or(self.arrived);
         let ended = self.completed.unwrap_or(started);
@@ -84,23 +82,22 @@ impl RequestTimings {
     }
 }
 
-/// The answer as it was sent.
+/// The facts about a sent response that metrics need.
 #[derive(Clone, Copy, Debug)]
 pub struct SentResponse<'a> {
-    /// Its first byte was given to the socket.
+    /// The time at which the first byte was written to the socket.
     pub started: Moment,
-    /// And its last one.
+    /// The time at which the last byte was written.
     pub finished: Moment,
-    /// The error codes in it.
     pub errors: &'a ErrorCounts,
-    /// For how long the client is to wait after it.
+    /// The throttle time in the response.
     pub throttle: Duration,
 }
 
-/// How often each code was answered, at the place of the code in [`ErrorCode::ALL`].
+/// A count per error code, indexed as in [`ErrorCode::ALL`].
 type ErrorTotals = Box<[AtomicU64]>;
 
-/// The times of one kind of request.
+/// The histograms of one request type.
 struct RequestHistograms {
     total: Arc<LatencyHistogram>,
     queue: Arc<LatencyHistogram>,
@@ -133,17 +130,17 @@ impl HistogramFamilies {
     }
 }
 
-/// All requests.
+/// The metrics of all request types.
 pub struct RequestMetrics {
     families: HistogramFamilies,
     produce_stages: ProduceStageMetrics,
-    /// By key; made when the first of its kind comes.
+    /// Indexed by API key; created on the first request.
     by_api: Vec<OnceLock<RequestHistograms>>,
     consumer_fetch: OnceLock<RequestHistograms>,
     follower_fetch: OnceLock<RequestHistograms>,
-    /// By key, then version.
+    /// Indexed by API key, then version.
     counts: Arc<Vec<[AtomicU64; VERSIONS]>>,
-    /// By key; made with the first answer of its kind.
+    /// Indexed by API key; created on the first response.
     errors: Arc<Vec<OnceLock<ErrorTotals>>>,
 }
 
@@ -202,7 +199,7 @@ impl RequestMetrics {
         }
     }
 
-    /// A request was answered, or needed no answer.
+    /// Records a completed request. `sent` is `None` if it had no response.
     pub fn record(&self, timings: &RequestTimings, sent: Option<&SentResponse<'_>>) {
         let slot = api_index(timings.api);
         let version = usize::try_from(timings.version.0).unwrap_or(0).min(VERSIONS - 1);
@@ -275,12 +272,12 @@ fn api_index(api: ApiKey) -> usize {
     usize::try_from(api.code()).expect("API keys are not negative")
 }
 
-/// Where a code stands among all codes, which are in order.
+/// Returns the index of a code in the sorted list of all codes.
 fn error_index(code: ErrorCode) -> Option<usize> {
     ErrorCode::ALL.binary_search(&code).ok()
 }
 
-/// Only what was answered at least once is shown; `NONE` stands beside the errors, as in Kafka.
+/// Collects the codes that were returned at least once. `NONE` is included, as in Kafka.
 fn collect_errors(totals: &[OnceLock<ErrorTotals>], collected: &mut Collected) {
     for api in ApiKey::ALL {
         let Some(totals) = totals[api_index(*api)].get() else {
@@ -296,7 +293,7 @@ fn collect_errors(totals: &[OnceLock<ErrorTotals>], collected: &mut Collected) {
     }
 }
 
-/// Only what was asked for at least once is shown.
+/// Collects the APIs and versions that were requested at least once.
 fn collect(counters: &[[AtomicU64; VERSIONS]], collected: &mut Collected) {
     for api in ApiKey::ALL {
         for (version, count) in counters[api_index(*api)].iter().enumerate() {

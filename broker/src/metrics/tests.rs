@@ -1,4 +1,4 @@
-//! Each number changes when what it counts happens.
+//! Checks that each metric changes when its event happens.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ fn metrics() -> Arc<BrokerMetrics> {
     BrokerMetrics::new(Arc::new(SimClock::new(WallMs(1_000))))
 }
 
-/// The value of one line of the text.
+/// Returns the value of one series in the encoded metrics.
 fn value(metrics: &BrokerMetrics, series: &str) -> Option<f64> {
     let text = metrics.metrics.encode().expect("it has a form");
     let line = text
@@ -60,7 +60,7 @@ fn the_time_of_a_request_is_split_as_kafka_splits_it() {
     assert_eq!(value(&metrics, requests), Some(1.0));
 }
 
-/// The codes of an answer about topics with these outcomes.
+/// Returns the error counts of a Metadata response whose topics have these codes.
 fn error_counts(codes: &[ErrorCode]) -> ErrorCounts {
     let topic = |code: &ErrorCode| MetadataResponseTopic {
         error_code: *code,
@@ -243,7 +243,7 @@ fn isr_changes_syncs_fences_and_connections_are_counted() {
     assert_eq!(value(&metrics, syncs), Some(1.0));
 }
 
-/// What a probe hears of a broker in this phase.
+/// Returns the readiness probe's result for a broker in this phase.
 fn ready(watch: &BrokerMonitor, phase: &BrokerState) -> Result<(), String> {
     watch.health.set_phase(phase);
     watch.ready().map_err(|NotReady(reason)| reason)

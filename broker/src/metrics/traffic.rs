@@ -1,7 +1,7 @@
-//! Records and bytes that come and go: in all, and by topic.
+//! Record and byte counters, in total and by topic. Kafka's equivalent is `BrokerTopicStats`.
 //!
-//! A partition holds the counts of its topic, so counting looks nothing up. There may be tens of thousands of topics, so
-//! only the busiest are shown.
+//! Each partition holds its topic's counters, so counting needs no lookup. There may be tens of thousands of topics, so
+//! only the busiest are exported.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -12,10 +12,10 @@ use ids::TopicId;
 use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 
-/// Topics that are shown by name: those through which most bytes went.
+/// The number of topics with labeled series, chosen by bytes transferred.
 const LABELED_TOPICS_MAX: usize = 100;
 
-/// The names and what they say, in the order of [`TrafficCounter`].
+/// Metric names and help texts, in the order of [`TrafficCounter`].
 const COUNTERS: [(&str, &str); COUNTER_COUNT] = [
     ("messagesin", "Records appended from producers."),
     ("bytesin", "Bytes appended from producers."),
@@ -38,10 +38,10 @@ const COUNTERS: [(&str, &str); COUNTER_COUNT] = [
     ("replicationbytesout", "Bytes sent to followers."),
 ];
 const COUNTER_COUNT: usize = 10;
-/// Kafka shows replication in all only.
+/// Kafka reports the replication counters only in total.
 const PER_TOPIC_COUNTERS: usize = 8;
 
-/// What is counted.
+/// An index into [`COUNTERS`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TrafficCounter {
     MessagesIn,
@@ -99,7 +99,7 @@ impl BrokerTopicStats {
         traffic
     }
 
-    /// The counts of a topic, which last as long as somebody holds them.
+    /// Returns a topic's counters, which are exported while a reference to them exists.
     pub fn for_topic(&self, topic: TopicId, name: &str) -> Arc<TopicMetrics> {
         let mut topics = self.topics.lock();
         if let Some(current) = topics.get(&topic).and_then(Weak::upgrade) {
@@ -127,7 +127,7 @@ impl BrokerTopicStats {
         topics.truncate(LABELED_TOPICS_MAX);
         topics.sort_by(|a, b| a.name.cmp(&b.name));
         for (index, (counter, help)) in COUNTERS.iter().enumerate() {
-            // As in Kafka, all traffic stands beside that of each topic, under the same name without the label.
+            // As in Kafka, the total has the same name as the per-topic series, without the label.
             let name = format!("kafka_server_brokertopicmetrics_{counter}_total");
             collected.counter_with_labels(&name, help, &[], self.all[index].load(Ordering::Relaxed));
             for topic in &topics {
@@ -148,49 +148,49 @@ impl TopicMetrics {
         }
     }
 
-    /// A producer's batch is in the log.
+    /// Counts an appended producer batch.
     pub fn produced(&self, records: u64, bytes: u64) {
         self.add(TrafficCounter::Produces, 1);
         self.add(TrafficCounter::MessagesIn, records);
         self.add(TrafficCounter::BytesIn, bytes);
     }
 
-    /// A producer's batch was not taken, for a reason that no client expects.
+    /// Counts a producer batch that failed with an error that clients do not expect.
     pub fn produce_failed(&self) {
         self.add(TrafficCounter::Produces, 1);
         self.add(TrafficCounter::FailedProduces, 1);
     }
 
-    /// A producer's batch was not taken, as may happen.
+    /// Counts a producer batch that was not appended for an expected reason.
     pub fn produce_rejected(&self) {
         self.add(TrafficCounter::Produces, 1);
     }
 
-    /// A producer's batch was too large.
+    /// Counts a producer batch that was too large.
     pub fn too_large(&self, bytes: u64) {
         self.add(TrafficCounter::Produces, 1);
         self.add(TrafficCounter::BytesRejected, bytes);
     }
 
-    /// A consumer was given so many bytes.
+    /// Counts bytes sent to a consumer.
     pub fn consumed(&self, bytes: u64) {
         self.add(TrafficCounter::Fetches, 1);
         self.add(TrafficCounter::BytesOut, bytes);
     }
 
-    /// A follower was given so many bytes.
+    /// Counts bytes sent to a follower.
     pub fn replicated_out(&self, bytes: u64) {
         self.add(TrafficCounter::Fetches, 1);
         self.add(TrafficCounter::ReplicationBytesOut, bytes);
     }
 
-    /// The log could not be read.
+    /// Counts a failed log read.
     pub fn fetch_failed(&self) {
         self.add(TrafficCounter::Fetches, 1);
         self.add(TrafficCounter::FailedFetches, 1);
     }
 
-    /// So many bytes of a leader were appended.
+    /// Counts bytes appended from a leader.
     pub fn replicated_in(&self, bytes: u64) {
         self.add(TrafficCounter::ReplicationBytesIn, bytes);
     }

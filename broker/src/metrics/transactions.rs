@@ -1,16 +1,16 @@
-//! What is counted of transactions.
+//! Transaction metrics.
 
 use observe::{Counter, Metrics};
 
-/// The counts of the coordinator here, and of this broker as a leader.
+/// Counters of this broker as transaction coordinator and as partition leader.
 pub struct TransactionMetrics {
     /// Decisions to commit.
     pub committed: Counter,
     /// Decisions to abort.
     pub aborted: Counter,
-    /// Transactions that were open for too long.
+    /// Transactions that exceeded their timeout.
     pub timed_out: Counter,
-    /// Partitions that a coordinator did not vouch for.
+    /// Partitions that failed verification with the coordinator.
     pub verification_failures: Counter,
 }
 

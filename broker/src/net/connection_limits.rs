@@ -1,4 +1,4 @@
-//! How many connections there are and may be, in all and by address.
+//! Connection counts and limits, in total and per IP address.
 //!
 //! Must not: know what a connection is for.
 
@@ -9,16 +9,16 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// How many connections there are, in all and by address.
+/// The number of open connections, in total and per IP address.
 #[derive(Debug, Default)]
 #[doc(alias = "ConnectionQuotas")]
 pub struct ConnectionCounts {
     by_address: Mutex<(usize, HashMap<IpAddr, usize>)>,
-    /// Told when the last connection has ended.
+    /// Notified when the last connection closes.
     all_closed: Notify,
 }
 
-/// How many connections there may be.
+/// The maximum numbers of connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConnectionLimits {
     /// `max.connections`.
@@ -28,26 +28,26 @@ pub struct ConnectionLimits {
 }
 
 impl ConnectionCounts {
-    /// Connections that are open.
+    /// Returns the number of open connections.
     pub fn count(&self) -> usize {
         self.by_address.lock().0
     }
 
-    /// Waits until there is none.
+    /// Waits until all connections are closed.
     pub async fn wait_all_closed(&self) {
         while 0 < self.count() {
             self.all_closed.notified().await;
         }
     }
 
-    /// Whether one more may come now.
+    /// Returns true if one more connection from `address` is within the limits.
     pub fn has_capacity(&self, address: IpAddr, limits: ConnectionLimits) -> bool {
         let (total, by_address) = &*self.by_address.lock();
         let from_ip = by_address.get(&address).copied().unwrap_or(0);
         *total < limits.total && from_ip < limits.per_ip
     }
 
-    /// A place for one more connection; nothing where there may be no more.
+    /// Acquires a connection slot, or returns `None` at a limit.
     pub fn try_acquire(
         self: &Arc<Self>,
         address: IpAddr,
@@ -68,7 +68,7 @@ impl ConnectionCounts {
     }
 }
 
-/// A place among the connections, given back when dropped.
+/// A connection slot, released on drop.
 pub struct ConnectionPermit {
     counts: Arc<ConnectionCounts>,
     address: IpAddr,
@@ -80,7 +80,7 @@ impl Drop for ConnectionPermit {
         let (total, by_address) = &mut *counts;
         *total -= 1;
         if *total == 0 {
-            // Kept for whoever begins to wait just now.
+            // `notify_one` stores a permit for a waiter that is just starting to wait.
             self.counts.all_closed.notify_one();
         }
         if let Some(from_ip) = by_address.get_mut(&self.address) {

@@ -1,15 +1,17 @@
-//! Room in memory: how much the requests of all connections may hold together (`queued.max.request.bytes`), and the
-//! answers that wait for their clients. What does not fit waits in the sockets, each connection in its turn.
+//! The memory pool for the requests of all connections (`queued.max.request.bytes`) and for unsent responses. A request
+//! that does not fit stays in its socket, and connections get memory in FIFO order.
 //!
-//! | share | for |
+//! | Share | Used for |
 //! | --- | --- |
-//! | half | Produce |
-//! | an eighth | Produce of up to 64 KiB, which need not wait behind larger ones |
-//! | an eighth | other requests above 16 KiB; smaller ones, such as heartbeats and fetches, wait for nobody |
-//! | a quarter | answers that are as long as the cluster is large |
+//! | 1/2 | Produce |
+//! | 1/8 | Produce of up to 64 KiB, which need not wait behind larger ones |
+//! | 1/8 | other requests above 16 KiB; smaller ones, such as heartbeats and fetches, never wait |
+//! | 1/4 | responses that grow with the cluster's size |
 //!
-//! A request has room for all of itself before it is read, so whoever has begun can finish. What is larger than its
-//! share takes all of that, and is served alone. Must not: read or send.
+//! A request reserves its full size before it is read, so a request that has started can always finish. A request
+//! larger than its share takes the whole share and is served alone.
+//!
+//! Must not: read or send.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -19,71 +21,70 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tracing::info;
 
-/// Requests up to this size are small, in bytes.
+/// The maximum size of a small Produce request.
 const SMALL_PRODUCE_BYTES: usize = 64 * 1024;
-/// Only a request other than Produce that is larger needs room, in bytes: a connection has one of them at a time.
+/// Non-Produce requests up to this size need no reservation, because a connection runs one at a time.
 pub const SMALL_REQUEST_BYTES: usize = 16 * 1024;
-/// What a request other than Produce takes when its strings and lists are decoded, for each of its bytes.
+/// The memory that a decoded non-Produce request uses per byte of its frame.
 const DECODE_EXPANSION: usize = 4;
-/// What an answer is thought to take before any was seen, in bytes.
+/// The assumed response size, in bytes, before any response was seen.
 const RESPONSE_SIZE_ESTIMATE: usize = 16 * 1024;
-/// The part of the memory that a broker grants to requests unless it is told. Replication, the logs' indexes, buffers of
-/// sockets and pages that are not on the disk yet need the rest.
+/// The default pool is the available memory divided by this. Replication, log indexes, socket buffers and dirty pages
+/// need the rest.
 const POOL_DIVISOR: u64 = 4;
-/// The part of the memory that one request may take, where memory decides.
+/// With the default pool size, one request may use the available memory divided by this.
 const REQUEST_DIVISOR: u64 = 3;
-/// The part of the memory that the answer of one leader may take.
+/// One leader's fetch response may use the available memory divided by this.
 const FETCH_DIVISOR: u64 = 32;
-/// What waits in sockets takes the memory of a container too. Below this much memory, in bytes, their buffers do not grow
-/// by themselves, and each has this part of it.
+/// Socket buffers count toward a container's memory. With fewer bytes of memory than this, autotuning is off and each
+/// buffer gets the memory divided by `SOCKET_DIVISOR`.
 const SOCKET_AUTOTUNE_MIN_MEMORY: u64 = 1 << 30;
 const SOCKET_DIVISOR: u64 = 1024;
 
-/// Who holds room that others wait for loses it when nothing, or next to nothing, comes or goes for this long.
+/// A connection loses a reservation that others wait for if it transfers nothing, or almost nothing, for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
-/// How often that time is halved when one after another is silent, as when a network broke: those who wait have little time
-/// themselves.
+/// The maximum number of times the stall timeout is halved when connections stall in a row, as after a network failure.
+/// The waiting clients have their own timeouts.
 const HALVINGS_MAX: u32 = 3;
 
-/// The room of a node.
+/// The request memory pool of a node.
 #[derive(Debug)]
 pub struct MemoryPool {
     produce: Arc<SubPool>,
     small_produce: Arc<SubPool>,
     other: Arc<SubPool>,
     responses: Arc<SubPool>,
-    /// The size of the last long answer.
+    /// The size of the last large response.
     last_response_size: AtomicUsize,
     stall_timeout: Duration,
-    /// How often the patience is halved now.
+    /// The number of times the stall timeout is currently halved.
     halvings: AtomicU32,
-    /// The largest request, where memory decides how much all of them hold.
+    /// The maximum request size, if the pool size is derived from the available memory.
     pub request_bytes_max: usize,
-    /// The most that this broker asks a leader for where memory is short.
+    /// The maximum fetch size that this broker requests from a leader when memory is limited.
     pub fetched_bytes_max: u32,
-    /// The buffers of each socket, where they are not left to the system.
+    /// The socket buffer size, or `None` to let the OS choose.
     pub socket_bytes: Option<usize>,
 }
 
-/// What a request is, as far as room goes.
+/// The class and size of a request, which select its sub-pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestClass {
-    /// A Produce of this size.
     Produce(usize),
-    /// Something else.
     Other(usize),
 }
 
-/// A wait for room. It keeps its turn while it is not dropped.
+/// A pending reservation. It keeps its place in the queue until dropped.
 pub type PendingReservation = Pin<Box<dyn Future<Output = Reservation> + Send + Sync>>;
 
 impl MemoryPool {
-    /// `given` is `queued.max.request.bytes`, no bound being 0 or less; without it the memory that was granted decides.
+    /// Creates a pool. `configured` is `queued.max.request.bytes`, where 0 or less means unlimited. If it is unset, the
+    /// size is derived from `memory`.
     pub fn new(configured: Option<i64>, memory: Option<u64>) -> MemoryPool {
         MemoryPool::with_stall_timeout(configured, memory, STALL_TIMEOUT)
     }
 
-    /// The same, where others wait for another time.
+    /// Like [`MemoryPool::new`], with a custom stall timeout.
     pub(super) fn with_stall_timeout(
         configured: Option<i64>,
         memory: Option<u64>,
@@ -99,7 +100,7 @@ impl MemoryPool {
         }
         let to_usize = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
         let all = bytes.map_or(usize::MAX, to_usize).min(Semaphore::MAX_PERMITS);
-        // Who wants no bound wants none of these either.
+        // An unlimited pool also disables the other memory-derived limits.
         let memory = memory.filter(|_| bytes.is_some());
         let largest = memory.filter(|_| configured.is_none());
         let fetched = memory.and_then(|memory| u32::try_from(memory / FETCH_DIVISOR).ok());
@@ -119,20 +120,20 @@ impl MemoryPool {
         }
     }
 
-    /// For how long nothing, or next to nothing, may come or go while others wait for room.
+    /// Returns the time for which a connection may stall while others wait for memory.
     pub fn stall_timeout(&self) -> Duration {
         self.stall_timeout / (1 << self.halvings.load(Ordering::Relaxed))
     }
 
-    /// Somebody was silent for too long.
+    /// Records a stalled connection, which halves the stall timeout.
     pub fn record_stall(&self) {
-        // Two at a time may count as one.
+        // Two concurrent calls may count as one.
         let halvings = self.halvings.load(Ordering::Relaxed);
         self.halvings
             .store(HALVINGS_MAX.min(halvings + 1), Ordering::Relaxed);
     }
 
-    /// Somebody who was waited for went on to the end.
+    /// Records that a slow request completed, which undoes one halving.
     pub fn record_progress(&self) {
         let halvings = self.halvings.load(Ordering::Relaxed);
         if 0 < halvings {
@@ -140,13 +141,13 @@ impl MemoryPool {
         }
     }
 
-    /// Whether anybody waits for room.
+    /// Returns true if any connection waits for memory.
     pub fn has_waiters(&self) -> bool {
         let sub_pools = [&self.produce, &self.small_produce, &self.other, &self.responses];
         sub_pools.into_iter().any(|sub_pool| sub_pool.has_waiters())
     }
 
-    /// Room for a request, if there is some now and nobody waits for it.
+    /// Reserves memory for a request if it is available and no other request waits for it.
     pub fn try_reserve(&self, class: RequestClass) -> Option<Reservation> {
         let (sub_pool, size) = self.sub_pool(class);
         let spare = || match class {
@@ -156,7 +157,7 @@ impl MemoryPool {
         sub_pool.try_reserve(size).or_else(spare)
     }
 
-    /// Waits for room.
+    /// Waits for memory for a request.
     pub fn reserve(&self, class: RequestClass) -> PendingReservation {
         let (sub_pool, size) = self.sub_pool(class);
         Box::pin(Arc::clone(sub_pool).reserve(size))
@@ -170,7 +171,7 @@ impl MemoryPool {
         }
     }
 
-    /// Waits for room for a long answer, of which only the last ones tell how long it will be.
+    /// Waits for memory for a large response, estimating its size from the last one.
     pub async fn reserve_response(&self) -> Reservation {
         let size = self.last_response_size.load(Ordering::Relaxed);
         match self.responses.try_reserve(size) {
@@ -179,7 +180,7 @@ impl MemoryPool {
         }
     }
 
-    /// The answer is there, and takes this much.
+    /// Adjusts a reservation to the response's actual size.
     pub fn resize_response(&self, reservation: &mut Reservation, size: usize) {
         self.last_response_size
             .store(size.max(RESPONSE_SIZE_ESTIMATE), Ordering::Relaxed);
@@ -187,12 +188,11 @@ impl MemoryPool {
     }
 }
 
-/// Room that several take from.
+/// One share of the pool.
 #[derive(Debug)]
 struct SubPool {
     free: Semaphore,
     size: usize,
-    /// How many wait.
     waiters: AtomicUsize,
 }
 
@@ -210,7 +210,7 @@ impl SubPool {
         0 < self.waiters.load(Ordering::Relaxed)
     }
 
-    /// What is larger than all of it takes all.
+    /// Caps a size at the whole sub-pool.
     fn clamp_size(&self, size: usize) -> u32 {
         u32::try_from(size.min(self.size)).unwrap_or(u32::MAX)
     }
@@ -237,7 +237,7 @@ impl SubPool {
     }
 }
 
-/// Counts somebody who waits until it is dropped.
+/// Counts one waiter until dropped.
 struct WaiterGuard<'a>(&'a AtomicUsize);
 
 impl WaiterGuard<'_> {
@@ -253,7 +253,7 @@ impl Drop for WaiterGuard<'_> {
     }
 }
 
-/// Room that is taken, and given back when dropped.
+/// Reserved memory, released on drop.
 #[derive(Debug)]
 pub struct Reservation {
     sub_pool: Arc<SubPool>,
@@ -261,12 +261,12 @@ pub struct Reservation {
 }
 
 impl Reservation {
-    /// Whether others wait for it.
+    /// Returns true if others wait for memory from the same sub-pool.
     pub fn has_waiters(&self) -> bool {
         self.sub_pool.has_waiters()
     }
 
-    /// It is for more or less than was thought. More is taken as far as there is room, and nobody is waited for.
+    /// Changes the reserved size. It grows only as far as memory is free, without waiting.
     fn resize(&mut self, size: usize) {
         if size < self.size {
             self.sub_pool.free.add_permits(self.size - size);

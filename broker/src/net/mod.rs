@@ -1,4 +1,6 @@
-//! Sockets: listening, reading frames, sending answers. Must not know what a request means, or who serves it.
+//! Sockets: listening, reading frames and sending responses.
+//!
+//! Must not: know what a request means or what handles it.
 
 pub mod connection_limits;
 pub mod memory_pool;

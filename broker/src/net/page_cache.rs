@@ -1,4 +1,5 @@
-//! Bytes of files that are sent must be in memory, or a thread of the network would wait for the disk.
+//! Ensures that file bytes are in the page cache before they are sent, so that a network thread never waits for the
+//! disk.
 //!
 //! Must not: send.
 
@@ -7,7 +8,7 @@ use std::sync::Arc;
 
 use super::response::FileSlice;
 
-/// Whether the first or the last byte is not in the page cache.
+/// Returns true if the slice's first or last byte is not in the page cache.
 pub fn is_cold(slice: &FileSlice) -> bool {
     let Some(file) = slice.file.as_fd() else {
         return false;
@@ -21,7 +22,7 @@ pub fn is_cold(slice: &FileSlice) -> bool {
     })
 }
 
-/// Fills `into` with the bytes of the slice if all of them are in the page cache, and says whether they were.
+/// Fills `into` with the slice if all of it is in the page cache. Returns true on success.
 pub fn read_if_cached(slice: &FileSlice, into: &mut [u8]) -> bool {
     slice.file.as_fd().is_some_and(|file| {
         let into = &mut [io::IoSliceMut::new(into)];
@@ -29,7 +30,7 @@ pub fn read_if_cached(slice: &FileSlice, into: &mut [u8]) -> bool {
     })
 }
 
-/// Brings the bytes into the page cache on a thread that may wait for the disk.
+/// Reads the slice into the page cache on a blocking thread.
 pub async fn prefetch(slice: &FileSlice) -> io::Result<()> {
     const STEP: usize = 128 * 1024;
     let file = Arc::clone(&slice.file);

@@ -1,7 +1,7 @@
-//! Reads frames from a socket. Memory grows with the bytes that came, never with the bytes that were announced; a large
-//! request is read when there is room for all of it.
+//! Reads frames from a socket. Memory grows with the bytes received, never with the announced length. A large request
+//! is read only after memory for all of it is reserved.
 //!
-//! Must not: look into a frame, except for whether it is a Produce.
+//! Must not: parse a frame, except to detect Produce.
 
 use std::fmt;
 use std::io;
@@ -17,14 +17,14 @@ use wire::frame::{self, BadLength};
 use super::memory_pool::{MemoryPool, PendingReservation, RequestClass, Reservation, SMALL_REQUEST_BYTES};
 use super::socket::Socket;
 
-/// What is reserved for a connection that has just begun to speak, in bytes: a small request fits. So much of a large
-/// frame must have come before its announced size is believed, and is copied into a buffer of its own.
+/// The initial buffer size, enough for a small request. This much of a large frame must arrive before its announced
+/// size is trusted and it gets its own buffer.
 const INITIAL_READ_BYTES: usize = 4 * 1024;
-/// Frames up to this size are not large: a batch as producers send it by default fits, with what is around it.
+/// The largest frame that uses the shared buffer. A default-sized producer batch fits, with its request overhead.
 const SHARED_BUFFER_BYTES_MAX: usize = 20 * 1024;
-/// A buffer that is larger than this is given back when it is empty.
+/// An empty buffer larger than this is freed.
 const RETAINED_BYTES_MAX: usize = 64 * 1024;
-/// What must come each second of a request for whose room others wait, in bytes.
+/// The minimum rate for a request whose memory others are waiting for.
 const MIN_BYTES_PER_SECOND: u128 = 10_000;
 
 /// The receiving half of a connection.
@@ -32,13 +32,13 @@ const MIN_BYTES_PER_SECOND: u128 = 10_000;
 pub struct FrameReader {
     buffer: BytesMut,
     frame_bytes_max: usize,
-    /// Where requests need room; answers of other brokers were asked for.
+    /// The pool that requests reserve from. `None` for responses from other brokers, which this broker requested.
     memory_pool: Option<Arc<MemoryPool>>,
-    /// Room for the frame at the head.
+    /// The reservation for the first frame.
     reservation: Option<Reservation>,
-    /// The turn of the frame at the head.
+    /// The first frame's place in the pool's queue.
     pending_reservation: Option<PendingReservation>,
-    /// The time within which a part of the frame at the head must come, and how many bytes of it came.
+    /// The deadline for progress on the first frame, and the bytes received toward it.
     progress: Option<ProgressWindow>,
 }
 
@@ -62,16 +62,16 @@ impl ProgressWindow {
     }
 }
 
-/// What reading brought.
+/// The result of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadOutcome {
-    /// More bytes, or room for those that are here.
+    /// More bytes arrived, or memory was reserved for the buffered ones.
     Data,
     /// The peer will send nothing more.
     Eof,
 }
 
-/// A frame and its room.
+/// A frame that owns its reservation.
 struct ReservedFrame {
     frame: Bytes,
     _reservation: Reservation,
@@ -84,7 +84,7 @@ impl AsRef<[u8]> for ReservedFrame {
 }
 
 impl FrameReader {
-    /// An empty inbox that accepts frames up to a size.
+    /// Creates a reader that accepts frames up to `frame_bytes_max`.
     pub fn new(frame_bytes_max: usize) -> FrameReader {
         FrameReader {
             buffer: BytesMut::new(),
@@ -96,7 +96,7 @@ impl FrameReader {
         }
     }
 
-    /// An empty inbox for requests, which need room.
+    /// Creates a reader for requests, which reserve memory from `pool`.
     pub fn with_pool(frame_bytes_max: usize, pool: Arc<MemoryPool>) -> FrameReader {
         FrameReader {
             memory_pool: Some(pool),
@@ -104,7 +104,7 @@ impl FrameReader {
         }
     }
 
-    /// The same with what has come so far, for frames up to another size.
+    /// Changes the frame size limit and keeps the buffered bytes.
     pub fn with_frame_limit(self, frame_bytes_max: usize) -> FrameReader {
         FrameReader {
             frame_bytes_max,
@@ -112,11 +112,11 @@ impl FrameReader {
         }
     }
 
-    /// The next whole frame without its prefix, if it is here and has room. It holds that as long as a part of it is
-    /// alive.
+    /// Returns the next frame without its length prefix, if it is complete and has a reservation. The reservation lasts
+    /// until the last slice of the frame is dropped.
     ///
     /// # Errors
-    /// When a length is announced that no frame has: the connection must be closed.
+    /// The announced length is invalid. The connection must be closed.
     pub fn take_frame(&mut self) -> Result<Option<Bytes>, BadLength> {
         let Some(size) = self.frame_size()? else {
             return Ok(None);
@@ -139,7 +139,7 @@ impl FrameReader {
         }
         let total = frame::PREFIX + size;
         let mut frame = if total == self.buffer.len() && RETAINED_BYTES_MAX < total {
-            // What is split off keeps all of the buffer alive.
+            // A split would keep the whole buffer alive.
             std::mem::take(&mut self.buffer).freeze()
         } else {
             self.buffer.split_to(total).freeze()
@@ -157,22 +157,22 @@ impl FrameReader {
         }))
     }
 
-    /// Whether what is here, and is no frame, is how a client begins to speak TLS.
+    /// Returns true if the buffered bytes look like the start of a TLS handshake.
     pub fn begins_with_tls(&self) -> bool {
         self.buffer.starts_with(&[22, 3])
     }
 
-    /// Whether nothing has come that was not taken.
+    /// Returns true if no bytes are buffered.
     pub fn is_empty(&self) -> bool {
         self.buffer.is_empty()
     }
 
-    /// Whether a request that has begun holds room.
+    /// Returns true if a partially read request holds a reservation.
     pub fn holds_reservation(&self) -> bool {
         self.reservation.is_some()
     }
 
-    /// Gives up the turn of a request that waits for room; it will wait anew.
+    /// Gives up a pending reservation's place in the queue. The request queues again later.
     pub fn cancel_pending_reservation(&mut self) {
         self.pending_reservation = None;
     }
@@ -184,7 +184,7 @@ impl FrameReader {
         frame::length(*prefix, self.frame_bytes_max).map(Some)
     }
 
-    /// What room the frame at the head still needs, given its size.
+    /// Returns the reservation that the first frame still needs.
     fn needed_reservation(&self, size: usize) -> Option<RequestClass> {
         if self.memory_pool.is_none() || self.reservation.is_some() {
             return None;
@@ -196,10 +196,10 @@ impl FrameReader {
         (SMALL_REQUEST_BYTES < size).then_some(RequestClass::Other(size))
     }
 
-    /// Reads what the socket has. May be dropped while it waits: nothing is lost.
+    /// Reads the available bytes. Cancel-safe.
     ///
     /// # Errors
-    /// The socket's; `TimedOut` when the peer is too slow with a request for whose room others wait.
+    /// Socket errors, or `TimedOut` if the peer sends a request too slowly while others wait for its memory.
     pub async fn fill(&mut self, socket: &mut Socket) -> io::Result<ReadOutcome> {
         loop {
             if let Ok(Some(size)) = self.frame_size()
@@ -228,7 +228,7 @@ impl FrameReader {
         }
     }
 
-    /// Waits for the turn of the frame at the head, and makes a buffer for all of it.
+    /// Waits for the first frame's reservation and allocates a buffer for the whole frame.
     async fn reserve_frame(&mut self, size: usize) {
         if let Some(class) = self.needed_reservation(size)
             && let Some(pool) = &self.memory_pool
@@ -281,7 +281,7 @@ impl FrameReader {
         }
     }
 
-    /// Makes room in the buffer. That of a large frame has enough.
+    /// Grows the buffer. A large frame's buffer is already big enough.
     fn reserve(&mut self) {
         let buffered = self.buffer.len();
         let needed = match self.frame_size() {
@@ -294,7 +294,7 @@ impl FrameReader {
     }
 }
 
-/// How much must be here before a frame of this size gets room.
+/// Returns the number of bytes that must arrive before a frame of this size gets a reservation.
 fn reservation_threshold(size: usize) -> usize {
     match frame::PREFIX + size {
         total if total <= SHARED_BUFFER_BYTES_MAX => total,
@@ -338,7 +338,7 @@ mod tests {
         ))
     }
 
-    /// A frame that begins as a request to this API does.
+    /// Returns a frame that starts with this API's key.
     fn request(api: ApiKey, size: usize) -> Vec<u8> {
         let mut frame = (size as u32).to_be_bytes().to_vec();
         frame.extend((api as i16).to_be_bytes());
@@ -359,7 +359,7 @@ mod tests {
 
     #[tokio::test]
     async fn all_requests_are_read_without_exceeding_the_pool() {
-        // Half of it is for Produce: three of them.
+        // Half of the pool is for Produce, which fits three requests.
         let pool = memory_pool(2000);
         let buffered = Arc::new(AtomicUsize::new(0));
         let mut connections = Vec::new();

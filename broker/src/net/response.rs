@@ -1,4 +1,4 @@
-//! An answer as the socket sees it: bytes, and slices of files that the kernel sends by itself.
+//! A response as the socket sees it: bytes in memory, and file slices that the kernel sends directly.
 //!
 //! Must not: know what the bytes mean, or touch a socket.
 
@@ -11,18 +11,16 @@ use wire::{Encoded, ErrorCounts, Part as WirePart};
 
 use crate::metrics::{AppendTimings, Requester};
 
-/// A piece of a segment file.
+/// A byte range of a segment file.
 #[derive(Clone, Debug)]
 pub struct FileSlice {
-    /// The file; it stays open while somebody sends from it, also when the log deletes it meanwhile.
+    /// The file. It stays open until it is sent, even if the log deletes it meanwhile.
     pub file: Arc<dyn File>,
-    /// Byte position of the first byte.
     pub position: u64,
-    /// How many bytes.
     pub size: usize,
 }
 
-/// One part of an answer.
+/// One part of a response.
 #[derive(Clone, Debug)]
 pub enum ResponsePart {
     /// Bytes in memory.
@@ -32,7 +30,7 @@ pub enum ResponsePart {
 }
 
 impl ResponsePart {
-    /// How many bytes it has.
+    /// Returns the size in bytes.
     pub fn size(&self) -> usize {
         match self {
             ResponsePart::Bytes(bytes) => bytes.len(),
@@ -40,7 +38,7 @@ impl ResponsePart {
         }
     }
 
-    /// What is left behind so many of them.
+    /// Returns the part without its first `size` bytes.
     pub fn skip(&self, size: usize) -> ResponsePart {
         match self {
             ResponsePart::Bytes(bytes) => ResponsePart::Bytes(bytes.slice(size..)),
@@ -53,26 +51,25 @@ impl ResponsePart {
     }
 }
 
-/// A whole answer, its length prefix included.
+/// A complete response, including its length prefix.
 #[derive(Clone, Debug)]
 pub struct Response {
     parts: Vec<ResponsePart>,
-    /// Whose request it answers.
     pub requester: Requester,
-    /// For so long its client is not heard any more: it says so itself.
+    /// The throttle time in the response, for which the connection is muted.
     pub throttle: Duration,
-    /// What the lanes did for it, where it answers a Produce.
+    /// Set for a Produce response.
     pub append_timings: Option<Box<AppendTimings>>,
     errors: ErrorCounts,
 }
 
 impl Response {
-    /// An encoded message without records in files.
+    /// Wraps an encoded message that has no file slices.
     pub fn new(encoded: Encoded) -> Response {
         Response::with_slices(encoded, &[])
     }
 
-    /// Bytes that are no message, with their length before them: a token, as old clients want it.
+    /// Wraps a raw SASL token with a length prefix, as old clients expect.
     pub fn raw_token(bytes: &[u8]) -> Response {
         let size = u32::try_from(bytes.len()).expect("a token is no longer than a frame");
         let framed = [&size.to_be_bytes(), bytes].concat();
@@ -85,10 +82,10 @@ impl Response {
         }
     }
 
-    /// An encoded message whose slot `n` is the n-th slice.
+    /// Wraps an encoded message whose slot `n` refers to `slices[n]`.
     ///
     /// # Panics
-    /// When a slot names no slice, or one of another size: the length prefix would be a lie.
+    /// If a slot has no slice or a different size, because the length prefix would be wrong.
     pub fn with_slices(encoded: Encoded, slices: &[FileSlice]) -> Response {
         let errors = encoded.errors().clone();
         let parts = encoded
@@ -112,17 +109,17 @@ impl Response {
         }
     }
 
-    /// The same answer to somebody else.
+    /// Sets the requester, for metrics.
     pub fn requester(self, requester: Requester) -> Response {
         Response { requester, ..self }
     }
 
-    /// The same answer, after which its client is not heard for a while.
+    /// Sets the time for which the connection is muted after this response.
     pub fn with_throttle(self, throttle: Duration) -> Response {
         Response { throttle, ..self }
     }
 
-    /// The same answer, of which it is known what the lanes did for it.
+    /// Attaches the append timings of a Produce.
     pub fn with_append_timings(self, append_timings: AppendTimings) -> Response {
         let append_timings = Some(Box::new(append_timings));
         Response {
@@ -131,12 +128,12 @@ impl Response {
         }
     }
 
-    /// The error codes in it.
+    /// Returns the counts of the error codes in the response.
     pub fn errors(&self) -> &ErrorCounts {
         &self.errors
     }
 
-    /// What it takes until it is sent; pieces of files take nothing.
+    /// Returns the memory held until the response is sent. File slices use none.
     pub fn bytes_in_memory(&self) -> usize {
         let sizes = self.parts.iter().map(|part| match part {
             ResponsePart::Bytes(bytes) => bytes.len(),
@@ -145,7 +142,7 @@ impl Response {
         sizes.sum()
     }
 
-    /// Its parts in order.
+    /// Returns the parts in order.
     pub fn parts(&self) -> &[ResponsePart] {
         &self.parts
     }

@@ -1,6 +1,6 @@
-//! A connection as requests and answers need it: plain, or by TLS.
+//! A plaintext or TLS socket.
 //!
-//! Must not: know a frame.
+//! Must not: know about frames.
 
 use std::io;
 
@@ -11,12 +11,11 @@ use tokio::net::TcpStream;
 
 use super::tls_stream::TlsConnection;
 
-/// A connection.
+/// A client or broker connection.
 #[derive(Debug)]
 pub enum Socket {
-    /// In plain text: bytes go straight between the system and whoever has them.
+    /// Plaintext: bytes pass directly between the kernel and the caller's buffer.
     Plain(TcpStream),
-    /// By TLS.
     Tls(Box<TlsConnection>),
 }
 
@@ -30,7 +29,7 @@ impl From<Stream> for Socket {
 }
 
 impl Socket {
-    /// The system's end of it.
+    /// Returns the underlying TCP stream.
     pub fn tcp(&self) -> &TcpStream {
         match self {
             Socket::Plain(stream) => stream,
@@ -38,10 +37,10 @@ impl Socket {
         }
     }
 
-    /// Waits until there may be something to read. Nothing is lost when it is dropped.
+    /// Waits until data may be readable. Cancel-safe.
     ///
     /// # Errors
-    /// The socket's.
+    /// Socket errors.
     pub async fn readable(&self) -> io::Result<()> {
         match self {
             Socket::Plain(stream) => stream.readable().await,
@@ -49,10 +48,10 @@ impl Socket {
         }
     }
 
-    /// Reads what is there into the free part of a buffer; 0 when nothing more will come.
+    /// Reads available data into the buffer's spare capacity. Returns 0 at end of stream.
     ///
     /// # Errors
-    /// The socket's, `WouldBlock` while nothing is there, `InvalidData` when somebody has meddled with the bytes.
+    /// Socket errors, `WouldBlock` if no data is available, or `InvalidData` if TLS detects tampering.
     pub fn try_read_buf(&mut self, buffer: &mut BytesMut) -> io::Result<usize> {
         match self {
             Socket::Plain(stream) => read_available(stream, buffer),
@@ -60,10 +59,10 @@ impl Socket {
         }
     }
 
-    /// Looks at the first bytes, which stay to be read: as many as are there and fit.
+    /// Copies the available bytes that fit into `first` without consuming them.
     ///
     /// # Errors
-    /// The socket's.
+    /// Socket errors.
     pub async fn peek(&mut self, first: &mut [u8]) -> io::Result<usize> {
         match self {
             Socket::Plain(stream) => stream.peek(first).await,
@@ -72,7 +71,8 @@ impl Socket {
     }
 }
 
-/// A read that leaves room in the buffer has emptied the socket. The runtime is told so, which saves the call that would find nothing.
+/// Reads from the socket. A short read has drained it, so the runtime's readiness is cleared, which saves a system call
+/// that would find nothing.
 fn read_available(stream: &TcpStream, buffer: &mut BytesMut) -> io::Result<usize> {
     let free = buffer.capacity() - buffer.len();
     let mut all = None;

@@ -1,4 +1,4 @@
-//! Connections by TLS for tests.
+//! TLS connections for tests.
 
 use metadata::config::{ClientAuth, Secret, Store, TlsSettings, TlsVersion};
 use net::Stream;

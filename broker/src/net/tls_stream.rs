@@ -1,7 +1,9 @@
-//! A connection by TLS. rustls seals and opens records; here they are carried to and from the socket in large pieces.
+//! A TLS connection. rustls encrypts and decrypts records; this module moves them to and from the socket in large
+//! chunks.
 //!
-//! What is only needed while bytes pass belongs to the thread: a quiet connection keeps next to nothing. Must not: wait
-//! between taking bytes from the socket and having them in a buffer, or a reader that is dropped would lose them.
+//! Scratch buffers are thread-local, so an idle connection holds almost no memory.
+//!
+//! Must not: await between reading bytes from the socket and buffering them, or a cancelled read would lose them.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -13,46 +15,46 @@ use rustls::Connection;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
-/// What a record holds at most, in bytes.
+/// The maximum payload of a TLS record, in bytes.
 pub const RECORD_MAX: usize = 16 * 1024;
-/// What a record has around that at most.
+/// The maximum overhead of a TLS record.
 const RECORD_OVERHEAD: usize = 256;
-/// What passes in one piece.
+/// The maximum number of bytes processed at a time.
 pub const CHUNK_MAX: usize = 4 * RECORD_MAX;
-/// A buffer grows by itself for bytes that are here, up to this size: that of a large request was made for it alone.
+/// A buffer grows automatically up to this size. A large request's buffer is already allocated at its exact size.
 const AUTO_GROW_MAX: usize = 20 * 1024;
-/// As much is copied at once. The C library copies from 4 KiB on in another way, which takes some processors several times as long.
+/// The maximum size of one copy. From 4 KiB the C library uses another method, which is several times slower on some
+/// processors.
 const COPY_CHUNK_MAX: usize = 2 * 1024;
-/// What rustls keeps for bytes that it has not opened yet, when it is asked to read again.
+/// The size of rustls's buffer for undecrypted bytes after it shrinks on the next read.
 const RUSTLS_BUFFER_BYTES: usize = 4 * 1024;
 
 thread_local! {
-    /// Where a piece is put together or taken apart.
+    /// The scratch buffer for one chunk.
     static BENCH: RefCell<Vec<u8>> = RefCell::new(vec![0; CHUNK_MAX]);
 }
 
-/// Lends the thread's place for a piece.
+/// Runs `work` with this thread's scratch buffer.
 pub fn with_scratch_buffer<T>(work: impl FnOnce(&mut [u8]) -> T) -> T {
     BENCH.with_borrow_mut(|scratch| work(scratch))
 }
 
-/// A connection whose ends have shown who they are.
+/// A TLS connection whose handshake is complete.
 #[doc(alias = "SslTransportLayer")]
 pub struct TlsConnection {
     stream: TcpStream,
     tls: Connection,
-    /// Bytes that were opened and had no place in the buffer of whoever read.
+    /// Decrypted bytes that did not fit into the caller's buffer.
     overflow: BytesMut,
-    /// The other end has sent all that it will.
     is_eof: bool,
-    /// rustls holds more than it needs while nothing comes.
+    /// True if rustls holds a larger buffer than an idle connection needs.
     needs_shrink: bool,
 }
 
 impl TlsConnection {
-    /// Goes on where the handshake ended.
+    /// Wraps a connection after its handshake.
     pub fn new(stream: TcpStream, mut tls: Connection) -> TlsConnection {
-        // Whoever writes seals a piece at a time, and the next when that has left.
+        // No limit is needed: the writer encrypts a chunk only after the previous one is sent.
         tls.set_buffer_limit(None);
         TlsConnection {
             stream,
@@ -63,7 +65,7 @@ impl TlsConnection {
         }
     }
 
-    /// The socket below.
+    /// Returns the underlying TCP stream.
     pub fn tcp(&self) -> &TcpStream {
         &self.stream
     }
@@ -81,7 +83,7 @@ impl TlsConnection {
         if !self.overflow.is_empty() {
             return Ok(self.drain_overflow(buffer));
         }
-        // The handshake may have brought the first request with it.
+        // The first request may have arrived with the handshake.
         let mut read = self.drain_plaintext(buffer)?;
         with_scratch_buffer(|scratch| {
             while read == 0 && !self.is_eof {
@@ -130,25 +132,25 @@ impl TlsConnection {
         fitting
     }
 
-    /// Opens the records that came. Returns how many bytes the buffer has gained.
+    /// Decrypts the received records. Returns the number of bytes added to `buffer`.
     fn decrypt(&mut self, mut received: &[u8], buffer: &mut BytesMut) -> io::Result<usize> {
         self.needs_shrink |= RUSTLS_BUFFER_BYTES < received.len();
         let mut read = 0;
         while !received.is_empty() {
             if self.tls.read_tls(&mut received)? == 0 {
-                // Nothing counts behind the other end's last word.
+                // Ignore anything after the peer's close_notify.
                 self.is_eof = true;
                 break;
             }
             if let Err(error) = self.tls.process_new_packets() {
-                // The other end is told why, if it still listens.
+                // Send the alert to the peer, if it is still connected.
                 let _ = self.try_send();
                 return Err(io::Error::new(ErrorKind::InvalidData, error));
             }
             read += self.drain_plaintext(buffer)?;
         }
         if self.tls.wants_write() {
-            // New keys were asked for. What does not leave now goes before the next answer.
+            // The peer requested a key update. Anything unsent goes out before the next response.
             let _ = self.try_send();
         }
         Ok(read)
@@ -168,7 +170,7 @@ impl TlsConnection {
                 Err(error) => return Err(error),
             };
             let fitting = match buffer.len() + plaintext.len() {
-                // They stand behind what had no place before.
+                // Keep the order: append after the earlier overflow.
                 _ if !self.overflow.is_empty() => 0,
                 whole if whole <= AUTO_GROW_MAX => plaintext.len(),
                 _ => plaintext.len().min(spare_capacity(buffer)),
@@ -183,18 +185,18 @@ impl TlsConnection {
         Ok(buffer.len() - before)
     }
 
-    /// Gives back what rustls held for records that came in pieces.
+    /// Frees the memory that rustls held for fragmented records.
     fn shrink(&mut self) {
         if std::mem::take(&mut self.needs_shrink) {
-            // It makes room for the next read, and less than it has; nothing is there to read.
+            // Preparing for a read makes rustls shrink its buffer; the read itself returns nothing.
             let _ = self.tls.read_tls(&mut WouldBlockReader);
         }
     }
 
-    /// Seals bytes, gathered into as few records as can be. They leave by [`Self::send`].
+    /// Encrypts bytes into as few records as possible. [`Self::send`] sends them.
     ///
     /// # Errors
-    /// When the connection has failed.
+    /// The connection has failed.
     pub fn encrypt(&mut self, chunks: &[IoSlice<'_>]) -> io::Result<()> {
         let size: usize = chunks.iter().map(|chunk| chunk.len()).sum();
         let short = chunks.iter().flat_map(|chunk| chunk.chunks(COPY_CHUNK_MAX));
@@ -205,15 +207,15 @@ impl TlsConnection {
         }
     }
 
-    /// Whether sealed bytes have not left yet.
+    /// Returns true if encrypted bytes are waiting to be sent.
     pub fn has_pending_writes(&self) -> bool {
         self.tls.wants_write()
     }
 
-    /// Sends some of what is sealed, as soon as the socket takes something.
+    /// Sends some encrypted bytes as soon as the socket is writable.
     ///
     /// # Errors
-    /// The socket's.
+    /// Socket errors.
     pub async fn send(&mut self) -> io::Result<usize> {
         let (stream, tls) = (&self.stream, &mut self.tls);
         let send = || tls.write_tls(&mut RawSocket(stream));
@@ -227,7 +229,7 @@ impl TlsConnection {
 
 impl Drop for TlsConnection {
     fn drop(&mut self) {
-        // So that the other end can tell the end from a cut.
+        // Lets the peer distinguish a clean close from a truncation.
         self.tls.send_close_notify();
         let _ = self.try_send();
     }
@@ -245,7 +247,7 @@ fn spare_capacity(buffer: &BytesMut) -> usize {
     buffer.capacity() - buffer.len()
 }
 
-/// The socket without tokio, which knows when it takes something.
+/// Writes directly to the socket, bypassing tokio's readiness tracking.
 struct RawSocket<'a>(&'a TcpStream);
 
 impl Write for RawSocket<'_> {
@@ -268,7 +270,7 @@ impl Write for RawSocket<'_> {
     }
 }
 
-/// Has nothing to read.
+/// A reader that always returns `WouldBlock`.
 struct WouldBlockReader;
 
 impl Read for WouldBlockReader {
@@ -293,7 +295,7 @@ mod tests {
         frame
     }
 
-    /// Sends bytes in records that hold so many each.
+    /// Sends bytes in records of `in_record` bytes.
     async fn send(written: &mut TlsConnection, bytes: &[u8], in_record: usize) {
         for record in bytes.chunks(in_record) {
             written.encrypt(&[IoSlice::new(record)]).unwrap();
@@ -303,7 +305,7 @@ mod tests {
         }
     }
 
-    /// The next frame; every wait for it is begun, dropped and begun anew.
+    /// Reads the next frame, cancelling and restarting every wait.
     async fn next(frame_reader: &mut FrameReader, socket: &mut Socket) -> bytes::Bytes {
         loop {
             if let Some(frame) = frame_reader.take_frame().unwrap() {
@@ -321,7 +323,7 @@ mod tests {
         for version in [TlsVersion::V1_2, TlsVersion::V1_3] {
             let (server, mut client) = tls_pair(version).await;
             let (mut socket, mut frame_reader) = (Socket::Tls(Box::new(server)), FrameReader::new(1 << 20));
-            // Around the first read, a record, what is read at once, a buffer that is kept, and a piece.
+            // Sizes around the first read, a record, the shared buffer, the retained buffer and a chunk.
             let sizes = [
                 1, 4092, 4093, 16_380, 16_381, 20_476, 20_477, 65_532, 65_533, 300_000,
             ];
@@ -332,7 +334,7 @@ mod tests {
                     send(&mut client, &all, in_record).await;
                 }
                 send(&mut client, &all[..20_000], 1).await;
-                // What is left unread when a connection is closed takes back what was sent over it.
+                // Closing with unread data resets the connection and discards what was sent.
                 let _ = client.try_read_buf(&mut BytesMut::with_capacity(1));
             });
             for _ in 0..4 {
@@ -348,7 +350,7 @@ mod tests {
         }
     }
 
-    /// A short record was put in front of the end of the long one before it, for which the buffer had no place.
+    /// Regression: a short record overtook the end of the preceding long record, which had not fit into the buffer.
     #[tokio::test]
     async fn bytes_stay_in_order_where_the_buffer_is_too_small() {
         let (mut server, mut client) = tls_pair(TlsVersion::V1_3).await;

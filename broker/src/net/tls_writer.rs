@@ -1,6 +1,6 @@
-//! Sends answers by TLS: bytes and file slices are gathered into whole records, a few at a time.
+//! Sends responses over TLS: gathers bytes and file slices into full records, a few at a time.
 //!
-//! Must not: seal more before what is sealed has left, or a peer that reads slowly would take memory.
+//! Must not: encrypt more until the previous chunk is sent, or a slow reader would consume memory.
 
 use std::io::{self, IoSlice};
 
@@ -9,7 +9,7 @@ use super::response::ResponsePart;
 use super::tls_stream::{CHUNK_MAX, TlsConnection, with_scratch_buffer};
 use super::write_timeout::WriteTimeout;
 
-/// Sends all parts, as [`super::outbox::send`] does.
+/// Sends all parts, like [`super::writer::send`].
 pub async fn send(
     tls_conn: &mut TlsConnection,
     parts: &[ResponsePart],
@@ -33,15 +33,15 @@ pub async fn send(
     Ok(())
 }
 
-/// How far an answer is sealed.
+/// The position up to which a response is encrypted.
 #[derive(Clone, Copy, Default)]
 struct Cursor {
     part: usize,
-    /// Bytes of that part.
+    /// The byte offset within that part.
     offset: usize,
 }
 
-/// Seals the next piece. Returns where the one after it begins.
+/// Encrypts the next chunk and returns the position after it.
 fn encrypt_chunk(
     tls_conn: &mut TlsConnection,
     parts: &[ResponsePart],

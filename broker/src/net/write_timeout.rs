@@ -1,4 +1,4 @@
-//! How long the other end of a connection may take nothing in.
+//! The timeout for a peer that does not read.
 //!
 //! Must not: send.
 
@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::memory_pool::MemoryPool;
 use crate::sleep;
 
-/// How long the other end may take nothing in.
+/// The limits on how long a write may block.
 #[derive(Clone, Copy)]
 pub struct WriteTimeout<'a> {
     pub(super) idle: Option<Duration>,
@@ -16,7 +16,7 @@ pub struct WriteTimeout<'a> {
 }
 
 impl WriteTimeout<'_> {
-    /// Waits until the other end has taken something in.
+    /// Runs a write, and fails with `TimedOut` if the peer does not read in time.
     pub async fn run<T>(self, write: impl Future<Output = io::Result<T>>) -> io::Result<T> {
         tokio::select! {
             biased;
@@ -26,7 +26,7 @@ impl WriteTimeout<'_> {
         }
     }
 
-    /// Ends when others wait for what this connection holds.
+    /// Completes when others wait for the memory that this connection holds.
     async fn pool_contended(self) {
         match self.memory_pool {
             Some(pool) => loop {

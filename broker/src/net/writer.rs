@@ -1,7 +1,7 @@
-//! Sends answers: bytes gathered into one call, file slices by `sendfile` straight from the page cache. A small answer is put
-//! together first and leaves in one piece. By TLS all go through [`sealing`](super::sealing).
+//! Sends responses: bytes with one vectored write, and file slices with `sendfile` straight from the page cache. A
+//! small response is copied into one buffer first. TLS responses go through [`tls_writer`](super::tls_writer).
 //!
-//! Must not: reorder, or send half an answer and go on.
+//! Must not: reorder responses, or continue after a partial response.
 
 use std::io::{self, IoSlice};
 use std::time::Duration;
@@ -18,18 +18,17 @@ use super::tls_stream::{CHUNK_MAX, with_scratch_buffer};
 use super::tls_writer;
 use super::write_timeout::WriteTimeout;
 
-/// Most parts gathered into one call.
+/// The maximum number of parts in one vectored write.
 const VECTORED_PARTS_MAX: usize = 64;
-/// Up to this size one copy of an answer costs less than sending its parts: each slice would take four calls, and be a packet of its
-/// own that wakes the other end.
+/// Up to this size, copying a response is cheaper than sending its parts: each slice would take four system calls and a
+/// separate packet that wakes the peer.
 const SMALL_BYTES: usize = CHUNK_MAX;
 
-/// Sends the whole answer. A peer that takes nothing in for as long as `idle` is given up, and sooner when others wait for
-/// `room`, of which the connection holds some.
+/// Sends a whole response. Times out if the peer reads nothing for `idle`, or sooner if others wait for memory from
+/// `pool` that the connection holds.
 ///
 /// # Errors
-/// The socket's, `TimedOut`, or `UnexpectedEof` when a file is shorter than its slice. The connection is then good for
-/// nothing.
+/// Socket errors, `TimedOut`, or `UnexpectedEof` if a file is shorter than its slice. The connection is then unusable.
 pub async fn send(
     socket: &mut Socket,
     response: &Response,
@@ -39,10 +38,10 @@ pub async fn send(
     send_parts(socket, response.parts(), idle, pool).await
 }
 
-/// The same for the parts of several answers.
+/// Like [`send`], for the parts of several responses.
 ///
 /// # Errors
-/// The same.
+/// See [`send`].
 pub async fn send_parts(
     socket: &mut Socket,
     parts: &[ResponsePart],
@@ -66,7 +65,7 @@ pub async fn send_parts(
     }
 }
 
-/// Returns how many bytes the socket took. Waits for nothing, so that no copy is kept for a peer that is slow.
+/// Tries to send a small response and returns the bytes written. It never waits, so no copy is kept for a slow peer.
 fn send_if_small(stream: &TcpStream, parts: &[ResponsePart], size: usize) -> io::Result<usize> {
     if SMALL_BYTES < size {
         return Ok(0);
@@ -89,7 +88,7 @@ fn send_if_small(stream: &TcpStream, parts: &[ResponsePart], size: usize) -> io:
     })
 }
 
-/// What is left behind so many bytes.
+/// Returns the parts without their first `sent` bytes.
 fn skip_bytes(parts: &[ResponsePart], mut sent: usize) -> Vec<ResponsePart> {
     let rest = parts.iter().map(|part| {
         let skipped = sent.min(part.size());
@@ -124,7 +123,7 @@ async fn send_each(writer: TimedWriter<'_>, parts: &[ResponsePart]) -> io::Resul
     Ok(())
 }
 
-/// The socket, and the patience with its other end.
+/// A socket and its write timeout.
 #[derive(Clone, Copy)]
 struct TimedWriter<'a> {
     stream: &'a TcpStream,
@@ -132,7 +131,7 @@ struct TimedWriter<'a> {
 }
 
 impl TimedWriter<'_> {
-    /// Sends as much as the socket takes, as soon as it takes something.
+    /// Runs `send` as soon as the socket is writable.
     async fn write_with<T>(self, send: impl FnMut() -> io::Result<T>) -> io::Result<T> {
         self.timeout
             .run(self.stream.async_io(Interest::WRITABLE, send))
@@ -193,7 +192,7 @@ async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice) -> io::Result<()
     Ok(())
 }
 
-/// For files without a descriptor.
+/// Sends a slice by copying it, for files without a descriptor.
 async fn send_copied(writer: TimedWriter<'_>, slice: &FileSlice) -> io::Result<()> {
     let mut bytes = vec![0; slice.size];
     slice.file.read_exact_at(&mut bytes, slice.position)?;
@@ -235,7 +234,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let stream = listener.accept().await.unwrap().0;
-        // Less than an answer.
+        // Smaller than one response.
         socket2::SockRef::from(&stream)
             .set_send_buffer_size(8192)
             .unwrap();
@@ -267,7 +266,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let silent = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let mut socket = Socket::Plain(listener.accept().await.unwrap().0);
-        // More than the buffers of two sockets take.
+        // Larger than both socket buffers together.
         let group = ListedGroup {
             group_id: "g".repeat(30_000),
             ..Default::default()

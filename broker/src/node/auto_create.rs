@@ -1,6 +1,6 @@
-//! Topics that are made because clients named them: which are being made now, and why others were not.
+//! Tracks topic auto-creations: those in flight, and recent failure reasons.
 //!
-//! Must not: ask for a topic. Whoever answers the client does.
+//! Must not: send the creation request; the handler does.
 
 use std::collections::BTreeSet;
 
@@ -8,27 +8,27 @@ use ids::Moment;
 use observe::log_limiter::KeyedLogLimiter;
 use parking_lot::Mutex;
 
-/// So many topics are asked for at a time because clients named them; one command creates no more partitions (R2.2).
+/// The maximum number of auto-creations in flight, which is also the partition limit of one command (R2.2).
 const IN_FLIGHT_MAX: usize = 10_000;
 
-/// What this broker has asked for because clients named it.
+/// The auto-creations that this broker has requested.
 #[derive(Debug, Default)]
 #[doc(alias = "AutoTopicCreationManager")]
 pub struct AutoTopicCreations {
     in_flight: Mutex<BTreeSet<String>>,
-    /// Why topics were not made.
+    /// Rate-limits the warnings by failure reason.
     log_failure: Mutex<KeyedLogLimiter<String>>,
 }
 
 impl AutoTopicCreations {
-    /// Those of the names that are not being made yet. They count as being made until [`Self::finish`].
+    /// Returns the names that are not already in flight, and marks them in flight until [`Self::finish`].
     pub fn begin<'a>(&self, names: impl IntoIterator<Item = &'a str>) -> Vec<String> {
         let mut in_flight = self.in_flight.lock();
         let mut capacity = IN_FLIGHT_MAX.saturating_sub(in_flight.len());
         let mut started = Vec::new();
         for name in names {
             if capacity == 0 {
-                // Whoever named it asks again.
+                // The client will retry.
                 break;
             }
             if in_flight.insert(name.to_owned()) {
@@ -39,7 +39,7 @@ impl AutoTopicCreations {
         started
     }
 
-    /// These were made, or refused.
+    /// Marks these creations as finished, successfully or not.
     pub fn finish(&self, names: &[String]) {
         let mut in_flight = self.in_flight.lock();
         for name in names {
@@ -47,7 +47,7 @@ impl AutoTopicCreations {
         }
     }
 
-    /// Topics were refused because of this. Returns, where that is to be told now, how often it was since it was told last.
+    /// Records a failure. If it should be logged now, returns its count since it was last logged.
     pub fn log_failure(&self, reason: &str, now: Moment) -> Option<u64> {
         self.log_failure.lock().record(reason.to_owned(), now)
     }

@@ -1,4 +1,4 @@
-//! Who may still connect. Every key for it can change while this broker runs (R4.22).
+//! Connection limits and rates. Every key can change while the broker runs (R4.22).
 //!
 //! Must not: count connections.
 
@@ -16,11 +16,11 @@ use crate::quotas::ConnectionRateLimits;
 
 const RATE: &str = "max.connection.creation.rate";
 
-/// What was set while brokers run, for one of them or for all.
+/// Dynamic config overrides, for one broker or for all.
 type Overrides<'a> = Option<&'a BTreeMap<String, String>>;
 
 impl Node {
-    /// How many connections there may be now, in all and from this address.
+    /// Returns the current connection limits, in total and for this address.
     pub fn connection_limits(&self, host: IpAddr) -> ConnectionLimits {
         let image = &self.published.load().image;
         let (broker_config, cluster) = self.dynamic_configs(image);
@@ -35,7 +35,7 @@ impl Node {
         }
     }
 
-    /// One more connection has come to a listener: for how long nobody else is let in there.
+    /// Records a new connection and returns the time for which the listener must stop accepting.
     pub fn record_connection(&self, listener: &str) -> Duration {
         let image = &self.published.load().image;
         let (broker_config, cluster) = self.dynamic_configs(image);
@@ -59,10 +59,10 @@ impl Node {
         self.quotas.record_connection(listener, rates)
     }
 
-    /// Whether one more connection may come from an address.
+    /// Checks a new connection against its IP address's connection rate quota.
     ///
     /// # Errors
-    /// How long it is kept waiting before it is closed.
+    /// The time to hold the connection before closing it.
     pub fn check_ip_connection_rate(&self, listener: &str, host: IpAddr) -> Result<(), Duration> {
         match self.is_dedicated_inter_broker(listener) {
             true => Ok(()),
@@ -72,7 +72,7 @@ impl Node {
         }
     }
 
-    /// Whether clients have listeners of their own, and this is the brokers'.
+    /// Returns true if this is the inter-broker listener and clients have other listeners.
     fn is_dedicated_inter_broker(&self, listener: &str) -> bool {
         1 < self.settings.listeners.len() && listener == self.settings.inter_broker_listener
     }

@@ -1,4 +1,4 @@
-//! Which log directories of this broker get no new replicas (R3.83).
+//! Cordoned log directories, which receive no new replicas (R3.83).
 
 use ids::DirectoryId;
 use metadata::config::cordoned_indexes;
@@ -10,7 +10,8 @@ use super::Node;
 use crate::storage::dirs::DirIndex;
 
 impl Node {
-    /// By its override in an image, else by its file. A name that is not among `log.dirs` any more cordons nothing.
+    /// Returns the cordoned directories from the dynamic override, or else from the config file. Paths no longer in
+    /// `log.dirs` are ignored.
     pub fn cordoned_dirs(&self, image: &Image) -> Vec<DirIndex> {
         let configured = image
             .config(&ConfigResource::Broker(self.id), CORDONED_LOG_DIRS)
@@ -23,7 +24,7 @@ impl Node {
         dirs
     }
 
-    /// Those that the controller must be told of. It reads a `*` in the override itself.
+    /// Returns the cordoned directories to report to the controller. The controller reads a `*` override itself.
     pub fn cordoned_dirs_to_report(&self, image: &Image) -> Vec<DirectoryId> {
         let dirs = self
             .cordoned_dirs(image)

@@ -1,6 +1,6 @@
-//! The fetch sessions of this broker, behind one lock: it is held for the time of a lookup, never while reading.
+//! This broker's fetch sessions, behind one lock that is held only for lookups, never during reads.
 //!
-//! Must not: decide; [`broker_core::session`] does.
+//! Must not: decide; `broker_core::fetch_session` does.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,23 +21,23 @@ pub struct FetchSessions {
 }
 
 impl FetchSessions {
-    /// No sessions yet, and never more than so many.
+    /// Creates an empty cache of at most `slots` sessions.
     pub fn new(slots: usize) -> FetchSessions {
         FetchSessions {
             cache: Mutex::new(FetchSessionCache::new(slots)),
         }
     }
 
-    /// How many sessions there are, and how many partitions they hold.
+    /// Returns the number of sessions and of their partitions.
     pub fn size(&self) -> (usize, usize) {
         let cache = self.cache.lock();
         (cache.len(), cache.partition_count())
     }
 
-    /// What a request reads.
+    /// Resolves the partitions that a request reads.
     ///
     /// # Errors
-    /// When its session cannot be continued.
+    /// The request's session cannot continue.
     pub fn context(
         &self,
         request: SessionFetchRequest,
@@ -47,12 +47,12 @@ impl FetchSessions {
         self.cache.lock().new_context(request, new_session_id, now)
     }
 
-    /// What the topic of a partition was called in a session.
+    /// Returns the topic name that a session recorded for a partition.
     pub fn name(&self, session: SessionId, key: &PartitionKey) -> Option<Arc<str>> {
         self.cache.lock().topic_name(session, key)
     }
 
-    /// Takes note of an answer's partitions; for each, whether the answer lists it.
+    /// Records each partition's result in the session, and returns whether the response must include it.
     pub fn record_response(
         &self,
         context: &FetchContext,

@@ -1,16 +1,17 @@
-//! Whom a connection by TLS may speak for.
+//! Checks which broker a TLS connection may act as.
 //!
-//! Must not: know what it asks.
+//! Must not: know what the connection requests.
 
 use ids::BrokerId;
 use metadata::config::{NodeId, Role};
 use net::NodeSecurity;
 use tls::Peer;
 
-/// Whether somebody may speak for a broker: he must be a node, and where his certificate names one, that broker.
+/// Checks that a peer may act as `broker`: it must be a node, and if its certificate names a node, that node must be
+/// `broker`.
 ///
 /// # Errors
-/// Why not.
+/// The reason that it may not.
 pub fn verify_broker(node_security: &NodeSecurity, peer: &Peer, broker: BrokerId) -> Result<(), String> {
     node_security.authorize_peer(peer)?;
     let (principal, named) = (&peer.principal, peer.node);

@@ -1,6 +1,6 @@
-//! The node: what every handler and task of this broker can reach.
+//! The node: the state shared by all handlers and tasks of this broker.
 //!
-//! Must not: decide. It holds the parts together and knows their way to each other.
+//! Must not: decide. It only holds the components and connects them.
 
 mod auto_create;
 mod connection_quotas;
@@ -46,115 +46,93 @@ use crate::storage::moves::LogMoves;
 use crate::storage::partition_handle::PartitionRegistry;
 use crate::transactions::peers::PeerClients;
 
-/// Before the registration is answered.
+/// The broker epoch before registration.
 const NO_EPOCH: i64 = -1;
 
-/// What the answers of one moment are made from.
+/// A consistent snapshot of the metadata that responses use.
 #[derive(Debug)]
 pub struct PublishedMetadata {
-    /// The image.
     pub image: Arc<Image>,
-    /// The cluster's id.
     pub cluster_id: Arc<str>,
-    /// Behind the batch that changed the rules last: while it is the same, so is what clients may do.
+    /// The offset after the last batch that changed the ACLs. Authorization results are valid while it is unchanged.
     pub acls_offset: MetadataOffset,
 }
 
-/// How long a controller is looked for on behalf of a request that names no time of its own (R5.42).
+/// The forwarding timeout for requests that have none (R5.42).
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Everything of this broker that others need.
+/// The shared state of this broker.
 pub struct Node {
-    /// This broker.
     pub id: BrokerId,
-    /// What it was told.
     pub config: Arc<NodeConfig>,
-    /// The same, as types.
+    /// `config`, parsed into types.
     pub settings: BrokerSettings,
-    /// What it tells others to dial.
+    /// The advertised listeners.
     pub endpoints: Vec<Endpoint>,
-    /// How brokers speak to each other, where that is protected.
+    /// The inter-broker security settings; `None` for plaintext.
     pub node_security: Option<NodeSecurity>,
-    /// Its clocks.
     pub clock: Arc<dyn Clock>,
-    /// Its randomness.
     pub entropy: Arc<dyn Entropy>,
-    /// The controllers.
     pub controllers: Arc<ControllerClient>,
-    /// The log directories.
     pub dirs: Arc<LogDirs>,
-    /// The partitions with a replica here.
+    /// The partitions with a local replica.
     pub partitions: Arc<PartitionRegistry>,
     /// The logs that cannot be compacted.
     pub uncleanable: UncleanableLogs,
-    /// The logs that are on their way to another directory.
+    /// Logs being moved to another log directory.
     pub moves: LogMoves,
-    /// Fetch sessions.
     pub fetch_sessions: FetchSessions,
-    /// Producer ids to hand out.
     pub producer_ids: Arc<ProducerIdPool>,
-    /// The groups and transactions that are coordinated here.
+    /// The group and transaction coordinators.
     pub coordinators: Coordinators,
-    /// The other brokers, for transactions.
+    /// Clients for transaction requests to other brokers.
     pub peers: PeerClients,
-    /// Topics that are made because clients named them.
     pub auto_creations: AutoTopicCreations,
-    /// What answers are made from.
+    /// The latest metadata for responses.
     pub published: ArcSwap<PublishedMetadata>,
-    /// The way to ask the node to stop.
+    /// Requests a shutdown of the node.
     pub stop: StopSignal,
-    /// What it counts.
     pub metrics: Arc<BrokerMetrics>,
-    /// What probes are told.
     pub health: Arc<Health>,
-    /// The connections of clients.
+    /// The counts of client connections.
     pub connections: Arc<ConnectionCounts>,
-    /// What their requests may hold.
+    /// The memory for client requests.
     pub memory_pool: Arc<MemoryPool>,
-    /// What they took under their quotas.
     pub quotas: Arc<QuotaManager>,
-    /// How fast replicas are copied from here.
+    /// The replication throttle for data sent to followers.
     pub leader_throttle: Mutex<ReplicationQuota>,
-    /// How fast they are copied to here.
+    /// The replication throttle for data fetched from leaders.
     pub follower_throttle: Mutex<ReplicationQuota>,
     /// Next offset of the published image.
     published_offset: watch::Sender<MetadataOffset>,
-    /// Below this, every lane has done what the image asks for.
+    /// Every lane has applied the metadata below this offset.
     applied_offset: watch::Sender<MetadataOffset>,
     cluster_id: OnceLock<Arc<str>>,
     epoch: AtomicI64,
 }
 
-/// The parts of a node that are made before it.
+/// The components that are created before the node.
 pub struct NodeParts {
-    /// What it was told.
     pub config: Arc<NodeConfig>,
-    /// The same, as types.
+    /// `config`, parsed into types.
     pub settings: BrokerSettings,
-    /// What it tells others to dial.
+    /// The advertised listeners.
     pub endpoints: Vec<Endpoint>,
-    /// Its clocks.
     pub clock: Arc<dyn Clock>,
-    /// Its randomness.
     pub entropy: Arc<dyn Entropy>,
-    /// The controllers.
     pub controllers: Arc<ControllerClient>,
-    /// The log directories.
     pub dirs: Arc<LogDirs>,
-    /// The coordinators' lanes.
     pub coordinators: Coordinators,
-    /// The cluster, as the directories say.
+    /// The cluster ID of the log directories.
     pub cluster_id: String,
-    /// How brokers speak to each other, where that is protected.
+    /// The inter-broker security settings; `None` for plaintext.
     pub node_security: Option<NodeSecurity>,
-    /// What it counts.
     pub metrics: Arc<BrokerMetrics>,
-    /// What probes are told.
     pub health: Arc<Health>,
 }
 
 impl Node {
-    /// A node that has published nothing yet.
+    /// Creates a node with an empty metadata image.
     pub fn new(parts: NodeParts) -> Arc<Node> {
         let cluster_id: Arc<str> = parts.cluster_id.into();
         let published = PublishedMetadata {
@@ -203,35 +181,35 @@ impl Node {
         })
     }
 
-    /// The time on the core's clock.
+    /// Returns the monotonic time.
     pub fn now(&self) -> Moment {
         self.clock.now()
     }
 
-    /// The cluster's id, empty while it is not known.
+    /// Returns the cluster ID, or an empty string if it is unknown.
     pub fn known_cluster_id(&self) -> String {
         self.cluster_id.get().map(ToString::to_string).unwrap_or_default()
     }
 
-    /// A controller said which cluster this is. The first word counts; another cluster is found out by the follower.
+    /// Sets the cluster ID if it is not set. The metadata loader detects a mismatch.
     pub fn set_cluster_id(&self, id: &str) {
         self.cluster_id.get_or_init(|| id.into());
     }
 
-    /// This incarnation, once registered.
+    /// Returns the broker epoch, once registered.
     pub fn epoch(&self) -> Option<BrokerEpoch> {
         let epoch = self.epoch.load(Ordering::Acquire);
         (epoch != NO_EPOCH).then_some(BrokerEpoch(epoch))
     }
 
-    /// The registration was answered.
+    /// Sets the broker epoch after registration.
     pub fn set_epoch(&self, epoch: BrokerEpoch) {
         if self.epoch.swap(epoch.0, Ordering::AcqRel) != epoch.0 {
             self.producer_ids.on_registered(self.id, epoch);
         }
     }
 
-    /// Makes an image the one that answers are made from.
+    /// Publishes the image that new responses use.
     pub fn publish(&self, image: Arc<Image>) {
         self.health.set_image(self.id, Arc::clone(&image));
         let next_offset = image.next_offset;
@@ -249,7 +227,7 @@ impl Node {
         self.published_offset.send_replace(next_offset);
     }
 
-    /// Takes over the throttles of an image.
+    /// Applies the replication throttles of an image.
     pub fn update_throttles(&self, image: &Image) {
         for (throttle, keys) in [
             (&self.leader_throttle, reassignment_keys::LEADER),
@@ -261,17 +239,17 @@ impl Node {
         }
     }
 
-    /// Every lane has carried out the images below this offset.
+    /// Records that every lane has applied the metadata below `offset`.
     pub fn set_applied_offset(&self, offset: MetadataOffset) {
         self.applied_offset.send_replace(offset);
     }
 
-    /// Tells whenever every lane has carried out more of the metadata.
+    /// Subscribes to the metadata offset that every lane has applied.
     pub fn applied_offset(&self) -> watch::Receiver<MetadataOffset> {
         self.applied_offset.subscribe()
     }
 
-    /// Whether every log that the first image asks for was opened.
+    /// Returns whether the lanes have opened the logs of the first image.
     pub fn log_loading(&self) -> LogLoading {
         match self.applied_offset.borrow().0 {
             0 => LogLoading::Unfinished,
@@ -279,14 +257,15 @@ impl Node {
         }
     }
 
-    /// Waits for an image after the one with this next offset.
+    /// Waits for an image whose next offset is greater than `after`.
     pub async fn wait_for_next_image(&self, after: MetadataOffset) {
         let mut newest = self.published_offset.subscribe();
         // The sender lives in this node.
         let _ = newest.wait_for(|offset| after < *offset).await;
     }
 
-    /// Waits until this broker's own image shows a result, or the client's time is over; it is a success either way.
+    /// Waits until this broker has applied the metadata up to `visible_at`, or the timeout expires. The request
+    /// succeeds either way.
     pub async fn wait_until_visible(&self, visible_at: i64, timeout_ms: i32) {
         let mut visible = self.applied_offset.subscribe();
         let shown = visible.wait_for(|offset| visible_at <= offset.0);
@@ -298,7 +277,7 @@ impl Node {
         }
     }
 
-    /// Sends a command to the active controller, until the client's time is over.
+    /// Forwards a command to the active controller within the client's timeout.
     ///
     /// # Errors
     /// [`ForwardError`].
@@ -310,7 +289,7 @@ impl Node {
         forwarding::forward(&self.controllers, command, millis(timeout_ms)).await
     }
 
-    /// As [`Self::forward`], for requests that name no time of their own (R5.42).
+    /// Like [`Self::forward`], for requests without a timeout (R5.42).
     ///
     /// # Errors
     /// [`ForwardError`].
@@ -321,7 +300,7 @@ impl Node {
         forwarding::forward(&self.controllers, command, FORWARD_TIMEOUT).await
     }
 
-    /// A name for one request that no other has.
+    /// Returns a unique request ID.
     pub fn request_id(&self) -> String {
         format!(
             "{}-{:016x}{:016x}",
@@ -331,7 +310,7 @@ impl Node {
         )
     }
 
-    /// Logs that the cluster does not give to this broker are renamed and kept (L-22).
+    /// Renames and keeps the logs that are not assigned to this broker (L-22).
     pub fn rename_stray_logs(&self, image: &Image) {
         for partition in self.dirs.partitions_on_disk() {
             let index = ids::PartitionIndex(partition.partition);
@@ -353,7 +332,7 @@ impl Node {
 }
 
 fn millis(timeout_ms: i32) -> Duration {
-    // A time that is over already is the controller's to refuse (R0.4): it must still be asked.
+    // The controller rejects an expired timeout (R0.4), so the command must still reach it.
     let min = Duration::from_secs(1);
     u64::try_from(timeout_ms)
         .map_or(min, Duration::from_millis)

@@ -1,6 +1,6 @@
-//! Carries out [`broker_core::producer_ids`]: hands ids out, and asks the controller for the next block.
+//! Applies [`broker_core::producer_ids`]: assigns producer IDs and requests the next block from the controller.
 //!
-//! Must not: wait for a controller while a client waits.
+//! Must not: make a client wait for the controller.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +15,9 @@ use tracing::warn;
 use crate::controller_client::ControllerClient;
 use crate::controller_client::forwarding;
 
-/// How long one question may take.
 const ALLOCATE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The producer ids of this broker.
+/// This broker's supply of producer IDs.
 #[doc(alias = "ProducerIdManager")]
 pub struct ProducerIdPool {
     ids: Mutex<ProducerIdManager>,
@@ -28,7 +27,7 @@ pub struct ProducerIdPool {
 }
 
 impl ProducerIdPool {
-    /// An empty shelf.
+    /// Creates an empty pool.
     pub fn new(controllers: Arc<ControllerClient>, clock: Arc<dyn Clock>) -> Arc<ProducerIdPool> {
         Arc::new(ProducerIdPool {
             ids: Mutex::default(),
@@ -38,17 +37,17 @@ impl ProducerIdPool {
         })
     }
 
-    /// This incarnation may ask from now on.
+    /// Records the registration, which allows the pool to request blocks.
     pub fn on_registered(self: &Arc<Self>, broker: BrokerId, epoch: BrokerEpoch) {
         *self.registration.lock() = Some((broker, epoch));
         let effect = self.ids.lock().maybe_request_block(self.now());
         self.apply_effect(effect);
     }
 
-    /// The next id.
+    /// Returns the next ID.
     ///
     /// # Errors
-    /// [`NoProducerIdAvailable`] until a block has come.
+    /// [`NoProducerIdAvailable`] until a block has arrived.
     pub fn take(self: &Arc<Self>) -> Result<ProducerId, NoProducerIdAvailable> {
         let (taken, effect) = self.ids.lock().generate(self.now());
         self.apply_effect(effect);

@@ -1,4 +1,4 @@
-//! How a part of the node asks the whole to stop, and why.
+//! Lets a component request that the node stop, with a reason.
 //!
 //! Must not: stop anything itself.
 
@@ -6,15 +6,15 @@ use std::sync::OnceLock;
 
 use tokio::sync::Notify;
 
-/// Why the node cannot go on.
+/// The reason the node cannot continue.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StopReason {
-    /// The committed metadata cannot be followed.
+    /// The committed metadata cannot be loaded.
     #[error("cannot load the cluster metadata: {0}")]
     Metadata(String),
 }
 
-/// The request to stop; the first one counts.
+/// A stop request. Only the first reason is kept.
 #[derive(Debug, Default)]
 pub struct StopSignal {
     reason: OnceLock<StopReason>,
@@ -29,7 +29,7 @@ impl StopSignal {
         self.notify.notify_one();
     }
 
-    /// Waits until somebody asks.
+    /// Waits for a stop request.
     pub async fn requested(&self) -> StopReason {
         loop {
             if let Some(reason) = self.reason.get() {

@@ -1,4 +1,4 @@
-//! Whose quotas hold for the client of a connection. They are looked up once an image, not for every request.
+//! Resolves the quotas of a connection's client, once per metadata image and not per request.
 //!
 //! Must not: charge anything.
 
@@ -13,10 +13,10 @@ use wire::ApiKey;
 use super::meter::{ActiveQuotas, Quota, QuotaMeter};
 use super::{QuotaManager, limit};
 
-/// A hundredth of a thread, in nanoseconds each second.
+/// One percent of a thread, in nanoseconds per second.
 const NANOS_PER_PERCENT: f64 = 1e7;
 
-/// What a connection knows of the quotas of its client.
+/// A connection's cached quotas.
 #[derive(Default)]
 pub struct ClientQuotas {
     cached: Option<CachedLookup>,
@@ -24,14 +24,14 @@ pub struct ClientQuotas {
     active: Option<Arc<ActiveQuotas>>,
 }
 
-/// For whom, and in which image, it was looked.
+/// The image, user and client ID of the cached lookup.
 struct CachedLookup {
     image: MetadataOffset,
     user: String,
     client_id: String,
 }
 
-/// Who pays how much at most: for what is produced, for what is fetched, and for the time of threads.
+/// The charged entity and the rate for the produce, fetch and request quotas.
 type ResolvedQuotas = [Option<(QuotaEntity, Rate)>; 3];
 
 const KEYS: [QuotaKey; 3] = [
@@ -41,7 +41,7 @@ const KEYS: [QuotaKey; 3] = [
 ];
 
 impl ClientQuotas {
-    /// The meter of a request. Call it only where there are quotas at all.
+    /// Returns the meter for a request. Call it only if the cluster has quotas.
     pub fn meter(
         &mut self,
         quotas: &Arc<QuotaManager>,
@@ -63,7 +63,7 @@ impl ClientQuotas {
             let (entity, rate) = image.security.quotas.for_client(key, user, client_id)?;
             Some((resolve_defaults(&entity, user, client_id), rate))
         });
-        // Who has waited for his turn keeps it while nothing changes for him.
+        // Keep the client's throttle state if its quotas are unchanged.
         if resolved != self.resolved {
             self.active = active_quotas(quotas, &resolved);
             self.resolved = resolved;
@@ -93,7 +93,7 @@ fn active_quotas(quotas: &Arc<QuotaManager>, resolved: &ResolvedQuotas) -> Optio
     })
 }
 
-/// Who pays under a quota: a default one is everybody's own.
+/// Returns the entity that is charged. A default quota applies to each user or client ID separately.
 fn resolve_defaults(entity: &QuotaEntity, user: &str, client_id: &str) -> QuotaEntity {
     let user = || EntityName::Named(user.to_owned());
     let client = || EntityName::Named(client_id.to_owned());
@@ -105,7 +105,8 @@ fn resolve_defaults(entity: &QuotaEntity, user: &str, client_id: &str) -> QuotaE
     }
 }
 
-/// Requests that nobody has to wait for: who is late with a heartbeat loses his partitions, and who logs in has taken nothing yet.
+/// Returns true for requests that are never throttled: a late heartbeat loses partitions, and an authenticating client
+/// has used nothing yet.
 pub fn is_exempt(api: ApiKey) -> bool {
     matches!(
         api,

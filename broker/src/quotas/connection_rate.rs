@@ -1,4 +1,4 @@
-//! New connections: how many may come in a second, in all and from one address.
+//! Connection creation rate limits, in total and per IP address.
 //!
 //! Must not: know a listener's configuration, or touch a socket.
 
@@ -11,21 +11,20 @@ use metadata::security::{EntityName, QuotaEntity, QuotaKey};
 
 use super::{QuotaManager, limit};
 
-/// `max.connection.creation.rate`; what is `None` has no limit.
+/// The values of `max.connection.creation.rate`; `None` is unlimited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConnectionRateLimits {
-    /// Of the listener.
     pub listener: Option<u32>,
-    /// Of the whole broker, where the listener counts for it: that of brokers alone does not.
+    /// The broker-wide limit. `None` for a dedicated inter-broker listener, which is exempt.
     pub broker: Option<u32>,
 }
 
 impl QuotaManager {
-    /// One more connection has come to a listener: for how long nobody else is let in there.
+    /// Records a new connection and returns the time for which the listener must stop accepting.
     pub fn record_connection(&self, listener: &str, rates: ConnectionRateLimits) -> Duration {
         let pause = |rate: Option<u32>, of: EntityName| {
             let Some(rate) = rate else { return Duration::ZERO };
-            // An address has no such name: it shares no account with a listener.
+            // IP addresses use another entity type, so they never share an account with a listener.
             let account_key = (QuotaKey::ConnectionCreationRate, QuotaEntity::Client(of));
             let account = self.account(account_key, QuotaBucket::full);
             let (now, mut account) = (self.now(), account.lock());
@@ -36,10 +35,10 @@ impl QuotaManager {
         listener_delay.max(pause(rates.broker, EntityName::Default))
     }
 
-    /// Whether one more connection may come from an address.
+    /// Checks a new connection against its IP address's connection rate quota.
     ///
     /// # Errors
-    /// How long it is kept waiting before it is closed.
+    /// The time to hold the connection before closing it.
     pub fn check_ip_connection_rate(&self, image: &Image, host: IpAddr) -> Result<(), Duration> {
         if image.security.quotas.is_empty() {
             return Ok(());

@@ -1,6 +1,6 @@
-//! What one request is charged, and for how long its client is to wait after the answer.
+//! Charges one request to its quotas and computes the throttle time for its response.
 //!
-//! Must not: know an API, or look into an image.
+//! Must not: know an API, or read a metadata image.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,16 +14,15 @@ use super::QuotaManager;
 
 /// One quota of a client.
 pub struct Quota {
-    /// Shared by all connections of whoever pays. Each holds it once.
+    /// Shared by all connections of the charged entity. Each holds one reference.
     pub account: Arc<Mutex<QuotaBucket>>,
-    /// How much it is.
     pub limit: QuotaRate,
 }
 
 impl Quota {
-    /// Takes, and tells until when it is owed.
+    /// Charges `amount` and returns the throttle time.
     fn record(&self, amount: u64, now: Moment) -> Duration {
-        // One is held by the list of all accounts.
+        // One reference belongs to the account map.
         let connections = u32::try_from(Arc::strong_count(&self.account) - 1).unwrap_or(u32::MAX);
         let mut account = self.account.lock();
         account.record(amount, self.limit, connections, now);
@@ -35,13 +34,14 @@ impl Quota {
     }
 }
 
-/// The quotas that hold for the client of one connection.
+/// The quotas that apply to one connection.
 pub struct ActiveQuotas {
     quotas: Arc<QuotaManager>,
     produce: Option<Quota>,
     fetch: Option<Quota>,
     request: Option<Quota>,
-    /// The last fetch was answered with nothing. The next one has its turn, or others of the same entity could be quicker each time.
+    /// True if the last fetch got an empty throttled response. The next fetch is then served, or other clients of the
+    /// same entity could starve this one.
     was_throttled: AtomicBool,
 }
 
@@ -60,11 +60,11 @@ impl ActiveQuotas {
     }
 }
 
-/// Of one request; of most it counts nothing.
+/// The quota meter of one request. For most requests it records nothing.
 #[derive(Clone, Default)]
 pub struct QuotaMeter {
     active: Option<Arc<ActiveQuotas>>,
-    /// What was produced is owed until then.
+    /// The end of the produce throttle.
     throttled_until: Moment,
 }
 
@@ -76,8 +76,8 @@ impl QuotaMeter {
         }
     }
 
-    /// A request brings records. For so long nothing more is to be taken in from its client: what is behind it in the socket
-    /// would go over the quota too.
+    /// Charges a Produce request and returns the time for which to stop reading from the client, whose queued requests
+    /// would also exceed the quota.
     pub fn record_produce(&mut self, bytes: usize) -> Duration {
         let Some((active, quota)) = self.select(|active| active.produce.as_ref()) else {
             return Duration::ZERO;
@@ -88,7 +88,7 @@ impl QuotaMeter {
         throttle
     }
 
-    /// For how long a consumer is to wait who is to get nothing now.
+    /// Returns the throttle time if this fetch must get an empty response.
     pub fn fetch_throttle(&self) -> Option<Duration> {
         let (active, quota) = self.select(|active| active.fetch.as_ref())?;
         let throttle = quota.throttle_time(active.quotas.now());
@@ -97,7 +97,7 @@ impl QuotaMeter {
         is_refused.then_some(throttle)
     }
 
-    /// How much an answer with records should have at most: what the quota gives in one window.
+    /// Returns the maximum fetch response size: the quota for one window.
     pub fn fetch_bytes_max(&self) -> u64 {
         self.select(|active| active.fetch.as_ref())
             .map_or(u64::MAX, |(active, quota)| {
@@ -105,7 +105,7 @@ impl QuotaMeter {
             })
     }
 
-    /// A consumer gets an answer of this size, and is to wait for so long.
+    /// Charges a fetch response and returns the throttle time.
     pub fn record_fetch(&self, bytes: usize) -> Duration {
         self.select(|active| active.fetch.as_ref())
             .map_or(Duration::ZERO, |(active, quota)| {
@@ -113,12 +113,12 @@ impl QuotaMeter {
             })
     }
 
-    /// Whether it is counted how long threads work for the request.
+    /// Returns true if the request's thread time is charged to a quota.
     pub fn has_request_quota(&self) -> bool {
         self.select(|active| active.request.as_ref()).is_some()
     }
 
-    /// Threads have worked for the request. The client hears of it with its next answer: this one is out.
+    /// Charges thread time. The response is already sent, so the throttle applies to the next one.
     pub fn record_request_time(&self, time: Duration) {
         if let Some((active, quota)) = self.select(|active| active.request.as_ref()) {
             let nanos = u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
@@ -126,7 +126,7 @@ impl QuotaMeter {
         }
     }
 
-    /// For how long the client is to wait after the answer, as far as it is known before it is written.
+    /// Returns the throttle time, as far as it is known before the response is encoded.
     pub fn throttle_time(&self) -> Duration {
         let Some(active) = &self.active else {
             return Duration::ZERO;
@@ -136,7 +136,7 @@ impl QuotaMeter {
             .request
             .as_ref()
             .map_or(Duration::ZERO, |quota| quota.throttle_time(now));
-        // As in Kafka nobody waits for more than a window at a time because of his requests' time.
+        // As in Kafka, the request quota throttles for at most one window at a time.
         let worked = worked.min(active.quotas.windows.size);
         self.throttled_until.since(now).max(worked)
     }

@@ -1,8 +1,10 @@
-//! What clients took of this broker under their quotas. Every connection of one entity is charged to the same account.
+//! Client quota usage on this broker. All connections of an entity are charged to the same account. Kafka's equivalent
+//! is `ClientQuotaManager`.
 //!
-//! Reading order: [`client`] (whose quota holds for a connection), [`meter`] (what one request is charged, and how long its
-//! client is to wait), [`arrivals`] (new connections). How long somebody waits is decided by [`broker_core::quota`]. Must not:
-//! wait, or know a handler.
+//! Reading order: [`client`] (the quotas of a connection), [`meter`] (the charge and throttle time of one request),
+//! [`connection_rate`] (new connections). [`broker_core::quota`] computes throttle times.
+//!
+//! Must not: wait, or know a handler.
 
 mod client;
 mod connection_rate;
@@ -23,10 +25,10 @@ pub use self::client::{ClientQuotas, is_exempt};
 pub use self::connection_rate::ConnectionRateLimits;
 pub use self::meter::QuotaMeter;
 
-/// How many accounts there are before it is looked for those that nobody needs any more. Clients may make up names.
+/// The number of accounts at which idle ones are first evicted. Clients can invent any number of names.
 const SWEEP_THRESHOLD: usize = 1024;
 
-/// All accounts of this broker.
+/// All quota accounts of this broker.
 #[doc(alias = "ClientQuotaManager")]
 pub struct QuotaManager {
     clock: Arc<dyn Clock>,
@@ -36,11 +38,11 @@ pub struct QuotaManager {
 
 struct Accounts {
     accounts: BTreeMap<AccountKey, Arc<Mutex<QuotaBucket>>>,
-    /// At so many accounts it is looked through them.
+    /// The number of accounts that triggers the next eviction.
     sweep_at: usize,
 }
 
-/// Who pays for what: an entity with names of its own, also where its quota is a default.
+/// A quota type and the charged entity, with concrete names even if its quota is a default.
 type AccountKey = (QuotaKey, QuotaEntity);
 
 impl std::fmt::Debug for QuotaManager {
@@ -52,7 +54,7 @@ impl std::fmt::Debug for QuotaManager {
 }
 
 impl QuotaManager {
-    /// Nobody took anything yet.
+    /// Creates a manager without accounts.
     pub fn new(windows: QuotaWindows, clock: Arc<dyn Clock>) -> Arc<QuotaManager> {
         Arc::new(QuotaManager {
             clock,
@@ -64,7 +66,7 @@ impl QuotaManager {
         })
     }
 
-    /// How many entities are to wait just now, by what they took.
+    /// Returns the number of currently throttled entities by quota type.
     pub fn throttled_counts(&self) -> Vec<(QuotaKey, usize)> {
         let now = self.now();
         let state = self.state.lock();
@@ -86,7 +88,7 @@ impl QuotaManager {
         self.clock.now()
     }
 
-    /// The account of somebody, opened where there is none.
+    /// Returns an entity's account, creating it if needed.
     fn account(
         &self,
         account_key: AccountKey,
@@ -110,8 +112,8 @@ impl QuotaManager {
     }
 }
 
-/// A quota as the core counts it; `scale` is how many of the core's units one of Kafka's is.
+/// Converts a quota to the core's rate. `scale` is the number of core units per Kafka unit.
 fn limit(rate: Rate, scale: f64) -> QuotaRate {
-    // What does not fit is no limit at all.
+    // A value too large to fit saturates, which means unlimited.
     QuotaRate::from_millionths((rate.get() * scale * 1e6) as u64)
 }

@@ -1,4 +1,4 @@
-//! Claims about who is charged for what, one test each.
+//! Tests of which entity is charged for what.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -45,7 +45,7 @@ impl Fixture {
         connection.meter(&self.quotas, &self.image, user, client_id)
     }
 
-    /// What a fresh connection is to wait after it produced so much.
+    /// Produces `bytes` and returns the throttle time in seconds.
     fn produces(&self, connection: &mut ClientQuotas, user: &str, client_id: &str, bytes: usize) -> u64 {
         self.meter(connection, user, client_id)
             .record_produce(bytes)
@@ -80,7 +80,7 @@ fn all_connections_of_an_entity_share_one_quota() {
     );
 }
 
-/// Of a default quota each has his own: else a thousand clients would share what is meant for one.
+/// Otherwise a thousand clients would share a default quota that is meant for one.
 #[test]
 fn default_quota_applies_to_each_entity_separately() {
     for entity in [
@@ -121,7 +121,7 @@ fn quota_changes_apply_to_open_connections() {
     assert_eq!(world.produces(&mut connection, "alice", "a", 1_000_000), 0);
 }
 
-/// Two consumers share a quota, and one of them is always a little quicker.
+/// Two consumers share a quota, and one is always slightly faster.
 #[test]
 fn throttled_consumer_is_served_on_its_next_fetch() {
     let world = fixture(&[(
@@ -171,7 +171,7 @@ fn request_time_throttles_the_next_response_by_at_most_one_window() {
     let mut connection = ClientQuotas::default();
     let meter = world.meter(&mut connection, "alice", "a");
     assert!(meter.has_request_quota());
-    // Half a second of a thread is what a second gives, and the first second is free.
+    // The quota is 500 ms of thread time per second, and the first second is free.
     meter.record_request_time(Duration::from_millis(600));
     assert_eq!(meter.throttle_time(), Duration::from_millis(200));
     meter.record_request_time(Duration::from_secs(60));

@@ -1,7 +1,7 @@
-//! Carries out [`broker_core::proposals`]: wishes for in-sync sets on their way to the controller, one request at a
-//! time (F-32, R3.56).
+//! Applies `broker_core::alter_partition`: sends ISR proposals to the controller, one request at a time (F-32, R3.56).
+//! Kafka's equivalent is `AlterPartitionManager`.
 //!
-//! Must not: give a proposal up, or judge an answer.
+//! Must not: drop a proposal, or interpret a response.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::node::Node;
 use crate::sleep;
 use crate::storage::event::Event;
 
-/// How long one request may look for an active controller before what waits meanwhile joins it.
+/// The time one request may wait for an active controller before it is rebuilt with the proposals queued meanwhile.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Sends proposals until the node stops.
@@ -59,7 +59,7 @@ pub async fn run(node: Arc<Node>, mut submitted: UnboundedReceiver<IsrProposal>)
 
 type PartitionResults = BTreeMap<PartitionId, Result<LeaderAndIsr, IsrRefusal>>;
 
-/// Nothing when the request failed as a whole.
+/// Sends one request. Returns `None` if it failed as a whole.
 async fn send(node: &Arc<Node>, proposals: &[IsrProposal]) -> Option<PartitionResults> {
     let epoch = node.epoch()?;
     let command = v1::AlterPartitionRequest {

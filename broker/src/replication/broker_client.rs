@@ -1,6 +1,6 @@
-//! A connection to another broker: one request at a time, by the Kafka protocol.
+//! A Kafka-protocol connection to another broker, with one request at a time.
 //!
-//! Must not: retry, or remember an address that was resolved.
+//! Must not: retry, or cache a resolved address.
 
 use std::io;
 use std::time::Duration;
@@ -21,30 +21,30 @@ use crate::net::socket::Socket;
 use crate::net::writer;
 use crate::node::identity::verify_broker;
 
-/// What this broker calls itself.
+/// The client ID that brokers use with each other.
 pub const CLIENT_ID: &str = "millrace-replica";
-/// Frames between brokers have no limit but the protocol's: one batch may be larger than what was asked for.
+/// Inter-broker frames have only the protocol's size limit, because one batch may exceed the requested size.
 const FRAME_BYTES_MAX: usize = i32::MAX as usize;
-/// How long a dial of one address may take.
+/// The connect timeout for one address.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long both ends may take to show who they are.
+/// The timeout for the TLS and SASL handshakes together.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The version of SaslHandshake after which tokens come as requests, and that of those: it tells how long the login lasts.
+/// The SaslHandshake version that sends tokens as requests, and a SaslAuthenticate version that returns the session
+/// lifetime.
 const SASL_HANDSHAKE_VERSION: ApiVersion = ApiVersion(1);
 const SASL_AUTHENTICATE_VERSION: ApiVersion = ApiVersion(2);
 
-/// Where a broker is.
+/// The address of a broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerAddress {
     pub broker: BrokerId,
-    /// A name or an address.
+    /// A hostname or IP address.
     pub host: String,
-    /// Its port.
     pub port: u16,
 }
 
 impl BrokerAddress {
-    /// Where a broker is under a listener, if it has that.
+    /// Returns a broker's address on a listener, if it has that listener.
     pub fn from_image(image: &Image, broker: BrokerId, listener: &str) -> Option<BrokerAddress> {
         let endpoint = image.brokers.get(&broker)?.endpoint(listener)?;
         Some(BrokerAddress {
@@ -63,17 +63,17 @@ pub struct BrokerClient {
     frame_reader: Box<FrameReader>,
     address: BrokerAddress,
     next_correlation_id: i32,
-    /// When another one is to take its place, because the login over it ends soon.
+    /// The time at which to replace the connection, before its SASL session expires.
     reconnect_at: Option<Moment>,
-    /// What its peer was told to fetch over it.
+    /// The fetch session of this connection.
     pub fetch_session: FetchSessionHandler,
 }
 
 impl BrokerClient {
-    /// Dials. Where brokers speak TLS, the other end must show that it is this one; where they log in, this one does.
+    /// Connects to a broker. With TLS alone, verifies that the peer is that broker; with SASL, authenticates to it.
     ///
     /// # Errors
-    /// The socket's; `TimedOut` when nobody answers; why the other end is no broker, or does not let this one in.
+    /// Socket errors, `TimedOut`, or `PermissionDenied` if the peer is not that broker or rejects this one.
     pub async fn connect(
         address: BrokerAddress,
         node_security: Option<&NodeSecurity>,
@@ -109,7 +109,7 @@ impl BrokerClient {
         }
     }
 
-    /// Logs in as this broker does everywhere; gives how long that lasts.
+    /// Authenticates with this broker's SASL credentials and returns the session lifetime.
     async fn authenticate(&mut self, sasl_client: &SaslClient) -> io::Result<Option<Duration>> {
         let request = SaslHandshakeRequest {
             mechanism: sasl_client.mechanism().to_owned(),
@@ -146,20 +146,20 @@ impl BrokerClient {
         }
     }
 
-    /// Whether it still leads to this address, and the login over it does not end soon: no fetch may meet its end.
+    /// Returns true if the connection is to `address` and its SASL session will not expire during a fetch.
     pub fn is_usable_for(&self, address: &BrokerAddress, now: Moment) -> bool {
         self.address == *address && self.reconnect_at.is_none_or(|reconnect_at| now < reconnect_at)
     }
 
-    /// Whether the other end has closed it while nothing was asked, as a broker does that stops or finds it idle.
+    /// Returns true if the peer closed the idle connection, as a broker does on shutdown or idle timeout.
     pub fn is_closed(&mut self) -> bool {
         self.frame_reader.fill(&mut self.socket).now_or_never().is_some()
     }
 
-    /// Sends a request and waits for its response. After an error the connection is good for nothing.
+    /// Sends a request and waits for its response. After an error the connection is unusable.
     ///
     /// # Errors
-    /// The socket's; `TimedOut`; `InvalidData` when the peer does not speak the protocol.
+    /// Socket errors, `TimedOut`, or `InvalidData` on a protocol violation.
     pub async fn call<R: Request>(
         &mut self,
         version: ApiVersion,
@@ -227,7 +227,7 @@ mod tests {
         Arc::new(|_| panic!("passwords need nothing from elsewhere"))
     }
 
-    /// This broker, which logs in as itself.
+    /// Returns this broker's SASL credentials with the given password.
     fn node_security(password: &str) -> NodeSecurity {
         let sasl_client = SaslClientSettings {
             mechanism: SaslMechanism::Plain,
@@ -263,7 +263,7 @@ mod tests {
             .unwrap();
     }
 
-    /// Another broker, at which a login lasts for so long.
+    /// Runs a fake broker whose SASL sessions have this lifetime.
     async fn fake_broker(stream: TcpStream, session_lifetime_ms: i64) {
         let settings = SaslServerSettings {
             prefix: String::new(),

@@ -1,9 +1,10 @@
-//! Fetches from one leader: carries out [`broker_core::fetcher`] over two connections.
+//! Fetches from one leader: applies `broker_core::replica_fetcher` over two connections. Kafka's equivalent is
+//! `ReplicaFetcherThread`.
 //!
 //! ```text
-//!  orders of the lanes ─► Fetcher ─► Fetch (Kafka) ─► leader
+//!  lane commands ─► ReplicaFetcher ─► Fetch (Kafka) ─► leader
 //!                            ▲                           │
-//!        lane: append, cut ──┴───────── effects ◄── answer
+//!   lane: append, truncate ──┴──────── effects ◄── response
 //! ```
 //! Must not: touch a log; its lane does.
 
@@ -38,18 +39,18 @@ use crate::small_future_set::SmallFutureSet;
 use crate::storage::event::Event;
 use crate::storage::fetched_data::{FetchedData, FollowerOp};
 
-/// How soon what a throttle holds back is looked at again.
+/// The interval at which throttled partitions are checked again.
 const THROTTLE_BACKOFF: Duration = Duration::from_millis(50);
 
-/// What became of a fetch.
+/// The result of a fetch.
 type FetchResult = (FetchRequestId, io::Result<(FetchResponse, BrokerClient)>);
 
-/// What became of something about one partition, under the leadership for which it was asked.
+/// The result of an operation on one partition, with the leader epoch in which it started.
 type PartitionCompletion = (PartitionId, LeaderEpoch, Completion);
 
-/// What was asked about one partition.
+/// A completed operation on one partition.
 enum Completion {
-    /// Nothing became of it where the lane has taken up another role: it gives another order.
+    /// The outcome is `None` if the replica changed roles; the lane then sends a new command.
     Applied(LogOpKind, Option<LogWriteOutcome>),
     LeaderEndOffset(Result<Offset, PartitionError>),
     LeaderStartOffset(Result<Offset, PartitionError>),
@@ -61,7 +62,7 @@ enum LogOpKind {
     Truncate,
 }
 
-/// Why nothing comes from the leader.
+/// The reason that fetching from the leader fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ConnectFailure {
     Unreachable,
@@ -74,14 +75,14 @@ struct FetcherTask {
     node: Arc<Node>,
     id: BrokerId,
     fetcher: ReplicaFetcher,
-    /// The names of the partitions that are followed.
+    /// The names of the followed partitions.
     followed: HashMap<PartitionId, TopicPartition>,
     clients: Vec<BrokerClient>,
     fetches: SmallFutureSet<BoxFuture<'static, FetchResult>>,
     in_flight: FuturesUnordered<BoxFuture<'static, PartitionCompletion>>,
-    /// Records of the answer that is being taken in.
+    /// The records of the response being processed.
     records: BTreeMap<PartitionId, Bytes>,
-    /// What keeps this broker from the leader, as it was told last.
+    /// The last failure that was logged.
     last_failure: Option<ConnectFailure>,
 }
 
@@ -147,7 +148,7 @@ impl FetcherTask {
         }
     }
 
-    /// Sends what is due; then how long nothing is.
+    /// Sends the fetches that are due and returns the time until the next one.
     fn send_due_fetches(&mut self) -> Option<Duration> {
         loop {
             match self.next_action() {
@@ -181,7 +182,7 @@ impl FetcherTask {
         }
     }
 
-    /// Charges what came of a log that is committed so far, if it is throttled.
+    /// Charges fetched bytes to the follower throttle if the replica is throttled.
     fn record_throttled_bytes(&self, partition: PartitionId, bytes: usize, high_watermark: HighWatermark) {
         let (mut throttle, replica) = (self.node.follower_throttle.lock(), (partition, self.node.id));
         if throttle.is_throttled(&self.node.published.load().image, replica) {
@@ -210,7 +211,7 @@ impl FetcherTask {
         }));
     }
 
-    /// The connection over which the least is to be said.
+    /// Takes the connection whose fetch session needs the smallest update.
     fn take_client(&mut self, plan: &FetchPlan) -> Option<BrokerClient> {
         let clients = self.clients.iter().enumerate();
         let best = clients.max_by_key(|(_, client)| client.fetch_session.count_unchanged(&plan.fetches));
@@ -218,7 +219,7 @@ impl FetcherTask {
         Some(self.clients.swap_remove(index))
     }
 
-    /// Where the leader is now, by the newest image.
+    /// Returns the leader's address in the latest image.
     fn address(&self) -> Option<BrokerAddress> {
         let published = self.node.published.load();
         BrokerAddress::from_image(
@@ -244,8 +245,7 @@ impl FetcherTask {
         }
     }
 
-    /// Tells what keeps this broker from its leader, and again when that becomes something else: one that was away may come back
-    /// and not let this broker in.
+    /// Logs a fetch failure whenever its kind changes: an unreachable leader may come back and then reject this broker.
     fn log_failure(&mut self, result: io::Result<()>) {
         let kind = match &result {
             Ok(()) => ConnectFailure::NotAuthorized,
@@ -311,7 +311,7 @@ impl FetcherTask {
                     index: PartitionIndex(data.partition_index),
                 };
                 let result = match data.error_code {
-                    // An end that no log can have: to be asked again.
+                    // An invalid end offset: retry.
                     ErrorCode::NONE
                         if data.diverging_epoch.epoch != -1 && data.diverging_epoch.end_offset < 0 =>
                     {
@@ -483,7 +483,7 @@ impl FetcherTask {
     }
 }
 
-/// A connection to where the leader is now: the old one, if it leads there.
+/// Reuses `client` if it is still connected to the leader's address, and otherwise connects.
 async fn reuse_or_connect(
     client: Option<BrokerClient>,
     address: Option<BrokerAddress>,

@@ -1,36 +1,32 @@
-//! What a lane wants of those who fetch.
+//! Commands from the lanes to the replica fetchers.
 //!
-//! Must not: say how it is fetched.
+//! Must not: specify how to fetch.
 
 use broker_core::offsets::HighWatermark;
 use broker_core::replica_fetcher::LocalLog;
 use ids::{BrokerId, LeaderEpoch, PartitionId};
 use partition_log::TopicPartition;
 
-/// What a lane wants of the fetchers.
+/// A command from a lane to the fetchers.
 #[derive(Clone, Debug)]
 pub enum FetcherCommand {
-    /// Follow this leader from now on; replaces what was followed before (F-27).
+    /// Starts fetching from this leader, replacing any previous leader (F-27).
     Start {
-        /// Which partition.
         partition: PartitionId,
-        /// Its name.
         name: TopicPartition,
-        /// From whom.
         leader: BrokerId,
-        /// Under which leadership.
         leader_epoch: LeaderEpoch,
-        /// The log here.
+        /// The state of the local log.
         log: LocalLog,
-        /// Its watermark.
+        /// The local high watermark.
         high_watermark: HighWatermark,
     },
-    /// Follow nobody.
+    /// Stops fetching the partition.
     Stop(PartitionId),
 }
 
 impl FetcherCommand {
-    /// Which partition it is about.
+    /// Returns the partition that the command is for.
     pub fn partition(&self) -> PartitionId {
         match self {
             FetcherCommand::Start { partition, .. } | FetcherCommand::Stop(partition) => *partition,

@@ -1,6 +1,6 @@
-//! Hands the orders of the lanes to the task of each leader.
+//! Routes the lanes' commands to the fetcher task of each leader.
 //!
-//! Must not: fetch itself.
+//! Must not: fetch.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use super::fetcher_command::FetcherCommand;
 use crate::critical_task;
 use crate::node::Node;
 
-/// Takes orders of the lanes until the node stops.
+/// Routes commands until the node stops.
 pub async fn run(node: Arc<Node>, mut commands: UnboundedReceiver<FetcherCommand>) {
     let mut leaders: HashMap<BrokerId, UnboundedSender<FetcherCommand>> = HashMap::new();
     let mut followed: HashMap<PartitionId, BrokerId> = HashMap::new();

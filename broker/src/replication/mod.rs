@@ -1,6 +1,6 @@
-//! Replication: this broker as a follower and a witness of others, and its wishes for the in-sync sets that it leads.
+//! Replication: this broker as a follower and a witness of other brokers, and its ISR proposals as a leader.
 //!
-//! Must not: decide. [`broker_core::fetcher`], [`broker_core::witness`] and [`broker_core::proposals`] do.
+//! Must not: decide. `broker_core::replica_fetcher`, [`broker_core::witness`] and `broker_core::alter_partition` do.
 
 pub mod alter_partition;
 pub mod broker_client;

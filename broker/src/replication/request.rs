@@ -1,4 +1,4 @@
-//! The requests that a follower sends, and what their answers say.
+//! Builds a follower's requests and parses their responses.
 //!
 //! Must not: send.
 
@@ -22,12 +22,12 @@ use crate::node::Node;
 pub const FETCH_VERSION: ApiVersion = ApiVersion(18);
 /// ListOffsets with leader epochs (F-28).
 pub const LIST_OFFSETS_VERSION: ApiVersion = ApiVersion(9);
-/// Asks for the end of a log.
+/// The ListOffsets timestamp for the log end offset.
 pub const LATEST: i64 = -1;
-/// Asks for the start of a log.
+/// The ListOffsets timestamp for the log start offset.
 pub const EARLIEST: i64 = -2;
 
-/// A fetch that says this.
+/// Builds the Fetch request for a session delta.
 pub fn fetch(node: &Node, delta: &SessionDelta) -> FetchRequest {
     let settings = &node.settings.replica_fetch;
     let signed = |number: u32| i32::try_from(number).unwrap_or(i32::MAX);
@@ -85,12 +85,12 @@ fn forgotten_topics(partitions: &[PartitionId]) -> Vec<ForgottenTopic> {
     topics.into_iter().map(topic).collect()
 }
 
-/// The session that an answer names.
+/// Returns the session ID of a response, if it has one.
 pub fn session_id(response: &FetchResponse) -> Option<SessionId> {
     (response.session_id != 0).then_some(SessionId(response.session_id))
 }
 
-/// A question for one end of the leader's log.
+/// Builds a ListOffsets request for the start or end of the leader's log.
 pub fn list_offsets(
     broker_id: BrokerId,
     name: &TopicPartition,
@@ -112,7 +112,7 @@ pub fn list_offsets(
     }
 }
 
-/// The one offset that such a question is answered with.
+/// Extracts the single offset from a ListOffsets response.
 pub fn parse_offset(response: &ListOffsetsResponse) -> Result<Offset, PartitionError> {
     let partition = response.topics.first().and_then(|topic| topic.partitions.first());
     match partition {

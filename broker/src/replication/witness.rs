@@ -1,6 +1,6 @@
-//! Carries out [`broker_core::witness`]: one connection to each neighbour, and ApiVersions over it.
+//! Applies [`broker_core::witness`]: keeps one connection to each neighbour and probes it with ApiVersions.
 //!
-//! Must not: ask anything that waits for a disk or a lane. A broker that is slow is not gone.
+//! Must not: send a request that waits for a disk or a lane. A slow broker is not a dead one.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -19,10 +19,11 @@ use super::broker_client::{BrokerAddress, BrokerClient};
 use crate::node::Node;
 use crate::sleep;
 
-/// After so long another connection is tried: one that has lost packets is slow to find out that the way is open again.
+/// The probe timeout, after which a new connection is tried. A connection that lost packets is slow to notice that the
+/// network has recovered.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Watches until the node stops. `testify` gets what heartbeats are to say, and whether that is urgent.
+/// Probes until the node stops. `report` receives the witness reports for heartbeats, and whether they are urgent.
 pub async fn run(node: Arc<Node>, report: impl Fn(Vec<WitnessReport>, bool)) {
     let mut witness = Witness::new(node.id, node.settings.session_timeout, node.now());
     let mut clients: BTreeMap<Neighbour, BrokerClient> = BTreeMap::new();
@@ -66,7 +67,7 @@ async fn probe(
     address: Option<BrokerAddress>,
     client: Option<BrokerClient>,
 ) -> (Neighbour, Option<BrokerClient>, Event) {
-    // Where all brokers advertise `localhost`, each would vouch for the others by answering itself.
+    // If all brokers advertise `localhost`, each would probe itself and report the others as alive.
     let is_self = |to: &BrokerAddress| {
         node.endpoints
             .iter()
@@ -77,7 +78,7 @@ async fn probe(
         None => Err(ErrorKind::NotFound.into()),
     };
     let event = match response.as_ref().map_err(io::Error::kind) {
-        // Who refuses a login is there.
+        // A broker that rejects authentication is alive.
         Ok(_) | Err(ErrorKind::PermissionDenied) => Event::ProbeSucceeded(neighbour),
         Err(
             ErrorKind::ConnectionRefused
@@ -90,7 +91,7 @@ async fn probe(
     (neighbour, response.ok(), event)
 }
 
-/// That an old connection is closed says nothing; only a new one can be refused.
+/// Probes once. A closed old connection proves nothing, so the probe is repeated on a new one.
 async fn exchange(
     node: &Node,
     address: BrokerAddress,

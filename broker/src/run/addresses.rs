@@ -1,6 +1,6 @@
-//! Where this broker listens, and what others are told to dial.
+//! The addresses that this broker binds and advertises.
 //!
-//! Must not: listen. A port is bound early, so that a taken one is found before anything else is opened.
+//! Must not: listen. Ports are bound early, so that a port in use is detected before anything else is opened.
 
 use std::time::Duration;
 
@@ -9,13 +9,13 @@ use metadata::record::{Endpoint, SecurityProtocol};
 use net::BoundSockets;
 use tracing::warn;
 
-/// A resolver that does not answer must not keep a broker from its work.
+/// An unresponsive resolver must not block startup.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Binds the ports of clients.
+/// Binds the client listeners.
 ///
 /// # Errors
-/// What is wrong, for whoever wrote the configuration.
+/// A message for the operator that names the failing listener.
 pub fn bind(settings: &BrokerSettings) -> Result<Vec<BoundSockets>, String> {
     let bound = settings.listeners.iter().map(|listener| {
         net::bind(listener.bind.host.as_deref(), listener.bind.port).map_err(|error| {
@@ -31,10 +31,10 @@ pub fn bind(settings: &BrokerSettings) -> Result<Vec<BoundSockets>, String> {
     bound.collect()
 }
 
-/// Binds the port where this broker is watched, if that is configured.
+/// Binds the metrics listener, if one is configured.
 ///
 /// # Errors
-/// As [`bind`].
+/// See [`bind`].
 pub fn bind_metrics(settings: &BrokerSettings) -> Result<Option<observe::MetricsEndpoint>, String> {
     let Some(MetricsListener { host, port }) = &settings.metrics else {
         return Ok(None);
@@ -50,8 +50,8 @@ pub fn bind_metrics(settings: &BrokerSettings) -> Result<Option<observe::Metrics
     Ok(Some(bound))
 }
 
-/// What this machine is called where a listener names no host; nothing where each does. Asked for at once, for the answer may
-/// take its time.
+/// Resolves this machine's hostname if an advertised listener has no host, and otherwise yields `None`. The lookup
+/// starts immediately because it can be slow.
 pub fn local_hostname(settings: &BrokerSettings) -> impl Future<Output = Option<String>> + use<> {
     let is_unnamed = |listener: &BrokerListener| {
         let advertised = listener.advertised.as_ref();
@@ -77,7 +77,7 @@ pub fn local_hostname(settings: &BrokerSettings) -> impl Future<Output = Option<
     }
 }
 
-/// What others are told to dial; ports that the system chose are known now.
+/// Returns the advertised endpoints, with the actual numbers of ports that the OS chose.
 pub fn advertised_endpoints(
     settings: &BrokerSettings,
     bound: &[BoundSockets],

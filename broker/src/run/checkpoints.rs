@@ -1,6 +1,6 @@
-//! What is done from time to time: checkpoints, retention, removal of files whose time has come.
+//! Periodic tasks: checkpoints, retention and delayed file deletion.
 //!
-//! Must not: run on a network worker while it waits for a disk.
+//! Must not: wait for a disk on a network thread.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,20 +14,20 @@ use crate::storage::dirs::{CheckpointOffsets, LogDirs};
 use crate::storage::event::{Event, LaneHandle};
 use crate::storage::shared::PendingDeletion;
 
-/// How often recovery points and log starts are written (L-23).
+/// The interval for checkpointing recovery points and log start offsets (L-23).
 const RECOVERY_INTERVAL: Duration = Duration::from_secs(60);
-/// How often at most, while logs are cleaned one after the other.
+/// The minimum interval, which applies while logs are compacted back to back.
 const RECOVERY_INTERVAL_MIN: Duration = Duration::from_secs(1);
-/// When old segments are looked for the first time (3.7).
+/// The delay before the first retention check.
 const RETENTION_INITIAL_DELAY: Duration = Duration::from_secs(30);
-/// How often old segments are looked for while a disk is full.
+/// The retention check interval while a disk is full.
 const FULL_DISK_RETENTION_INTERVAL: Duration = Duration::from_secs(5);
-/// Pause before files are removed for which that failed for a shortage.
+/// The backoff before retrying a deletion that ran out of a resource.
 const REMOVE_RETRY_BACKOFF: Duration = Duration::from_secs(10);
-/// How soon it is noticed that a disk is full.
+/// The interval for checking whether a disk is full.
 const FULL_DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Writes watermarks down until the node stops.
+/// Checkpoints high watermarks until the node stops.
 pub async fn checkpoint_high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval: Duration) {
     loop {
         tokio::time::sleep(interval).await;
@@ -39,7 +39,8 @@ pub async fn checkpoint_high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<LogDir
     }
 }
 
-/// Writes recovery points, log starts and the cleaner's offsets down until the node stops: regularly, and soon after they are due.
+/// Checkpoints recovery points, log start offsets and cleaner offsets until the node stops: periodically, and soon
+/// after a request.
 pub async fn checkpoint_recovery_points(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>) {
     loop {
         tokio::time::sleep(RECOVERY_INTERVAL_MIN).await;
@@ -61,7 +62,7 @@ async fn collect_offsets(lanes: &[LaneHandle]) -> Vec<CheckpointOffsets> {
     for lane in lanes {
         let (reply, offsets) = oneshot::channel();
         lane.send(Event::CollectCheckpoints(reply));
-        // A lane that has ended has written its marks itself.
+        // The offsets of a closed lane are checkpointed during shutdown.
         all.extend(offsets.await.unwrap_or_default());
     }
     all
@@ -74,13 +75,14 @@ async fn write_checkpoint(
 ) {
     let dirs = Arc::clone(dirs);
     match tokio::task::spawn_blocking(move || write(&dirs)).await {
-        // A fault is told where it comes up.
+        // Disk errors are reported where they occur.
         Ok(_) => {}
         Err(error) => error!(what = operation, %error, "cannot write a checkpoint"),
     }
 }
 
-/// Lets the lanes delete what retention allows, until the node stops. At once when a disk is full: it may be what makes room.
+/// Triggers retention on the lanes until the node stops. Runs immediately when a disk fills, because retention may free
+/// space.
 pub async fn run_retention(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval: Duration) {
     let mut last_check = dirs.now();
     let mut pause = RETENTION_INITIAL_DELAY.min(interval);
@@ -104,7 +106,7 @@ pub async fn run_retention(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval:
     }
 }
 
-/// Removes files when their time has come, and all at once when a disk is full.
+/// Deletes files after their delay, or immediately while a disk is full.
 pub async fn run_deletions(dirs: Arc<LogDirs>, mut deletion: UnboundedReceiver<(Duration, PendingDeletion)>) {
     let mut pending: Vec<(Moment, PendingDeletion)> = Vec::new();
     loop {
@@ -140,12 +142,12 @@ pub async fn run_deletions(dirs: Arc<LogDirs>, mut deletion: UnboundedReceiver<(
     }
 }
 
-/// Removes it; what is to be tried again comes back.
+/// Deletes the files. Returns the deletion if it must be retried.
 fn remove(dirs: &LogDirs, deletion: PendingDeletion) -> Option<PendingDeletion> {
     match &deletion {
         PendingDeletion::Partition(dir, path) => match dirs.remove(*dir, path) {
             Ok(()) => {}
-            // For want of a descriptor, most likely.
+            // Most likely out of file descriptors.
             Err(fault) if fault.is_retriable() => return Some(deletion),
             Err(fault) => warn!(%fault, "cannot remove the files of a deleted log"),
         },
@@ -203,7 +205,7 @@ mod tests {
         );
     }
 
-    /// What a client deleted to make room stayed for a minute.
+    /// Regression: records deleted to free space stayed on disk for a minute.
     #[tokio::test]
     async fn deleted_files_are_removed_immediately_on_a_full_disk() {
         for is_full in [false, true] {

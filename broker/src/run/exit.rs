@@ -1,9 +1,9 @@
-//! How a run ended, as whoever started the process is told.
+//! Maps the cause of a shutdown to the process's exit reason.
 
 use broker_core::lifecycle::StopCause;
 use host::ExitReason;
 
-/// How a run ends that stopped for this reason.
+/// Returns the exit reason for a stop cause.
 pub fn exit_reason(cause: &StopCause) -> ExitReason {
     match cause {
         StopCause::Released

@@ -1,6 +1,6 @@
-//! Tells the session which log directories have no room, as soon as that changes.
+//! Notifies the lifecycle manager as soon as the set of full log directories changes.
 //!
-//! Must not: run on a network worker while it waits for a disk.
+//! Must not: wait for a disk on a network thread.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,10 +11,10 @@ use tokio::sync::mpsc::UnboundedSender;
 use crate::controller_client::events::LifecycleInput;
 use crate::storage::dirs::LogDirs;
 
-/// How often a full disk is asked whether it has room again.
+/// The interval for checking whether a full disk has free space again.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Watches until nobody listens.
+/// Watches the directories until the receiver is dropped.
 pub async fn watch(dirs: Arc<LogDirs>, lifecycle_tx: UnboundedSender<LifecycleInput>) {
     let mut known = BTreeSet::new();
     loop {
@@ -75,7 +75,7 @@ mod tests {
         dirs.report_fault(DirIndex(1), "an append failed", &"orders-0", &fault);
         assert_eq!(next().await, BTreeSet::from([dirs.id(DirIndex(1))]));
 
-        // However long nothing is refused.
+        // The disk stays full however long ago the last write failed.
         clock.advance(Duration::from_secs(3_600));
         assert_eq!(dirs.full_dirs().len(), 1);
 

@@ -1,8 +1,8 @@
-//! The order in which a broker comes up and goes down.
+//! The broker's startup and shutdown sequence.
 //!
 //! ```text
-//!  ports bound ─► directories checked ─► cluster known ─► directories locked ─► session, metadata, lanes
-//!              ─► unfenced ─► listening ("ready") ─► asked to stop ─► let go ─► logs closed ─► marked clean
+//!  ports bound ─► directories checked ─► cluster ID known ─► directories locked ─► session, metadata, lanes
+//!    ─► unfenced ─► listening ("ready") ─► shutdown requested ─► approved ─► logs closed ─► marked clean
 //! ```
 //! Must not: decide when a broker may serve or stop; [`broker_core::lifecycle`] does.
 
@@ -72,7 +72,7 @@ pub fn run(config: NodeConfig) -> ExitReason {
     match runtime {
         Ok(runtime) => {
             let exit_reason = runtime.block_on(run_broker(Arc::new(config), settings, security, bound));
-            // Names that are being resolved for connections nobody needs any more must not hold the process up.
+            // Do not wait for DNS lookups of connections that are no longer needed.
             runtime.shutdown_background();
             exit_reason
         }
@@ -80,7 +80,7 @@ pub fn run(config: NodeConfig) -> ExitReason {
     }
 }
 
-/// Breaks one rule on purpose, where the build can.
+/// Enables the mutant named in `MILLRACE_MUTANT`, if the build has mutants.
 fn select_mutant() -> Result<(), String> {
     let Some(name) = &host::env_var("MILLRACE_MUTANT") else {
         return Ok(());
@@ -91,7 +91,7 @@ fn select_mutant() -> Result<(), String> {
 
 #[cfg(feature = "mutants")]
 fn select(name: &str) -> Result<(), String> {
-    // Each crate has its own; a name may stand for faults in several.
+    // Each crate has its own mutants, and one name may exist in several.
     let known = [
         broker_core::mutants::select(name),
         partition_log::mutants::select(name),
@@ -132,7 +132,7 @@ async fn run_broker(
     let controllers = Arc::new(ControllerClient::new(&settings.controllers, node_security));
     let cluster_id = match stored_id {
         Some(id) => id,
-        // An empty disk takes the controllers' word.
+        // Empty log directories take the cluster ID from the controllers.
         None => tokio::select! {
             id = cluster_id::fetch_cluster_id(&controllers, &*clock) => id,
             () = signals.wait_for_stop() => return ExitReason::Stopped,
@@ -173,7 +173,8 @@ async fn run_broker(
     }
 }
 
-/// The cluster's id where it is known, and the directories. Before anything is waited for: a node is known by its locks.
+/// Locks the log directories and returns the cluster ID if it is known. Runs before any waiting, because the locks
+/// identify a running node.
 fn lock_log_dirs(
     settings: &BrokerSettings,
     entropy: &Arc<dyn Entropy>,
@@ -195,7 +196,7 @@ fn start_node(node: Arc<Node>, security: Security) -> Result<RunningBroker, Exit
     running.map_err(|error| ExitReason::Failed(format!("cannot start threads: {error}")))
 }
 
-/// Early: a probe must not take a broker that opens its logs for a dead one.
+/// Serves metrics and probes. Starts early, so that a broker opening its logs does not look dead.
 fn serve_metrics(endpoint: Option<observe::MetricsEndpoint>, monitor: &Arc<BrokerMonitor>) {
     if let Some(endpoint) = endpoint {
         monitor
@@ -208,7 +209,7 @@ fn serve_metrics(endpoint: Option<observe::MetricsEndpoint>, monitor: &Arc<Broke
     }
 }
 
-/// The log directories cannot be used.
+/// Converts a log directory error to a startup failure.
 fn log_dirs_error(error: &LogDirsError) -> ExitReason {
     let message = format!("log.dirs: {error}");
     ExitReason::StartupFailed(message.lines().map(str::to_owned).collect())

@@ -1,4 +1,4 @@
-//! A node at work: it serves, is asked to stop, and closes in order.
+//! A running broker: serves until shutdown is requested, then shuts down cleanly.
 //!
 //! Must not: decide when a broker may serve or stop; [`broker_core::lifecycle`] does.
 
@@ -30,36 +30,35 @@ use crate::storage::dirs::LogLoading;
 use crate::storage::event::{Event, LaneHandle};
 use crate::{coordinator, critical_task, replication};
 
-/// How long the last answers may take to leave: what waits for others was answered when leaderships moved.
+/// The time allowed for the last responses. Delayed requests already completed when leadership moved.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The controller's word that this broker may serve comes a little before the metadata that say so.
+/// The maximum wait for the metadata to show the broker as unfenced, which happens shortly after the heartbeat response
+/// says so.
 const UNFENCED_IMAGE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A node whose parts are at work.
+/// A broker whose background tasks are running.
 #[doc(alias = "BrokerServer")]
 pub struct RunningBroker {
     node: Arc<Node>,
     security: Security,
-    /// Where clients log in, of each listener.
+    /// The SASL authenticator of each listener.
     authenticators: Vec<Option<Arc<SaslAuthenticator>>>,
-    /// This process.
     incarnation: IncarnationId,
     lanes: Vec<LaneHandle>,
     status: watch::Receiver<LifecycleStatus>,
     lifecycle_tx: UnboundedSender<LifecycleInput>,
     stopping: watch::Sender<bool>,
-    /// When the process was asked to stop.
     shutdown_requested_at: Option<Moment>,
-    /// What writes checkpoints from time to time.
+    /// The periodic background tasks.
     housekeeping: Vec<JoinHandle<()>>,
 }
 
 impl RunningBroker {
-    /// Starts everything that works by itself.
+    /// Starts all background tasks and threads.
     ///
     /// # Errors
-    /// When the system gives no thread.
+    /// A thread cannot be spawned.
     pub fn start(
         node: Arc<Node>,
         security: Security,
@@ -102,7 +101,7 @@ impl RunningBroker {
         })
     }
 
-    /// Serves clients once the controller says so, until the process is asked to stop or cannot go on.
+    /// Serves clients once the broker is unfenced, until shutdown is requested or the broker fails.
     pub async fn run_until_stopped(mut self, bound: Vec<BoundSockets>, mut signals: Signals) -> ExitReason {
         let mut bound = Some(bound);
         loop {
@@ -131,7 +130,7 @@ impl RunningBroker {
                         Some(_) => info!("shutdown requested again"),
                     }
                     self.shutdown_requested_at.get_or_insert_with(|| self.node.clock.now());
-                    // The session lives as long as this. It decides what the second time means.
+                    // The lifecycle manager is still running, and decides what a second request means.
                     let _ = self.lifecycle_tx.send(LifecycleInput::ShutdownRequested);
                 }
                 reason = self.node.stop.requested() => return self.fail(&reason).await,
@@ -140,7 +139,7 @@ impl RunningBroker {
     }
 
     async fn serve(&self, bound: Vec<BoundSockets>) -> std::io::Result<()> {
-        // Who connects at once is told of this broker.
+        // The first clients must find this broker in the metadata.
         let _ = tokio::time::timeout(UNFENCED_IMAGE_TIMEOUT, self.wait_until_unfenced()).await;
         let mut addresses = Vec::new();
         let listeners = self.node.settings.listeners.iter();
@@ -171,7 +170,7 @@ impl RunningBroker {
         Ok(())
     }
 
-    /// Comes back when the published metadata has this broker among those that serve.
+    /// Waits until the published metadata shows this broker as unfenced.
     async fn wait_until_unfenced(&self) {
         loop {
             let image = Arc::clone(&self.node.published.load().image);
@@ -186,13 +185,13 @@ impl RunningBroker {
         }
     }
 
-    /// Closes the logs, writes the checkpoints, then the mark (L-24).
+    /// Closes the logs, then writes the checkpoints, then the clean shutdown marker (L-24).
     async fn close(self, cause: &StopCause) -> ExitReason {
         let started = self.node.clock.now();
         self.warn_if_not_approved(cause);
         self.stopping.send_replace(true);
         self.node.health.set_state(HealthStatus::Closing);
-        // What is in flight is answered first; a peer that takes nothing in holds nobody up.
+        // Finish in-flight requests first, with a timeout for peers that do not read.
         let drained = self.node.connections.wait_all_closed();
         if tokio::time::timeout(DRAIN_TIMEOUT, drained).await.is_err() {
             let remaining = self.node.connections.count();
@@ -202,9 +201,9 @@ impl RunningBroker {
             );
         }
         info!(partitions = self.node.partitions.len(), "closing the logs");
-        // A checkpoint taken from lanes that have ended would be empty.
+        // A checkpoint collected from closed lanes would be empty.
         self.housekeeping.iter().for_each(JoinHandle::abort);
-        // All at once: each has its own logs.
+        // Close all lanes concurrently; each has its own logs.
         let closing = self.lanes.iter().map(|lane| {
             let (reply, closed) = oneshot::channel();
             lane.send(Event::Close(reply));
@@ -222,14 +221,14 @@ impl RunningBroker {
             dirs.clean_shutdown_marker(),
         );
         let written = tokio::task::spawn_blocking(move || {
-            // The checkpoints tell of logs that were not opened, too; what lanes know would take their place.
+            // If not all logs were opened, the lanes' offsets would overwrite the checkpoints of the rest.
             let written = match loading {
                 LogLoading::Finished => dirs
                     .write_high_watermarks(&offsets)
                     .and(dirs.write_recovery_checkpoints(&offsets)),
                 LogLoading::Unfinished => Ok(()),
             };
-            // A directory that lacks something is not marked; the others are.
+            // A directory with a failed write is not marked clean; the others are.
             written.and(marker.map_or(Ok(()), |marker| dirs.mark_clean_shutdown(&marker, loading)))
         });
         match written.await {
@@ -237,7 +236,7 @@ impl RunningBroker {
             Ok(Err(fault)) => error!(%fault, "cannot record a clean shutdown"),
             Err(error) => error!(%error, "cannot record a clean shutdown"),
         }
-        // From when it was asked to, for that is what whoever asked waited.
+        // Measure from the shutdown request, which is the time that the operator waited.
         let now = self.node.clock.now();
         let took_ms = now
             .since(self.shutdown_requested_at.unwrap_or(started))
@@ -247,7 +246,8 @@ impl RunningBroker {
         exit::exit_reason(cause)
     }
 
-    /// The stop is as clean as any other (R1.16), but what this broker leads may have no leader for a while.
+    /// Warns if the controller did not approve the shutdown. The shutdown is still clean (R1.16), but this broker's
+    /// partitions may be leaderless for a while.
     fn warn_if_not_approved(&self, cause: &StopCause) {
         let reason = match cause {
             StopCause::ShutdownTimedOut => "the controller did not approve the shutdown in time",

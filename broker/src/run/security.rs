@@ -1,6 +1,7 @@
-//! Keys, certificates and the logins of this broker: opened before anything else, so that a wrong one costs nothing, and taken anew when they are replaced.
+//! This broker's keys, certificates and SASL credentials. They are loaded first, so that a mistake fails fast, and
+//! reloaded when their files are replaced.
 //!
-//! Must not: decide who may do what.
+//! Must not: authorize.
 
 use std::sync::Arc;
 
@@ -13,8 +14,8 @@ use sasl::FetchFn;
 use tls::Tls;
 use tracing::warn;
 
-/// Tells where brokers come to each other without a name, and whoever has none may not replicate. A rule may still allow it, and one
-/// broker alone has nobody to ask: so it is no mistake yet.
+/// Warns if brokers connect to each other anonymously and anonymous clients may not replicate. It is not an error,
+/// because an ACL may allow it and a single broker does not replicate.
 pub fn warn_if_brokers_anonymous(settings: &BrokerSettings) {
     let is_inter_broker = |name: &str| name == settings.inter_broker_listener;
     let uses_tls = settings
@@ -37,24 +38,24 @@ pub fn warn_if_brokers_anonymous(settings: &BrokerSettings) {
     }
 }
 
-/// How this broker is protected.
+/// The broker's TLS and SASL settings.
 #[derive(Debug, Default)]
 pub struct Security {
-    /// Of each listener, in their order.
+    /// The TLS context of each listener, in listener order.
     pub listeners: Vec<Option<Arc<Tls>>>,
-    /// How brokers speak to each other, where that is protected.
+    /// The inter-broker security settings; `None` for plaintext.
     pub brokers: Option<NodeSecurity>,
-    /// How this broker speaks to controllers, where that is protected.
+    /// The security settings for controller connections; `None` for plaintext.
     pub controllers: Option<NodeSecurity>,
-    /// Each once, with what it was made from.
+    /// Each distinct TLS context, with its settings.
     opened: Vec<(TlsSettings, Arc<Tls>)>,
 }
 
 impl Security {
-    /// Reads all that is needed.
+    /// Loads all keys and certificates.
     ///
     /// # Errors
-    /// A line for each mistake.
+    /// One line for each problem.
     pub fn open(settings: &BrokerSettings, fetch: &FetchFn) -> Result<Security, Vec<String>> {
         let (mut security, mut errors) = (Security::default(), Vec::new());
         let node_security = |tls, sasl: &Option<SaslClientSettings>| match (tls, sasl) {
@@ -79,7 +80,7 @@ impl Security {
         }
     }
 
-    /// What these settings ask for. Those that are equal share it.
+    /// Returns the TLS context for these settings. Equal settings share one context.
     fn tls(&mut self, settings: Option<&TlsSettings>, errors: &mut Vec<String>) -> Option<Arc<Tls>> {
         let settings = settings?;
         if let Some((_, tls)) = self.opened.iter().find(|(known, _)| known == settings) {
@@ -92,7 +93,7 @@ impl Security {
             }
             Err(error) => {
                 let line = error.to_string();
-                // Several may name the same file.
+                // Several listeners may use the same file.
                 if !errors.contains(&line) {
                     errors.push(line);
                 }
@@ -101,7 +102,7 @@ impl Security {
         }
     }
 
-    /// Takes replaced files from now on, and shows when what is in use ends.
+    /// Starts reloading replaced files and exports the certificate expiry metrics.
     pub fn start_reloading(&self, metrics: &Metrics) {
         let opened = self.opened.iter().map(|(_, tls)| Arc::clone(tls));
         let opened: Vec<Arc<Tls>> = opened.collect();

@@ -1,6 +1,6 @@
-//! How each part of a node that works by itself is started.
+//! Starts each of the node's background components.
 //!
-//! Must not: know in which order.
+//! Must not: know their start order.
 
 use std::num::NonZeroUsize;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use crate::storage::stall_watchdog::StallWatchdog;
 use crate::storage::sync::SyncThreads;
 use crate::{cleaner, critical_task, log_mover};
 
-/// The most lanes. More threads than that wait for each other at the disk.
+/// The maximum number of lanes. More threads would only contend for the disk.
 const LANES_MAX: usize = 8;
 
 fn cores() -> usize {
@@ -39,7 +39,7 @@ fn lane_count() -> usize {
     cores().min(LANES_MAX)
 }
 
-/// How many threads the network has. With one of them in every lane, and every disk stalled, one is left.
+/// Returns the number of network threads. One stays free even if every lane blocks a network thread on a stalled disk.
 pub fn network_threads() -> usize {
     cores().max(lane_count() + 1)
 }
@@ -47,7 +47,7 @@ pub fn network_threads() -> usize {
 /// Starts the lanes that own the partitions.
 ///
 /// # Errors
-/// When the system gives no thread.
+/// A thread cannot be spawned.
 pub fn lanes(
     node: &Arc<Node>,
     proposals: UnboundedSender<IsrProposal>,
@@ -75,7 +75,7 @@ pub fn lanes(
     lane::start(lane_count(), &shared)
 }
 
-/// Starts the session with the controllers; `life` tells how it goes. Returns what this process is called there.
+/// Starts the controller session, which reports through `status`. Returns this process's incarnation ID.
 pub fn session(
     node: &Arc<Node>,
     lifecycle_tx: UnboundedReceiver<LifecycleInput>,
@@ -97,7 +97,7 @@ pub fn session(
     incarnation
 }
 
-/// Starts to follow the metadata. The session is told what every lane has applied.
+/// Starts the metadata loader, which reports the applied offset to the lifecycle manager.
 pub fn metadata_loader(
     node: &Arc<Node>,
     lanes: &[LaneHandle],
@@ -106,7 +106,7 @@ pub fn metadata_loader(
 ) {
     let count = NonZeroUsize::new(lanes.len()).expect("there is at least one lane");
     let idle = node.config.millis("metadata.max.idle.interval.ms");
-    // Without no-ops there is no telling a quiet controller from a dead one; the stream's own keep-alive must do.
+    // Without no-op records an idle controller looks dead, so rely on the stream's keep-alive.
     let idle = if idle.is_zero() {
         Duration::from_secs(60)
     } else {
@@ -120,10 +120,10 @@ pub fn metadata_loader(
     );
 }
 
-/// Starts to watch the neighbours. The session is told what to say of them.
+/// Starts probing the neighbours, and passes the witness reports to the lifecycle manager.
 pub fn witness_task(node: &Arc<Node>, lifecycle_tx: &UnboundedSender<LifecycleInput>) {
     let lifecycle_tx = lifecycle_tx.clone();
-    // The session has ended where nobody listens any more.
+    // The receiver is gone only if the session has ended.
     let report = move |witness_reports, is_urgent| {
         drop(lifecycle_tx.send(LifecycleInput::WitnessReports {
             witness_reports,
@@ -135,7 +135,7 @@ pub fn witness_task(node: &Arc<Node>, lifecycle_tx: &UnboundedSender<LifecycleIn
     }
 }
 
-/// Starts what is done from time to time.
+/// Starts the periodic background tasks.
 pub fn housekeeping(
     node: &Arc<Node>,
     lanes: &[LaneHandle],
@@ -161,7 +161,8 @@ pub fn housekeeping(
     ]
 }
 
-/// Tells the lanes and the session of directories that failed (R1.14, L-55), and the session of those that are full.
+/// Notifies the lanes and the lifecycle manager of failed log directories (R1.14, L-55), and the lifecycle manager of
+/// full ones.
 pub fn log_dir_watcher(
     node: &Arc<Node>,
     lanes: &[LaneHandle],
@@ -175,11 +176,11 @@ pub fn log_dir_watcher(
             dirs.next_failure().await;
             let failed = dirs.offline_dirs();
             if failed.len() == known {
-                // Several failed in one moment, and were told together.
+                // Several failed together and were already reported.
                 continue;
             }
             for dir in &failed[known..] {
-                // What lies there stops fetching before the controller is told: it must not seem to be in sync after that.
+                // Stop fetching before notifying the controller, so these replicas cannot appear in sync afterwards.
                 lanes
                     .iter()
                     .for_each(|lane| lane.send(Event::DirectoryFailed(*dir)));

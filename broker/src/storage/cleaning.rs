@@ -1,6 +1,6 @@
-//! What the cleaner asks of a lane, and the logs that it cannot clean.
+//! The log cleaner's requests to a lane, and the list of uncleanable logs.
 //!
-//! Must not: know how the cleaner chooses, or what a lane does.
+//! Must not: know how the cleaner picks logs or what a lane does.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,35 +15,33 @@ use tokio::sync::oneshot;
 
 use super::dirs::DirIndex;
 
-/// How much there is to clean in each log of a lane whose policy compacts.
+/// The cleanable range of each compacted log of a lane.
 pub type CleanableRanges = Vec<(PartitionId, Result<CleanableRange, LogFault>)>;
 
-/// A step of one cleaning. Nothing comes back where there is no such partition here any more.
+/// A step of a compaction pass. There is no reply if the partition is no longer on this broker.
 pub enum CleaningStep {
-    /// Hand it out, if it is still due.
+    /// Starts the pass, if the log still needs one.
     Begin(
         CleanerLimits,
         oneshot::Sender<Result<Option<CleaningPass>, LogFault>>,
     ),
-    /// Put these segments in place. They come back, so that the lane closes no large file.
+    /// Installs the cleaned segments. The replacement is returned, so that the lane does not close large files.
     Replace(
         SegmentReplacement,
         oneshot::Sender<(SegmentReplacement, Result<ReplacedFiles, CleaningError>)>,
     ),
-    /// It is over.
+    /// Finishes the pass.
     End(CancelToken, CleanerStats),
 }
 
-/// A log whose last cleaning failed (L-43).
+/// A log whose last compaction pass failed (L-43).
 #[derive(Clone, Debug)]
 pub struct UncleanableLog {
-    /// Where it lies.
     pub dir: DirIndex,
-    /// What waits to be cleaned in it.
     pub dirty_bytes: u64,
-    /// What went wrong, and what helps.
+    /// The error and how to fix it.
     pub reason: Arc<str>,
 }
 
-/// Those of this broker, until they are cleaned or have nothing to clean any more.
+/// This broker's uncleanable logs. An entry stays until the log is compacted or no longer needs compaction.
 pub type UncleanableLogs = Mutex<BTreeMap<PartitionId, UncleanableLog>>;

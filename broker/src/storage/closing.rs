@@ -1,7 +1,7 @@
-//! Closing the logs of a lane. Syncing them one after the other takes a disk's latency each; side by side the file
-//! system makes many durable at once.
+//! Closes a lane's logs. Sequential syncs would each pay the disk latency, whereas the file system batches concurrent
+//! ones.
 //!
-//! Must not: hold the files of all logs open at a time.
+//! Must not: keep the files of all logs open at once.
 
 use parking_lot::Mutex;
 use partition_log::{LogFault, SyncJob, SyncReceipt};
@@ -11,12 +11,12 @@ use super::dirs::CheckpointOffsets;
 use super::partition::LocalPartition;
 use super::shared::LaneContext;
 
-/// Logs whose files are open at a time. A log that is written to has a handful.
+/// The number of logs whose files are open at a time. An active log has a handful of files.
 const CLOSE_BATCH_SIZE: usize = 256;
-/// Syncs at a time.
+/// The number of concurrent syncs.
 const SYNC_PARALLELISM: usize = 8;
 
-/// Closes them all. What could not be closed has no marks.
+/// Closes all logs and returns their checkpoint offsets.
 pub fn close_all(local: Vec<LocalPartition>, shared: &LaneContext) -> Vec<CheckpointOffsets> {
     let (count, mut offsets) = (local.len(), Vec::new());
     let mut remaining = local.into_iter();
@@ -62,7 +62,7 @@ fn sync(jobs: Vec<(usize, SyncJob)>) -> SyncResults {
         for _ in 0..threads {
             scope.spawn(|| {
                 loop {
-                    // Not in the head of the loop: the lock would be held while the job runs.
+                    // A separate statement, because a `while let` would hold the lock while the job runs.
                     let next = jobs.lock().next();
                     let Some((index, job)) = next else { return };
                     let synced = job.run();

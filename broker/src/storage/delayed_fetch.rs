@@ -1,6 +1,6 @@
-//! Fetches that wait at a partition for something to happen. Waking is an event, never a poll (F-14).
+//! Fetches waiting on a partition. They are woken by events, never by polling (F-14).
 //!
-//! Must not: know what a fetch waits for. Whoever is woken looks again.
+//! Must not: know what a fetch waits for. A woken fetch reads again.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 #[derive(Debug, Default)]
 pub struct DelayedFetches {
     waiting: Mutex<Vec<(FetchIsolation, Arc<Notify>)>>,
-    /// How often those were woken, or would have been, who wait for each of [`BOUNDS`].
+    /// The number of wake events for each of [`BOUNDS`], whether or not a fetch was waiting.
     wakes: [AtomicU32; BOUNDS.len()],
 }
 
@@ -23,17 +23,18 @@ const BOUNDS: [FetchIsolation; 3] = [
     FetchIsolation::LastStable,
 ];
 
-/// What had happened at a partition when somebody began to look at it.
+/// A partition's wake counts at the start of a read.
 #[derive(Clone, Copy, Debug)]
 pub struct WakeCounts([u32; BOUNDS.len()]);
 
 impl DelayedFetches {
-    /// To be asked before anything is read.
+    /// Returns the wake counts. Call it before reading.
     pub fn wake_counts(&self) -> WakeCounts {
         WakeCounts(self.wakes.each_ref().map(|wakes| wakes.load(Ordering::SeqCst)))
     }
 
-    /// Registers a fetch that waits for this bound, until it is withdrawn. It is woken at once if it has missed something.
+    /// Registers a fetch for this bound until it is unregistered. Wakes it immediately if an event happened since
+    /// `before`.
     pub fn register(&self, bound: FetchIsolation, fetch: &Arc<Notify>, before: WakeCounts) {
         self.waiting.lock().push((bound, Arc::clone(fetch)));
         let mut each = BOUNDS
@@ -44,14 +45,14 @@ impl DelayedFetches {
         }
     }
 
-    /// Takes a fetch out.
+    /// Removes a fetch.
     pub fn unregister(&self, fetch: &Arc<Notify>) {
         self.waiting
             .lock()
             .retain(|(_, waiting)| !Arc::ptr_eq(waiting, fetch));
     }
 
-    /// Something happened here.
+    /// Wakes the fetches that this event concerns.
     pub fn wake(&self, wake: WakeReason) {
         for (_, wakes) in BOUNDS
             .into_iter()
@@ -62,7 +63,7 @@ impl DelayedFetches {
         }
         let waiting = self.waiting.lock();
         for (_, fetch) in waiting.iter().filter(|(bound, _)| should_wake(wake, *bound)) {
-            // A permit is stored when nobody waits at this moment, so that no event is lost.
+            // This stores a permit if the fetch is not waiting yet, so no event is lost.
             fetch.notify_one();
         }
     }

@@ -1,6 +1,7 @@
-//! The answer to one Produce request while its partitions are at work: the lanes report, the handler waits.
+//! The state of one in-flight Produce request: the lanes report, and the handler waits. Kafka has a class of the same
+//! name, `DelayedProduce`.
 //!
-//! Must not: know the protocol, or how long anybody waits.
+//! Must not: know the protocol or the timeout.
 
 use std::time::Duration;
 
@@ -10,38 +11,27 @@ use parking_lot::Mutex;
 use partition_log::{AppendError, AppendInfo};
 use tokio::sync::Notify;
 
-/// What became of one partition's batch.
+/// The state of one partition's batch.
 #[derive(Debug)]
 pub enum AppendState {
-    /// Not appended and not refused yet.
+    /// Neither appended nor rejected yet.
     Queued,
-    /// Appended; waits for the in-sync replicas.
-    Waiting {
-        /// What was appended.
-        appended: AppendInfo,
-        /// The name of the wait.
-        waiter: WaiterId,
-    },
-    /// Appended, and the wait, if there was one, is over.
+    /// Appended, and waiting for the ISR.
+    Waiting { appended: AppendInfo, waiter: WaiterId },
+    /// Appended, and no longer waiting.
     Appended {
-        /// What was appended.
         appended: AppendInfo,
-        /// How the wait ended.
         outcome: WaitOutcome,
     },
-    /// The replica does not take batches.
+    /// The replica does not accept batches.
     Rejected {
         refusal: ProduceRefusal,
-        /// First readable offset, where there is a log.
+        /// The log start offset, if there is a log.
         log_start: Option<Offset>,
     },
-    /// The batch was refused, or the disk failed.
-    Failed {
-        error: AppendError,
-        /// First readable offset.
-        log_start: Offset,
-    },
-    /// The partition is not here any more.
+    /// The log rejected the batch, or the disk failed.
+    Failed { error: AppendError, log_start: Offset },
+    /// The partition is no longer on this broker.
     Gone,
 }
 
@@ -54,15 +44,15 @@ impl AppendState {
 #[derive(Debug)]
 struct Inner {
     states: Vec<(PartitionId, AppendState)>,
-    /// Neither appended nor refused.
+    /// The number of batches that are neither appended nor rejected.
     queued: usize,
-    /// Queued, or waiting for the in-sync replicas.
+    /// The number of batches that are queued or waiting for the ISR.
     incomplete: usize,
-    /// How long lanes were at its batches, all together.
+    /// The total time that the lanes spent on the batches.
     write_time: Duration,
 }
 
-/// One Produce request at work.
+/// One in-flight Produce request.
 #[derive(Debug)]
 pub struct DelayedProduce {
     inner: Mutex<Inner>,
@@ -71,7 +61,7 @@ pub struct DelayedProduce {
 }
 
 impl DelayedProduce {
-    /// A request with a batch for each of these partitions; the place in the list names it from now on.
+    /// Creates the state for one batch per partition. Each is identified by its index in `partitions`.
     pub fn new(partitions: Vec<PartitionId>) -> DelayedProduce {
         let states: Vec<_> = partitions
             .into_iter()
@@ -90,7 +80,7 @@ impl DelayedProduce {
         }
     }
 
-    /// A lane reports on the partition at `place`.
+    /// Reports the state of the batch at `index`.
     pub fn report(&self, index: usize, state: AppendState) {
         let mut inner = self.inner.lock();
         let Inner {
@@ -120,7 +110,7 @@ impl DelayedProduce {
         }
     }
 
-    /// The wait of the partition at `place` is over.
+    /// Completes the replication wait of the batch at `index`.
     pub fn complete_wait(&self, index: usize, outcome: WaitOutcome) {
         let appended = match self.inner.lock().states.get(index) {
             Some((_, AppendState::Waiting { appended, .. })) => *appended,
@@ -129,37 +119,37 @@ impl DelayedProduce {
         self.report(index, AppendState::Appended { appended, outcome });
     }
 
-    /// A lane took so long to check, write or sync one of its batches.
+    /// Adds the time that a lane spent validating, writing or syncing a batch.
     pub fn add_write_time(&self, time: Duration) {
         self.inner.lock().write_time += time;
     }
 
-    /// All of that together.
+    /// Returns the total write time.
     pub fn write_time(&self) -> Duration {
         self.inner.lock().write_time
     }
 
-    /// Whether everything is appended or refused.
+    /// Returns true if every batch is appended or rejected.
     pub fn is_appended(&self) -> bool {
         self.inner.lock().queued == 0
     }
 
-    /// Whether everything is decided.
+    /// Returns true if every batch has its final state.
     pub fn is_complete(&self) -> bool {
         self.inner.lock().incomplete == 0
     }
 
-    /// Waits until everything is appended or refused.
+    /// Waits until every batch is appended or rejected.
     pub async fn appended(&self) {
         wait_until(&self.appended, || self.is_appended()).await;
     }
 
-    /// Waits until everything is decided.
+    /// Waits until every batch has its final state.
     pub async fn completion(&self) {
         wait_until(&self.completion, || self.is_complete()).await;
     }
 
-    /// The time is over: what still waits is timed out. Returns the waits that are to be forgotten.
+    /// Times out the batches that still wait for the ISR. Returns the waits to cancel.
     pub fn expire(&self) -> Vec<(PartitionId, WaiterId)> {
         let mut inner = self.inner.lock();
         let Inner {
@@ -179,7 +169,7 @@ impl DelayedProduce {
         abandoned
     }
 
-    /// Takes out what became of each, in the order of the places.
+    /// Takes the states, in index order.
     pub fn take(&self) -> Vec<AppendState> {
         let mut inner = self.inner.lock();
         std::mem::take(&mut inner.states)
@@ -189,7 +179,7 @@ impl DelayedProduce {
     }
 }
 
-/// Waits for an event that several may wait for, each of whom passes it on.
+/// Waits for a condition that may have several waiters. Each passes the notification on.
 async fn wait_until(event: &Notify, condition: impl Fn() -> bool) {
     while !condition() {
         event.notified().await;

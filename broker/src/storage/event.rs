@@ -1,6 +1,6 @@
-//! What a lane is asked to do, what it answers, and the way to it.
+//! A lane's events and replies, and the handle for sending them.
 //!
-//! Must not: know what a lane does with an event. Whoever sends one needs no more than this file.
+//! Must not: know how a lane handles an event. A sender needs only this file.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender};
@@ -25,115 +25,105 @@ use super::dirs::{CheckpointOffsets, DirIndex};
 use super::fetched_data::FetchedData;
 use super::moves::FinishMove;
 
-/// Something for a lane to do.
+/// An event for a lane.
 pub enum Event {
-    /// A producer's batch (the one batch that `check_payload` found), or a coordinator's.
+    /// Appends a producer's batch (the one that `check_payload` found) or a coordinator's.
     Append {
-        /// Where to.
         partition: PartitionId,
         /// The batch, a slice of the received frame.
         batch: Batch,
-        /// Under which conditions.
         options: AppendOptions,
-        /// Whom to report to, and under which place.
+        /// The request to report to, and the batch's index in it.
         delayed_produce: (Arc<DelayedProduce>, usize),
     },
-    /// A producer is about to write in a transaction (T-20). Nothing comes where this broker does not lead.
+    /// Starts verifying a producer's transactional write (T-20). There is no reply if this broker is not the leader.
     StartVerification(PartitionId, TxnProducer, oneshot::Sender<VerificationStatus>),
-    /// Which producers does the log remember? Nothing comes where there is no such partition here.
+    /// Lists the log's producers. There is no reply if the partition is not on this broker.
     DescribeProducers(PartitionId, oneshot::Sender<Vec<ActiveProducer>>),
-    /// Nobody waits for this any more.
+    /// Cancels a wait whose caller timed out.
     CancelWait(PartitionId, WaiterId),
-    /// A follower fetched here.
+    /// A follower fetched from this broker.
     FollowerFetched {
-        /// Which partition.
         partition: PartitionId,
         follower: BrokerId,
-        /// What its fetch said.
         fetch: FollowerFetch,
     },
     /// This broker fetched from a leader.
     Fetched(FetchedData),
-    /// The controller answered a proposal.
+    /// The controller responded to an ISR proposal.
     AlterPartitionResponse(PartitionId, AlterPartitionResult),
     /// The metadata changed.
     Metadata {
-        /// What it asks of the partitions of this lane.
+        /// The changes to this lane's partitions.
         actions: Vec<ReplicaChange>,
-        /// The image that it leads to.
+        /// The new image.
         image: Arc<Image>,
-        /// Called when everything is done; calls come in the order of the events.
+        /// Called after all changes are applied, in event order.
         done: Box<dyn FnOnce() + Send>,
     },
-    /// Everything before an offset is to be deleted, −1 being the watermark (L-27).
+    /// Deletes the records below an offset; −1 means the high watermark (L-27).
     DeleteRecords {
-        /// Which partition.
         partition: PartitionId,
-        /// Before which offset.
         before: i64,
-        /// Nothing comes where there is no such partition here.
+        /// There is no reply if the partition is not on this broker.
         reply: oneshot::Sender<Result<DelayedDeleteRecords, DeletionFailure>>,
     },
-    /// Where do the logs of all replicas that are alive start at the latest? Nothing comes where there is no such
-    /// partition here.
+    /// Requests the low watermark across the live replicas. There is no reply if the partition is not on this broker.
     LowWatermark(PartitionId, oneshot::Sender<Option<LogStart>>),
-    /// A log was synced, or was not.
+    /// A background sync finished or failed.
     Synced(PartitionId, Result<SyncReceipt, LogFault>),
-    /// What is to be written into the checkpoints?
+    /// Collects the offsets for the checkpoints.
     CollectCheckpoints(oneshot::Sender<Vec<CheckpointOffsets>>),
     /// A log directory failed.
     DirectoryFailed(DirIndex),
-    /// Old segments may go (L-30 to L-33), and producers that are silent (T-9).
+    /// Deletes old segments (L-30 to L-33) and expires idle producers (T-9).
     ApplyRetention,
-    /// How much is there to clean?
+    /// Collects the cleanable ranges.
     CollectCleanable(oneshot::Sender<CleanableRanges>),
-    /// The cleaner works on this partition.
+    /// A step of a compaction pass.
     Clean(PartitionId, CleaningStep),
-    /// Its log has a copy in another directory that has caught up.
+    /// The partition's future log has caught up.
     Move(PartitionId, Box<FinishMove>),
-    /// Close every log and end.
+    /// Closes every log and stops the lane.
     Close(oneshot::Sender<Vec<CheckpointOffsets>>),
 }
 
-/// Under which conditions a batch is appended.
+/// The options of an append.
 #[derive(Clone, Copy, Debug)]
 pub struct AppendOptions {
-    /// What whoever sends it wants to be told.
     pub acks: Acks,
-    /// Who that is.
     pub origin: AppendOrigin,
-    /// Only under this leadership: what is appended was decided under it.
+    /// If set, append only in this leader epoch, in which the write was decided.
     pub leader_epoch: Option<LeaderEpoch>,
-    /// What it is to a transaction.
+    /// The batch's role in a transaction.
     pub transaction: Option<TxnAppend>,
 }
 
-/// A deletion of records that has begun: the log start is where it must be here, and maybe not yet elsewhere.
+/// A DeleteRecords in progress: the local log start offset has advanced, but the followers' may not have.
 pub struct DelayedDeleteRecords {
-    /// The name of the wait.
     pub waiter: WaiterId,
-    /// How the wait ended, when it has.
+    /// Receives the outcome of the wait.
     pub outcome: oneshot::Receiver<WaitOutcome>,
 }
 
-/// Why records are not deleted.
+/// The reason that records were not deleted.
 #[derive(Debug)]
 pub enum DeletionFailure {
-    /// This broker may not, or not so much.
+    /// The replica rejected the request or its offset.
     Refused(DeleteRecordsRefusal),
-    /// The topic's `cleanup.policy` keeps what is not superseded (L-27).
+    /// The topic's `cleanup.policy` only compacts (L-27).
     PolicyViolation,
     /// The disk failed.
     Fault,
 }
 
-/// A lane as whoever brings it work may run it.
+/// A lane that the sender of an event can run on its own thread.
 pub trait InlineLane: Send {
-    /// Does what the event asks, if that takes a moment and no more; else gives it back.
+    /// Handles the event if that is quick, and otherwise returns it.
     fn try_handle_inline(&mut self, event: Event) -> Option<Event>;
 }
 
-/// The way to a lane.
+/// A handle for sending events to a lane.
 #[derive(Clone, Debug)]
 pub struct LaneHandle {
     sender: Sender<Event>,
@@ -142,20 +132,20 @@ pub struct LaneHandle {
 
 #[derive(Debug, Default)]
 struct LaneState {
-    /// Events that were sent and are not done.
+    /// The number of events that were sent and are not finished.
     queued: AtomicUsize,
     lane: OnceLock<Weak<Mutex<dyn InlineLane>>>,
 }
 
 impl LaneHandle {
-    /// A new queue: the way in, and what a lane takes out.
+    /// Creates a queue and returns its handle and receiver.
     pub fn channel() -> (LaneHandle, Receiver<Event>) {
         let (sender, events) = std::sync::mpsc::channel();
         let state = Arc::default();
         (LaneHandle { sender, state }, events)
     }
 
-    /// From now on [`LaneHandle::send_or_run_inline`] may run this lane.
+    /// Allows [`LaneHandle::send_or_run_inline`] to run this lane.
     pub fn attach(&self, lane: Weak<Mutex<dyn InlineLane>>) {
         self.state.lane.get_or_init(|| lane);
     }
@@ -164,23 +154,23 @@ impl LaneHandle {
         self.state.lane.get()?.upgrade()
     }
 
-    /// The lane has done so many events of its queue.
+    /// Records that the lane has finished `events` queued events.
     pub fn mark_processed(&self, events: usize) {
         self.state.queued.fetch_sub(events, Ordering::Release);
     }
 
-    /// Puts an event at the end of the queue. After the lane has ended nothing happens.
+    /// Queues an event. Does nothing after the lane has stopped.
     ///
-    /// The queue itself has no bound; what enters it is bounded where it is admitted: by the requests and bytes that a
-    /// connection and the node may have pending, and by one fetch and one proposal per partition.
+    /// The queue is unbounded. Its inputs are bounded on admission: by the pending requests and bytes per connection
+    /// and node, and by one fetch and one proposal per partition.
     pub fn send(&self, event: Event) {
         self.state.queued.fetch_add(1, Ordering::Relaxed);
-        // A lane ends only with the process; those who wait then see their channels close.
+        // A lane only stops when the process exits; waiters then see their channels close.
         let _ = self.sender.send(event);
     }
 
-    /// As [`LaneHandle::send`], but a lane that is idle is run on this thread: to wake another, and be woken by it, costs more than a
-    /// small append. The order of events is the same either way. The caller must hold no lock.
+    /// Like [`LaneHandle::send`], but runs an idle lane on this thread, because waking another thread and being woken
+    /// by it costs more than a small append. The event order is the same either way. The caller must not hold a lock.
     pub fn send_or_run_inline(&self, event: Event) {
         let is_idle = self.state.queued.load(Ordering::Acquire) == 0;
         let lane = self.inline_lane().filter(|_| is_idle);

@@ -1,6 +1,6 @@
-//! What a fetch from a leader brought for one partition, on its way to the lane, and what the lane answers.
+//! The data fetched from a leader for one partition, on its way to the lane, and the lane's reply.
 //!
-//! Must not: decide; [`broker_core::fetcher`] does.
+//! Must not: decide; `broker_core::replica_fetcher` does.
 
 use broker_core::offsets::{HighWatermark, LogStart};
 use broker_core::replica_fetcher::LogWriteOutcome;
@@ -8,28 +8,28 @@ use bytes::Bytes;
 use ids::{LeaderEpoch, Offset, PartitionId};
 use tokio::sync::oneshot;
 
-/// What the lane is to do with its log.
+/// An operation on a follower's log.
 #[derive(Clone, Debug)]
 pub enum FollowerOp {
-    /// Append these batches at `from`, then take in what the leader said of its log (F-25).
+    /// Appends these batches at `from`, then applies the leader's offsets (F-25).
     Append {
-        /// Where this log must end, or the batches are not for it.
+        /// The expected log end offset. The batches are not appended if it differs.
         from: Offset,
-        /// Batches as they came, a slice of the received frame.
+        /// The batches as received, a slice of the response frame.
         batches: Bytes,
-        /// The leader's watermark.
+        /// The leader's high watermark.
         high_watermark: HighWatermark,
-        /// The leader's log start.
+        /// The leader's log start offset.
         log_start: LogStart,
     },
-    /// Remove everything from this offset on (F-23).
+    /// Truncates the log to this offset (F-23).
     Truncate(Offset),
-    /// Begin anew at this offset (F-24).
+    /// Truncates the whole log and restarts it at this offset (F-24).
     Restart(LogStart),
 }
 
 impl FollowerOp {
-    /// Whether nothing is to be done to the log's files.
+    /// Returns true if the operation does not touch the log's files.
     pub fn is_empty(&self) -> bool {
         matches!(self, FollowerOp::Append { batches, .. } if batches.is_empty())
     }
@@ -38,18 +38,16 @@ impl FollowerOp {
 /// Work for the log of a partition that this broker follows.
 #[derive(Debug)]
 pub struct FetchedData {
-    /// Which partition.
     pub partition: PartitionId,
-    /// The leadership under which it was fetched; under another one it is void (F-26).
+    /// The leader epoch of the fetch. The data is discarded in any other epoch (F-26).
     pub leader_epoch: LeaderEpoch,
-    /// What is to be done.
     pub op: FollowerOp,
-    /// Told what became of it; dropped where the replica follows somebody else by now, or leads, or is gone.
+    /// Receives the outcome. Dropped if the replica now has another leader, is the leader, or is gone.
     pub done: oneshot::Sender<LogWriteOutcome>,
 }
 
 impl FetchedData {
-    /// The partition is not here any more.
+    /// Discards the data without a reply.
     pub fn discard(self) {
         drop(self.done);
     }

@@ -1,8 +1,9 @@
-//! A lane owns its share of the partitions and alone changes them, one event after the other. Its thread takes them from a
-//! queue; while that is empty, whoever brings something small does it himself. Reads never pass here (see [`super::hosted`]).
+//! A lane exclusively owns a subset of the partitions and applies their events one at a time. Its thread takes events
+//! from a queue; while the queue is empty, senders run small events inline. Reads bypass the lane (see
+//! [`super::partition_handle`]).
 //!
-//! What follows from an event is decided by [`broker_core::replica`]; a lane carries it out on the log and reports to
-//! those who wait. It never waits for another lane, a socket or a controller.
+//! [`broker_core::replica`] decides what an event leads to; the lane applies that to the log and notifies waiters. It
+//! never waits for another lane, a socket or a controller.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -26,21 +27,21 @@ use super::shared::{LaneContext, LogConfigs};
 use super::waiter::Waiters;
 use crate::critical_task;
 
-/// Longest pause between two looks at the time.
+/// The maximum interval between timer checks.
 const TICK: Duration = Duration::from_millis(500);
-/// Pause between two attempts to open logs for which there was no room, or no descriptor.
+/// The backoff before retrying logs that could not be opened for lack of disk space or file descriptors.
 const OPEN_RETRY_BACKOFF: Duration = Duration::from_secs(2);
-/// Events taken in before what they need synced is synced and answered together.
+/// The maximum number of events handled before their syncs and responses are done together.
 const BATCH_MAX: usize = 256;
-/// A lane that was at work for so long in one go may have a disk that stalls.
+/// A lane that is busy for this long at a stretch may have a stalling disk.
 const STALL_THRESHOLD: Duration = Duration::from_millis(20);
-/// For so long only its own thread writes then.
+/// After a stall, only the lane's own thread writes for this long.
 const STALL_COOLDOWN: Duration = Duration::from_secs(1);
 
 /// Starts the lanes.
 ///
 /// # Errors
-/// When the system gives no thread.
+/// A thread cannot be spawned.
 pub fn start(count: usize, shared: &Arc<LaneContext>) -> std::io::Result<Vec<LaneHandle>> {
     shared.dirs.rewrite_checkpoints();
     (0..count)
@@ -86,20 +87,19 @@ struct Lane {
     shared: Arc<LaneContext>,
     handle: LaneHandle,
     partitions: HashMap<PartitionId, LocalPartition>,
-    /// Partitions whose log waits for what had run out, such as room on the disk.
+    /// Partitions whose log could not be opened because a resource, such as disk space, ran out.
     unopened: HashMap<PartitionId, (ReplicaAssignment, Arc<Image>)>,
-    /// When opening them is tried again.
+    /// The time of the next attempt to open them.
     retry_open_at: Moment,
     waiters: Waiters,
-    /// Partitions with appends that are answered after a sync.
+    /// Partitions with appends that wait for a sync.
     unsynced: Vec<PartitionId>,
-    /// When the partitions look at the time again.
     next_tick: Moment,
-    /// From when on threads of the network may write here.
+    /// The earliest time at which network threads may write inline.
     inline_allowed_at: Moment,
 }
 
-/// Whether a lane goes on.
+/// The decision to continue or stop the lane's loop.
 #[derive(PartialEq, Eq)]
 enum LoopControl {
     Continue,
@@ -123,7 +123,7 @@ impl InlineLane for Lane {
 }
 
 impl Lane {
-    /// What its own thread does each time that it is woken.
+    /// Handles one batch of events on the lane's own thread.
     fn process_batch(&mut self, events: impl Iterator<Item = Event>) -> LoopControl {
         let start = self.shared.clock.now();
         let mut count = 0;
@@ -203,7 +203,7 @@ impl Lane {
                 before,
                 reply,
             } => self.with_partition(partition, |local, shared, waiters| {
-                // Whoever asked may have gone.
+                // The caller may be gone.
                 let _ = reply.send(local.delete_records(shared, waiters, before));
             }),
             Event::LowWatermark(partition, reply) => self.with_partition(partition, |local, _, _| {
@@ -333,12 +333,12 @@ impl Lane {
         }
     }
 
-    /// One sync for all that was appended meanwhile, then their answers.
+    /// Syncs each log once for all its pending appends, then completes them.
     fn sync_and_respond(&mut self) {
         for partition in std::mem::take(&mut self.unsynced) {
             if let Some(local) = self.partitions.get_mut(&partition) {
                 local.sync_and_respond(&self.shared, &mut self.waiters);
-                // Something had run out: it is tried again.
+                // A resource ran out, so retry later.
                 if local.awaits_sync() {
                     self.unsynced.push(partition);
                 }

@@ -1,18 +1,20 @@
-//! The partitions of this broker: lanes that change them, views that read them, threads that sync them.
+//! This broker's partitions: the lanes that change them, the views that read them, and the threads that sync them.
 //!
 //! ```text
-//!  lane ─────── a thread that owns its share of the partitions; closing: its last act
-//!   └─ owned ── one partition, with a file for each subject of what may happen to it
-//!       └─ shared ── what all lanes share, and the ways out of them
-//!           ├─ hosted ── a partition as everybody but its lane sees it
-//!           ├─ lookout ─ sees to the network while one of its threads waits for a disk
-//!           └─ sync ──── threads that make logs durable
-//!               └─ event ── what a lane is asked, and the way to it
-//!                   ├─ ticket, follower, told, cleaning, moves ── those who wait for an answer
-//!                   └─ dirs ── log directories: where each log lies, checkpoints, failures
+//!  lane ─────────── a thread that owns a subset of the partitions; closing: its shutdown
+//!   └─ partition ── one partition, with a file for each kind of event
+//!       └─ shared ── the state and output channels that all lanes share
+//!           ├─ partition_handle ── a partition as seen from outside its lane
+//!           ├─ stall_watchdog ──── keeps the network running while one of its threads waits for a disk
+//!           └─ sync ────────────── threads that make logs durable
+//!               └─ event ── a lane's events and its handle
+//!                   ├─ delayed_produce, fetched_data, waiter, cleaning, moves ── pending operations
+//!                   └─ dirs ── log directories: locations, checkpoints, failures
 //! ```
 //!
-//! Imports run down only. Must not: know a request or a socket.
+//! Imports only point downwards.
+//!
+//! Must not: know a request or a socket.
 
 pub mod cleaning;
 mod closing;

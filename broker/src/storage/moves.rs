@@ -1,4 +1,4 @@
-//! Logs that are on their way to another log directory of this broker.
+//! The state of log moves between this broker's log directories.
 //!
 //! Must not: touch a disk.
 
@@ -12,49 +12,46 @@ use tokio::sync::{Notify, oneshot};
 
 use super::dirs::DirIndex;
 
-/// Wishes for replicas that are not here yet are remembered up to so many.
+/// The maximum number of remembered moves for replicas that are not on this broker yet.
 const DEFERRED_MAX: usize = 100_000;
 
-/// A move that was accepted.
+/// An accepted move.
 #[derive(Clone, Debug)]
 pub struct LogMove {
-    /// Where to.
     pub to: DirIndex,
-    /// The future replica there.
+    /// The future log's directory in the destination.
     pub future_dir: PartitionDir,
-    /// How far that has come.
     pub progress: CopyProgress,
 }
 
-/// The lane of a log is to go on in its copy. That comes back with whether it did: not where much is to be copied again.
+/// A request to the lane to switch a log to its copy. The reply returns the copy and whether it switched; it does not
+/// if much must be copied again.
 pub struct FinishMove {
-    /// Where to.
     pub log_move: LogMove,
-    /// What is there so far.
     pub copy: FutureLog,
-    /// Nothing comes where there is no such partition here.
+    /// There is no reply if the partition is not on this broker.
     pub reply: oneshot::Sender<(FutureLog, Result<bool, LogFault>)>,
 }
 
-/// All moves.
+/// All log moves of this broker.
 #[derive(Debug, Default)]
 pub struct LogMoves {
     state: Mutex<State>,
-    /// There is something new to do.
+    /// Notified when there is new work.
     pub changed: Notify,
 }
 
 #[derive(Debug, Default)]
 struct State {
     accepted: BTreeMap<PartitionId, LogMove>,
-    /// Of replicas that a reassignment is about to bring.
+    /// Destinations for replicas that a reassignment is about to add.
     deferred: BTreeMap<PartitionId, DirIndex>,
-    /// Copies that nobody wants any more.
+    /// Copies of cancelled moves, to be removed.
     abandoned: Vec<(DirIndex, PathBuf)>,
 }
 
 impl LogMoves {
-    /// What is wished for a log from now on, in the place of anything before.
+    /// Sets or cancels a log's move, replacing any earlier one.
     pub fn set(&self, partition: PartitionId, log_move: Option<LogMove>) {
         let mut state = self.state.lock();
         state.deferred.remove(&partition);
@@ -68,7 +65,7 @@ impl LogMoves {
         self.changed.notify_one();
     }
 
-    /// A replica is to lie there when it comes.
+    /// Remembers the destination of a replica that is not on this broker yet.
     pub fn defer(&self, partition: PartitionId, to: DirIndex) {
         let mut state = self.state.lock();
         if state.deferred.len() < DEFERRED_MAX {
@@ -76,7 +73,7 @@ impl LogMoves {
         }
     }
 
-    /// Takes out the wishes for later that `is_due`.
+    /// Takes the deferred moves for which `is_due` returns true.
     pub fn take_deferred(&self, is_due: impl Fn(PartitionId) -> bool) -> Vec<(PartitionId, DirIndex)> {
         self.state
             .lock()
@@ -85,22 +82,22 @@ impl LogMoves {
             .collect()
     }
 
-    /// A copy is to be removed.
+    /// Schedules a copy for removal.
     pub fn abandon(&self, dir: DirIndex, path: PathBuf) {
         self.state.lock().abandoned.push((dir, path));
     }
 
-    /// Those that are to be removed.
+    /// Takes the copies that are scheduled for removal.
     pub fn take_abandoned(&self) -> Vec<(DirIndex, PathBuf)> {
         std::mem::take(&mut self.state.lock().abandoned)
     }
 
-    /// All that are accepted and not over.
+    /// Returns all accepted, unfinished moves.
     pub fn all(&self) -> BTreeMap<PartitionId, LogMove> {
         self.state.lock().accepted.clone()
     }
 
-    /// The one to be carried out next.
+    /// Returns the next move to run.
     pub fn first(&self) -> Option<(PartitionId, LogMove)> {
         let state = self.state.lock();
         state
@@ -109,7 +106,7 @@ impl LogMoves {
             .map(|(id, log_move)| (*id, log_move.clone()))
     }
 
-    /// Where a log is on its way to.
+    /// Returns the destination of a log's move.
     pub fn destination(&self, partition: PartitionId) -> Option<DirIndex> {
         self.state
             .lock()
@@ -118,7 +115,7 @@ impl LogMoves {
             .map(|log_move| log_move.to)
     }
 
-    /// A move has come so far. Returns whether it is still wished for.
+    /// Updates a move's progress. Returns true if the move is still requested.
     pub fn update_progress(&self, partition: PartitionId, log_move: &LogMove) -> bool {
         let mut state = self.state.lock();
         let current = state
@@ -130,7 +127,7 @@ impl LogMoves {
             .is_some()
     }
 
-    /// A move is over, one way or the other.
+    /// Removes a move that succeeded or failed.
     pub fn finish(&self, partition: PartitionId, log_move: &LogMove) {
         let mut state = self.state.lock();
         if state

@@ -1,5 +1,4 @@
-//! The partitions of this broker as everyone but their lane sees them: what to read, what role they have, where to
-//! send events.
+//! The partitions as seen from outside their lanes: the read view, the role, and the lane handle.
 //!
 //! Must not: change a partition. Only its lane does.
 
@@ -22,43 +21,40 @@ use super::dirs::DirIndex;
 use super::event::{Event, LaneHandle};
 use crate::metrics::TopicMetrics;
 
-/// One partition with a replica here.
+/// A handle to a partition with a local replica.
 pub struct PartitionHandle {
-    /// Its identity.
     pub id: PartitionId,
-    /// Its name.
     pub name: TopicPartition,
-    /// Its owner.
+    /// The lane that owns the partition.
     pub lane: LaneHandle,
-    /// Its log, to be read.
     pub log: ReadView,
-    /// Where it lies; see [`PartitionHandle::dir`].
+    /// The log directory's index; see [`PartitionHandle::dir`].
     pub(super) dir: AtomicUsize,
-    /// Its role, published by the lane.
+    /// The replica's role, published by the lane.
     pub snapshot: ArcSwap<ReplicaSnapshot>,
-    /// Fetches that wait here.
     pub delayed_fetches: DelayedFetches,
-    /// What fetches have told of its followers; empty unless consumers are sent to them (F-44).
+    /// The followers' state from their fetches. Empty unless fetch from follower is enabled (F-44).
     pub followers: Mutex<ReplicaSelector>,
-    /// What its topic counts.
+    /// The topic's traffic counters.
     pub traffic: Arc<TopicMetrics>,
-    /// While this broker follows: how many committed records of the leader were missing here after the last fetch.
+    /// On a follower, the number of committed records that it lacked after the last fetch.
     pub lag: AtomicU64,
-    /// How many producers its log remembered a moment ago.
+    /// The recent number of producers in the log's producer state.
     pub producers: AtomicUsize,
-    /// Since when one open transaction has held its readers up, in ms since 1970; the largest number if there is none.
+    /// The Unix time in ms since which one open transaction has blocked the last stable offset, or `i64::MAX` if none
+    /// does.
     pub lso_blocked_since_ms: AtomicI64,
 }
 
 impl PartitionHandle {
-    /// Where its log lies.
+    /// Returns the log's directory.
     pub fn dir(&self) -> DirIndex {
         DirIndex(self.dir.load(Ordering::Acquire))
     }
 
-    /// What an unclean election wants to know of it.
+    /// Returns the log state that an unclean leader election needs.
     pub fn log_report(&self) -> LogReport {
-        // The epoch first: once it is seen, the fetcher has stopped, and the log stays as it is.
+        // Read the epoch first: once it is visible, the fetcher has stopped and the log no longer changes.
         let view = &self.snapshot.load().view;
         let bounds = self.log.bounds();
         let last = ids::Offset(bounds.log_end.0 - 1);
@@ -83,19 +79,19 @@ impl PartitionHandle {
     }
 }
 
-/// What readers see of a replica. Bounds of the log are not taken from here: [`ReadView::bounds`] is newer.
+/// A replica's state as readers see it. Take log offsets from [`ReadView::bounds`], which is newer.
 #[derive(Clone, Debug)]
 pub struct ReplicaSnapshot {
     /// Role, leader, epoch.
     pub view: ReplicaView,
-    /// What the image says of it.
+    /// The partition's state in the metadata image.
     pub assignment: ReplicaAssignment,
-    /// The last leadership that this broker had, if any since it started.
+    /// The last epoch in which this broker was the leader since it started, if any.
     pub last_leader_epoch: Option<LeaderEpoch>,
 }
 
 impl ReplicaSnapshot {
-    /// A replica as it is now; `led` is what was seen before.
+    /// Takes a snapshot of a replica. `led` is the previous snapshot's `last_leader_epoch`.
     pub fn new(replica: &Replica, led: Option<LeaderEpoch>) -> ReplicaSnapshot {
         let view = replica.view();
         let is_leader = matches!(view.serving, ServingState::Leader { .. });
@@ -108,16 +104,16 @@ impl ReplicaSnapshot {
     }
 }
 
-/// Why a partition is not served here.
+/// The reason that this broker does not serve a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionUnavailable {
-    /// This broker leads it, and could not open its log.
+    /// This broker is the leader but could not open the log.
     LogOffline,
-    /// It has no replica here, as far as this broker knows, or an unopened one while somebody else leads.
+    /// This broker has no known replica, or has an unopened one while another broker leads.
     NotHosted,
 }
 
-/// A replica that this broker is to have.
+/// A replica assigned to this broker.
 enum HostedPartition {
     /// A lane has its log open.
     Online(Arc<PartitionHandle>),
@@ -125,14 +121,14 @@ enum HostedPartition {
     LogOffline,
 }
 
-/// All partitions with a replica here.
+/// All partitions with a local replica.
 #[derive(Default)]
 pub struct PartitionRegistry {
     by_id: RwLock<HashMap<PartitionId, HostedPartition>>,
 }
 
 impl PartitionRegistry {
-    /// The partition, if it has a replica here whose log is open.
+    /// Returns the partition if it has a local replica with an open log.
     pub fn get(&self, id: PartitionId) -> Option<Arc<PartitionHandle>> {
         match self.by_id.read().get(&id) {
             Some(HostedPartition::Online(handle)) => Some(Arc::clone(handle)),
@@ -140,10 +136,11 @@ impl PartitionRegistry {
         }
     }
 
-    /// The partition, of which the image says `state`; `me` is this broker.
+    /// Finds a partition whose metadata is `state`. `broker_id` is this broker.
     ///
     /// # Errors
-    /// Why it is not served here. Where another broker leads, the client is better off there, whatever this one lacks.
+    /// The reason that it is not served here. If another broker leads, the client is sent there even if the local log
+    /// is offline.
     pub fn find(
         &self,
         id: PartitionId,
@@ -159,12 +156,12 @@ impl PartitionRegistry {
         }
     }
 
-    /// Waits until everything of a ticket is decided. After `time` what waits for replicas is timed out.
+    /// Waits until every batch of a request completes. Replication waits time out after `timeout`.
     pub async fn await_completion(&self, delayed: &DelayedProduce, timeout: Duration) {
         if tokio::time::timeout(timeout, delayed.completion()).await.is_ok() {
             return;
         }
-        // Appends take their time on a slow disk, and their outcome must be known; only waits can be given up.
+        // Appends can be slow and their outcome must be known, so only replication waits time out.
         delayed.appended().await;
         for (partition, waiter) in delayed.expire() {
             if let Some(handle) = self.get(partition) {
@@ -173,12 +170,12 @@ impl PartitionRegistry {
         }
     }
 
-    /// Shows each whose log is open.
+    /// Visits each partition with an open log.
     pub fn for_each(&self, mut visit: impl FnMut(&PartitionHandle)) {
         online(&self.by_id.read()).for_each(|handle| visit(handle));
     }
 
-    /// How many of them this broker leads.
+    /// Returns the number of partitions that this broker leads.
     pub fn leader_count(&self) -> usize {
         let mut led = 0;
         self.for_each(|handle| {
@@ -188,17 +185,17 @@ impl PartitionRegistry {
         led
     }
 
-    /// All of them, in no order.
+    /// Returns all partitions with an open log, in no particular order.
     pub fn all(&self) -> Vec<Arc<PartitionHandle>> {
         online(&self.by_id.read()).cloned().collect()
     }
 
-    /// How many there are.
+    /// Returns the number of partitions with an open log.
     pub fn len(&self) -> usize {
         online(&self.by_id.read()).count()
     }
 
-    /// A lane has opened this one, or opened it again. Returns whether it could not be opened before.
+    /// Registers an opened partition. Returns true if it had been offline.
     pub fn insert(&self, handle: Arc<PartitionHandle>) -> bool {
         let before = self
             .by_id
@@ -207,13 +204,13 @@ impl PartitionRegistry {
         matches!(before, Some(HostedPartition::LogOffline))
     }
 
-    /// A lane could not open this one. Returns whether that is new.
+    /// Records that a log could not be opened. Returns true if it was not already offline.
     pub fn mark_offline(&self, id: PartitionId) -> bool {
         let before = self.by_id.write().insert(id, HostedPartition::LogOffline);
         !matches!(before, Some(HostedPartition::LogOffline))
     }
 
-    /// A lane has let this one go.
+    /// Unregisters a partition.
     pub fn remove(&self, id: PartitionId) {
         self.by_id.write().remove(&id);
     }

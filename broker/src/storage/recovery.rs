@@ -1,4 +1,4 @@
-//! How far the recovery of logs is that were not closed in order, for the operator: how many, how fast, until when.
+//! Reports the progress of log recovery after an unclean shutdown: count, rate and time remaining.
 //!
 //! Must not: recover anything itself.
 
@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use host::WallMs;
 use tracing::info;
 
-/// Time between two lines of the log.
+/// The interval between progress messages.
 const LOG_INTERVAL_MS: i64 = 2_000;
 
-/// Counts the logs that are recovered at a start.
+/// The progress of log recovery at startup.
 #[derive(Debug)]
 pub struct RecoveryProgress {
     total: usize,
@@ -21,7 +21,7 @@ pub struct RecoveryProgress {
 }
 
 impl RecoveryProgress {
-    /// So many logs are to be recovered.
+    /// Creates the progress for `total` logs.
     pub fn new(total: usize) -> RecoveryProgress {
         RecoveryProgress {
             total,
@@ -32,17 +32,17 @@ impl RecoveryProgress {
         }
     }
 
-    /// How many are left.
+    /// Returns the number of logs not yet recovered.
     pub fn remaining(&self) -> usize {
         self.total.saturating_sub(self.done.load(Ordering::Relaxed))
     }
 
-    /// How many there were.
+    /// Returns the total number of logs to recover.
     pub fn total(&self) -> usize {
         self.total
     }
 
-    /// The first log is about to be opened.
+    /// Records the start of recovery. Only the first call has an effect.
     pub fn start(&self, now: WallMs) {
         let unset = self
             .started_ms
@@ -53,13 +53,13 @@ impl RecoveryProgress {
         }
     }
 
-    /// One more is recovered; so many bytes of it were looked at.
+    /// Records one recovered log, of which `bytes` were scanned.
     pub fn record_recovered(&self, bytes: u64, now: WallMs) {
         let done = self.done.fetch_add(1, Ordering::Relaxed) + 1;
         let bytes = self.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
         let logged = self.logged_ms.load(Ordering::Relaxed);
         let is_due = LOG_INTERVAL_MS <= now.0 - logged || done == self.total;
-        // One of those that find it due says it.
+        // Only one of the threads that find a message due logs it.
         let claimed = self
             .logged_ms
             .compare_exchange(logged, now.0, Ordering::Relaxed, Ordering::Relaxed);
@@ -76,7 +76,7 @@ impl RecoveryProgress {
         );
     }
 
-    /// As if those that are left took as long as those that are done.
+    /// Estimates the remaining time from the average so far.
     fn time_left_ms(&self, done: usize, took_ms: i64) -> i64 {
         let count = |logs: usize| i64::try_from(logs).unwrap_or(i64::MAX);
         took_ms.saturating_mul(count(self.total.saturating_sub(done))) / count(done.max(1))

@@ -1,6 +1,6 @@
-//! From the catalogue's types to the log's.
+//! Converts topic settings from the config catalogue to a log config.
 //!
-//! Must not: know a key, apart from those that no topic can set.
+//! Must not: know a key, except those that no topic can set.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use partition_log::{
     CleanupPolicy as LogCleanup, CompactionConfig, LogConfig, StoredCompression, TimestampKind,
 };
 
-/// The configuration of a topic's logs, where idle producers are forgotten after `producer_expiration`.
+/// Returns the config of a topic's logs. Idle producers expire after `producer_expiration`.
 pub fn log_config(topic: &TopicSettings, producer_expiration: Duration) -> LogConfig {
     LogConfig {
         segment_bytes: topic.segment_bytes,

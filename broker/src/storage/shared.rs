@@ -1,4 +1,4 @@
-//! What all lanes share: the machine, the directories, the readers' side, and the ways out.
+//! The state that all lanes share: clocks, log directories, the partition registry and output channels.
 //!
 //! Must not: hold anything that a lane would have to wait for.
 
@@ -26,7 +26,7 @@ use super::sync::SyncThreads;
 use crate::metrics::BrokerMetrics;
 use crate::replication::FetcherCommand;
 
-/// Files that are to be removed after a while.
+/// Files to delete after a delay.
 #[derive(Debug)]
 pub enum PendingDeletion {
     /// A partition's renamed directory.
@@ -35,59 +35,53 @@ pub enum PendingDeletion {
     Files(Vec<PathBuf>),
 }
 
-/// What all lanes share.
+/// The state shared by all lanes.
 pub struct LaneContext {
-    /// This broker.
     pub broker_id: BrokerId,
-    /// Its file.
+    /// The static config from the broker's file.
     pub config: Arc<NodeConfig>,
-    /// Its clocks.
     pub clock: Arc<dyn Clock>,
-    /// Its directories.
     pub dirs: Arc<LogDirs>,
-    /// What readers see.
+    /// The partitions as readers see them.
     pub partitions: Arc<PartitionRegistry>,
-    /// What is counted.
     pub metrics: Arc<BrokerMetrics>,
     /// `replica.lag.time.max.ms`.
     pub lag_max: Duration,
-    /// Threads that sync.
     pub syncs: SyncThreads,
-    /// Watches what threads of the network write.
+    /// Watches inline writes on network threads.
     pub watchdog: Arc<StallWatchdog>,
-    /// Where proposals for in-sync sets go.
+    /// The channel for ISR proposals.
     pub proposals: UnboundedSender<IsrProposal>,
-    /// Where the wish to fetch goes.
     pub fetcher_commands: UnboundedSender<FetcherCommand>,
-    /// Where files go that are to be removed, with the time until then.
+    /// The channel for files to delete, each with its delay.
     pub pending_deletions: UnboundedSender<(Duration, PendingDeletion)>,
-    /// Names waits.
+    /// The next waiter ID.
     pub next_waiter: AtomicU64,
 }
 
 impl LaneContext {
-    /// The time on the core's clock.
+    /// Returns the monotonic time.
     pub fn now(&self) -> Moment {
         self.clock.now()
     }
 
-    /// The time that is written down.
+    /// Returns the wall-clock time.
     pub fn wall(&self) -> WallMs {
         self.clock.wall()
     }
 
-    /// A name for a wait that no other has.
+    /// Returns a unique waiter ID.
     pub fn new_waiter_id(&self) -> WaiterId {
         WaiterId(self.next_waiter.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Has files removed after `delay` (`file.delete.delay.ms`).
+    /// Schedules files for deletion after `delay` (`file.delete.delay.ms`).
     pub fn remove_later(&self, delay: Duration, deletion: PendingDeletion) {
-        // Whoever removes them lives as long as the node.
+        // The receiver lives as long as the node.
         let _ = self.pending_deletions.send((delay, deletion));
     }
 
-    /// What holds for a topic on this broker.
+    /// Returns a topic's effective settings on this broker.
     pub fn topic_settings(&self, image: &Image, partition: PartitionId) -> TopicSettings {
         let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
         let name = image.topics.get(&partition.topic).map(|topic| topic.name.clone());
@@ -105,7 +99,7 @@ impl LaneContext {
         TopicSettings::effective(&layers)
     }
 
-    /// What holds for a topic's log on this broker.
+    /// Returns a topic's effective log config on this broker.
     fn log_config(&self, image: &Image, partition: PartitionId) -> LogConfig {
         let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
         let (broker_config, cluster) = (
@@ -127,21 +121,20 @@ impl LaneContext {
     }
 }
 
-/// What holds for logs under one image, found out once for each topic: a change may concern thousands of its partitions.
+/// The log configs for one image, cached per topic because a change may affect thousands of its partitions.
 pub struct LogConfigs<'a> {
-    /// The image.
     pub image: &'a Arc<Image>,
     cache: HashMap<TopicId, LogConfig>,
 }
 
 impl<'a> LogConfigs<'a> {
-    /// None is known yet.
+    /// Creates an empty cache.
     pub fn new(image: &'a Arc<Image>) -> LogConfigs<'a> {
         let cache = HashMap::new();
         LogConfigs { image, cache }
     }
 
-    /// That of this partition's log.
+    /// Returns the config of a partition's log.
     pub fn get(&mut self, shared: &LaneContext, partition: PartitionId) -> LogConfig {
         let cache = self.cache.entry(partition.topic);
         cache
@@ -150,7 +143,7 @@ impl<'a> LogConfigs<'a> {
     }
 }
 
-/// This broker's own `min.insync.replicas`, where no other says anything.
+/// Returns this broker's static `min.insync.replicas`, which applies if there is no override.
 pub fn configured_min_isr(config: &NodeConfig) -> MinIsr {
     MinIsr(usize::try_from(config.integer("min.insync.replicas")).unwrap_or(1))
 }

@@ -1,8 +1,10 @@
-//! The lookout: a thread of the network that writes for an idle lane may meet a disk that stalls, and must hold nobody else up.
+//! The stall watchdog: a network thread that writes inline for an idle lane may block on a stalled disk, and must not
+//! hold up other connections.
 //!
-//! The runtime has more threads than there are lanes, but those that sleep do not know that the one which watched the sockets is
-//! gone. So the lookout wakes another when a write takes long. It sleeps itself while nobody writes. Must not: cost a write more
-//! than a few additions.
+//! The runtime has more threads than lanes, but parked threads do not notice that the thread polling the sockets is
+//! blocked. The watchdog wakes one when a write takes long, and parks itself while there are no writes.
+//!
+//! Must not: add more than a few atomic additions to a write.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, OnceLock};
@@ -13,28 +15,28 @@ use tokio::runtime::Handle;
 
 use crate::critical_task;
 
-/// Between two looks. Other connections wait twice that at most.
+/// The check interval. Other connections wait at most twice this long.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
-/// What the lookout sees.
+/// The watchdog's shared state.
 #[derive(Debug)]
 pub struct StallWatchdog {
-    /// For each lane, how often a write began or ended: odd during one.
+    /// For each lane, the number of write starts and ends. It is odd during a write.
     counters: Box<[WriteCounter]>,
     is_parked: AtomicBool,
     thread: OnceLock<Thread>,
 }
 
-/// Each in a line of the processor's cache of its own.
+/// A counter on its own cache line.
 #[derive(Debug, Default)]
 #[repr(align(64))]
 struct WriteCounter(AtomicU64);
 
 impl StallWatchdog {
-    /// Looks after so many lanes, for the threads of this runtime.
+    /// Starts the watchdog for `lanes` lanes and the `network` runtime.
     ///
     /// # Errors
-    /// When the system gives no thread.
+    /// The thread cannot be spawned.
     pub fn start(lanes: usize, network: Handle) -> std::io::Result<Arc<StallWatchdog>> {
         let watchdog = StallWatchdog::without_thread(lanes);
         let this = Arc::clone(&watchdog);
@@ -42,7 +44,7 @@ impl StallWatchdog {
         Ok(watchdog)
     }
 
-    /// One without its thread.
+    /// Creates a watchdog without starting its thread.
     pub(super) fn without_thread(lanes: usize) -> Arc<StallWatchdog> {
         Arc::new(StallWatchdog {
             counters: (0..lanes).map(|_| WriteCounter::default()).collect(),
@@ -51,7 +53,7 @@ impl StallWatchdog {
         })
     }
 
-    /// Writes for this lane, under its eyes.
+    /// Runs an inline write for `lane` under the watchdog.
     pub fn watch<T>(&self, lane: usize, write: impl FnOnce() -> T) -> T {
         let counters = &self.counters[lane].0;
         counters.fetch_add(1, SeqCst);
@@ -82,10 +84,10 @@ impl StallWatchdog {
                 .zip(&before)
                 .any(|(now, before)| now == before && now % 2 == 1)
             {
-                // A task from outside wakes a thread that sleeps, which then finds that nobody watches the sockets.
+                // Spawning from outside wakes a parked thread, which then takes over polling the sockets.
                 drop(network.spawn(async {}));
             } else if now == before {
-                // Said first, looked at second: whoever begins from here on wakes it.
+                // Set the flag before checking again, so that any write that starts now unparks this thread.
                 self.is_parked.store(true, SeqCst);
                 while sample() == now {
                     thread::park();
@@ -108,7 +110,7 @@ mod tests {
 
     use super::*;
 
-    /// A connection whose other end does this with each byte, and then sends it back.
+    /// Returns a connection to an echo server that calls `work` on each byte.
     fn served(runtime: &Runtime, work: impl Fn(u8) + Send + 'static) -> UnixStream {
         let (client, server) = UnixStream::pair().unwrap();
         server.set_nonblocking(true).unwrap();

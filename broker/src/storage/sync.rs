@@ -1,6 +1,6 @@
-//! Threads that write logs back and make them durable, one per log directory: a disk that is slow to sync holds nobody up but itself.
+//! Threads that write back and sync logs, one per log directory, so that a slow disk only delays itself.
 //!
-//! Must not: touch a log's state; the lane is told.
+//! Must not: touch a log's state; the lane is notified instead.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -14,13 +14,11 @@ use super::event::{Event, LaneHandle};
 use crate::critical_task;
 use crate::metrics::BrokerMetrics;
 
-/// A log to be synced, and whom to tell.
+/// A request to sync a log.
 pub struct SyncRequest {
-    /// Which log.
     pub partition: PartitionId,
-    /// What to do.
     pub job: SyncJob,
-    /// Its owner.
+    /// The lane to notify.
     pub lane: LaneHandle,
 }
 
@@ -29,22 +27,22 @@ enum Job {
     Writeback(Writeback),
 }
 
-/// The ways to the threads.
+/// The channels to the sync threads.
 #[derive(Debug)]
 pub struct SyncThreads {
     senders: Vec<Sender<Job>>,
-    /// Logs that are handed over and not synced yet.
+    /// The number of submitted syncs that have not finished.
     queued: Arc<AtomicUsize>,
 }
 
-/// With more logs than this waiting, none is handed over that nobody needs synced: it would keep its files open.
+/// With this many syncs queued, no optional sync is submitted, because each keeps its log's files open.
 const IDLE_SYNC_QUEUE_MAX: usize = 32;
 
 impl SyncThreads {
     /// Starts one thread for each directory.
     ///
     /// # Errors
-    /// When the system gives no thread.
+    /// A thread cannot be spawned.
     pub fn start(dirs: usize, metrics: &Arc<BrokerMetrics>) -> std::io::Result<SyncThreads> {
         let queued = Arc::new(AtomicUsize::new(0));
         let senders = (0..dirs).map(|index| {
@@ -61,7 +59,7 @@ impl SyncThreads {
         })
     }
 
-    /// None, for a test in which nothing is synced in the background.
+    /// Creates an instance without threads, for tests that need no background syncs.
     #[cfg(test)]
     pub fn without_threads(dirs: usize) -> SyncThreads {
         let senders = (0..dirs).map(|_| std::sync::mpsc::channel().0);
@@ -71,19 +69,19 @@ impl SyncThreads {
         }
     }
 
-    /// Whether a log may be handed over that could as well wait.
+    /// Returns true if an optional sync may be submitted.
     pub fn has_capacity(&self) -> bool {
         self.queued.load(Ordering::Relaxed) < IDLE_SYNC_QUEUE_MAX
     }
 
-    /// Hands a log over.
+    /// Submits a sync.
     pub fn sync(&self, dir: DirIndex, sync: SyncRequest) {
         self.queued.fetch_add(1, Ordering::Relaxed);
         // The threads end with the process.
         let _ = self.senders[dir.0].send(Job::Sync(Box::new(sync)));
     }
 
-    /// Hands a piece of one over.
+    /// Submits the writeback of one chunk.
     pub fn write_back(&self, dir: DirIndex, chunk: Writeback) {
         // The threads end with the process.
         let _ = self.senders[dir.0].send(Job::Writeback(chunk));
@@ -105,10 +103,10 @@ fn run(jobs: &Receiver<Job>, metrics: &BrokerMetrics, queued: &AtomicUsize) {
     }
 }
 
-/// Makes a log durable.
+/// Runs a sync job and records its duration.
 ///
 /// # Errors
-/// Why it is not.
+/// The sync failed.
 pub fn run_sync(job: &SyncJob, metrics: &BrokerMetrics) -> Result<SyncReceipt, LogFault> {
     let started = metrics.clock.now();
     let synced = job.run()?;

@@ -1,4 +1,4 @@
-//! A broker that follows, on a disk in memory, for the tests of what its lane does.
+//! A follower broker on an in-memory disk, for lane tests.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -42,7 +42,7 @@ pub(super) const ORDERS: PartitionId = PartitionId {
 };
 pub(super) const EPOCH: LeaderEpoch = LeaderEpoch(3);
 
-/// Broker 1, which follows broker 2, on a disk in memory.
+/// Broker 1, following broker 2, on an in-memory disk.
 pub(super) struct Follower {
     pub(super) disk: SimDisk,
     pub(super) dirs: Arc<LogDirs>,
@@ -51,7 +51,7 @@ pub(super) struct Follower {
     _receivers: Box<dyn std::any::Any>,
 }
 
-/// What broker 1 leaves when it ends in order.
+/// Returns the marker that broker 1 writes on a clean shutdown.
 pub(super) fn clean_shutdown_marker() -> CleanShutdownMarker {
     CleanShutdownMarker {
         epoch: BrokerEpoch(7),
@@ -83,7 +83,7 @@ pub(super) fn name() -> TopicPartition {
     }
 }
 
-/// The topic; its log is synced after so many messages.
+/// Returns an image with the topic and this `flush.messages` value.
 pub(super) fn image(flush_messages: &str) -> Arc<Image> {
     let partition = Partition {
         replicas: vec![BrokerId(1), BrokerId(2)],
@@ -123,7 +123,7 @@ impl Follower {
         follower
     }
 
-    /// A process that starts on this disk.
+    /// Starts a broker process on this disk.
     pub(super) fn with_disk(disk: SimDisk) -> Follower {
         let dirs = Arc::new(dirs_on(&disk));
         let ((proposals, a), (fetching, b), (deletion, c)) =
@@ -154,29 +154,29 @@ impl Follower {
         }
     }
 
-    /// Closes the logs and ends the lane; what is to be written into the checkpoints then.
+    /// Closes the logs, stops the lane, and returns the offsets to checkpoint.
     pub(super) fn close(&self) -> Vec<CheckpointOffsets> {
         let (reply, closed) = oneshot::channel();
         self.lane.send(Event::Close(reply));
         closed.blocking_recv().unwrap()
     }
 
-    /// The directory failed, as the lanes are told.
+    /// Notifies the lane that the directory failed.
     pub(super) fn directory_failed(&self) {
         self.lane.send(Event::DirectoryFailed(DirIndex(0)));
     }
 
-    /// What readers get to see of the partition, when everything that was sent is done.
+    /// Returns the partition's published state after all queued events are handled.
     pub(super) fn serving(&self) -> Option<ServingState> {
         let _ = self.checkpoint_offsets();
         let handle = self.partitions.get(ORDERS)?;
         Some(handle.snapshot.load().view.serving)
     }
 
-    /// The disk once the process is gone. It leaves no checkpoint and no mark of a clean end.
+    /// Returns the disk after a kill, which writes no checkpoint and no clean shutdown marker.
     pub(super) fn killed(self) -> SimDisk {
         self.close();
-        // Everything is synced; this takes the locks from the old process.
+        // Everything is synced; this only releases the old process's locks.
         self.disk.crash(0);
         self.disk
     }
@@ -210,7 +210,7 @@ impl Follower {
         outcome.blocking_recv().unwrap()
     }
 
-    /// Appends batches of three records with this value.
+    /// Appends `batches` batches of three records with this value.
     pub(super) fn append(&self, from: i64, batches: i64, value: u8) {
         for n in 0..batches {
             let base = from + 3 * n;
@@ -229,7 +229,7 @@ impl Follower {
         offsets.blocking_recv().unwrap()
     }
 
-    /// The checkpoint on the disk says no more than this, whatever the process takes it to say.
+    /// Asserts that the recovery point on disk is at most `end`, regardless of the in-memory copy.
     pub(super) fn assert_durable_before(&self, end: i64) {
         let checkpoint = Path::new("/logs/recovery-point-offset-checkpoint");
         let copy = SimDisk::new();
@@ -240,7 +240,7 @@ impl Follower {
         assert!(point.0 <= end, "{point:?}, synced before {end}");
     }
 
-    /// The log as it is found after a loss of power.
+    /// Simulates a power loss and reopens the log.
     pub(super) fn after_power_loss(self, seed: u64) -> Log {
         self.disk.crash(seed);
         let config = LogConfig::default();

@@ -1,6 +1,7 @@
-//! Who waits for the replicas of a partition: a producer until they have its batch, a deleter until they have deleted.
+//! Requests that wait for a partition's replicas: Produce until they have the batch, and DeleteRecords until they have
+//! deleted.
 //!
-//! Must not: decide when a wait is over; [`broker_core::replica`] does.
+//! Must not: decide when a wait ends; [`broker_core::replica`] does.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -10,24 +11,24 @@ use tokio::sync::oneshot;
 
 use super::delayed_produce::DelayedProduce;
 
-/// Whom to tell that a wait is over.
+/// The request to notify when a wait ends.
 pub enum Waiter {
-    /// A Produce request, and the place of the partition in it.
+    /// A Produce request and the partition's index in it.
     Produce(Arc<DelayedProduce>, usize),
     /// A request to delete records.
     DeleteRecords(oneshot::Sender<WaitOutcome>),
 }
 
 impl Waiter {
-    /// Tells it.
+    /// Notifies the request of the outcome.
     pub fn complete(self, outcome: WaitOutcome) {
         match self {
             Waiter::Produce(delayed, index) => delayed.complete_wait(index, outcome),
-            // Whoever asked may have gone.
+            // The caller may be gone.
             Waiter::DeleteRecords(sender) => drop(sender.send(outcome)),
         }
     }
 }
 
-/// Whom to tell that each wait is over.
+/// The pending waits by ID.
 pub type Waiters = HashMap<WaiterId, Waiter>;

@@ -1,6 +1,6 @@
-//! Markers on their way from a coordinator to the leaders of their partitions, and into the logs there (T-28, T-29).
+//! Sends transaction markers from a coordinator to the partition leaders, and appends them there (T-28, T-29).
 //!
-//! Must not: say that one is written before every in-sync replica has it.
+//! Must not: report a marker as written before the whole ISR has it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,10 +27,10 @@ use crate::replication::broker_client::BrokerAddress;
 use crate::storage::delayed_produce::{AppendState, DelayedProduce};
 use crate::storage::event::{AppendOptions, Event};
 
-/// How long a marker waits for the replicas. Whoever sent it sends it again.
+/// The maximum wait for a marker to replicate. The sender then retries.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Has markers written wherever their partitions are led, and tells of each leader when it has answered. Must be called inside
+/// Sends markers to the partition leaders and reports each leader's result to the coordinator. Must be called inside
 /// the runtime.
 pub fn send(node: &Arc<Node>, marker_request: MarkerRequest, coordinator_handle: &CoordinatorHandle) {
     let image = Arc::clone(&node.published.load().image);
@@ -83,7 +83,7 @@ fn to_marker_result(
 ) -> MarkerResult {
     let is_done = |partition: &TopicPartition| match codes.get(partition).copied() {
         Some(ErrorCode::NONE) => true,
-        // A later coordinator has finished this transaction, or somebody has by hand. No attempt would change that.
+        // A later coordinator or an operator already ended this transaction. Retrying cannot succeed.
         Some(ErrorCode::INVALID_PRODUCER_EPOCH) => {
             warn!(
                 transactional_id = id.as_str(),
@@ -99,7 +99,7 @@ fn to_marker_result(
     MarkerResult { id, done, failed }
 }
 
-/// Writes a marker into partitions that this broker leads. A code for each, in their order.
+/// Writes a marker to partitions that this broker leads. Returns one code per partition, in order.
 pub async fn write_local(
     node: &Node,
     image: &Image,
@@ -154,7 +154,7 @@ async fn write_one(
     }
 }
 
-/// Offsets count with their marker, so it is their coordinator that writes it (BC-106).
+/// Writes the marker through the group coordinator, because it makes the pending offsets take effect (BC-106).
 async fn write_via_group_coordinator(node: &Node, partition_id: PartitionId, marker: TxnMarker) -> ErrorCode {
     let request = coordinator::Request::Group(group::Request::CompleteTxn(marker));
     match node.coordinators.call(Some(partition_id), request).await {

@@ -1,11 +1,13 @@
-//! What brokers do for each other's transactions. The coordinator itself is in [`crate::coordinator`].
+//! Inter-broker transaction requests. The coordinator itself is in [`crate::coordinator`].
 //!
 //! ```text
 //!  Produce, TxnOffsetCommit ─► verify ── AddPartitionsToTxn ──► the transaction's coordinator
-//!                                                                      │ decided
+//!                                                                      │ commit or abort
 //!  each partition's leader ◄── WriteTxnMarkers ── markers ◄────────────┘
 //! ```
-//! Where both ends are this broker nothing is sent. Must not: decide, or try again: clients and the coordinator do.
+//! If both ends are this broker, nothing is sent over the network.
+//!
+//! Must not: decide or retry; clients and the coordinator do.
 
 pub mod markers;
 pub mod peers;

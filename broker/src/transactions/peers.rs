@@ -1,8 +1,10 @@
-//! Connections to other brokers for the questions of transactions.
+//! Connections to other brokers for transaction requests.
 //!
-//! A broker answers one request of a connection at a time, and these wait for replicas. So there are several to each broker, and
-//! only when all are busy do questions queue, to go together in the next request. Verifications wait for markers, and so never
-//! share a connection with them. Must not: know what a code means.
+//! A broker handles one request per connection at a time, and these requests wait for replication. So there are several
+//! connections to each broker. Only when all are busy do calls queue, and they are then batched into the next request.
+//! Verifications wait for markers, so the two never share a connection.
+//!
+//! Must not: know what an error code means.
 
 use std::collections::{HashMap, VecDeque};
 use std::io;
@@ -21,30 +23,30 @@ use wire::messages::ApiVersionsRequest;
 use super::requests::{PartitionErrors, PeerRequest, Verification, WriteMarkers};
 use crate::replication::broker_client::{BrokerAddress, BrokerClient};
 
-/// Connections to one broker for one kind of question.
+/// The maximum number of connections per broker and request type.
 const CONNECTIONS_MAX: usize = 8;
-/// Questions in one request.
+/// The maximum number of calls batched into one request.
 const BATCH_MAX: usize = 256;
-/// The version of ApiVersions that every broker has.
+/// The ApiVersions version that every broker supports.
 const API_VERSIONS_VERSION: ApiVersion = ApiVersion(0);
 
-/// Why another broker gives no answer.
+/// The reason that a call to another broker failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerError {
-    /// It cannot be reached, or is silent. It may have done what was asked.
+    /// The broker is unreachable or unresponsive. It may have applied the request.
     Unreachable,
-    /// It is of a release that has no version of the request in common with this one.
+    /// The broker's release has no version of the request in common with this one.
     UnsupportedVersion,
 }
 
-/// The other brokers.
+/// The clients for all other brokers.
 pub struct PeerClients {
     pub(super) verifications: PeerQueues<Verification>,
     pub(super) markers: PeerQueues<WriteMarkers>,
 }
 
 impl PeerClients {
-    /// Nobody is dialled yet.
+    /// Creates the clients. Connections are opened on first use.
     pub fn new(node_security: Option<NodeSecurity>, clock: Arc<dyn Clock>) -> PeerClients {
         let connector = Arc::new(Connector { node_security, clock });
         PeerClients {
@@ -59,7 +61,7 @@ struct Connector {
     clock: Arc<dyn Clock>,
 }
 
-/// The ways to all brokers for one kind of question.
+/// The per-broker queues for one request type.
 pub(super) struct PeerQueues<Q> {
     connector: Arc<Connector>,
     by_broker: Mutex<HashMap<BrokerId, Arc<Mutex<PeerQueue<Q>>>>>,
@@ -74,7 +76,7 @@ struct PeerQueue<Q> {
     busy: usize,
 }
 
-/// A connection, and the version that both ends have.
+/// A connection and the negotiated API version.
 struct PeerConnection(BrokerClient, Option<ApiVersion>);
 
 impl<Q: PeerRequest> PeerQueues<Q> {
@@ -85,7 +87,7 @@ impl<Q: PeerRequest> PeerQueues<Q> {
         }
     }
 
-    /// Asks a broker.
+    /// Sends a call to a broker and waits for its result.
     pub(super) async fn call(
         &self,
         address: BrokerAddress,
@@ -121,7 +123,7 @@ impl<Q: PeerRequest> PeerQueues<Q> {
     }
 }
 
-/// Asks what waits, over one connection, until nothing does.
+/// Sends queued calls over one connection until the queue is empty.
 async fn drain_queue<Q: PeerRequest>(
     queue: Arc<Mutex<PeerQueue<Q>>>,
     connector: Arc<Connector>,
@@ -130,7 +132,7 @@ async fn drain_queue<Q: PeerRequest>(
     loop {
         let (address, connection, requests, reply_txs) = {
             let mut queue = queue.lock();
-            // What was given up must not arrive after its next attempt.
+            // Drop timed-out calls, which must not arrive after their retries.
             queue.waiting.retain(|(_, reply_tx)| !reply_tx.is_closed());
             let count = queue.waiting.len().min(BATCH_MAX);
             if count == 0 {
@@ -153,7 +155,7 @@ async fn drain_queue<Q: PeerRequest>(
             }
         };
         for (reply_tx, response) in reply_txs.into_iter().zip(responses) {
-            // Whoever asked may have gone.
+            // The caller may be gone.
             let _ = reply_tx.send(response);
         }
     }
@@ -187,7 +189,7 @@ async fn exchange<Q: PeerRequest>(
     Ok((connection, responses))
 }
 
-/// Dials, and asks what is served there: during an upgrade it may be less than here (BC-135).
+/// Connects and negotiates the API version, because the peer may support fewer versions during an upgrade (BC-135).
 async fn connect<Q: PeerRequest>(
     connector: &Connector,
     address: &BrokerAddress,
@@ -202,7 +204,7 @@ async fn connect<Q: PeerRequest>(
     let api_versions = client
         .call(API_VERSIONS_VERSION, &ApiVersionsRequest::default(), timeout)
         .await?;
-    // A broker that cannot serve just now names nothing but ApiVersions.
+    // A broker that cannot serve at the moment lists only ApiVersions.
     if api_versions.api_keys.len() <= 1 {
         return Err(io::Error::other("the broker is not serving requests"));
     }

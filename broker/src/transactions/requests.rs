@@ -1,4 +1,4 @@
-//! What one broker asks of another for a transaction, many at a time, in Kafka's requests.
+//! Batches inter-broker transaction calls into Kafka requests.
 //!
 //! Must not: know a connection.
 
@@ -17,26 +17,26 @@ use wire::messages::write_txn_markers::{
 };
 use wire::{ApiKey, ErrorCode, Request};
 
-/// The codes of an answer. A partition that is missing was not answered for.
+/// The error codes of a response. A missing partition had no result.
 pub type PartitionErrors = HashMap<TopicPartition, ErrorCode>;
 
-/// Something that is answered with a code for each of its partitions.
+/// A call whose result is an error code per partition.
 pub trait PeerRequest: Send + Sync + Sized + 'static {
-    /// What carries it.
+    /// The Kafka request that carries the call.
     type Request: Request<Response: Send> + Send + Sync;
-    /// The key of that.
+    /// The request's API key.
     const API: ApiKey;
-    /// The versions that can.
+    /// The usable versions.
     const VERSIONS: RangeInclusive<i16>;
 
-    /// One request for all of them.
+    /// Builds one request for all calls.
     fn build_request(all: &[Self]) -> Self::Request;
 
-    /// The answer to each, in their order.
+    /// Splits the response into one result per call, in order.
     fn parse_response(all: &[Self], response: <Self::Request as Request>::Response) -> Vec<PartitionErrors>;
 }
 
-/// Is this in the transaction, or can it be added (T-19)?
+/// A call to verify that partitions are in a transaction, or to add them (T-19).
 pub struct Verification(pub TransactionalId, pub AddPartitions);
 
 impl PeerRequest for Verification {
@@ -88,7 +88,7 @@ impl PeerRequest for Verification {
     }
 }
 
-/// Write this marker into these partitions (T-28).
+/// A call to write a marker to these partitions (T-28).
 pub struct WriteMarkers(pub TxnMarker, pub Vec<TopicPartition>);
 
 impl PeerRequest for WriteMarkers {

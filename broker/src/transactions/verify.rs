@@ -1,7 +1,7 @@
-//! Before a producer's first records of a transaction go into a partition, its coordinator must know of it: else no marker would
-//! ever come, and readers would wait there for good (T-20).
+//! Verifies that the coordinator knows a partition before a transaction first writes to it. Otherwise no marker would
+//! arrive, and the last stable offset would be blocked forever (T-20).
 //!
-//! Must not: append, or know which code a client's version understands.
+//! Must not: append, or know which error codes a client's version supports.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,22 +28,22 @@ use crate::replication::broker_client::BrokerAddress;
 use crate::storage::event::Event;
 use crate::storage::partition_handle::PartitionHandle;
 
-/// How long another broker may take, beside the time for which it holds a request: twice what its own write may.
+/// The timeout for a remote coordinator, in addition to the time for which it may defer a request: twice its own write
+/// timeout.
 const VERIFICATION_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Who writes in which transaction.
+/// A producer writing in a transaction.
 #[derive(Clone, Copy, Debug)]
 pub struct TxnWriter<'a> {
-    /// Its transactional id.
+    /// The transactional ID.
     pub id: &'a str,
-    /// Its id and epoch.
     pub producer: ProducerIdAndEpoch,
-    /// What its request stands for (T-32).
+    /// The transaction version implied by the request version (T-32).
     pub version: TransactionVersion,
 }
 
-/// For each partition, with the first sequence that is to go there, the guard to append with, or what the coordinator said
-/// against it. No guard where nothing is verified.
+/// Verifies partitions, each given with its first sequence. Returns each one's guard for the append or the
+/// coordinator's error. The guard is `None` if verification is disabled.
 pub async fn verify_partitions(
     node: &Node,
     image: &Image,
@@ -128,7 +128,7 @@ fn start_verification(
     reply_rx
 }
 
-/// Asks the coordinator, wherever it is.
+/// Sends the request to the transaction coordinator, local or remote.
 async fn call_coordinator(
     node: &Node,
     image: &Image,
@@ -142,7 +142,7 @@ async fn call_coordinator(
             .map(|partition| (partition.clone(), code))
             .collect()
     };
-    // Without the topic there has never been a producer.
+    // If the topic does not exist, no transactional producer has been initialized.
     let Some((_, partition_state)) =
         coordinator::coordinator_partition(image, CoordinatorType::Transactions, id.as_str())
     else {
@@ -170,13 +170,13 @@ async fn call_coordinator(
         .await
     {
         Ok(codes) => codes,
-        // The producer has added it, and is taken at its word (T-21).
+        // The peer cannot verify, so trust that the producer added the partition (T-21).
         Err(PeerError::UnsupportedVersion) if mode == AddMode::VerifyOnly => all(ErrorCode::NONE),
         Err(PeerError::UnsupportedVersion | PeerError::Unreachable) => all(errors::UNREACHABLE),
     }
 }
 
-/// Asks the coordinator on this broker. A code for each partition, in their order.
+/// Adds or verifies partitions at the local coordinator. Returns one code per partition, in order.
 pub async fn add_partitions_local(
     node: &Node,
     image: &Image,
@@ -198,10 +198,11 @@ pub async fn add_partitions_local(
     }
 }
 
-/// Asks the coordinator on this broker anything about an id.
+/// Sends a request about a transactional ID to the local coordinator.
 ///
 /// # Errors
-/// The code of its refusal; or that it is elsewhere, or does not serve yet. The empty id is nobody's (T-13).
+/// The coordinator's error code, or the code for a coordinator that is elsewhere or still loading. An empty ID is
+/// invalid (T-13).
 pub async fn call_local_coordinator(
     node: &Node,
     image: &Image,

@@ -1,4 +1,5 @@
-//! A segment in other files than before: cleaned and written under other names than it will have, or copied to another directory.
+//! Moves a segment to different files: compaction writes it under temporary names, or a log move copies it to another
+//! directory.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use crate::files::{CLEANED, LazyFile};
 use ids::Offset;
 
 impl Segment {
-    /// An empty one for a cleaning to write.
+    /// Creates an empty segment for a compaction pass to write.
     pub(crate) fn create_cleaned(
         disk: &Arc<dyn Disk>,
         dir: &Path,
@@ -25,7 +26,8 @@ impl Segment {
         Ok(segment)
     }
 
-    /// The same, written out, under its own names. It can be read before they are given: its files are open.
+    /// Returns this flushed segment under its final names. It is readable before the rename because its files are
+    /// already open.
     pub(crate) fn with_final_names(&self, disk: &Arc<dyn Disk>, dir: &Path) -> Result<Segment, LogFault> {
         let (sizes, indexes) = (self.file_sizes(), self.indexes());
         let [log, index, time_index, txn_index] = Segment::paths(dir, self.base);
@@ -41,10 +43,10 @@ impl Segment {
         Ok(Segment::from_files(files, self.base, sizes))
     }
 
-    /// The same in a directory that holds a copy of its records and of [`Segment::index_contents`].
+    /// Returns this segment in a directory that holds a copy of its records and of [`Segment::index_contents`].
     pub(crate) fn relocated(&self, disk: &Arc<dyn Disk>, dir: &Path) -> Segment {
         let moved = Segment::on_disk(disk, dir, self.base, self.file_sizes());
-        // That of the one that is being written may not be in its index yet.
+        // The active segment's max timestamp may not be in its index yet.
         if let Some(max_time) = *self
             .max_timestamp
             .lock()
@@ -55,7 +57,7 @@ impl Segment {
         moved
     }
 
-    /// What the files of its indexes hold, or would once they are written out, by their suffixes.
+    /// Returns the contents of the index files by suffix, including entries that are not written yet.
     pub(crate) fn index_contents(&self) -> Result<Vec<(&'static str, Vec<u8>)>, LogFault> {
         let lookups = self.indexes();
         let mut contents = vec![
@@ -77,7 +79,7 @@ impl Segment {
         }
     }
 
-    /// It is replaced. A reader that still knows it must not open what gets its names.
+    /// Marks the segment as replaced, so that a reader still holding it cannot open the files that take its names.
     pub(crate) fn retire(&self) {
         let indexes = self.indexes();
         let files = [

@@ -1,6 +1,6 @@
-//! Walking over the batches of a segment file, front to back.
+//! Iterates over the batches of a segment file, front to back.
 //!
-//! Must not: trust a length. A batch that does not lie wholly in the file is damage, never an allocation.
+//! Must not: trust a length. A batch that extends past the file is corruption and never causes an allocation.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,21 +12,21 @@ use wire::batch::{Batch, BatchError, BatchHeader, HEADER_SIZE};
 use crate::errors::LogFault;
 use ids::Offset;
 
-/// How far ahead of what is asked for the file is read.
+/// The amount to read beyond the requested bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReadAhead {
-    /// A few small batches: for looking something up.
+    /// A few small batches, for lookups.
     Small,
-    /// Many: for reading everything.
+    /// Many batches, for full scans.
     Large,
-    /// As is configured.
+    /// A configured size.
     Bytes(u32),
 }
 
 impl ReadAhead {
     fn size_bytes(self) -> u64 {
         match self {
-            // Twice the default distance of index entries.
+            // Twice the default index interval.
             ReadAhead::Small => 8 * 1024,
             ReadAhead::Large => 256 * 1024,
             ReadAhead::Bytes(size_bytes) => size_bytes.into(),
@@ -34,10 +34,10 @@ impl ReadAhead {
     }
 }
 
-/// Why a scan stopped before the end.
+/// The reason a scan stopped early.
 #[derive(Debug)]
 pub(crate) enum ScanError {
-    /// The bytes at this position are no batch.
+    /// The bytes at this position are not a valid batch.
     Corrupt {
         path: PathBuf,
         position: u64,
@@ -48,7 +48,7 @@ pub(crate) enum ScanError {
 }
 
 impl ScanError {
-    /// The same as a fault, for callers that did not expect damage.
+    /// Converts to a [`LogFault`], for callers that do not expect corruption.
     pub(crate) fn into_fault(self) -> LogFault {
         match self {
             ScanError::Fault(fault) => fault,
@@ -65,14 +65,14 @@ impl ScanError {
     }
 }
 
-/// A batch's header and where the batch begins.
+/// A batch header and the file position of the batch.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LocatedHeader {
     pub position: u64,
     pub header: BatchHeader,
 }
 
-/// The batches of a file between two positions.
+/// A scanner over the batches between two file positions.
 #[doc(alias = "FileLogInputStream")]
 pub(crate) struct BatchScanner {
     file: Arc<dyn File>,
@@ -85,7 +85,7 @@ pub(crate) struct BatchScanner {
 }
 
 impl BatchScanner {
-    /// The batches from the one that begins at `at` to the end of the file at `end`.
+    /// Creates a scanner from the batch at `position` to the end of the file at `end`.
     pub(crate) fn new(
         file: Arc<dyn File>,
         path: PathBuf,
@@ -104,12 +104,12 @@ impl BatchScanner {
         }
     }
 
-    /// Where the next batch begins.
+    /// Returns the position of the next batch.
     pub(crate) fn position(&self) -> u64 {
         self.position
     }
 
-    /// The next batch's header; the batch is known to lie wholly in the file.
+    /// Returns the next header, after checking that the whole batch is within the file.
     pub(crate) fn next_header(&mut self) -> Result<Option<LocatedHeader>, ScanError> {
         let found = self.peek()?;
         if let Some(found) = &found {
@@ -118,7 +118,8 @@ impl BatchScanner {
         Ok(found)
     }
 
-    /// The offset behind the last batch, `base` where there is none. Nothing where a batch is damaged or steps back.
+    /// Returns the offset after the last batch, or `base` if there is no batch. Returns `None` if a batch is corrupt or
+    /// its offset goes backwards.
     pub(crate) fn end(mut self, base: Offset) -> Result<Option<Offset>, LogFault> {
         let mut end = base;
         loop {
@@ -132,7 +133,7 @@ impl BatchScanner {
         }
     }
 
-    /// The next batch with all its bytes. The checksum is not looked at.
+    /// Returns the next complete batch without verifying its checksum.
     pub(crate) fn next_batch(&mut self) -> Result<Option<(u64, Batch)>, ScanError> {
         let Some(found) = self.peek()? else {
             return Ok(None);
@@ -178,7 +179,7 @@ impl BatchScanner {
         }
     }
 
-    /// `size` bytes at `at`, which the caller knows to be in the file.
+    /// Returns `size` bytes at `position`. The caller must have checked that they are within the file.
     fn bytes(&mut self, position: u64, size: usize) -> Result<Bytes, ScanError> {
         let buffered_to = self.buffer_position + self.buffer.len() as u64;
         if position < self.buffer_position || buffered_to < position + size as u64 {

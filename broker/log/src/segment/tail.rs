@@ -1,11 +1,12 @@
-//! What the batches behind the last index entry say of a segment.
+//! Reads the batches after a segment's last index entry to find its end offset and max timestamp.
 
 use super::scan::ReadAhead;
 use super::{MaxTimestamp, Segment};
 use crate::errors::LogFault;
 use ids::Offset;
 
-/// Where the last segment of a cleanly closed log ends; `None` if it is not as it was closed.
+/// Returns the end offset of the last segment of a cleanly closed log, or `None` if the segment changed after it was
+/// closed.
 pub(crate) fn find_end_offset(segment: &Segment) -> Result<Option<Offset>, LogFault> {
     let size = segment.size();
     let entry = segment.indexes().offsets.last()?;
@@ -16,7 +17,7 @@ pub(crate) fn find_end_offset(segment: &Segment) -> Result<Option<Offset>, LogFa
     segment.scan(position, size, ReadAhead::Small)?.end(segment.base)
 }
 
-/// The largest time of a segment whose index may end before the last batches.
+/// Returns the max timestamp of a segment whose index may not cover its last batches.
 pub(crate) fn find_max_timestamp(segment: &Segment) -> Result<MaxTimestamp, LogFault> {
     let mut max_time = segment.max_timestamp()?;
     let position = segment

@@ -1,10 +1,12 @@
-//! The aborted transactions of a segment, `.txnindex` (L-9, F-8).
+//! The index of a segment's aborted transactions, `.txnindex` (L-9, F-8).
 //!
 //! ```text
 //! version i16 = 0 | producer id i64 | first offset i64 | last offset i64 (the marker) | last stable offset i64
 //! ```
-//! Entries stand in the order of their markers. One that the file cannot take just now stays in memory: its marker is in the
-//! log, and its producer has moved on. Must not: exist for segments without aborted transactions.
+//! Entries are in marker order. An entry that cannot be written yet stays in memory, because its marker is already in
+//! the log and the producer state has advanced.
+//!
+//! Must not: exist for segments without aborted transactions.
 
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -16,7 +18,7 @@ use crate::files::LazyFile;
 use ids::{Offset, ProducerId};
 
 const ENTRY_BYTES: usize = 34;
-/// Entries that a lookup reads at a time.
+/// The number of entries that a lookup reads at a time.
 const ENTRIES_PER_READ: u64 = 128;
 
 /// One aborted transaction.
@@ -24,20 +26,20 @@ const ENTRIES_PER_READ: u64 = 128;
 pub(crate) struct AbortedTxn {
     pub producer: ProducerId,
     pub first_offset: Offset,
-    /// The marker.
+    /// The offset of the abort marker.
     pub last_offset: Offset,
-    /// The last stable offset once this transaction was decided.
+    /// The last stable offset after the abort.
     pub last_stable: Offset,
 }
 
-/// By what an index is known again.
+/// The size and CRC used to verify an index at startup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct IndexChecksum {
     pub size_bytes: u64,
     pub crc: u32,
 }
 
-/// The index of one segment.
+/// The transaction index of one segment.
 #[derive(Debug)]
 #[doc(alias = "TransactionIndex")]
 pub(crate) struct TxnIndex {
@@ -47,11 +49,10 @@ pub(crate) struct TxnIndex {
 
 #[derive(Debug, Default)]
 struct TxnIndexState {
-    /// So much is in the file.
     written_bytes: u64,
-    /// What follows.
+    /// Entries that follow `written_bytes` and are still only in memory.
     unwritten: Vec<u8>,
-    /// Of as much as was asked for so far.
+    /// The checksum of the prefix covered by the last call to `checksum`.
     checksum: IndexChecksum,
 }
 
@@ -67,7 +68,7 @@ impl TxnIndex {
         }
     }
 
-    /// Fails only where the disk is broken.
+    /// Appends an entry. Fails only on a non-retriable disk error.
     pub(crate) fn append(&self, entry: AbortedTxn) -> Result<(), LogFault> {
         self.state().unwritten.extend(entry.to_bytes());
         match self.flush() {
@@ -76,7 +77,7 @@ impl TxnIndex {
         }
     }
 
-    /// The file has every entry.
+    /// Writes all buffered entries to the file.
     pub(super) fn flush(&self) -> Result<(), LogFault> {
         let mut state = self.state();
         if state.unwritten.is_empty() {
@@ -95,7 +96,7 @@ impl TxnIndex {
         self.state.lock().expect("the transaction index lock is poisoned")
     }
 
-    /// What its file holds, or will; without keeping it open.
+    /// Returns the index contents, including buffered entries, without keeping the file open.
     pub(super) fn bytes(&self) -> Result<Vec<u8>, LogFault> {
         let state = self.state();
         let mut bytes = self.file.read_prefix(state.written_bytes as usize)?;
@@ -107,13 +108,14 @@ impl TxnIndex {
         self.entries_at(0..self.count())
     }
 
-    /// Shows the entries whose marker is at or behind `from`, until `show` has had enough; true if it has.
+    /// Visits the entries whose marker is at or after `from` until `visit` returns true. Returns true if it stopped
+    /// early.
     pub(crate) fn for_each_from(
         &self,
         from: Offset,
         mut visit: impl FnMut(AbortedTxn) -> bool,
     ) -> Result<bool, LogFault> {
-        // Most readers are at the end.
+        // Most consumers read at the log end.
         if self.last_entry()?.is_none_or(|newest| newest.last_offset < from) {
             return Ok(false);
         }
@@ -144,7 +146,7 @@ impl TxnIndex {
         Ok(false)
     }
 
-    /// Of what it holds now. Only what has come since the last time is read.
+    /// Returns the checksum of the current contents, reading only the bytes added since the last call.
     pub(crate) fn checksum(&self) -> Result<IndexChecksum, LogFault> {
         let previous = self.state().checksum;
         let size_bytes = self.size_bytes();
@@ -188,8 +190,8 @@ impl TxnIndex {
         Ok(bytes)
     }
 
-    /// An index of the same file without the transactions whose marker is at or behind `end`; the file follows with
-    /// [`TxnIndex::truncate_file`].
+    /// Returns an index over the same file without the transactions whose marker is at or after `end`. Call
+    /// [`TxnIndex::truncate_file`] to shorten the file.
     pub(crate) fn prefix(&self, end: Offset) -> Result<TxnIndex, LogFault> {
         let kept = self
             .entries()?
@@ -203,7 +205,7 @@ impl TxnIndex {
         Ok(prefix)
     }
 
-    /// The file holds nothing behind its entries.
+    /// Truncates the file to its written entries.
     pub(crate) fn truncate_file(&self) -> Result<(), LogFault> {
         let size = self.state().written_bytes;
         match self.file.get() {
@@ -214,7 +216,7 @@ impl TxnIndex {
         }
     }
 
-    /// Makes durable an index that was made anew below the recovery point, where no sync of the log looks.
+    /// Makes an index durable that was rebuilt below the recovery point, which log syncs do not cover.
     pub(crate) fn flush_and_sync(&self) -> Result<(), LogFault> {
         self.flush()?;
         self.truncate_file()?;
@@ -222,7 +224,7 @@ impl TxnIndex {
         synced.map_err(LogFault::io("sync", self.file.path()))
     }
 
-    /// Writes anew what the file holds.
+    /// Rewrites the whole file.
     pub(crate) fn rewrite(&self) -> Result<(), LogFault> {
         let bytes = self.bytes_at(0..self.size_bytes())?;
         let mut state = self.state();

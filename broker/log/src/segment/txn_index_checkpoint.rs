@@ -1,11 +1,14 @@
-//! `txnindex-checkpoint`: size and checksum of each index of aborted transactions, as they were when the file was written.
+//! `txnindex-checkpoint`: the size and checksum of each transaction index at the time the file was written.
 //!
 //! ```text
-//! base offset, bytes, CRC-32C        one segment a line; segments without aborted transactions have none
+//! base offset, bytes, CRC-32C        one line per segment that has aborted transactions
 //! ```
-//! An index has no checksum of its own, and one that is missing looks like that of a segment without aborted transactions: either
-//! way readers would be given aborted records. A start makes an index anew from the log where it differs from its line, or has
-//! none. So this file is never relied on: where it is old, torn or gone, a start takes longer. Must not: be synced for.
+//! An index has no checksum of its own, and a missing index looks like a segment without aborted transactions. In both
+//! cases consumers would receive aborted records. Startup therefore rebuilds an index from the log if it differs from
+//! its line or has none. Correctness never depends on this file: if it is stale, torn or missing, startup only takes
+//! longer.
+//!
+//! Must not: trigger an fsync.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -20,10 +23,9 @@ use crate::errors::LogFault;
 use crate::files::{LogHost, read_text, remove_if_exists, replace_unsynced};
 use ids::Offset;
 
-/// The name of the file.
 pub(crate) const TXN_INDEX_CHECKPOINT: &str = "txnindex-checkpoint";
 
-/// What the file says, by base offset.
+/// The checkpoint's entries by base offset.
 pub(crate) type TxnIndexChecksums = BTreeMap<Offset, IndexChecksum>;
 
 pub(crate) fn read(host: &LogHost, dir: &Path) -> Result<TxnIndexChecksums, LogFault> {
@@ -38,7 +40,7 @@ fn parse(line: &str) -> Option<(Offset, IndexChecksum)> {
     Some((base, IndexChecksum { size_bytes, crc }))
 }
 
-/// What is to be said of these segments.
+/// Computes the checkpoint entries for these segments.
 pub(crate) fn compute(segments: &[Arc<Segment>]) -> Result<TxnIndexChecksums, LogFault> {
     let indexed = segments
         .iter()

@@ -1,4 +1,4 @@
-//! A cleaning ends at each of its changes of the disk, or is refused each of its calls (L-42).
+//! Crashes a compaction pass at each disk change, and fails each of its disk calls (L-42).
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,8 @@ fn config(segment_bytes: u32) -> LogConfig {
     }
 }
 
-/// A log with all that there is to clean, whose first tombstones are due; and its twin.
+/// Returns a log with every kind of cleanable record, whose first tombstones have expired, and an uncompacted reference
+/// log.
 pub fn dirty_log() -> (SimDisk, Log, Log) {
     let ((disk, mut log), (_, mut reference)) = (new_log(config(700)), new_log(config(700)));
     let mut writer = Writer::default();
@@ -59,7 +60,7 @@ fn assert_intact_and_cleanable(disk: &SimDisk, options: OpenOptions, reference: 
 #[test]
 fn kill_or_power_loss_at_any_step_of_compaction_loses_nothing() {
     let mut seen = BTreeSet::new();
-    // With smaller segments than before, one becomes several.
+    // With a smaller segment size, compaction splits a segment.
     for segment_bytes in [700, 250] {
         for changes in 0.. {
             let (disk, mut log, reference) = dirty_log();

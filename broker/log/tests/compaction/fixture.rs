@@ -1,4 +1,4 @@
-//! A compacted log as the tests write, clean and read it.
+//! Helpers to write, compact and read a compacted log.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -50,7 +50,7 @@ pub fn after(ms: i64) -> WallMs {
     WallMs(NOW.0 + ms)
 }
 
-/// Each record has a header and a time of its own.
+/// Builds a batch in which each record has a distinct header and timestamp.
 pub fn build_batch(mut builder: BatchBuilder, pairs: &[Pair<'_>]) -> Batch {
     for (n, (key, value)) in (0..).zip(pairs) {
         let header = format!("{key}{value:?}");
@@ -89,7 +89,7 @@ pub fn end_transaction(log: &mut Log, id: i64, commits: bool) {
     publish_all(log);
 }
 
-/// Ends the segment that is written, as `max.compaction.lag.ms` does, and syncs.
+/// Rolls the active segment, as `max.compaction.lag.ms` does, and syncs.
 pub fn roll_and_sync(log: &mut Log) {
     let config = log.config().clone();
     let mut low_lag = config.clone();
@@ -121,13 +121,13 @@ pub fn finish_cleaning(log: &mut Log, mut cleaning: CleaningPass) -> Result<Clea
     }
 }
 
-/// One cleaning, if one is due.
+/// Runs one compaction pass if the log needs one.
 pub fn clean(log: &mut Log, now: WallMs) -> Option<CleanerStats> {
     let cleaning = start_cleaning(log, now)?;
     Some(finish_cleaning(log, cleaning).unwrap())
 }
 
-/// A record as a consumer gets it.
+/// A record as a consumer receives it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumedRecord {
     pub offset: i64,
@@ -163,7 +163,7 @@ pub fn all_batches(log: &Log) -> Vec<Batch> {
     batches(&log.view(), log.log_start())
 }
 
-/// What a consumer gets with `read_committed`, by the rules that clients follow.
+/// Returns the records that a `read_committed` consumer receives, applying the client-side rules.
 pub fn read_committed(log: &Log) -> Vec<ConsumedRecord> {
     let bounds = log.bounds();
     let mut aborted = (log
@@ -194,7 +194,7 @@ pub fn read_committed(log: &Log) -> Vec<ConsumedRecord> {
     consumed
 }
 
-/// The same in a few words: `0:a=1 3:b`.
+/// Formats the committed records compactly: `0:a=1 3:b`.
 pub fn render(log: &Log) -> String {
     let words = read_committed(log).into_iter().map(
         |ConsumedRecord {
@@ -207,7 +207,7 @@ pub fn render(log: &Log) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// What these records add up to.
+/// Returns the latest record of each key, without deleted keys.
 pub fn latest_by_key(records: &[ConsumedRecord]) -> BTreeMap<String, ConsumedRecord> {
     let mut state: BTreeMap<_, _> = records
         .iter()

@@ -1,4 +1,4 @@
-//! A log is copied to another directory while it is used, and goes on there (L-1).
+//! Moving a log to another log directory while it is in use (L-1).
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ use crate::fixture::*;
 use crate::properties::assert_same_state;
 use crate::support::{self, NOW, TOPIC, append, host_on, publish_all, unclean_options};
 
-/// The directory that the log lies in, and another one.
+/// Opens the log's current log directory and a second one.
 fn directories(disk: &SimDisk) -> [LogDir; 2] {
     let owner = DirOwner {
         cluster_id: "a cluster".to_owned(),

@@ -1,4 +1,4 @@
-//! Compaction, and logs that move to another directory: rule by rule, as laws, and with an end at every change of the disk.
+//! Tests of compaction and log moves: individual rules, properties, and crashes at every disk change.
 
 mod crashes;
 mod fixture;

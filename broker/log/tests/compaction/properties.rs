@@ -1,4 +1,4 @@
-//! Whatever is written and however it is cleaned, a consumer comes to the same state.
+//! Property: for any writes and compaction passes, a consumer reaches the same final state.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ pub fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..70)
 }
 
-/// Writes the same to logs.
+/// Applies the same steps to several logs.
 #[derive(Default)]
 pub struct Writer {
     sequences: BTreeMap<i64, i32>,
@@ -85,7 +85,7 @@ impl Writer {
     }
 }
 
-/// `log` tells a consumer what `twin`, which was never cleaned, does.
+/// Asserts that a consumer gets the same state from `log` as from the uncompacted `reference`.
 pub fn assert_same_state(log: &Log, reference: &Log) {
     let (kept, all) = (read_committed(log), read_committed(reference));
     assert_eq!(log.bounds(), reference.bounds());
@@ -122,7 +122,7 @@ proptest! {
                 assert_same_state(&log, &reference);
             }
             if let Step::Restart = step {
-                // A checkpoint is never the newest.
+                // The checkpointed recovery point lags behind the real one.
                 let options = OpenOptions { first_dirty_offset: log.first_dirty_offset(), ..unclean_options(log.recovery_point().0 * 2 / 3) };
                 drop(log);
                 log = reopen(&disk, config(), options).0;

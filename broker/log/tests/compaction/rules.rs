@@ -1,4 +1,4 @@
-//! What stays of a log, and when it is cleaned (L-35 to L-41).
+//! The records that compaction keeps, and when a log is compacted (L-35 to L-41).
 
 use ids::{LeaderEpoch, Offset};
 use partition_log::{
@@ -151,7 +151,8 @@ fn new_replica_recovers_producer_state_from_an_emptied_batch() {
     assert!(follower.append_as_leader(None, &gap, leader_params(0)).is_err());
 }
 
-/// Only the last one stayed. A producer that had five unanswered was told of a gap by a replica that had copied the cleaned log.
+/// Regression: compaction kept only the last batch, so a replica that copied the compacted log reported a sequence gap
+/// to a producer with five requests in flight.
 #[test]
 fn new_replica_deduplicates_every_batch_that_a_producer_may_retry() {
     let (_, mut log) = compacted_log();

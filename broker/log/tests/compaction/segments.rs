@@ -1,4 +1,4 @@
-//! The files that a cleaning makes, the memory and the room that it takes, and what it cannot clean (L-42, L-43).
+//! The files that compaction writes, its memory and disk usage, and logs that it cannot clean (L-42, L-43).
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -1,4 +1,4 @@
-//! What compaction does to transactions and their markers (L-39).
+//! Compaction of transactions and their markers (L-39).
 
 use ids::Offset;
 use partition_log::{Log, OpenOptions};

@@ -1,4 +1,4 @@
-//! A disk on a machine that runs out of descriptors or memory: one call is refused, and the next ones are not.
+//! A disk that simulates running out of file descriptors or memory: one call fails, and later calls succeed.
 
 use std::io::{self, IoSlice};
 use std::os::fd::BorrowedFd;
@@ -8,19 +8,19 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use host::{DirEntry, Disk, File, LockGuard, OpenMode, SimDisk, WallMs};
 
-/// ENFILE and ENOMEM, as Linux numbers them.
+/// The Linux values of ENFILE and ENOMEM.
 const ENFILE: i32 = 23;
 const ENOMEM: i32 = 12;
 
 #[derive(Clone, Debug)]
 pub struct FailingDisk {
     disk: SimDisk,
-    /// So many calls are left until one is refused; 0 when it was.
+    /// The number of calls until the failing one; 0 after it has failed.
     calls_left: Arc<AtomicUsize>,
 }
 
 impl FailingDisk {
-    /// Refuses the `nth` call, from 1.
+    /// Creates a disk that fails the `nth` call, counting from 1.
     pub fn new(disk: &SimDisk, nth: usize) -> FailingDisk {
         FailingDisk {
             disk: disk.clone(),
@@ -28,7 +28,7 @@ impl FailingDisk {
         }
     }
 
-    /// Refuses the `nth` call from now on.
+    /// Fails the `nth` call from now.
     #[allow(dead_code, reason = "each test file uses its part")]
     pub fn fail_nth(&self, nth: usize) {
         self.calls_left.store(nth, Ordering::Relaxed);

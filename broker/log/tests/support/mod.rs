@@ -1,4 +1,4 @@
-//! Builders for the tests of the log: batches as clients send them, and logs on a disk in memory.
+//! Builders for log tests: batches as clients send them, and logs on an in-memory disk.
 
 #![allow(dead_code, reason = "each test file uses its part")]
 
@@ -17,7 +17,7 @@ use partition_log::{
 use wire::batch::{Batch, BatchBuilder, Batches, ProducerState};
 use wire::codec::Codec;
 
-/// Monday morning, in the tests.
+/// The fixed wall-clock time of the tests.
 pub const NOW: WallMs = WallMs(1_700_000_000_000);
 pub const TOPIC: TopicId = TopicId(ids::Uuid::from_bytes([7; 16]));
 
@@ -32,7 +32,7 @@ pub fn dir() -> PathBuf {
     PathBuf::from("/logs/orders-0")
 }
 
-/// A disk in memory, and an empty log on it.
+/// Creates an in-memory disk with an empty log.
 pub fn new_log(config: LogConfig) -> (SimDisk, Log) {
     let disk = SimDisk::new();
     disk.create_dir_all(Path::new("/logs")).unwrap();
@@ -81,7 +81,7 @@ pub fn sized_batch(count: usize, size: usize) -> Batch {
     build_parsed(builder)
 }
 
-/// One record of that time.
+/// Returns a batch of one record with this timestamp.
 pub fn batch_at(timestamp: i64) -> Batch {
     let mut builder = BatchBuilder::new(Codec::None);
     builder.append(timestamp, None, Some(b"v"), &[]);
@@ -113,7 +113,7 @@ pub fn txn_batch(id: i64, base_sequence: i32) -> Batch {
     build_parsed(builder)
 }
 
-/// 0 aborts, 1 commits.
+/// Returns a transaction marker: `kind` 0 aborts and 1 commits.
 pub fn marker(id: i64, kind: u8) -> Batch {
     let producer = ProducerState {
         id,
@@ -155,7 +155,7 @@ pub fn append(log: &mut Log, batch: &Batch) -> AppendInfo {
     appended
 }
 
-/// As if every replica had everything.
+/// Advances the high watermark to the log end, as if all replicas had caught up.
 pub fn publish_all(log: &mut Log) {
     let end = log.log_end();
     log.publish(end, log.last_stable_offset(end));
@@ -179,7 +179,7 @@ pub fn sync(log: &mut Log) {
 pub fn read_all(view: &ReadView, from: Offset) -> Bytes {
     let (mut at, mut bytes) = (from, Vec::new());
     loop {
-        // To the end that the log has then: before an earlier one a cleaning may have left nothing.
+        // Read to the current log end: compaction may have removed everything before an earlier bound.
         let end = Offset(i64::MAX);
         let Some(slice) = view.read(at, end, 64 * 1024, FirstBatch::Always).unwrap() else {
             break;

@@ -1,4 +1,4 @@
-//! The law that an idempotent producer relies on, over whatever it sends again (T-1 to T-3).
+//! The property that an idempotent producer relies on, for any sequence of retries (T-1 to T-3).
 
 use ids::Offset;
 use partition_log::{AppendOutcome, LogConfig};
@@ -6,16 +6,16 @@ use proptest::prelude::*;
 
 use super::{append, batches, idempotent_batch, new_log};
 
-/// What a producer does next.
+/// A producer's next action.
 #[derive(Clone, Copy, Debug)]
 pub enum SendStep {
-    /// The next batch, of so many records.
+    /// Sends the next batch, with this many records.
     Next(usize),
-    /// One of its last batches again, this many back.
+    /// Retries a recent batch, this many batches back.
     Retry(usize),
 }
 
-/// What a producer with at most five requests in flight may send.
+/// Generates the actions of a producer with at most five requests in flight.
 pub fn script() -> impl Strategy<Value = Vec<SendStep>> {
     let one = prop_oneof![
         (1..4usize).prop_map(SendStep::Next),
@@ -24,10 +24,10 @@ pub fn script() -> impl Strategy<Value = Vec<SendStep>> {
     prop::collection::vec(one, 1..40)
 }
 
-/// Each batch lies in the log once, however often it was sent, and each answer carries its offset.
+/// Checks that each batch is stored once however often it was sent, and that each append returns its offset.
 pub fn each_batch_is_stored_once(script: &[SendStep]) -> Result<(), String> {
     let (_disk, mut log) = new_log(LogConfig::default());
-    // First sequence and number of records; the producer is alone, so its sequences are the offsets.
+    // First sequence and record count. With a single producer, sequences equal offsets.
     let mut stored: Vec<(i32, usize)> = Vec::new();
     for sent in script {
         let next = stored.last().map_or(0, |(first, count)| first + *count as i32);

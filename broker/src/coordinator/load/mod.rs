@@ -1,7 +1,7 @@
-//! Reads the log of a partition of an internal topic that this broker has begun to lead.
+//! Loads a partition of an internal topic after this broker becomes its leader.
 //!
-//! Must not: serve before everything that it read is committed. What a former leader acknowledged may lie above the
-//! watermark that this one knows of.
+//! Must not: serve before everything that was read is committed. Records that the previous leader acknowledged may be
+//! above this broker's high watermark.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,40 +20,38 @@ use super::event::{CoordinatorHandle, CoordinatorReport};
 use crate::convert;
 use crate::storage::partition_handle::PartitionHandle;
 
-/// What a compressed batch may unfold to. Only this coordinator and its like write here.
+/// The maximum decompressed size of a batch. Only coordinators write to these logs.
 const BATCH_BYTES_MAX: usize = 256 << 20;
 
-/// The log cannot be read as a coordinator's.
+/// An error while loading a coordinator partition.
 #[derive(Debug, thiserror::Error)]
 enum LoadError {
-    /// The disk, or the log's own structure.
+    /// A disk error or a corrupt log.
     #[error(transparent)]
     Log(#[from] LogFault),
-    /// A record.
+    /// An invalid record.
     #[error("offset {at}: {why}")]
     Record {
-        /// Where it is.
+        /// The record's offset.
         at: i64,
-        /// What is wrong with it.
         why: String,
     },
 }
 
-/// Pause before a log is loaded for which something had run out.
+/// The backoff before retrying a load that ran out of a resource.
 const LOAD_RETRY_BACKOFF: Duration = Duration::from_millis(500);
 
-/// How to load.
+/// The options for loading a coordinator partition.
 #[derive(Clone, Copy)]
 pub struct LoadOptions {
-    /// What the log holds.
     pub kind: CoordinatorType,
-    /// For the shard.
     pub settings: Settings,
-    /// How much is read at once.
+    /// The number of bytes to read at a time.
     pub read_bytes: u32,
 }
 
-/// Loads, waits until it is committed, and reports. Says nothing when the leadership has ended meanwhile.
+/// Loads the log, waits until it is committed, and reports the result. Reports nothing if leadership was lost
+/// meanwhile.
 pub async fn run(handle: Arc<PartitionHandle>, options: LoadOptions, coordinator_handle: CoordinatorHandle) {
     let (leader_epoch, kind_name) = (coordinator_handle.leader_epoch, options.kind.label());
     let mut was_logged = false;
@@ -84,7 +82,7 @@ pub async fn run(handle: Arc<PartitionHandle>, options: LoadOptions, coordinator
             error!(partition = %handle.name, why = %reason, "cannot load the {kind_name}s of this partition");
             None
         }
-        // The runtime ends with the process.
+        // The runtime is shutting down with the process.
         Err(_) => return,
     };
     coordinator_handle.report(CoordinatorReport::Loaded(loaded));
@@ -99,9 +97,9 @@ fn read(log: &ReadView, options: LoadOptions) -> Result<(Shard, Offset), LoadErr
         let slice = log.read(next, end, options.read_bytes, FirstBatch::Always);
         let slice = match slice {
             Ok(Some(slice)) => slice,
-            // Compaction has left nothing of the rest.
+            // Compaction removed all remaining records.
             Ok(None) => break,
-            // Retention has moved the start meanwhile.
+            // Retention advanced the log start offset meanwhile.
             Err(ReadError::OffsetOutOfRange { log_start, .. }) if next < log_start => {
                 next = log_start;
                 continue;
@@ -134,13 +132,13 @@ fn replay(shard: &mut Shard, kind: CoordinatorType, batch: &Batch, from: Offset)
         at: base_offset,
         why: reason,
     };
-    // The log is read as it lies: what the disk has damaged since must not count as somebody's offset.
+    // Reads do not verify checksums, and a corrupt record must not become a committed offset.
     batch.check().map_err(|error| corrupt(error.to_string()))?;
     let (attributes, producer) = (batch.header.attributes, ProducerId(batch.header.producer_id));
     if let Some(marker) = EndTxnMarker::from_batch(batch) {
         shard.replay_marker(producer, TxnResult::from_committed(marker.committed));
     }
-    // Compaction may leave a header alone, which still names the codec that its records had.
+    // Compaction may leave an empty batch whose header still names a codec.
     if batch.header.record_count == 0 || attributes.is_control() {
         return Ok(());
     }
@@ -163,7 +161,7 @@ fn replay(shard: &mut Shard, kind: CoordinatorType, batch: &Batch, from: Offset)
     Ok(())
 }
 
-/// Waits until the watermark is there. False when the leadership has ended.
+/// Waits until the high watermark reaches `end`. Returns false if leadership is lost.
 pub async fn wait_for_high_watermark(
     handle: &PartitionHandle,
     leader_epoch: LeaderEpoch,

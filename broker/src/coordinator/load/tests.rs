@@ -1,4 +1,4 @@
-//! Logs as a disk or compaction may leave them.
+//! Loading logs that are compacted or corrupt.
 
 use std::path::Path;
 
@@ -35,7 +35,7 @@ const GROUPS: group::Settings = group::Settings {
     expiry_interval: Duration::MAX,
 };
 
-/// The bit that says when the tombstones of a batch may go.
+/// The batch attribute bit that marks a delete horizon.
 const DELETE_HORIZON: i16 = 1 << 6;
 
 fn offset(partition: i32, offset: Option<i64>) -> Record {
@@ -57,7 +57,7 @@ fn group(name: &str, value: Option<GroupValue>) -> Record {
     }
 }
 
-/// What compaction has left of a batch of ten records, each at its place in it.
+/// Builds a compacted batch of originally ten records, from the remaining records and their offset deltas.
 fn cleaned(base: i64, codec: Codec, remaining: &[(i32, Record)]) -> Vec<u8> {
     let mut builder = BatchBuilder::new(codec).base_offset(base).leader_epoch(0);
     for (delta, record) in remaining {
@@ -68,7 +68,7 @@ fn cleaned(base: i64, codec: Codec, remaining: &[(i32, Record)]) -> Vec<u8> {
     if remaining.is_empty() {
         bytes.truncate(HEADER_SIZE);
     }
-    // Its length, without what stands before that, and its last offset.
+    // Set the batch length, which excludes the first 12 bytes, and the last offset delta.
     let length = i32::try_from(bytes.len() - 12).unwrap();
     bytes[8..12].copy_from_slice(&length.to_be_bytes());
     bytes[23..27].copy_from_slice(&9_i32.to_be_bytes());
@@ -79,12 +79,12 @@ fn cleaned(base: i64, codec: Codec, remaining: &[(i32, Record)]) -> Vec<u8> {
     bytes
 }
 
-/// The log of these segments, each with its base offset.
+/// Builds a log from segments and their base offsets.
 fn log_of(segments: &[(i64, Vec<u8>)]) -> Log {
     let (disk, dir) = (SimDisk::new(), Path::new("/logs/__consumer_offsets-0"));
     disk.create_dir_all(dir).unwrap();
     for (base, bytes) in segments {
-        // An empty segment counts only with indexes beside it.
+        // An empty segment is only recognized if it has index files.
         for (kind, bytes) in [("log", &bytes[..]), ("index", &[]), ("timeindex", &[])] {
             host::replace_file(&disk, &dir.join(format!("{base:020}.{kind}")), bytes).unwrap();
         }
@@ -104,7 +104,7 @@ fn log_of(segments: &[(i64, Vec<u8>)]) -> Log {
         .0
 }
 
-/// Partitions and offsets of the group `g`.
+/// Returns the committed offsets of group `g` by partition.
 fn committed(shard: &mut Shard) -> Vec<(i32, i64)> {
     let Shard::Groups(shard) = shard else {
         panic!("no groups")
@@ -171,7 +171,7 @@ fn compacted_log_loads_completely_with_any_read_size() {
     }
 }
 
-/// A damaged record would have counted: with another offset, or as another group's.
+/// A corrupt record could otherwise be loaded with a wrong offset or for the wrong group.
 #[test]
 fn corrupt_batch_fails_the_load() {
     let record = Record::Offset {

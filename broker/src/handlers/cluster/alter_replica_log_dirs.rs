@@ -1,6 +1,6 @@
-//! AlterReplicaLogDirs: replicas of this broker are to lie in other log directories. The answer does not wait for the copy.
+//! AlterReplicaLogDirs: moves this broker's replicas to other log directories. The response does not wait for the copy.
 //!
-//! Must not: ask the disk on a network worker.
+//! Must not: access the disk on a network thread.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,7 +21,7 @@ use crate::node::Node;
 use crate::storage::partition_handle::PartitionUnavailable;
 use crate::{errors, log_mover};
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: AlterReplicaLogDirsRequest) -> AlterReplicaLogDirsResponse {
     if !ctx.authorize_cluster(Operation::Alter) {
         return build_response(&request, |_, _, _| ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
@@ -74,7 +74,7 @@ fn start_move(node: &Node, image: &Image, topic: &str, partition: i32, path: &Pa
     })
 }
 
-/// One answer for each partition; of several wishes for one the last counts.
+/// Builds one result per partition. If a partition is listed more than once, the last entry applies.
 fn build_response(
     request: &AlterReplicaLogDirsRequest,
     outcome: impl Fn(&str, i32, &str) -> ErrorCode,

@@ -1,6 +1,6 @@
-//! ApiVersions: what is served, and what the cluster has finalised.
+//! ApiVersions: the supported APIs and the cluster's finalized features.
 //!
-//! Must not: advertise what no handler answers.
+//! Must not: advertise an API without a handler.
 
 use std::ops::RangeInclusive;
 
@@ -19,7 +19,7 @@ const FEATURE_LEVEL_0_MIN_VERSION: i16 = 4;
 /// First version that carries the cluster and node that the client expects.
 const TARGET_NODE_MIN_VERSION: i16 = 5;
 
-/// Answers a request of a version that is served; `served` is every API with a handler, by key.
+/// Handles a request in a supported version. `served` lists every API that has a handler, in key order.
 pub fn handle(
     ctx: &RequestContext,
     request: &ApiVersionsRequest,
@@ -51,7 +51,7 @@ pub fn handle(
     }
 }
 
-/// The answer to a version that is not served, in the layout of version 0: how to ask again.
+/// Returns the version 0 response to an unsupported version, which lists the versions to retry with.
 pub fn unsupported_version_response() -> ApiVersionsResponse {
     let versions = ApiKey::ApiVersions.versions();
     ApiVersionsResponse {
@@ -65,7 +65,7 @@ pub fn unsupported_version_response() -> ApiVersionsResponse {
     }
 }
 
-/// The answer where nothing else is served.
+/// Returns a response that advertises only ApiVersions.
 pub fn api_versions_only_response() -> ApiVersionsResponse {
     ApiVersionsResponse {
         api_keys: version_ranges([ApiKey::ApiVersions].into_iter(), ApiKey::stable_versions),
@@ -73,7 +73,7 @@ pub fn api_versions_only_response() -> ApiVersionsResponse {
     }
 }
 
-/// The versions of an API that this broker serves.
+/// Returns the versions of an API that this broker supports.
 pub fn supported_versions(api: ApiKey, config: &NodeConfig) -> RangeInclusive<ApiVersion> {
     let (stable, all) = (api.stable_versions(), api.versions());
     match stable != all && config.boolean("unstable.api.versions.enable") {
@@ -82,7 +82,7 @@ pub fn supported_versions(api: ApiKey, config: &NodeConfig) -> RangeInclusive<Ap
     }
 }
 
-/// What is said of each API that is served.
+/// Returns the advertised version range of each served API.
 pub fn version_ranges(
     served: impl Iterator<Item = ApiKey>,
     versions: impl Fn(ApiKey) -> RangeInclusive<ApiVersion>,
@@ -90,7 +90,7 @@ pub fn version_ranges(
     served
         .map(|api| {
             let versions = versions(api);
-            // Released librdkafka takes Produce v0 as the sign that compression works; 0 to 2 are refused all the same
+            // Released librdkafka enables compression only if Produce v0 is advertised; v0 to v2 are still rejected
             //
             let min_version = if api == ApiKey::Produce {
                 0
@@ -129,7 +129,7 @@ fn finalized_features(ctx: &RequestContext) -> Vec<FinalizedFeatureKey> {
         .collect()
 }
 
-/// Letters and digits, with `-` and `.` between them.
+/// Returns true for letters and digits, with `-` and `.` allowed between them.
 fn is_valid_software_name(text: &str) -> bool {
     let ends = |byte: Option<&u8>| byte.is_some_and(u8::is_ascii_alphanumeric);
     let bytes = text.as_bytes();

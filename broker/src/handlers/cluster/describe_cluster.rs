@@ -1,6 +1,6 @@
-//! DescribeCluster: the brokers as this broker's image knows them (D-2, R5.46).
+//! DescribeCluster: the brokers in this broker's metadata image (D-2, R5.46).
 //!
-//! Must not: ask a controller.
+//! Must not: query a controller.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::handlers::context::{ErrorResponse, RequestContext};
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
 
-/// Whether the answer would hold no broker, though it was asked for them.
+/// Returns true if the request asks for brokers and the response would list none.
 pub fn has_no_live_brokers(ctx: &RequestContext, request: &DescribeClusterRequest) -> bool {
     let requested = |broker: &Arc<Broker>| {
         (!broker.fenced || request.include_fenced_brokers) && broker.endpoint(&ctx.listener).is_some()
@@ -24,7 +24,7 @@ pub fn has_no_live_brokers(ctx: &RequestContext, request: &DescribeClusterReques
     request.endpoint_type == BROKERS && !ctx.image.brokers.values().any(requested)
 }
 
-/// Answers the request.
+/// Handles the request.
 pub fn handle(ctx: &RequestContext, request: &DescribeClusterRequest) -> DescribeClusterResponse {
     match request.endpoint_type {
         BROKERS => {}

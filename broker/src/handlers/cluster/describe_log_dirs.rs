@@ -1,6 +1,6 @@
-//! DescribeLogDirs: this broker's directories, and the sizes of the logs in them (D-1).
+//! DescribeLogDirs: this broker's log directories and the sizes of their logs (D-1).
 //!
-//! Must not: ask the disk on a network worker.
+//! Must not: access the disk on a network thread.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,10 +19,10 @@ use crate::storage::dirs::{DirIndex, LogDirStatus};
 use crate::storage::moves::LogMove;
 use crate::storage::partition_handle::PartitionHandle;
 
-/// The partitions asked for; nothing is all of them.
+/// The requested partitions; `None` means all.
 type RequestedPartitions = Option<BTreeMap<String, BTreeSet<i32>>>;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: DescribeLogDirsRequest) -> DescribeLogDirsResponse {
     if !ctx.authorize_cluster(Operation::Describe) {
         return error_response(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);

@@ -1,6 +1,6 @@
-//! DescribeQuorum: what the active controller knows of the voters and of those who follow (R5.10, R5.11).
+//! DescribeQuorum: the active controller's view of the voters and observers (R5.10, R5.11).
 //!
-//! Must not: answer from a controller that is not active; it knows nothing of the others.
+//! Must not: use the status of a standby controller, which knows nothing about the others.
 
 use ids::Uuid;
 use metadata::config::split_host_port;
@@ -16,12 +16,11 @@ use crate::controller_client::status;
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// The name that Kafka gives to the metadata log.
+/// Kafka's name for the metadata log.
 const METADATA_TOPIC: &str = "__cluster_metadata";
-/// Not known.
 const UNKNOWN: i64 = -1;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> DescribeQuorumResponse {
     if !ctx.authorize_cluster(Operation::Describe) {
         return DescribeQuorumResponse {
@@ -46,7 +45,7 @@ pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> Desc
             topic_name: METADATA_TOPIC.to_owned(),
             partitions: vec![describe_partition(&status, now_ms)],
         }],
-        // Who is to vote stands here, too: nothing else tells it from one that only observes.
+        // Learners are listed too, because nothing else distinguishes them from observers.
         nodes: status
             .voters
             .iter()
@@ -57,7 +56,7 @@ pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> Desc
     }
 }
 
-/// Nothing but its one partition, once.
+/// Returns true if the request names exactly the metadata partition, once.
 fn is_metadata_partition(request: &DescribeQuorumRequest) -> bool {
     let [topic] = request.topics.as_slice() else {
         return false;
@@ -69,7 +68,7 @@ fn is_metadata_partition(request: &DescribeQuorumRequest) -> bool {
 }
 
 fn describe_partition(status: &v1::StatusReply, now_ms: i64) -> ResponsePartitionData {
-    // The controller tells how long ago, Kafka when.
+    // The controller reports ages, but Kafka's response has timestamps.
     let at = |ago_ms: Option<i64>| ago_ms.map_or(UNKNOWN, |ago| now_ms.saturating_sub(ago));
     let directory = |id: &str| id.parse().unwrap_or(Uuid::ZERO);
     let state = |voter: &v1::VoterStatus| ReplicaState {
@@ -110,7 +109,7 @@ fn describe_node(voter: &v1::VoterStatus, listener: &str) -> Node {
     }
 }
 
-/// Everything that was asked for, with this code.
+/// Builds a response with this code for every requested partition.
 fn response_with_code(request: &DescribeQuorumRequest, code: ErrorCode) -> DescribeQuorumResponse {
     let is_unknown = code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
     let message = is_unknown.then(|| "only the metadata log has a quorum".to_owned());
@@ -133,7 +132,7 @@ fn response_with_code(request: &DescribeQuorumRequest, code: ErrorCode) -> Descr
     }
 }
 
-/// The whole request failed.
+/// Builds the response for a request that failed as a whole.
 fn error_response(request: &DescribeQuorumRequest, code: ErrorCode) -> DescribeQuorumResponse {
     DescribeQuorumResponse {
         error_code: code,

@@ -1,4 +1,4 @@
-//! The cluster as a whole: what is served, its brokers, controllers and disks.
+//! Cluster-wide APIs: supported versions, brokers, controllers and log directories.
 
 pub mod alter_replica_log_dirs;
 pub mod api_versions;

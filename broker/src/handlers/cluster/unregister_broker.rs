@@ -7,10 +7,10 @@ use wire::messages::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// How long the answer waits for this broker to see it too.
+/// The maximum wait for this broker's metadata to show the change.
 const METADATA_WAIT_TIMEOUT_MS: i32 = 5_000;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: UnregisterBrokerRequest) -> UnregisterBrokerResponse {
     let command = v1::UnregisterBrokerRequest {
         caller: Some(ctx.caller()),

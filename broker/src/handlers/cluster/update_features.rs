@@ -10,12 +10,12 @@ use crate::controller_client::status;
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// How long the answer waits for this broker to see it too. The time in the request counts for nothing (R0.4).
+/// The maximum wait for this broker's metadata to show the change. The request's own timeout is ignored (R0.4).
 const METADATA_WAIT_TIMEOUT_MS: i32 = 5_000;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: UpdateFeaturesRequest) -> UpdateFeaturesResponse {
-    // One of an older release would not know the question, and be asked again and again.
+    // A controller of an older release does not know this command, which would be retried until the timeout.
     match status::query_active(&ctx.node.controllers).await {
         Ok(active) if active.features.is_empty() => {
             let reason = format!(

@@ -1,6 +1,7 @@
-//! AddRaftVoter, RemoveRaftVoter and UnregisterController: checked for their form, then forwarded (R1.42, R5.12, R5.13).
+//! AddRaftVoter, RemoveRaftVoter and UnregisterController: validated, then forwarded (R1.42, R5.12, R5.13).
 //!
-//! Must not: pass on where a controller is said to be. It tells the leader itself, which goes and looks.
+//! Must not: forward the controller address from the request. The controller reports its own address to the leader,
+//! which verifies it.
 
 use std::time::Duration;
 
@@ -16,14 +17,14 @@ use wire::messages::{
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// For the requests that name no time; less than Kafka's tools wait.
+/// The timeout for requests that have none, shorter than that of Kafka's tools.
 const TIMEOUT_MS: i32 = 25_000;
-/// How long a change that is under way is waited for.
+/// The maximum wait for a voter change in progress.
 const PENDING_CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 
 type Outcome = Result<(), (ErrorCode, String)>;
 
-/// The three answers have the same fields.
+/// The three responses have the same fields.
 macro_rules! impl_handler {
     ($request:ident, $response:ident, $from:ident) => {
         fn $from(outcome: Outcome) -> $response {
@@ -51,7 +52,7 @@ impl_handler!(
     unregistered
 );
 
-/// Answers AddRaftVoter.
+/// Handles AddRaftVoter.
 pub async fn add(ctx: RequestContext, request: AddRaftVoterRequest) -> AddRaftVoterResponse {
     let (id, directory) = (request.voter_id, request.voter_directory_id);
     let outcome = async {
@@ -72,7 +73,7 @@ pub async fn add(ctx: RequestContext, request: AddRaftVoterRequest) -> AddRaftVo
     added(outcome.await)
 }
 
-/// Answers RemoveRaftVoter.
+/// Handles RemoveRaftVoter.
 pub async fn remove(ctx: RequestContext, request: RemoveRaftVoterRequest) -> RemoveRaftVoterResponse {
     let (id, directory) = (request.voter_id, request.voter_directory_id);
     let outcome = async {
@@ -82,7 +83,7 @@ pub async fn remove(ctx: RequestContext, request: RemoveRaftVoterRequest) -> Rem
     removed(outcome.await)
 }
 
-/// Answers UnregisterController.
+/// Handles UnregisterController.
 pub async fn unregister(
     ctx: RequestContext,
     request: UnregisterControllerRequest,
@@ -132,7 +133,8 @@ fn validate_voter(ctx: &RequestContext, cluster_id: Option<&str>, id: i32, direc
     Ok(())
 }
 
-/// Has it judged first: the change itself may be sent twice, so it is not refused for being made already.
+/// Validates the change first, then applies it. The change may be sent twice, so it is not rejected for being already
+/// applied.
 async fn change_voter(
     ctx: &RequestContext,
     change: VoterChange,

@@ -1,6 +1,6 @@
-//! AlterConfigs: the older way, which replaces everything that a resource overrides (R4.15).
+//! AlterConfigs: the legacy API, which replaces all overrides of a resource (R4.15).
 //!
-//! Must not: judge a key or a value; the controller does.
+//! Must not: validate a key or value; the controller does.
 
 use wire::ErrorCode;
 use wire::messages::alter_configs::{
@@ -11,7 +11,7 @@ use wire::messages::alter_configs::{
 use super::resources::{self, ConfigChange, RequestedResource, ResourceError};
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: AlterConfigsRequest) -> AlterConfigsResponse {
     let requested = request.resources.iter().map(|resource| RequestedResource {
         kind: resource.resource_type,

@@ -1,6 +1,7 @@
-//! DescribeConfigs: topics, this broker, the default of all brokers, groups and subscriptions, from the one catalogue (D-8, R4.20 to R4.23).
+//! DescribeConfigs for topics, this broker, the cluster-wide broker default, groups and client metrics subscriptions,
+//! all from the config catalogue (D-8, R4.20 to R4.23).
 //!
-//! Must not: know a key.
+//! Must not: know individual keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,14 +23,14 @@ use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::topic_names;
 use crate::{errors, log_level};
 
-/// Where a logger's level comes from, in the answer.
+/// The config source reported for a logger's level.
 const LOGGER_SOURCE: i8 = 6;
 
-/// So often one resource is described in one answer. A few bytes that name it again must not cost what describing it
-/// costs, ten thousand times.
+/// The maximum number of times one resource is described in a response, so that a small request cannot repeat the work
+/// ten thousand times.
 const REPEATED_MAX: usize = 16;
 
-/// Answers the request, off the threads that serve sockets: all topics of a large cluster take their time.
+/// Handles the request on a blocking thread, because describing all topics of a large cluster is slow.
 pub async fn handle(ctx: RequestContext, request: DescribeConfigsRequest) -> DescribeConfigsResponse {
     let saved = request.clone();
     let task = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
@@ -37,7 +38,7 @@ pub async fn handle(ctx: RequestContext, request: DescribeConfigsRequest) -> Des
 }
 
 fn describe(ctx: &RequestContext, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
-    // A type that does not exist spoils the whole request.
+    // An unknown resource type fails the whole request.
     let unknown = |resource: &DescribeConfigsResource| !RESOURCE_TYPES.contains(&resource.resource_type);
     if let Some(other) = request.resources.iter().find(|resource| unknown(resource)) {
         let message = format!("unknown resource type {}", other.resource_type);
@@ -145,7 +146,7 @@ fn describe_resource(
     }
 }
 
-/// The one level that this process logs at, under Kafka's name for it.
+/// Describes the process's single log level under the name of Kafka's root logger.
 fn describe_loggers(resource: &DescribeConfigsResource) -> DescribeConfigsResult {
     let root = DescribeConfigsResourceResult {
         name: log_level::ROOT.to_owned(),
@@ -163,7 +164,7 @@ fn describe_loggers(resource: &DescribeConfigsResource) -> DescribeConfigsResult
     }
 }
 
-/// Those with the names asked for; all when none is asked for.
+/// Keeps the requested keys, or all if none are requested.
 fn filter_by_keys(
     configs: Vec<ConfigDescription>,
     keys: Option<&[String]>,

@@ -1,6 +1,6 @@
-//! IncrementalAlterConfigs: what is not named stays as it is (R4.10).
+//! IncrementalAlterConfigs: changes only the listed keys (R4.10).
 //!
-//! Must not: judge a key or a value; the controller does.
+//! Must not: validate a key or value; the controller does.
 
 use wire::ErrorCode;
 use wire::messages::incremental_alter_configs::{
@@ -16,7 +16,7 @@ const DELETE: i8 = 1;
 const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(
     ctx: RequestContext,
     request: IncrementalAlterConfigsRequest,
@@ -44,7 +44,7 @@ fn parse_change(resource: &AlterConfigsResource) -> Result<ConfigChange, Resourc
 fn parse_operation(config: &AlterableConfig) -> Result<AlterConfigOp, ResourceError> {
     let value = || resources::require_value(&config.name, config.value.as_ref());
     match config.config_operation {
-        // What a deletion is given is not looked at (R4.3).
+        // The value of a DELETE is ignored (R4.3).
         DELETE => Ok(AlterConfigOp::Delete),
         SET => value().map(AlterConfigOp::Set),
         APPEND => value().map(AlterConfigOp::Append),

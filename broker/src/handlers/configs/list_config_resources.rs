@@ -1,6 +1,6 @@
-//! ListConfigResources: what can be configured, or is, from this broker's image (R4.1).
+//! ListConfigResources: the configurable or configured resources in this broker's metadata image (R4.1).
 //!
-//! Must not: know a key.
+//! Must not: know individual keys.
 
 use metadata::record::ConfigResource as ImageResource;
 use metadata::security::Operation;
@@ -12,10 +12,10 @@ use wire::messages::list_config_resources::{
 use super::resources::{BROKER, CLIENT_METRICS, GROUP, LOGGER, RESOURCE_TYPES, TOPIC};
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// First version that asks for types; before it, subscriptions of client metrics are meant.
+/// First version with resource types. Earlier versions list client metrics subscriptions.
 const RESOURCE_TYPES_MIN_VERSION: i16 = 1;
 
-/// Answers the request.
+/// Handles the request.
 pub fn handle(ctx: &RequestContext, request: &ListConfigResourcesRequest) -> ListConfigResourcesResponse {
     if !ctx.authorize_cluster(Operation::DescribeConfigs) {
         return error_response(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);

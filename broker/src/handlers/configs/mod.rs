@@ -1,4 +1,4 @@
-//! Configured resources: topics, brokers, and what else has settings.
+//! Config APIs for topics, brokers and other resources.
 
 pub mod alter_configs;
 pub mod describe_configs;

@@ -1,6 +1,6 @@
-//! Configurable resources as requests name them, and the way of an alteration to the controller (R4.1, R4.2).
+//! Config resources as requests name them, and the forwarding of config changes to the controller (R4.1, R4.2).
 //!
-//! Must not: judge a key or a value that the controller can, by the one catalogue.
+//! Must not: validate a key or value that the controller can validate from the config catalogue.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,34 +21,32 @@ use crate::log_level;
 
 /// A topic, by name.
 pub const TOPIC: i8 = 2;
-/// A broker, by number; every broker where there is no name.
+/// A broker, by ID. An empty name means all brokers.
 pub const BROKER: i8 = 4;
-/// The loggers of a broker, by number.
+/// The loggers of a broker, by ID.
 pub const LOGGER: i8 = 8;
-/// A subscription of client metrics.
+/// A client metrics subscription.
 pub const CLIENT_METRICS: i8 = 16;
 /// A group.
 pub const GROUP: i8 = 32;
-/// All types that there are.
+/// All resource types.
 pub const RESOURCE_TYPES: [i8; 5] = [TOPIC, BROKER, LOGGER, CLIENT_METRICS, GROUP];
 
-/// How long the answer waits for this broker's own image, where the request names no time.
+/// The maximum wait for this broker's metadata to show the change. These requests have no timeout.
 const METADATA_WAIT_TIMEOUT_MS: i32 = 10_000;
 
-/// Only the syntax of a pattern is of interest.
+/// A small compile limit, because only the syntax of a pattern is checked.
 const PATTERN_BYTES_MAX: usize = 1024;
 
-/// Why something about a resource is refused.
+/// The error for one resource.
 #[derive(Clone, Debug)]
 pub struct ResourceError {
-    /// The code.
     pub code: ErrorCode,
-    /// What goes with it.
     pub message: Option<String>,
 }
 
 impl ResourceError {
-    /// A refusal that says why.
+    /// Creates an error with a message.
     pub fn new(code: ErrorCode, message: impl Into<String>) -> ResourceError {
         ResourceError {
             code,
@@ -56,12 +54,12 @@ impl ResourceError {
         }
     }
 
-    /// The request means nothing.
+    /// Creates an INVALID_REQUEST error.
     pub fn invalid(message: impl Into<String>) -> ResourceError {
         ResourceError::new(ErrorCode::INVALID_REQUEST, message)
     }
 
-    /// Code and message of an answer.
+    /// Converts a result to a response's error code and message.
     pub fn code_and_message(result: Result<(), ResourceError>) -> (ErrorCode, Option<String>) {
         match result {
             Ok(()) => (ErrorCode::NONE, None),
@@ -70,7 +68,7 @@ impl ResourceError {
     }
 }
 
-/// What a request asks of each key, in its order. No key may be given more than once (R4.10).
+/// Parses a request's entry for each key, in order. Rejects a repeated key (R4.10).
 pub fn parse_by_key<'a, C, T>(
     configs: &'a [C],
     name: impl Fn(&'a C) -> &'a String,
@@ -87,16 +85,16 @@ pub fn parse_by_key<'a, C, T>(
     keyed.collect()
 }
 
-/// Refuses a key that needs a value and has none.
+/// Returns the value, or an error if it is null.
 pub fn require_value(key: &str, value: Option<&String>) -> Result<String, ResourceError> {
     let value = value.cloned();
     value.ok_or_else(|| ResourceError::invalid(format!("{key:?} has no value")))
 }
 
-/// Whether the client may do something to a resource: those that are no topics and no groups are the cluster's.
+/// Authorizes an operation on a resource. Resources other than topics and groups are authorized against the cluster.
 ///
 /// # Errors
-/// The refusal of its kind.
+/// The authorization error of the resource type.
 pub fn authorize_resource(
     ctx: &RequestContext,
     operation: security::Operation,
@@ -123,24 +121,22 @@ pub fn authorize_resource(
 
 /// One resource of a request.
 pub struct RequestedResource<'a> {
-    /// Its type.
     pub kind: i8,
-    /// Its name.
     pub name: &'a str,
-    /// What is to change, or why that cannot even be read.
+    /// The change, or the error from parsing it.
     pub change: Result<ConfigChange, ResourceError>,
 }
 
-/// What is to change about one resource.
+/// A change to one resource.
 pub enum ConfigChange {
-    /// These and no others from now on.
+    /// Replaces all overrides.
     Replace(Vec<(String, String)>),
-    /// The others stay.
+    /// Changes only the listed keys.
     Incremental(Vec<(String, AlterConfigOp)>),
 }
 
 impl ConfigChange {
-    /// Keys with what they become, or what is added to them.
+    /// Returns the keys with their set or appended values.
     fn new_values(&self) -> Box<dyn Iterator<Item = (&String, &String)> + Send + '_> {
         match self {
             Self::Replace(pairs) => Box::new(pairs.iter().map(|(key, value)| (key, value))),
@@ -154,19 +150,18 @@ impl ConfigChange {
     }
 }
 
-/// What happens to the value of one key.
+/// An operation on the value of one key.
 pub enum AlterConfigOp {
-    /// It becomes this.
     Set(String),
-    /// It is not overridden any more.
+    /// Removes the override.
     Delete,
-    /// These are added.
+    /// Adds items to a list.
     Append(String),
-    /// These are taken out.
+    /// Removes items from a list.
     Subtract(String),
 }
 
-/// Alters resources; one result each, in the order of the request.
+/// Alters resources and returns one result each, in request order.
 pub async fn alter(
     ctx: &RequestContext,
     requested: Vec<RequestedResource<'_>>,
@@ -206,14 +201,14 @@ pub async fn alter(
     results
 }
 
-/// What is to be forwarded; nothing where this broker has dealt with it.
+/// Validates a resource. Returns the change to forward, or `None` if this broker has applied it.
 fn validate_resource(
     ctx: &RequestContext,
     requested: RequestedResource<'_>,
     validate_only: bool,
 ) -> Result<Option<v1::ConfigAlteration>, ResourceError> {
     if [BROKER, LOGGER, CLIENT_METRICS].contains(&requested.kind) {
-        // Of other resources the controller knows who may alter them; these are judged here first.
+        // The controller authorizes the other types; these are processed here first.
         authorize_resource(
             ctx,
             security::Operation::AlterConfigs,
@@ -255,7 +250,7 @@ fn validate_resource(
     }))
 }
 
-/// What the controller cannot judge: names of directories, numbers of threads, and regular expressions.
+/// Validates what the controller cannot: directory names, thread counts and regular expressions.
 fn validate_locally(
     ctx: &RequestContext,
     resource: &ConfigResource,
@@ -278,7 +273,7 @@ fn validate_locally(
                 .build();
             let reason = || format!("match: {pattern:?} is not a valid regular expression");
             match built {
-                // It is sound, and nothing runs it.
+                // The syntax is valid, and the pattern is never run.
                 Ok(_) | Err(regex::Error::CompiledTooBig(_)) => Ok(()),
                 Err(_) => Err(ResourceError::new(ErrorCode::INVALID_CONFIG, reason())),
             }
@@ -287,7 +282,7 @@ fn validate_locally(
     }
 }
 
-/// A broker is asked of itself: its own values are checked where they will hold.
+/// Requires `name` to be this broker's ID, so that a broker's values are validated where they apply.
 fn require_local_broker(ctx: &RequestContext, name: &str) -> Result<BrokerId, ResourceError> {
     match name.parse().map(BrokerId) {
         Ok(id) if id == ctx.node.id => Ok(id),
@@ -373,7 +368,7 @@ async fn forward(
     results.chain(std::iter::repeat(missing)).take(count).collect()
 }
 
-/// Levels of the loggers of this process, of which there is one. They hold until it ends.
+/// Changes the level of the process's only logger until the process exits.
 fn alter_loggers(change: ConfigChange, validate_only: bool) -> Result<(), ResourceError> {
     let operations = match change {
         ConfigChange::Replace(pairs) => pairs

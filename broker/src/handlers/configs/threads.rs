@@ -1,4 +1,5 @@
-//! A number of threads is halved or doubled at most in one step, as in Kafka: what is tried here must work there (BC-053).
+//! As in Kafka, one change can at most halve or double a thread count, so that changes that work here also work there
+//! (BC-053).
 
 use metadata::record::ConfigResource;
 
@@ -12,7 +13,8 @@ const THREAD_COUNT_KEYS: [&str; 5] = [
     "num.replica.fetchers",
 ];
 
-/// Whether this broker can go to `value` from what it goes by. What is no number is for the controller to refuse.
+/// Checks that this broker can change from its current thread count to `value`. The controller rejects non-numeric
+/// values.
 pub(super) fn validate_thread_count_change(
     ctx: &RequestContext,
     resource: &ConfigResource,

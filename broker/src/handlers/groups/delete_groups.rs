@@ -1,6 +1,6 @@
-//! DeleteGroups (G-54): only groups without members.
+//! DeleteGroups (G-54): deletes only empty groups.
 //!
-//! Must not: delete a group that somebody may come back to.
+//! Must not: delete a group that a member may rejoin.
 
 use broker_core::group::{Refusal, Reply, Request};
 use metadata::security::Operation;
@@ -11,7 +11,7 @@ use super::group;
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: DeleteGroupsRequest) -> DeleteGroupsResponse {
     let mut results = Vec::with_capacity(request.groups_names.len());
     for group in group::dedup(&request.groups_names) {

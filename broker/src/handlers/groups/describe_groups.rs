@@ -1,6 +1,6 @@
-//! DescribeGroups (G-58): classic groups; what is unknown is "Dead" in old versions, an error from 6 on.
+//! DescribeGroups (G-58): classic groups. An unknown group is "Dead" in old versions and an error from version 6.
 //!
-//! Must not: read what members say of themselves.
+//! Must not: parse member metadata.
 
 use broker_core::group::{DescribedMember, GroupDescription, Reply, Request};
 use metadata::security::{Operation, ResourceType};
@@ -13,10 +13,10 @@ use super::group;
 use crate::handlers::authorized_operations;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// First version that says that a group is not there.
+/// First version that returns GROUP_ID_NOT_FOUND.
 const GROUP_NOT_FOUND_MIN_VERSION: i16 = 6;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: DescribeGroupsRequest) -> DescribeGroupsResponse {
     let mut described = Vec::with_capacity(request.groups.len());
     for group in &request.groups {

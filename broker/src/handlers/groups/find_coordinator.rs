@@ -1,7 +1,7 @@
-//! FindCoordinator: the leader of the partition that a group or a transactional id belongs to. Share groups
-//! have no coordinator yet, and the answer says so.
+//! FindCoordinator: returns the leader of the partition that a group or transactional ID maps to. Share
+//! groups have no coordinator yet and get an error.
 //!
-//! Must not: name a node that would not answer.
+//! Must not: return a node that would not respond.
 
 use broker_core::coordinator::{self, CoordinatorType};
 use metadata::security::{Operation, ResourceType};
@@ -22,10 +22,10 @@ const SHARE: i8 = 2;
 
 const UNAUTHORIZED_MESSAGE: &str = "the client is not authorized to find this coordinator";
 
-/// Where the keys of a request stand, and how errors go out.
+/// First version with several keys and per-key errors.
 const BATCHED_MIN_VERSION: i16 = 4;
 
-/// Answers the request.
+/// Handles the request.
 pub fn handle(ctx: &RequestContext, request: &FindCoordinatorRequest) -> FindCoordinatorResponse {
     if ctx.version.0 < BATCHED_MIN_VERSION {
         let found = find(ctx, request.key_type, &request.key);
@@ -71,7 +71,7 @@ fn find(ctx: &RequestContext, key_type: i8, key: &str) -> Coordinator {
     }
 }
 
-/// The leader of the key's partition; the topic is made when it is first needed (G-1).
+/// Returns the leader of the key's partition, and creates the internal topic on first use (G-1).
 fn find_leader(ctx: &RequestContext, kind: CoordinatorType, key: &str) -> Coordinator {
     let Some((_, partition)) = coordinator::coordinator_partition(&ctx.image, kind, key) else {
         auto_create::create_internal_topic(ctx, kind);
@@ -90,7 +90,7 @@ fn find_leader(ctx: &RequestContext, kind: CoordinatorType, key: &str) -> Coordi
         node_id: leader.0,
         host: endpoint.host.clone(),
         port: i32::from(endpoint.port),
-        // A text in versions 1 to 3, an empty one from 4 on.
+        // "NONE" in versions 1 to 3, empty from version 4.
         error_message: Some(
             if ctx.version.0 < BATCHED_MIN_VERSION {
                 "NONE"
@@ -115,7 +115,7 @@ fn unauthorized(ctx: &RequestContext, key: &str, error_code: ErrorCode) -> Coord
     error_result(key, error_code, legacy_message(ctx, UNAUTHORIZED_MESSAGE))
 }
 
-/// From version 4 on most errors have no words.
+/// Returns `reason` before version 4. From version 4 most errors have an empty message.
 fn legacy_message<'a>(ctx: &RequestContext, reason: &'a str) -> &'a str {
     if ctx.version.0 < BATCHED_MIN_VERSION {
         reason

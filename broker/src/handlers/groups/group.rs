@@ -1,6 +1,6 @@
-//! What the handlers of groups share: the way to a group's coordinator, and the client's names.
+//! Helpers for the group handlers: calling the coordinator and identifying the client.
 //!
-//! Must not: differ by API; what does is in the handler.
+//! Must not: differ by API; API-specific logic belongs in the handler.
 
 use std::collections::BTreeMap;
 
@@ -15,15 +15,15 @@ use wire::ErrorCode;
 use crate::errors;
 use crate::handlers::context::RequestContext;
 
-/// Whether the client may do something to a group.
+/// Returns true if the client may perform `operation` on the group.
 pub fn authorize(ctx: &RequestContext, operation: Operation, group: &str) -> bool {
     ctx.authorize(operation, ResourceType::Group, group)
 }
 
-/// Asks the coordinator of a group.
+/// Sends a request to the group's coordinator on this broker.
 ///
 /// # Errors
-/// The code for a coordinator that is elsewhere, or does not serve yet.
+/// The error code if this broker is not the coordinator or is still loading.
 pub async fn call_coordinator(
     ctx: &RequestContext,
     group: &str,
@@ -43,17 +43,17 @@ pub async fn call_coordinator(
     }
 }
 
-/// The code of a result.
+/// Converts a result to an error code.
 pub fn result_code<T>(result: Result<T, Refusal>) -> ErrorCode {
     result.map_or_else(errors::code_for_group, |_| ErrorCode::NONE)
 }
 
-/// A coordinator answered something else than it was asked: a defect of ours.
+/// Returns the code for a coordinator reply of the wrong type, which is a bug.
 pub fn unexpected_reply() -> ErrorCode {
     errors::HANDLER_PANICKED
 }
 
-/// Who asks, as a group remembers it; Kafka writes addresses with a slash in front.
+/// Returns the client ID and host that a group stores. Like Kafka, it prefixes the address with a slash.
 pub fn client_info(ctx: &RequestContext) -> ClientInfo {
     ClientInfo {
         id: ctx.client_id.as_deref().unwrap_or_default().to_owned(),
@@ -61,12 +61,12 @@ pub fn client_info(ctx: &RequestContext) -> ClientInfo {
     }
 }
 
-/// Bytes that outlive their request: a slice would keep the whole frame in memory.
+/// Copies bytes that outlive their request, because a slice would keep the whole frame in memory.
 pub fn copy_bytes(bytes: &Bytes) -> Bytes {
     Bytes::copy_from_slice(bytes)
 }
 
-/// A topic by its name, or by its id where the version has ids.
+/// Looks up a topic by ID if `has_ids` is true, otherwise by name.
 pub fn resolve_topic<'a>(ctx: &'a RequestContext, name: &str, id: Uuid, has_ids: bool) -> Option<&'a Topic> {
     let found = if has_ids {
         ctx.image.topics.get(&ids::TopicId(id))
@@ -76,7 +76,7 @@ pub fn resolve_topic<'a>(ctx: &'a RequestContext, name: &str, id: Uuid, has_ids:
     found.map(AsRef::as_ref)
 }
 
-/// Answers for keys that may stand several times in a request, once for each (G-54).
+/// Removes repeated keys, so that each gets one result (G-54).
 pub fn dedup<'a>(keys: impl IntoIterator<Item = &'a String>) -> Vec<&'a String> {
     let mut seen = BTreeMap::new();
     keys.into_iter()

@@ -1,6 +1,6 @@
-//! Heartbeat of a member (G-22).
+//! Heartbeat of a group member (G-22).
 //!
-//! Must not: decide who is alive.
+//! Must not: decide which members are alive.
 
 use broker_core::group::{Generation, GroupHeartbeat, Reply, Request};
 use metadata::security::Operation;
@@ -10,7 +10,7 @@ use wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 use super::group;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: HeartbeatRequest) -> HeartbeatResponse {
     if !group::authorize(&ctx, Operation::Read, &request.group_id) {
         return error_response(ErrorCode::GROUP_AUTHORIZATION_FAILED);

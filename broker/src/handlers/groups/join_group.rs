@@ -1,4 +1,4 @@
-//! JoinGroup (G-6 to G-20). The answer may take as long as a rebalance does.
+//! JoinGroup (G-6 to G-20). The response may wait for a whole rebalance.
 //!
 //! Must not: know the members of a group.
 
@@ -14,22 +14,22 @@ use super::group;
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// First version in which a newcomer is told its id before it joins.
+/// First version in which a new member receives its ID before it joins.
 const MEMBER_ID_REQUIRED_MIN_VERSION: i16 = 4;
-/// First version in which a leader may be told to keep the assignment.
+/// First version in which the group leader can be asked to skip the assignment.
 const SKIP_ASSIGNMENT_MIN_VERSION: i16 = 9;
-/// First version with a rebalance timeout of its own.
+/// First version with a separate rebalance timeout.
 const REBALANCE_TIMEOUT_MIN_VERSION: i16 = 1;
 /// First version in which "no protocol" is null.
 const NULL_PROTOCOL_MIN_VERSION: i16 = 7;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: JoinGroupRequest) -> JoinGroupResponse {
     if !group::authorize(&ctx, Operation::Read, &request.group_id) {
         return error_response(&ctx, ErrorCode::GROUP_AUTHORIZATION_FAILED, &MemberId::default());
     }
     let group = request.group_id.clone();
-    // A coordinator that is not asked hands no id back.
+    // No member ID is returned if the coordinator is unavailable.
     match group::call_coordinator(&ctx, &group, Request::Join(to_join(&ctx, request))).await {
         Ok(Reply::Join(Ok(joined))) => success_response(joined),
         Ok(Reply::Join(Err(JoinGroupError { reason, member }))) => {
@@ -72,7 +72,7 @@ fn to_join(ctx: &RequestContext, request: JoinGroupRequest) -> JoinGroup {
     }
 }
 
-/// An id as `8-4-4-4-12` hexadecimal digits, as member ids have always ended (G-9).
+/// Formats an ID as `8-4-4-4-12` hex digits, the suffix of Kafka's member IDs (G-9).
 fn format_uuid(id: Uuid) -> String {
     let digits = format!("{:032x}", id.0);
     let parts = [0..8, 8..12, 12..16, 16..20, 20..32].map(|range| &digits[range]);

@@ -11,10 +11,10 @@ use super::group;
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// First version with a list.
+/// First version with a list of members.
 const BATCHED_MIN_VERSION: i16 = 3;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: LeaveGroupRequest) -> LeaveGroupResponse {
     if !group::authorize(&ctx, Operation::Read, &request.group_id) {
         return error_response(ErrorCode::GROUP_AUTHORIZATION_FAILED);

@@ -1,6 +1,6 @@
-//! ListGroups (G-57): the groups whose coordinator is this broker; tools ask every broker.
+//! ListGroups (G-57): the groups that this broker coordinates. Tools query every broker.
 //!
-//! Must not: ask other brokers.
+//! Must not: query other brokers.
 
 use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply};
 use broker_core::group::{self, GroupListing};
@@ -11,10 +11,10 @@ use wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedG
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// The kind of all groups that are coordinated here.
+/// The type of all groups on this broker.
 const CLASSIC: &str = "classic";
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: ListGroupsRequest) -> ListGroupsResponse {
     let listing = ctx
         .node
@@ -28,7 +28,7 @@ pub async fn handle(ctx: RequestContext, request: ListGroupsRequest) -> ListGrou
                 .any(|requested| requested.trim().eq_ignore_ascii_case(word))
     };
     let matches_type = matches_filter(&request.types_filter, CLASSIC);
-    // Whoever may describe the cluster sees all.
+    // A client that may describe the cluster sees all groups.
     let is_cluster_authorized = ctx.authorize_cluster_quietly(Operation::Describe);
     let is_authorized = |group: &str| {
         is_cluster_authorized || ctx.authorize_quietly(Operation::Describe, ResourceType::Group, group)

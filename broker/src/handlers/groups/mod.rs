@@ -1,4 +1,4 @@
-//! Groups: where they are coordinated, their members, and their offsets.
+//! Group APIs: coordinators, members and offsets.
 
 pub mod delete_groups;
 pub mod describe_groups;

@@ -1,6 +1,6 @@
-//! OffsetCommit: partitions that do not exist are refused here (G-42), the rest is the coordinator's (G-43 to G-48).
+//! OffsetCommit: rejects unknown partitions here (G-42) and passes the rest to the coordinator (G-43 to G-48).
 //!
-//! Must not: ask the coordinator when nothing is left.
+//! Must not: call the coordinator if no partition remains.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -21,10 +21,10 @@ use crate::handlers::partitions;
 
 /// First version that names topics by id.
 const TOPIC_IDS_MIN_VERSION: i16 = 10;
-/// First version that says that a group is not there.
+/// First version that returns GROUP_ID_NOT_FOUND.
 const GROUP_NOT_FOUND_MIN_VERSION: i16 = 9;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: OffsetCommitRequest) -> OffsetCommitResponse {
     let unknown_group_error = match GROUP_NOT_FOUND_MIN_VERSION <= ctx.version.0 {
         true => Refusal::GroupNotFound,
@@ -41,7 +41,7 @@ pub async fn handle(ctx: RequestContext, request: OffsetCommitRequest) -> Offset
     handle_with(&ctx, &request, TOPIC_IDS_MIN_VERSION <= ctx.version.0, commit).await
 }
 
-/// Answers a request whose offsets, as far as they are not refused here, `commit` has a code each for.
+/// Validates the offsets and passes the valid ones to `commit`, which returns a code for each.
 pub(super) async fn handle_with<F: Future<Output = Vec<ErrorCode>>>(
     ctx: &RequestContext,
     request: &OffsetCommitRequest,
@@ -53,7 +53,7 @@ pub(super) async fn handle_with<F: Future<Output = Vec<ErrorCode>>>(
     }
     let mut builder = ResponseBuilder::default();
     let mut offsets = Vec::new();
-    // Where each offset's result goes: which topic of the request, which partition.
+    // The topic position and partition index for each offset's result.
     let mut indexes: Vec<(usize, i32)> = Vec::new();
     for (position, topic) in request.topics.iter().enumerate() {
         let is_authorized = authorize_read(ctx, topic, has_ids);
@@ -83,11 +83,12 @@ pub(super) async fn handle_with<F: Future<Output = Vec<ErrorCode>>>(
     }
 }
 
-/// The topics of an answer. Refused partitions come first in each, and topics with any of them first of all (G-42).
+/// Builds the response topics. Rejected partitions come first within a topic, and topics that have any come first
+/// overall (G-42).
 #[derive(Default)]
 struct ResponseBuilder<'a> {
     topics: Vec<OffsetCommitResponseTopic>,
-    /// A request may name hundreds of thousands: looking each up among those before it would take minutes.
+    /// An index, because a linear search over hundreds of thousands of topics would take minutes.
     topic_indexes: HashMap<(&'a str, Uuid), usize>,
 }
 
@@ -111,7 +112,7 @@ impl<'a> ResponseBuilder<'a> {
     }
 }
 
-/// Whether the client may read the topic. Of one that has an id and is not known there is nothing to ask.
+/// Returns true if the client may read the topic. An unknown topic ID has no name to authorize, so it passes.
 fn authorize_read(ctx: &RequestContext, topic: &OffsetCommitRequestTopic, has_ids: bool) -> bool {
     let name = match group::resolve_topic(ctx, &topic.name, topic.topic_id, has_ids) {
         Some(found) => &found.name,
@@ -144,7 +145,7 @@ fn resolve(
     })
 }
 
-/// The request as the coordinator takes it.
+/// Converts the request for the coordinator.
 pub(super) fn to_commit(
     request: &OffsetCommitRequest,
     unknown_group_error: Refusal,
@@ -163,7 +164,7 @@ pub(super) fn to_commit(
     }
 }
 
-/// One code for each of so many offsets.
+/// Calls the coordinator and returns one code for each of `count` offsets.
 pub(super) async fn commit_offsets(
     ctx: &RequestContext,
     group: &str,
@@ -179,7 +180,7 @@ pub(super) async fn commit_offsets(
     }
 }
 
-/// Every partition with this code.
+/// Builds a response with this code for every partition.
 pub(super) fn error_response(request: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
     let mut builder = ResponseBuilder::default();
     for topic in &request.topics {
@@ -209,7 +210,7 @@ mod tests {
             name: format!("t{n}"),
             ..Default::default()
         };
-        // Looked up one by one they would take minutes.
+        // A linear search would take minutes.
         let topics: Vec<_> = (0..100_000).chain(0..100_000).map(topic).collect();
 
         let mut builder = ResponseBuilder::default();

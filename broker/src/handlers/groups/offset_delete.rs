@@ -1,6 +1,6 @@
-//! OffsetDelete (G-53): partitions that do not exist are refused here, the rest is the coordinator's.
+//! OffsetDelete (G-53): rejects unknown partitions here and passes the rest to the coordinator.
 //!
-//! Must not: tell of a topic that the client may not read whether it exists.
+//! Must not: reveal whether a topic exists to a client that may not read it.
 
 use std::collections::HashMap;
 
@@ -17,7 +17,7 @@ use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: OffsetDeleteRequest) -> OffsetDeleteResponse {
     match delete(&ctx, &request).await {
         Ok(topics) => OffsetDeleteResponse {
@@ -61,7 +61,7 @@ async fn delete(ctx: &RequestContext, request: &OffsetDeleteRequest) -> Result<V
     {
         entry.error_code = group::result_code(result);
     }
-    // As in Kafka, a topic that is named twice is answered twice, unless something is refused here.
+    // As in Kafka, a topic listed twice appears twice, unless a partition was rejected here.
     Ok(if invalid.is_empty() {
         valid
     } else {
@@ -69,7 +69,7 @@ async fn delete(ctx: &RequestContext, request: &OffsetDeleteRequest) -> Result<V
     })
 }
 
-/// The partitions of a topic that go to the coordinator, and those that are refused.
+/// Splits a topic's partitions into those for the coordinator and those that are rejected.
 fn split_partitions(ctx: &RequestContext, topic: &OffsetDeleteRequestTopic) -> (Topic, Topic) {
     let is_authorized = ctx.authorize(Operation::Read, ResourceType::Topic, &topic.name);
     let found = ctx.image.topic_by_name(&topic.name);

@@ -1,6 +1,6 @@
-//! OffsetFetch (G-50 to G-52): one group up to version 7, several from 8 on, topics by id in 10.
+//! OffsetFetch (G-50 to G-52): one group up to version 7, several from 8, and topic IDs from 10.
 //!
-//! Must not: answer "no offset" for a coordinator that does not serve yet.
+//! Must not: return "no offset" while the coordinator is loading.
 
 use std::collections::BTreeMap;
 
@@ -23,10 +23,10 @@ use crate::handlers::context::{ErrorResponse, RequestContext};
 const BATCHED_MIN_VERSION: i16 = 8;
 /// First version that names topics by id.
 const TOPIC_IDS_MIN_VERSION: i16 = 10;
-/// The one version without a code for the whole answer.
+/// The only version without a top-level error code.
 const NO_TOP_LEVEL_ERROR_VERSION: i16 = 1;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: OffsetFetchRequest) -> OffsetFetchResponse {
     let stability = if request.require_stable {
         OffsetStability::RequireStable
@@ -48,7 +48,7 @@ pub async fn handle(ctx: RequestContext, request: OffsetFetchRequest) -> OffsetF
     to_legacy_response(&ctx, &request, responses)
 }
 
-/// A request for one group in the form of one for several.
+/// Converts a single-group request to the batched form.
 fn to_group_request(request: &OffsetFetchRequest) -> OffsetFetchRequestGroup {
     let topics = request.topics.as_ref().map(|topics| {
         let topic =
@@ -75,7 +75,7 @@ async fn handle_one(
         return error_response(group, ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
     let requested = group.topics.as_deref();
-    // A code for each topic that is refused here, and the rest of them.
+    // The local error of each topic, and the topics for the coordinator.
     let (mut local_errors, mut desired) = (Vec::new(), Vec::new());
     for topic in requested.unwrap_or_default() {
         match resolve(ctx, topic) {
@@ -124,7 +124,8 @@ async fn handle_one(
     }
 }
 
-/// A topic as the coordinator knows it: by name. An id that nobody has is refused here, and so is what the client may not see.
+/// Resolves a topic to the name that the coordinator uses. Rejects unknown topic IDs and topics that the client may not
+/// describe.
 fn resolve(ctx: &RequestContext, topic: &OffsetFetchRequestTopics) -> Result<OffsetFetchTopic, ErrorCode> {
     let has_ids = TOPIC_IDS_MIN_VERSION <= ctx.version.0;
     let found = group::resolve_topic(ctx, &topic.name, topic.topic_id, has_ids);
@@ -143,7 +144,7 @@ fn resolve(ctx: &RequestContext, topic: &OffsetFetchRequestTopics) -> Result<Off
     })
 }
 
-/// One topic of a fetch of everything; nothing if the topic it was committed for is gone.
+/// Converts one topic of a fetch-all result. Returns `None` if its offsets belong to a deleted topic.
 fn filter_live_topic(ctx: &RequestContext, mut topic: FetchedTopic) -> Option<OffsetFetchResponseTopics> {
     let current = ctx.image.topic_by_name(topic.name.as_str());
     topic.partitions.retain(|(_, value)| {
@@ -209,7 +210,8 @@ fn error_response(group: &OffsetFetchRequestGroup, error_code: ErrorCode) -> Off
     }
 }
 
-/// Up to version 7 a group's code is that of the answer; in version 1 it stands at each partition.
+/// Converts to the form of versions up to 7, where the group's code is the top-level code. In version 1 it is set on
+/// each partition.
 fn to_legacy_response(
     ctx: &RequestContext,
     request: &OffsetFetchRequest,

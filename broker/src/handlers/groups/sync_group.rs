@@ -1,6 +1,6 @@
-//! SyncGroup (G-21). The answer waits for the leader's assignment.
+//! SyncGroup (G-21). The response waits for the group leader's assignment.
 //!
-//! Must not: read an assignment.
+//! Must not: parse an assignment.
 
 use broker_core::group::{Generation, Refusal, Reply, Request, SyncGroup};
 use metadata::security::Operation;
@@ -14,7 +14,7 @@ use crate::handlers::context::{ErrorResponse, RequestContext};
 /// First version that must name the protocol.
 const PROTOCOL_NAME_MIN_VERSION: i16 = 5;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: SyncGroupRequest) -> SyncGroupResponse {
     let names_protocol = PROTOCOL_NAME_MIN_VERSION <= ctx.version.0;
     if names_protocol && (request.protocol_type.is_none() || request.protocol_name.is_none()) {

@@ -22,16 +22,16 @@ use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::transactions::verify::{self, TxnWriter};
 
-/// First version whose clients ask again after COORDINATOR_LOAD_IN_PROGRESS.
+/// First version whose clients retry on COORDINATOR_LOAD_IN_PROGRESS.
 const LOAD_IN_PROGRESS_MIN_VERSION: i16 = 2;
 /// First version that knows TRANSACTION_ABORTABLE.
 const TXN_ABORTABLE_MIN_VERSION: i16 = 4;
-/// First version for which the partition is added here (T-32).
+/// First version for which the broker adds the partition to the transaction (T-32).
 const TXN_V2_MIN_VERSION: i16 = 5;
-/// First version that names topics by id, and says that a group is not there.
+/// First version with topic IDs and GROUP_ID_NOT_FOUND.
 const TOPIC_IDS_MIN_VERSION: i16 = 6;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: TxnOffsetCommitRequest) -> TxnOffsetCommitResponse {
     let base = to_offset_commit(&request);
     if !ctx.authorize(
@@ -63,7 +63,7 @@ pub async fn handle(ctx: RequestContext, request: TxnOffsetCommitRequest) -> Txn
     )
 }
 
-/// One code for each offset.
+/// Verifies the transaction and stores the pending offsets. Returns one code per offset.
 async fn commit_pending(
     ctx: &RequestContext,
     request: &TxnOffsetCommitRequest,

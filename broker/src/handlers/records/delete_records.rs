@@ -1,4 +1,4 @@
-//! DeleteRecords: moves the log start up, here and at every replica that is alive (L-27).
+//! DeleteRecords: advances the log start offset on the leader and every live replica (L-27).
 //!
 //! Must not: decide how far; the replica does.
 
@@ -19,13 +19,13 @@ use crate::handlers::partitions;
 use crate::handlers::topic_names;
 use crate::storage::event::{DelayedDeleteRecords, Event};
 
-/// What the answer says where the low watermark is not known, or nothing was deleted.
+/// The low watermark in a response when it is unknown or nothing was deleted.
 const UNKNOWN: i64 = -1;
 
-/// Offsets by topic and partition. One that stands there twice has its last offset, and one answer.
+/// Offsets by topic and partition. A partition listed twice uses its last offset and gets one result.
 type RequestedOffsets = BTreeMap<String, BTreeMap<i32, i64>>;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: DeleteRecordsRequest) -> DeleteRecordsResponse {
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let deadline = ctx.node.now().after(timeout);

@@ -1,7 +1,8 @@
-//! Fetch: which partitions a request reads, when it waits, and how its answer is put together (F-1 to F-22).
+//! Fetch: selects the partitions to read, waits for data, and assembles the response (F-1 to F-22).
 //!
-//! Records are never touched: an answer names slices of segment files. Must not: change a replica; its lane is told
-//! that a follower fetched.
+//! Records are never copied: a response refers to slices of segment files.
+//!
+//! Must not: change a replica; its lane is notified of follower fetches.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -36,12 +37,12 @@ use crate::storage::partition_handle::PartitionHandle;
 
 /// First version that names topics by id.
 pub(super) const TOPIC_IDS_MIN_VERSION: i16 = 13;
-/// First version whose consumers may read at a follower (F-4).
+/// First version whose consumers can fetch from a follower (F-4).
 const CLIENT_METADATA_MIN_VERSION: i16 = 11;
-/// First version that has the follower in a struct of its own.
+/// First version with a separate replica state struct.
 const REPLICA_STATE_MIN_VERSION: i16 = 15;
 
-/// Starts a request.
+/// Starts handling a Fetch request.
 pub fn start(ctx: RequestContext, header: RequestHeader, request: FetchRequest) -> HandlerState {
     let version = ctx.version.0;
     let reader = parse_reader(version, &request);
@@ -63,7 +64,7 @@ pub fn start(ctx: RequestContext, header: RequestHeader, request: FetchRequest) 
     };
     let requested = SessionFetchRequest {
         session_request: match SessionRequest::from_id_and_epoch(request.session_id, request.session_epoch) {
-            // No client takes an answer without partitions for the beginning of a session.
+            // Clients do not accept a response without partitions as the start of a session.
             SessionRequest::Create { close: drop } if throttle.is_some() => {
                 SessionRequest::Sessionless { close: drop }
             }
@@ -78,7 +79,7 @@ pub fn start(ctx: RequestContext, header: RequestHeader, request: FetchRequest) 
         partitions: requested_partitions(version, &request.topics),
         forgotten: forgotten_partitions(version, &request),
     };
-    // Only a session that begins needs a number, and the machine is asked for it by a system call.
+    // Only a new session needs a random ID, which costs a system call.
     let new_session_id = match requested.session_request {
         SessionRequest::Create { .. } => ctx.node.entropy.below(1 << 31) as i32,
         SessionRequest::Sessionless { .. } | SessionRequest::Incremental { .. } => 0,
@@ -128,7 +129,7 @@ fn fetch_params(
     }
 }
 
-/// The answer to a consumer that owes something. Its session goes on.
+/// Builds the empty response for a throttled consumer. Its fetch session stays valid.
 fn throttled_response(
     ctx: &RequestContext,
     header: &RequestHeader,
@@ -192,7 +193,7 @@ fn requested_partitions(version: i16, topics: &[FetchTopic]) -> Vec<(PartitionKe
             topic: topic.clone(),
             index: PartitionIndex(partition.partition),
         };
-        // Any negative epoch is "not known" (F-3).
+        // Any negative epoch means unknown (F-3).
         let epoch = |epoch: i32| (0 <= epoch).then_some(LeaderEpoch(epoch));
         let requested = PartitionFetchParams {
             offset: Offset(partition.fetch_offset),
@@ -210,8 +211,8 @@ fn requested_partitions(version: i16, topics: &[FetchTopic]) -> Vec<(PartitionKe
         let named = topic_key(version, &topic.topic, topic.topic_id);
         for partition in &topic.partitions {
             let (key, params) = convert(&named, partition);
-            // A partition named twice is read once, in its first place, as it was named last: a small request must not
-            // have the same records read, and sent, ten thousand times.
+            // A repeated partition is read once, at its first position and with its last parameters, so that a small
+            // request cannot read and send the same records ten thousand times.
             match indexes.entry(key.clone()) {
                 Entry::Occupied(index) => requested[*index.get()].1 = params,
                 Entry::Vacant(index) => {
@@ -281,7 +282,7 @@ async fn complete_fetch(
         .filter(|(_, listing)| *listing == ResponseInclusion::Included)
         .map(|(((key, _), read), _)| (key, read))
         .collect();
-    // What is not there stands behind what was read (F-2).
+    // Unknown partitions come after those that were read (F-2).
     listed.sort_by_key(|(_, read)| {
         read.as_ref()
             .is_err_and(|failure| failure.resolved == Resolved::No)
@@ -293,7 +294,7 @@ async fn complete_fetch(
     fetch_response::encode_response(&ctx, &header, fetch_ctx.session(), listed.into_iter(), requester)
 }
 
-/// Counts what a partition gave.
+/// Records the traffic metrics of one partition read.
 fn record_traffic(reader: FetchClient, read: &Result<PartitionRead, PartitionFetchError>) {
     match (read, reader) {
         (Ok(read), FetchClient::Follower { .. }) => read.handle.traffic.replicated_out(read.size() as u64),
@@ -309,14 +310,14 @@ fn record_traffic(reader: FetchClient, read: &Result<PartitionRead, PartitionFet
     }
 }
 
-/// Whether a follower's fetch is reported to the lane: once a request.
+/// Distinguishes the first read of a request, which alone reports a follower's fetch to the lane.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ReadPass {
     First,
     Retry,
 }
 
-/// Reads all partitions in order; says whether the answer is due (F-11, F-12).
+/// Reads all partitions in order. Also returns true if the response should be sent now (F-11, F-12).
 fn read_all(
     ctx: &RequestContext,
     fetch_ctx: &FetchContext,
@@ -363,7 +364,7 @@ fn read_all(
     (reads, is_complete)
 }
 
-/// Waits until enough is there, something must be told, or the time is over (F-13).
+/// Waits until there is enough data, a result needs an immediate response, or `max_wait` expires (F-13).
 async fn wait_for_data(
     ctx: &RequestContext,
     fetch_ctx: &FetchContext,
@@ -393,7 +394,7 @@ async fn wait_for_data(
             () = delayed.notify.notified() => {}
             () = &mut deadline => return read_all(ctx, fetch_ctx, params, Duration::ZERO, ReadPass::Retry).0,
         }
-        // Whatever happens from here on leaves a permit.
+        // Any event from here on stores a permit, so no wakeup is lost.
         let (reads, is_complete) = read_all(ctx, fetch_ctx, params, max_wait, ReadPass::Retry);
         if is_complete {
             return reads;
@@ -401,7 +402,7 @@ async fn wait_for_data(
     }
 }
 
-/// A fetch registered at its partitions, taken out when it is dropped.
+/// A fetch registered with its partitions. Dropping it unregisters it.
 struct DelayedFetch {
     notify: Arc<Notify>,
     partitions: Vec<(Arc<PartitionHandle>, WakeCounts)>,
@@ -409,7 +410,7 @@ struct DelayedFetch {
 }
 
 impl DelayedFetch {
-    /// Where it has read; with a failure among them it would not wait.
+    /// Registers with the partitions that were read. A fetch with a failed read never waits.
     fn register(
         ctx: &RequestContext,
         reads: Vec<Result<PartitionRead, PartitionFetchError>>,
@@ -430,7 +431,7 @@ impl DelayedFetch {
         delayed
     }
 
-    /// It is woken whenever this bound of a partition moves.
+    /// Wakes the fetch whenever this bound advances in one of its partitions.
     fn watch(&self, bound: FetchIsolation) {
         for (handle, wake_counts) in &self.partitions {
             handle.delayed_fetches.register(bound, &self.notify, *wake_counts);

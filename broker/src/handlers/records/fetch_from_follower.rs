@@ -1,6 +1,6 @@
-//! What a fetch does more where `replica.selector.class` chooses by rack (F-44 to F-46).
+//! Fetch from follower, when `replica.selector.class` selects by rack (F-44 to F-46).
 //!
-//! Must not: choose; [`broker_core::fetch::ReplicaSelector`] does.
+//! Must not: select the replica; [`broker_core::fetch::ReplicaSelector`] does.
 
 use broker_core::fetch::FetchClient;
 use broker_core::leader_hint;
@@ -11,18 +11,18 @@ use crate::convert;
 use crate::handlers::context::RequestContext;
 use crate::storage::partition_handle::PartitionHandle;
 
-/// What a request has to do with racks.
+/// A request's role in rack-aware replica selection.
 pub(super) enum RackRole {
-    /// Nothing: no selector is configured, or the consumer names no rack.
+    /// No selector is configured, or the consumer has no rack.
     Disabled,
-    /// A consumer in this rack, which may be sent elsewhere.
+    /// A consumer in this rack, which may be redirected to a follower.
     Consumer(String),
-    /// A follower, to which consumers may be sent.
+    /// A follower to which consumers may be redirected.
     Follower(BrokerId),
 }
 
 impl RackRole {
-    /// Of a request that names this rack.
+    /// Returns the role of a request with this rack ID.
     pub fn for_request(ctx: &RequestContext, reader: FetchClient, rack: &str) -> RackRole {
         match reader {
             _ if ctx.node.settings.replica_selector != ReplicaSelector::RackAware => RackRole::Disabled,
@@ -32,7 +32,7 @@ impl RackRole {
         }
     }
 
-    /// The replica at which this reader is to read instead.
+    /// Returns the replica that this consumer should fetch from instead, if any.
     pub fn preferred_read_replica(
         &self,
         ctx: &RequestContext,
@@ -42,7 +42,7 @@ impl RackRole {
         let RackRole::Consumer(rack) = self else {
             return None;
         };
-        // A client knows only those brokers that have the listener by which it came.
+        // A client only knows the brokers that have its listener.
         let is_in_rack = |broker| {
             leader_hint::leader_endpoint(&ctx.image, broker, &ctx.listener)
                 .is_some_and(|(_, broker_rack)| broker_rack == Some(rack))

@@ -1,4 +1,4 @@
-//! Reads one partition of a fetch: the checks in Kafka's order, then a slice of its log (F-2 to F-9, F-22).
+//! Reads one partition of a fetch: runs the checks in Kafka's order, then takes a slice of the log (F-2 to F-9, F-22).
 //!
 //! Must not: wait, or touch the records.
 
@@ -25,20 +25,20 @@ use crate::storage::delayed_fetch::WakeCounts;
 use crate::storage::event::Event;
 use crate::storage::partition_handle::{PartitionHandle, PartitionUnavailable};
 
-/// Who reads, and how.
+/// The parameters that apply to all partitions of a fetch.
 pub(super) struct FetchParams {
     pub reader: FetchClient,
     pub rack_role: RackRole,
     pub session: Option<SessionId>,
     pub sizes: FetchLimits,
-    /// A limit of the request, or its isolation, is one that no request has.
+    /// Set if the request has an invalid size limit or isolation level.
     pub param_error: Option<ErrorCode>,
-    /// Topics that the client may not read; mostly none.
+    /// Topics that the client may not read; usually empty.
     pub unauthorized_topics: BTreeSet<TopicKey>,
 }
 
-/// The topics that a client wants and may not read. Asked once for a request, however often it reads while it waits. Whether
-/// there is a topic of an id is no secret, whether there is one of a name is.
+/// Returns the requested topics that the client may not read. Called once per request, however often it rereads while
+/// waiting. The existence of a topic ID is not secret, but that of a topic name is.
 pub(super) fn unauthorized_topics(
     ctx: &RequestContext,
     reader: ReaderKind,
@@ -65,63 +65,58 @@ pub(super) fn unauthorized_topics(
     unauthorized
 }
 
-/// What one partition gives.
+/// The result of reading one partition.
 #[doc(alias = "LogReadResult")]
 pub struct PartitionRead {
-    /// Where it was read.
     pub handle: Arc<PartitionHandle>,
-    /// What had happened there before.
+    /// The partition's wake counts before the read.
     pub wake_counts: WakeCounts,
-    /// Under which leadership.
     pub leader_epoch: LeaderEpoch,
-    /// The watermark before the read.
+    /// The high watermark before the read.
     pub high_watermark: HighWatermark,
     /// The last stable offset before the read.
     pub last_stable: Offset,
-    /// First readable offset.
     pub log_start: LogStart,
-    /// The log end before the read.
+    /// The log end offset before the read.
     pub log_end: LogEnd,
     /// The records, if there are any for this reader.
     pub slice: Option<FileSlice>,
-    /// Where the reader's history leaves ours.
+    /// The epoch and offset at which the fetcher's log diverges from this one.
     pub diverging: Option<EpochEndOffset>,
-    /// Where the reader is to read instead (F-45).
+    /// The replica that the consumer should fetch from instead (F-45).
     pub preferred_read_replica: Option<BrokerId>,
-    /// Transactions whose records a read-committed reader skips.
+    /// The aborted transactions that a `read_committed` consumer must skip.
     pub aborted: Option<Vec<AbortedTransaction>>,
 }
 
 impl PartitionRead {
-    /// Bytes of records.
+    /// Returns the size of the records in bytes.
     pub fn size(&self) -> usize {
         self.slice.as_ref().map_or(0, |slice| slice.size_bytes as usize)
     }
 }
 
-/// Why a partition gives nothing.
+/// The error for one partition of a fetch.
 pub struct PartitionFetchError {
-    /// Told to the client.
     pub code: ErrorCode,
-    /// Who leads, where that helps (F-6).
+    /// The current leader, for errors where it helps the client (F-6).
     pub hint: Option<LeaderHint>,
-    /// Whether the list of aborted transactions is null or empty: clients see both (F-9).
+    /// Determines whether the aborted transactions list is null or empty, which clients can distinguish (F-9).
     pub resolved: Resolved,
-    /// The log that could not be read, where that is why.
+    /// The partition, if reading its log failed.
     pub failed_log: Option<Arc<PartitionHandle>>,
 }
 
-/// Whether the partition was found at all.
+/// States whether the partition exists in the metadata.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resolved {
-    /// It was, and reading failed.
+    /// The partition was found, but the read failed.
     Yes,
-    /// It was not.
     No,
 }
 
 impl PartitionFetchError {
-    /// A failure of reading that says nothing but its code.
+    /// Creates a read error with only a code.
     pub fn new(code: ErrorCode) -> PartitionFetchError {
         PartitionFetchError {
             code,
@@ -172,7 +167,8 @@ fn resolve_topic<'a>(ctx: &'a RequestContext, key: &TopicKey) -> Result<&'a Arc<
     }
 }
 
-/// What has the name now under which a session knew a topic that is gone (F-21). Its id is another, so nothing is read there.
+/// Returns the topic that now has the name of a deleted topic in the session (F-21). Its ID differs, so nothing is read
+/// from it.
 fn recreated_topic<'a>(
     ctx: &'a RequestContext,
     params: &FetchParams,
@@ -190,7 +186,7 @@ fn recreated_topic<'a>(
 /// Reads one partition.
 ///
 /// # Errors
-/// The first check that fails.
+/// The error of the first check that fails.
 pub fn read(
     ctx: &RequestContext,
     params: &FetchParams,
@@ -262,7 +258,7 @@ pub fn read(
     Ok(read)
 }
 
-/// The replica here (F-2).
+/// Finds the local replica (F-2).
 fn find_partition(
     ctx: &RequestContext,
     params: &FetchParams,
@@ -295,7 +291,7 @@ fn find_partition(
     Ok(handle)
 }
 
-/// How far this reader may see, and under which leadership (F-3 to F-7).
+/// Validates the fetch and returns its read bound and the leader epoch (F-3 to F-7).
 fn check_access(
     handle: &PartitionHandle,
     params: &FetchParams,
@@ -314,7 +310,7 @@ fn check_access(
     Ok((bound, snapshot.view.leader_epoch))
 }
 
-/// What is said of a partition whatever comes of the read. The watermark is older than the records, never newer (F-9).
+/// Returns a result with offsets but no records. The high watermark is read before the records, never after (F-9).
 fn empty_read(
     handle: &Arc<PartitionHandle>,
     wake_counts: WakeCounts,
@@ -349,7 +345,7 @@ fn aborted_transactions(
     found.map_err(|fault| PartitionFetchError::new(errors::code_for_fault(&fault)))
 }
 
-/// Where an epoch ended in this log (L-51).
+/// Returns the end offset of a leader epoch in this log (L-51).
 pub fn epoch_end(handle: &PartitionHandle, epoch: LeaderEpoch) -> Option<EpochEndOffset> {
     match handle.log.end_offset_for_epoch(epoch) {
         partition_log::EpochEnd::Undefined => None,
@@ -357,7 +353,7 @@ pub fn epoch_end(handle: &PartitionHandle, epoch: LeaderEpoch) -> Option<EpochEn
     }
 }
 
-/// Tells the lane that a follower fetched (F-29).
+/// Notifies the lane of a follower's fetch (F-29).
 pub(super) fn report_follower_fetch(
     ctx: &RequestContext,
     params: &FetchParams,

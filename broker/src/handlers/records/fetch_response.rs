@@ -1,6 +1,6 @@
-//! Puts the answer of a fetch together: numbers around slices of files.
+//! Assembles a Fetch response from metadata fields and file slices.
 //!
-//! Must not: read.
+//! Must not: read from a log.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,10 +25,10 @@ use crate::handlers::response::{HandlerResult, throttle_time_ms};
 use crate::metrics::Requester;
 use crate::net::response::{FileSlice, Response};
 
-/// First version whose clients take leader hints.
+/// First version with leader hints.
 const LEADER_HINTS_MIN_VERSION: i16 = 16;
 
-/// What the session must know of an answer.
+/// Summarizes a partition's result for the fetch session.
 pub fn session_summary(read: &Result<PartitionRead, PartitionFetchError>) -> PartitionReadResult {
     match read {
         Err(_) => PartitionReadResult::Failed,
@@ -49,7 +49,7 @@ pub fn session_summary(read: &Result<PartitionRead, PartitionFetchError>) -> Par
     }
 }
 
-/// The whole answer.
+/// Encodes the whole response and charges it to the fetch quota.
 pub fn encode_response<'a>(
     ctx: &RequestContext,
     header: &RequestHeader,
@@ -85,7 +85,7 @@ pub fn encode_response<'a>(
     }
 }
 
-/// The message, and the slices that its slots stand for.
+/// Builds the response message and the file slices for its slots.
 pub fn build_response<'a>(
     ctx: &RequestContext,
     session: Option<SessionId>,

@@ -1,4 +1,5 @@
-//! A follower's fetch under this leader's throttle: what is beyond it gives no records, and ends no wait (F-16).
+//! Applies the leader's replication throttle to a follower's fetch. A partition over the quota returns no records and
+//! does not end the wait (F-16).
 
 use broker_core::fetch::FetchClient;
 use ids::{BrokerId, Offset};
@@ -6,16 +7,16 @@ use ids::{BrokerId, Offset};
 use super::fetch_read::PartitionRead;
 use crate::handlers::context::RequestContext;
 
-/// One pass over the partitions of a request.
+/// The throttle state for one pass over a request's partitions.
 pub(super) struct FollowerThrottle<'a> {
     ctx: &'a RequestContext,
     follower: BrokerId,
-    /// Throttled bytes that the answer holds so far.
+    /// The throttled bytes in the response so far.
     pending_bytes: u64,
 }
 
 impl<'a> FollowerThrottle<'a> {
-    /// Nothing for a consumer, and where no throttle is set.
+    /// Returns `None` for a consumer or if no throttle is set.
     pub fn for_reader(ctx: &'a RequestContext, reader: FetchClient) -> Option<Self> {
         let FetchClient::Follower { id: follower, .. } = reader else {
             return None;
@@ -28,11 +29,11 @@ impl<'a> FollowerThrottle<'a> {
         })
     }
 
-    /// Takes the records out of what was read from there, if they are too many.
+    /// Drops the records of `read` if they would exceed the quota.
     pub fn maybe_throttle(&mut self, read: &mut PartitionRead, from: Offset) {
         let (node, replica) = (&self.ctx.node, (read.handle.id, self.follower));
         let throttle = node.leader_throttle.lock();
-        // Not the image of the request: the follower may have joined while it waited.
+        // Use the latest image: the follower may have joined the ISR while the fetch waited.
         if throttle.is_throttled(&node.published.load().image, replica) {
             read.slice
                 .take_if(|_| throttle.is_quota_exceeded(replica, from, self.pending_bytes, node.now()));
@@ -40,7 +41,7 @@ impl<'a> FollowerThrottle<'a> {
         }
     }
 
-    /// This goes out.
+    /// Charges the records that are sent to the throttle.
     pub fn record(&self, read: &PartitionRead) {
         let (node, replica) = (&self.ctx.node, (read.handle.id, self.follower));
         let mut throttle = node.leader_throttle.lock();

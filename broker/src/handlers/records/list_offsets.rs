@@ -1,6 +1,6 @@
-//! ListOffsets: ends, starts and times of a log (L-47 to L-50).
+//! ListOffsets: the latest offset, the earliest offset, or an offset by timestamp (L-47 to L-50).
 //!
-//! Must not: read records on a network worker; lookups by time go to a thread that may wait for the disk.
+//! Must not: read records on a network thread; timestamp lookups run on a blocking thread.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ use crate::handlers::partitions;
 use crate::storage::partition_handle::{PartitionHandle, ReplicaSnapshot};
 
 const CONSUMER_REPLICA_ID: i32 = -1;
-/// Tools may ask a follower.
+/// The replica ID that lets tools query a follower.
 const DEBUGGING_REPLICA_ID: i32 = -2;
 
 const LATEST: i64 = -1;
@@ -34,7 +34,7 @@ const EARLIEST_PENDING_UPLOAD: i64 = -6;
 /// First version that knows OFFSET_NOT_AVAILABLE.
 const OFFSET_NOT_AVAILABLE_MIN_VERSION: i16 = 5;
 
-/// What is asked of one partition.
+/// The query for one partition.
 #[derive(Clone, Copy)]
 struct OffsetQuery {
     replica: i32,
@@ -49,7 +49,7 @@ enum IsReadCommitted {
     No,
 }
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: ListOffsetsRequest) -> ListOffsetsResponse {
     let needs_lookup =
         |partition: &ListOffsetsPartition| 0 <= partition.timestamp || partition.timestamp == MAX_TIMESTAMP;
@@ -84,7 +84,7 @@ fn list_offsets(ctx: &RequestContext, request: &ListOffsetsRequest) -> ListOffse
     }
     let mut reported_duplicates = BTreeSet::new();
     let is_authorized = |name: &str| {
-        // Whoever may ask as a replica may ask for every topic.
+        // A client authorized as a replica may query every topic.
         0 <= request.replica_id || ctx.authorize(Operation::Describe, ResourceType::Topic, name)
     };
     let topics = request
@@ -97,7 +97,7 @@ fn list_offsets(ctx: &RequestContext, request: &ListOffsetsRequest) -> ListOffse
             let partitions = topic.partitions.iter().filter_map(|partition| {
                 let key = (topic.name.as_str(), partition.partition_index);
                 if 1 < counts[&key] {
-                    // Once for each partition that stands there twice (L-47).
+                    // One error for each repeated partition (L-47).
                     return reported_duplicates
                         .insert(key)
                         .then(|| error_result(partition.partition_index, ErrorCode::INVALID_REQUEST));
@@ -168,7 +168,8 @@ fn find(
     lookup_offset(&handle, &snapshot, query)
 }
 
-/// The epoch, then who may answer (F-3, L-50). −1 is no claim; anything else below 0 is an epoch that is over.
+/// Checks the leader epoch, then whether this replica may respond (F-3, L-50). Epoch −1 skips the check; any other
+/// negative epoch is stale.
 fn check_leader(snapshot: &ReplicaSnapshot, provided: i32, query: OffsetQuery) -> Result<(), ErrorCode> {
     if snapshot.view.serving == ServingState::Offline {
         return Err(ErrorCode::KAFKA_STORAGE_ERROR);
@@ -197,7 +198,7 @@ fn lookup_offset(
         (CONSUMER_REPLICA_ID, IsReadCommitted::No) => bounds.high_watermark,
         _ => bounds.log_end,
     };
-    // Until the watermark has reached the leadership's start, nobody knows where the committed log ends (L-49).
+    // The committed end is unknown until the high watermark reaches the epoch's start offset (L-49).
     let hwm_lagging = match snapshot.view.serving {
         ServingState::Leader { epoch_start, .. } => {
             query.replica == CONSUMER_REPLICA_ID && bounds.high_watermark < epoch_start.0
@@ -256,7 +257,7 @@ fn timestamp_result(
     }
 }
 
-/// The epoch of the first record, if the history reaches that far.
+/// Returns the epoch of the first record, if the leader epoch cache covers it.
 fn epoch_at_start(handle: &PartitionHandle, log_start: Offset) -> Option<i32> {
     handle
         .log

@@ -1,4 +1,4 @@
-//! What is written to partitions, and read from them.
+//! APIs that write to and read from partitions.
 
 pub mod delete_records;
 pub mod fetch;

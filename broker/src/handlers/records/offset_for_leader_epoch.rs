@@ -1,6 +1,6 @@
-//! OffsetForLeaderEpoch: where a leadership ended in this log (L-51, L-53).
+//! OffsetForLeaderEpoch: the end offset of a leader epoch in this log (L-51, L-53).
 //!
-//! Must not: answer for a log that this broker does not lead.
+//! Must not: respond for a log that this broker does not lead.
 
 use broker_core::fetch::{self, LeaderHint};
 use broker_core::replica::ServingState;
@@ -17,7 +17,7 @@ use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::partitions;
 
-/// Answers the request; a partition that stands there twice is answered twice.
+/// Handles the request. A partition listed twice gets two results.
 pub fn handle(ctx: &RequestContext, request: &OffsetForLeaderEpochRequest) -> OffsetForLeaderEpochResponse {
     let is_cluster_authorized = ctx.authorize_cluster_quietly(Operation::ClusterAction);
     let topics = request
@@ -79,7 +79,7 @@ fn find(
     if !matches!(snapshot.view.serving, ServingState::Leader { .. }) {
         return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
     }
-    // −1 is no epoch, and has no end; what is below counts as older than all (L-51).
+    // −1 means no epoch and has no end offset; lower values are older than all epochs (L-51).
     let requested = (partition.leader_epoch != -1).then_some(LeaderEpoch(partition.leader_epoch));
     let end = requested.and_then(|epoch| epoch_end(&handle, epoch));
     Ok(EpochEndOffset {

@@ -1,7 +1,7 @@
-//! Produce: what can be refused before a log is asked is refused here, in Kafka's order; the rest is the
-//! lanes'. The answer names the leader where the client asked the wrong broker (KIP-951).
+//! Produce: runs the checks that need no log, in Kafka's order; the lanes do the rest. If
+//! the client sent to the wrong broker, the response names the leader (KIP-951).
 //!
-//! Must not: copy records, or look into them beyond their header.
+//! Must not: copy records, or parse more than the batch header.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,33 +41,33 @@ const ZSTD_MIN_VERSION: i16 = 7;
 /// First version that carries leader hints.
 const LEADER_HINTS_MIN_VERSION: i16 = 10;
 
-/// One partition of the answer.
+/// The status of one partition of the request.
 enum PartitionStatus {
-    /// Refused before its log was asked.
+    /// Rejected before it reached the log.
     Rejected(ProduceError, Option<(Option<BrokerId>, LeaderEpoch)>),
-    /// At work under this place of the ticket.
+    /// In flight, at this index of the [`DelayedProduce`].
     InFlight(usize),
 }
 
-/// The partitions of a topic, each with its number and the header of its batch.
+/// A topic's partitions, each with its index, status and batch header.
 type PartitionStatuses = Vec<(i32, PartitionStatus, Option<BatchHeader>)>;
 
-/// What becomes of a request.
+/// A validated Produce request.
 struct ValidatedProduce {
-    /// By topic, then partition, in the order in which they were first named; each partition once (F-42).
+    /// By topic, then partition, in order of first appearance. Each partition appears once (F-42).
     topics: Vec<(TopicProduceData, PartitionStatuses)>,
     delayed_produce: Arc<DelayedProduce>,
-    /// Nothing where the request has a number that means none.
+    /// `None` if the request's `acks` value is invalid.
     acks: Option<Acks>,
-    /// How long it waits for replicas.
+    /// The maximum wait for replication.
     timeout: Duration,
-    /// The places of the ticket that are not appended for their transaction's sake.
+    /// Errors, by `delayed_produce` index, of batches that failed transaction verification.
     verification_errors: BTreeMap<usize, ErrorCode>,
-    /// When its batches went to their lanes.
+    /// The time at which the batches were sent to their lanes.
     dispatched_at: Moment,
 }
 
-/// Starts a request: its batches are in their logs, or on their way to their lanes, when this returns.
+/// Starts handling a Produce request. On return its batches are appended or queued for their lanes.
 pub fn start(ctx: RequestContext, header: RequestHeader, request: ProduceRequest) -> HandlerState {
     let is_transactional = is_transactional(&request);
     if is_transactional && !authorize_transactional(&ctx, &request) {
@@ -98,8 +98,8 @@ pub fn start(ctx: RequestContext, header: RequestHeader, request: ProduceRequest
     HandlerState::InFlight(smallvec![appended, ended])
 }
 
-/// Starts a request that has to wait before it appends: for the news of a move, or for its transaction's coordinator. Nothing
-/// behind it on its connection is started meanwhile.
+/// Starts a request that must wait before it appends, either for metadata that makes this broker the leader or for
+/// transaction verification. Later requests on the connection do not start meanwhile.
 fn start_deferred(
     mut ctx: RequestContext,
     header: RequestHeader,
@@ -121,7 +121,7 @@ fn start_deferred(
         let id = request.transactional_id.as_deref().unwrap_or_default();
         let guards = produce_verification::verify_batches(&ctx, id, &batches).await;
         dispatch(&ctx, &mut validated, batches, guards.into_iter());
-        // The connection may have ended.
+        // The connection may have closed.
         let _ = dispatched.send(Arc::clone(&validated.delayed_produce));
         HandlerStep::Completed(finish(ctx, header, validated).await)
     };
@@ -131,8 +131,7 @@ fn start_deferred(
     ])
 }
 
-/// Until when the request waits for the news of a move to this broker, if it is for a partition that could have moved
-/// here.
+/// Returns the time until which to hold a request for a partition whose leadership may be moving to this broker.
 fn hold_deadline(ctx: &RequestContext, request: &ProduceRequest, arrived: Moment) -> Option<Moment> {
     let now = ctx.node.now();
     let ids = request.topic_data.iter().flat_map(|topic| {
@@ -159,7 +158,7 @@ fn hold_deadline(ctx: &RequestContext, request: &ProduceRequest, arrived: Moment
     .max()
 }
 
-/// Waits for newer images until the request need not be held any longer.
+/// Waits for newer images until the request no longer needs to be held.
 async fn wait_for_leadership(
     mut ctx: RequestContext,
     request: &ProduceRequest,
@@ -179,7 +178,7 @@ async fn wait_for_leadership(
     ctx
 }
 
-/// Sends every batch that may be appended to its lane, each with the next guard.
+/// Sends each verified batch to its lane, with its verification guard.
 fn dispatch(
     ctx: &RequestContext,
     validated: &mut ValidatedProduce,
@@ -209,14 +208,14 @@ fn dispatch(
         }
     }
     if validated.delayed_produce.is_appended() {
-        // No batch stood in a queue: all of this time was the appending.
+        // No batch was queued, so all of this time was spent appending.
         validated
             .delayed_produce
             .add_write_time(ctx.node.clock.now().since(validated.dispatched_at));
     }
 }
 
-/// The topic that a request names.
+/// Looks up a requested topic by ID or name, depending on the version.
 fn resolve_topic<'a>(ctx: &'a RequestContext, topic: &TopicProduceData) -> Option<&'a Arc<Topic>> {
     if TOPIC_IDS_MIN_VERSION <= ctx.version.0 {
         ctx.image.topics.get(&ids::TopicId(topic.topic_id))
@@ -234,13 +233,13 @@ fn is_transactional(request: &ProduceRequest) -> bool {
         .any(|bytes| BatchHeader::parse(bytes).is_ok_and(|batch| batch.attributes.is_transactional()))
 }
 
-/// a transactional batch needs a transactional id, and the right to write with it.
+/// a transactional batch needs a transactional ID and Write permission on it.
 fn authorize_transactional(ctx: &RequestContext, request: &ProduceRequest) -> bool {
     let id = request.transactional_id.as_deref();
     id.is_some_and(|id| ctx.authorize(Operation::Write, ResourceType::TransactionalId, id))
 }
 
-/// Whether the client may write to the topic. Of one that has an id and is not known there is nothing to ask.
+/// Returns true if the client may write to the topic. An unknown topic ID has no name to authorize, so it passes.
 fn authorize_write(ctx: &RequestContext, topic: &TopicProduceData) -> bool {
     let name = match resolve_topic(ctx, topic) {
         Some(found) => &found.name,
@@ -256,10 +255,10 @@ fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (Valid
     let acks = parse_acks(request.acks);
     let mut batches: PendingBatches = Vec::new();
     let mut topics: Vec<(TopicProduceData, PartitionStatuses)> = Vec::new();
-    // A request may name thousands: looking each up among those before it would take minutes.
+    // Indexes, because a linear search over thousands of entries would take minutes.
     let mut found: BTreeMap<(&str, ids::Uuid), usize> = BTreeMap::new();
     let mut named: BTreeMap<(usize, i32), usize> = BTreeMap::new();
-    // Of each of `topics`.
+    // Parallel to `topics`.
     let mut is_authorized: SmallVec<[bool; 8]> = SmallVec::new();
     for topic in &request.topic_data {
         let topic_index = *found.entry((&topic.name, topic.topic_id)).or_insert_with(|| {
@@ -282,7 +281,7 @@ fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (Valid
                 )),
             };
             let part = match checked {
-                // A partition named twice: the last one counts (F-42).
+                // For a repeated partition, the last entry applies (F-42).
                 Ok((id, batch)) => match before.map(|before| &parts[before].1) {
                     Some(PartitionStatus::InFlight(slot)) => {
                         batches[*slot] = (id, batch);
@@ -331,7 +330,7 @@ fn parse_acks(acks: i16) -> Option<Acks> {
 
 type PartitionRejection = (ProduceError, Option<(Option<BrokerId>, LeaderEpoch)>);
 
-/// for one partition. Gives the one batch that is to be appended.
+/// Checks for one partition and returns its single batch.
 fn validate_partition(
     ctx: &RequestContext,
     topic: &TopicProduceData,
@@ -387,7 +386,7 @@ async fn finish(ctx: RequestContext, header: RequestHeader, validated: Validated
     build_response(&ctx, &header, validated)
 }
 
-/// Once everything is decided.
+/// Builds the response after every partition has completed.
 fn build_response(
     ctx: &RequestContext,
     header: &RequestHeader,
@@ -404,7 +403,7 @@ fn build_response(
     let responses: Vec<TopicProduceResponse> = validated
         .topics
         .into_iter()
-        // A topic without partitions has no answer (F-42).
+        // A topic without partitions is omitted (F-42).
         .filter(|(_, parts)| !parts.is_empty())
         .map(|(topic, parts)| TopicProduceResponse {
             name: topic.name,
@@ -510,7 +509,7 @@ fn to_result(
             hints,
             None,
         ),
-        // Nothing is taken from a ticket before everything in it is decided.
+        // Not expected: results are only taken after every partition has completed.
         Some(AppendState::Queued | AppendState::Waiting { .. }) => error_result(
             index,
             ProduceError::without_log_start(errors::TIMED_OUT),
@@ -548,7 +547,7 @@ fn error_result(
     }
 }
 
-/// Who leads, told with errors (KIP-951).
+/// Collects the leader hints for error responses (KIP-951).
 struct LeaderHints<'a> {
     ctx: &'a RequestContext,
     leaders: BTreeSet<BrokerId>,
@@ -575,7 +574,7 @@ impl<'a> LeaderHints<'a> {
 
     fn endpoints(&self) -> Vec<NodeEndpoint> {
         let endpoint = |leader: &BrokerId| {
-            // The newest image, not the request's: what the client is to learn is where the leader is now.
+            // Use the latest image, not the request's: the client needs the leader's current address.
             let published = self.ctx.node.published.load();
             let (endpoint, rack) =
                 leader_hint::leader_endpoint(&published.image, *leader, &self.ctx.listener)?;

@@ -1,4 +1,5 @@
-//! Produce in a transaction: one producer for the whole request, and a guard for each of its batches.
+//! Transactional Produce: requires a single producer for the whole request and a verification guard for each
+//! batch.
 //!
 //! Must not: append.
 
@@ -14,10 +15,10 @@ use crate::transactions::verify::{self, TxnWriter};
 
 /// First version that knows TRANSACTION_ABORTABLE.
 const TXN_ABORTABLE_MIN_VERSION: i16 = 11;
-/// First version for which partitions are added here (T-32).
+/// First version for which the broker adds partitions to the transaction (T-32).
 const TXN_V2_MIN_VERSION: i16 = 12;
 
-/// For each batch what it is appended with, or why it is not.
+/// Returns each batch's verification guard, or the error that rejects it.
 pub async fn verify_batches(
     ctx: &RequestContext,
     id: &str,
@@ -61,7 +62,7 @@ pub async fn verify_batches(
         &partitions,
     )
     .await;
-    // Every producer sends a batch again that was refused so.
+    // Every producer retries a batch on this error.
     let retriable = ErrorCode::NOT_ENOUGH_REPLICAS;
     for (index, guard) in indexes.into_iter().zip(verified) {
         guards[index] = guard.map_err(|code| {

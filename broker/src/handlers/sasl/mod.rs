@@ -1,6 +1,7 @@
-//! The requests of a login as those see them who are in, or need not log in: they come out of turn, and are refused (S-5).
+//! SASL requests from clients that are already authenticated or need no authentication. They are out of sequence and
+//! are rejected (S-5).
 //!
-//! Logging in itself is no matter of handlers: it comes before them, in [`crate::clients`].
+//! Authentication itself happens before the handlers, in [`crate::connections`].
 
 pub mod sasl_authenticate;
 pub mod sasl_handshake;

@@ -1,13 +1,13 @@
-//! SaslAuthenticate where nobody logs in: no SaslHandshake that was taken came before it (S-5).
+//! SaslAuthenticate outside an exchange, without a preceding accepted SaslHandshake (S-5).
 //!
-//! Must not: log anybody in.
+//! Must not: authenticate a client.
 
 use wire::ErrorCode;
 use wire::messages::{SaslAuthenticateRequest, SaslAuthenticateResponse};
 
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Refuses it; the connection goes on.
+/// Rejects the request and keeps the connection open.
 pub fn handle(_: &RequestContext, _: &SaslAuthenticateRequest) -> SaslAuthenticateResponse {
     error_response(ErrorCode::ILLEGAL_SASL_STATE)
 }

@@ -1,13 +1,13 @@
-//! SaslHandshake where nobody logs in: the listener speaks no SASL, or the login does not end (S-5).
+//! SaslHandshake where no exchange can start: the listener has no SASL, or the session never expires (S-5).
 //!
-//! Must not: log anybody in.
+//! Must not: authenticate a client.
 
 use wire::ErrorCode;
 use wire::messages::{SaslHandshakeRequest, SaslHandshakeResponse};
 
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Refuses it; the connection goes on.
+/// Rejects the request and keeps the connection open.
 pub fn handle(_: &RequestContext, _: &SaslHandshakeRequest) -> SaslHandshakeResponse {
     error_response(ErrorCode::ILLEGAL_SASL_STATE)
 }

@@ -1,6 +1,6 @@
-//! What somebody is told who asks for something before he has logged in, where his client may show it to him.
+//! Error responses to requests sent before authentication, in a form that the client can show to its user.
 //!
-//! Must not: tell anything of the cluster.
+//! Must not: reveal anything about the cluster.
 
 use wire::messages::metadata::MetadataResponseTopic;
 use wire::messages::{
@@ -12,7 +12,7 @@ use crate::handlers::response::{HandlerResult, respond};
 
 const CODE: ErrorCode = ErrorCode::ILLEGAL_SASL_STATE;
 
-/// Refuses a request in its own shape, if it is one of those that clients begin with; everything else has no answer.
+/// Returns the API's own error response for the requests that clients start with. Other requests close the connection.
 pub fn reject_unauthenticated(header: &RequestHeader, body: Reader) -> HandlerResult {
     let version = header.api_version;
     if !header.api_key.versions().contains(&version) {
@@ -46,7 +46,7 @@ pub fn reject_unauthenticated(header: &RequestHeader, body: Reader) -> HandlerRe
     }
 }
 
-/// Says it of every topic that is named.
+/// Sets the error on every requested topic.
 fn reject_metadata(header: &RequestHeader, mut body: Reader) -> HandlerResult {
     let Ok(request) = MetadataRequest::decode(header.api_version, &mut body) else {
         return HandlerResult::Close;

@@ -1,6 +1,6 @@
 //! AlterClientQuotas: forwarded (R4.30 to R4.32).
 //!
-//! Must not: judge an entity or a limit; the controller does.
+//! Must not: validate an entity or quota; the controller does.
 
 use millrace_proto::v1;
 use wire::ErrorCode;
@@ -12,7 +12,7 @@ use wire::messages::alter_client_quotas::{
 use super::{ApiError, forward_and_wait, to_api_error};
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: AlterClientQuotasRequest) -> AlterClientQuotasResponse {
     let command = v1::AlterClientQuotasRequest {
         caller: Some(ctx.caller()),

@@ -1,6 +1,7 @@
-//! AlterUserScramCredentials: forwarded (R4.40, R4.41). Keys are made from the salted password here, and it goes no further.
+//! AlterUserScramCredentials: forwarded (R4.40, R4.41). The keys are derived here, so the salted password never leaves
+//! this broker.
 //!
-//! Must not: judge a credential; the controller does.
+//! Must not: validate a credential; the controller does.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +16,7 @@ use wire::messages::alter_user_scram_credentials::{
 use super::{ApiError, forward_and_wait, to_api_error};
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(
     ctx: RequestContext,
     request: AlterUserScramCredentialsRequest,
@@ -41,7 +42,7 @@ pub async fn handle(
     }
 }
 
-/// Without a password, or by a mechanism that does not exist, there are no keys: the controller refuses that.
+/// Derives the keys. They are empty for an empty password or unknown mechanism, which the controller rejects.
 fn to_upsertion(provided: &ScramCredentialUpsertion) -> v1::ScramUpsertion {
     let mechanism =
         ScramMechanism::from_number(provided.mechanism).filter(|_| !provided.salted_password.is_empty());
@@ -71,7 +72,7 @@ fn build_response(told: impl Iterator<Item = (ApiError, String)>) -> AlterUserSc
     }
 }
 
-/// Every user once, however often he is in the request.
+/// Returns one result per distinct user.
 fn error_response(
     request: &AlterUserScramCredentialsRequest,
     error: &ApiError,

@@ -1,6 +1,6 @@
 //! CreateAcls: forwarded (R4.50, R4.51).
 //!
-//! Must not: judge a rule; the controller does.
+//! Must not: validate an ACL; the controller does.
 
 use millrace_proto::v1;
 use wire::ErrorCode;
@@ -9,7 +9,7 @@ use wire::messages::create_acls::{AclCreation, AclCreationResult, CreateAclsRequ
 use super::{ApiError, UNKNOWN, forward_and_wait, to_api_error};
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Whether the request has a number that stands for no word at all.
+/// Returns true if any enum field has the value UNKNOWN.
 pub fn has_unknown_enum(request: &CreateAclsRequest) -> bool {
     request.creations.iter().any(|acl| {
         let numbers = [
@@ -22,7 +22,7 @@ pub fn has_unknown_enum(request: &CreateAclsRequest) -> bool {
     })
 }
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: CreateAclsRequest) -> CreateAclsResponse {
     let command = v1::CreateAclsRequest {
         caller: Some(ctx.caller()),
@@ -35,7 +35,7 @@ pub async fn handle(ctx: RequestContext, request: CreateAclsRequest) -> CreateAc
                 .iter()
                 .map(|result| to_api_error(result.refused.as_ref())),
         ),
-        // A rule about anything spoils the request; Kafka fails then, and has no words for it.
+        // An ACL with a filter value such as ANY fails the whole request; Kafka returns this code without a message.
         Err((ErrorCode::INVALID_REQUEST, _)) => {
             error_response(&request, &(ErrorCode::UNKNOWN_SERVER_ERROR, None))
         }
@@ -58,7 +58,7 @@ fn to_acl(provided: &AclCreation) -> v1::Acl {
 fn build_response(told: impl Iterator<Item = ApiError>) -> CreateAclsResponse {
     let results = told.map(|(error_code, error_message)| AclCreationResult {
         error_code,
-        // Of success an empty text, as in Kafka.
+        // As in Kafka, success has an empty message.
         error_message: error_message.or_else(|| (!error_code.is_error()).then(String::new)),
     });
     CreateAclsResponse {

@@ -1,4 +1,5 @@
-//! The APIs of delegation tokens, which are not offered: answered as Kafka does where it has no secret key for them (R4.60).
+//! The delegation token APIs, which are not supported. They respond as Kafka does when it has no token secret key
+//! (R4.60).
 
 use metadata::principal::Principal;
 use wire::ErrorCode;
@@ -11,15 +12,14 @@ use wire::messages::renew_delegation_token::{RenewDelegationTokenRequest, RenewD
 
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// No time, where there is no token.
 const NO_TIMESTAMP: i64 = -1;
 
-/// Refuses any of them.
+/// Rejects any delegation token request.
 pub fn handle<R: ErrorResponse>(ctx: &RequestContext, request: &R) -> R::Response
 where
     R::Response: Default,
 {
-    // Whoever did not say who he is could not have a token in Kafka either.
+    // Kafka also denies tokens to anonymous clients.
     let code = match ctx.peer.principal == Principal::anonymous() {
         true => ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED,
         false => ErrorCode::DELEGATION_TOKEN_AUTH_DISABLED,

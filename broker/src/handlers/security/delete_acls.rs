@@ -1,6 +1,6 @@
 //! DeleteAcls: forwarded (R4.50, R4.52).
 //!
-//! Must not: look for a rule; the controller does.
+//! Must not: match ACLs; the controller does.
 
 use millrace_proto::v1;
 use wire::ErrorCode;
@@ -11,7 +11,7 @@ use wire::messages::delete_acls::{
 use super::{ApiError, UNKNOWN, forward_and_wait, to_api_error};
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Whether the request has a number that stands for no word at all.
+/// Returns true if any enum field has the value UNKNOWN.
 pub fn has_unknown_enum(request: &DeleteAclsRequest) -> bool {
     request.filters.iter().any(|filter| {
         let numbers = [
@@ -24,7 +24,7 @@ pub fn has_unknown_enum(request: &DeleteAclsRequest) -> bool {
     })
 }
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: DeleteAclsRequest) -> DeleteAclsResponse {
     let command = v1::DeleteAclsRequest {
         caller: Some(ctx.caller()),
@@ -61,7 +61,7 @@ fn to_result(deleted: v1::DeletedAcls) -> DeleteAclsFilterResult {
 }
 
 fn to_matching_acl(acl: v1::Acl) -> DeleteAclsMatchingAcl {
-    // What a controller tells was a byte when it came there.
+    // These values were single bytes when the controller received them.
     let number = |number: i32| i8::try_from(number).unwrap_or(UNKNOWN);
     DeleteAclsMatchingAcl {
         resource_type: number(acl.resource_type),

@@ -1,4 +1,4 @@
-//! DescribeAcls: the rules that a filter finds in this broker's image (R4.50, R4.52, R4.54).
+//! DescribeAcls: the ACLs in this broker's metadata image that match a filter (R4.50, R4.52, R4.54).
 
 use metadata::security::{Acl, AclFilter, Operation};
 use wire::ErrorCode;
@@ -10,7 +10,7 @@ use super::{ApiError, UNKNOWN, check_cluster_access};
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Whether the request has a number that stands for no word at all.
+/// Returns true if any enum field has the value UNKNOWN.
 pub fn has_unknown_enum(request: &DescribeAclsRequest) -> bool {
     let numbers = [
         request.resource_type_filter,
@@ -21,7 +21,7 @@ pub fn has_unknown_enum(request: &DescribeAclsRequest) -> bool {
     numbers.contains(&UNKNOWN)
 }
 
-/// Answers the request, off the threads that serve sockets: a hundred thousand rules take their time.
+/// Handles the request on a blocking thread, because listing 100,000 ACLs is slow.
 pub async fn handle(ctx: RequestContext, request: DescribeAclsRequest) -> DescribeAclsResponse {
     let task = tokio::task::spawn_blocking(move || describe(&ctx, &request)).await;
     task.unwrap_or_else(|_| error_response((errors::HANDLER_PANICKED, None)))
@@ -48,7 +48,7 @@ fn describe(ctx: &RequestContext, request: &DescribeAclsRequest) -> DescribeAcls
         ..enums
     });
     let mut resources: Vec<DescribeAclsResource> = Vec::new();
-    // With a word that does not exist there is no rule.
+    // A filter with an invalid enum value matches no ACL.
     for acl in filter
         .iter()
         .flat_map(|filter| ctx.image.security.acls.matching(filter))

@@ -1,4 +1,4 @@
-//! DescribeClientQuotas: the quotas that a filter finds in this broker's image (R4.30, R4.42).
+//! DescribeClientQuotas: the quotas in this broker's metadata image that match a filter (R4.30, R4.42).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,22 +12,22 @@ use wire::messages::describe_client_quotas::{
 use super::{ApiError, check_cluster_access};
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Kafka's number for a part with a certain name.
+/// Kafka's match type for an exact name.
 const EXACT: i8 = 0;
-/// For the part of whoever has no quota of his own.
+/// The match type for the default entity.
 const DEFAULT: i8 = 1;
-/// For a part with any name.
+/// The match type for any name.
 const ANY: i8 = 2;
 
-/// What a part of an entity must be.
+/// The filter for one component of an entity.
 enum EntityMatch {
     Exact(EntityName),
     Any,
-    /// It names what cannot be there.
+    /// The name cannot match any entity.
     Never,
 }
 
-/// Answers the request.
+/// Handles the request.
 pub fn handle(ctx: &RequestContext, request: &DescribeClientQuotasRequest) -> DescribeClientQuotasResponse {
     if let Some(error) = check_cluster_access(ctx, Operation::DescribeConfigs) {
         return error_response(error);
@@ -92,7 +92,7 @@ fn parse_filter(
     }
 }
 
-/// Every part that is asked for must be there; strictly, no other may.
+/// Returns true if the entity has every filter component and, in strict mode, no others.
 fn matches_filter(entity: &QuotaEntity, filter: &BTreeMap<EntityKind, EntityMatch>, is_strict: bool) -> bool {
     EntityKind::ALL
         .into_iter()

@@ -1,4 +1,5 @@
-//! DescribeUserScramCredentials: who can log in by SCRAM, from this broker's image (R4.42). Keys and salts are never told.
+//! DescribeUserScramCredentials: the SCRAM users in this broker's metadata image (R4.42). Keys and salts are never
+//! returned.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use wire::messages::describe_user_scram_credentials::{
 use super::{ApiError, check_cluster_access};
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Answers the request.
+/// Handles the request.
 pub fn handle(
     ctx: &RequestContext,
     request: &DescribeUserScramCredentialsRequest,
@@ -23,7 +24,7 @@ pub fn handle(
     let stored = &ctx.image.security.scram;
     let requested = request.users.as_deref().unwrap_or_default();
     let results = match requested {
-        // Whoever names nobody means everybody.
+        // An empty list means all users.
         [] => stored
             .iter()
             .map(|(user, stored)| describe_entry(user, stored))

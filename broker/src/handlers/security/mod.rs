@@ -1,5 +1,7 @@
-//! Who may do what, and how much: rules, quotas and credentials. What is changed goes to the controller, what is asked is told from
-//! this broker's image. Must not decide on a change.
+//! Security APIs: ACLs, quotas and credentials. Changes are forwarded to the controller; queries use this broker's
+//! metadata image.
+//!
+//! Must not: decide on a change.
 
 pub mod alter_client_quotas;
 pub mod alter_user_scram_credentials;
@@ -18,15 +20,15 @@ use crate::controller_client::forwarding::ControllerRequest;
 use crate::errors;
 use crate::handlers::context::RequestContext;
 
-/// How long the answer waits for this broker's own image: none of these requests names a time.
+/// The maximum wait for this broker's metadata to show the change. These requests have no timeout.
 const METADATA_WAIT_TIMEOUT_MS: i32 = 10_000;
-/// Kafka's number for a word that nobody knows: it ends the connection.
+/// Kafka's UNKNOWN enum value. A request that contains it closes the connection.
 const UNKNOWN: i8 = 0;
 
-/// A code, and the words that go with it.
+/// An error code and its message.
 type ApiError = (ErrorCode, Option<String>);
 
-/// Has a command carried out, and waits until this broker shows what came of it.
+/// Forwards a command and waits until this broker's metadata shows the result.
 async fn forward_and_wait<C: ControllerRequest>(
     ctx: &RequestContext,
     command: C,
@@ -43,7 +45,7 @@ async fn forward_and_wait<C: ControllerRequest>(
     Ok(reply)
 }
 
-/// What a client is told of the outcome of one thing that he asked for.
+/// Converts the result of one item to an error code and message.
 fn to_api_error(rejected: Option<&Refusal>) -> ApiError {
     match rejected {
         None => (ErrorCode::NONE, None),
@@ -51,7 +53,7 @@ fn to_api_error(rejected: Option<&Refusal>) -> ApiError {
     }
 }
 
-/// Why a client may not see what the cluster holds, if he may not.
+/// Returns the error if the client may not perform `operation` on the cluster.
 fn check_cluster_access(ctx: &RequestContext, operation: Operation) -> Option<ApiError> {
     let error = || format!("the request requires {operation} permission on the cluster");
     (!ctx.authorize_cluster(operation)).then(|| (ErrorCode::CLUSTER_AUTHORIZATION_FAILED, Some(error())))

@@ -13,10 +13,10 @@ use crate::handlers::topic_names;
 
 type Outcome = (ErrorCode, Option<String>);
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: Request) -> Response {
     let assignments = request.topics.iter().flat_map(|topic| {
-        // It is copied for every partition, so it must not be of any length.
+        // The name is copied for every partition, so its length must be bounded.
         let name = if topic_names::is_valid(&topic.name) {
             &topic.name
         } else {
@@ -57,12 +57,12 @@ pub async fn handle(ctx: RequestContext, request: Request) -> Response {
 
 fn to_result(refusal: Option<v1::Refusal>) -> Outcome {
     let code = refusal.as_ref().map_or(ErrorCode::NONE, errors::code_for_refusal);
-    // Kafka has no words for these.
+    // Kafka returns no message for these.
     let is_plain = [ErrorCode::NO_REASSIGNMENT_IN_PROGRESS, errors::TIMED_OUT].contains(&code);
     (code, refusal.filter(|_| !is_plain).map(|refusal| refusal.message))
 }
 
-/// With outcomes in the order of the request.
+/// Builds the response from outcomes in request order.
 fn build_response(request: &Request, mut outcomes: impl Iterator<Item = Outcome>) -> Response {
     let partition = |(entry, (error_code, error_message)): (&ReassignablePartition, Outcome)| {
         ReassignablePartitionResponse {
@@ -83,13 +83,13 @@ fn build_response(request: &Request, mut outcomes: impl Iterator<Item = Outcome>
     Response {
         allow_replication_factor_change: request.allow_replication_factor_change,
         responses: topics.collect(),
-        // Where nothing is asked, Kafka's text is empty.
+        // For an empty request, Kafka returns an empty message.
         error_message: request.topics.is_empty().then(String::new),
         ..Default::default()
     }
 }
 
-/// The whole request failed: said at the top and of every partition.
+/// Builds the response for a failed request, with the error at the top level and on every partition.
 fn error_response(request: &Request, outcome: Outcome) -> Response {
     let (error_code, error_message) = outcome.clone();
     Response {

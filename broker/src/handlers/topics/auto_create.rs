@@ -1,6 +1,6 @@
-//! Topics that a client named and that do not exist are asked of the controller (A-24, R2.60).
+//! Asks the controller to auto-create topics that clients request and that do not exist (A-24, R2.60).
 //!
-//! Must not: let anybody wait for one.
+//! Must not: make a client wait for the creation.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,15 +14,15 @@ use crate::coordinator;
 use crate::handlers::context::RequestContext;
 use crate::node::Node;
 
-/// How long the controller may take for a topic that nobody waits for.
+/// The timeout for an auto-creation, which no client waits for.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Asks in the client's name for those of these topics that are not being made yet, all in one command.
+/// Creates the topics that are not already being created, in one command with the client's identity.
 pub fn create_topics<'a>(ctx: &RequestContext, names: impl IntoIterator<Item = &'a str>) {
     send_create(ctx, Some(ctx.caller()), names);
 }
 
-/// Asks for the topic of a kind of coordinators. It is this broker that needs it, whatever the client may do.
+/// Creates a coordinator's internal topic with the broker's identity, regardless of the client's permissions.
 pub fn create_internal_topic(ctx: &RequestContext, kind: CoordinatorType) {
     send_create(ctx, None, [kind.topic()]);
 }
@@ -55,7 +55,7 @@ fn send_create<'a>(
     });
 }
 
-/// A topic that is made because it was named. An internal one is made as its coordinator needs it.
+/// Returns the creation parameters of a topic. An internal topic uses its coordinator's settings.
 fn new_topic(node: &Node, name: &str) -> v1::NewTopic {
     let if_configured = |key: &str, value: i32| node.config.raw_value(key).map(|_| value);
     let topics = &node.settings.topics;
@@ -77,7 +77,7 @@ fn new_topic(node: &Node, name: &str) -> v1::NewTopic {
     }
 }
 
-/// A client that needs a topic asks for it again at once, so a reason is told once, and then once a minute.
+/// Logs the result. Clients retry immediately, so each failure reason is logged at most once a minute.
 fn log_result(node: &Node, requested: &[String], reply: &v1::CreateTopicsReply) {
     let Some((names, reason)) = rejected_topics(requested, reply) else {
         debug!(topics = %summarize_names(requested), "auto-created topics that a client requested");
@@ -103,14 +103,14 @@ fn log_result(node: &Node, requested: &[String], reply: &v1::CreateTopicsReply) 
     }
 }
 
-/// The names that were refused, and why the first was; nothing where none was.
+/// Returns the rejected names and the first reason, or `None` if none was rejected.
 fn rejected_topics(requested: &[String], reply: &v1::CreateTopicsReply) -> Option<(Vec<String>, String)> {
     use v1::new_topic_result::Result as Outcome;
     if let Some(refusal) = &reply.refusal {
         return Some((requested.to_vec(), refusal.message.clone()));
     }
     let rejected = |topic: &v1::NewTopicResult| match &topic.result {
-        // Another broker was asked at the same time.
+        // Another broker created it concurrently.
         Some(Outcome::Refused(refusal)) if refusal.kind() == v1::RefusalKind::TopicExists => None,
         Some(Outcome::Refused(refusal)) => Some((topic.name.clone(), refusal.message.clone())),
         Some(Outcome::Made(_)) | None => None,
@@ -119,7 +119,7 @@ fn rejected_topics(requested: &[String], reply: &v1::CreateTopicsReply) -> Optio
     Some((names, reasons.into_iter().next()?))
 }
 
-/// Names for a line of a log.
+/// Shortens a list of names for a log line.
 fn summarize_names(names: &[String]) -> String {
     match names {
         [first, second, third, _, ..] => format!("{first}, {second}, {third} and {} more", names.len() - 3),

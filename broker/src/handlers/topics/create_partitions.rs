@@ -11,7 +11,7 @@ use wire::{ApiVersion, ErrorCode};
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: CreatePartitionsRequest) -> CreatePartitionsResponse {
     let command = v1::CreatePartitionsRequest {
         strict_quota: ctx.version >= ApiVersion(3),
@@ -71,7 +71,7 @@ fn error_result(name: &str, code: ErrorCode, message: &str) -> CreatePartitionsT
     CreatePartitionsTopicResult {
         name: name.to_owned(),
         error_code: code,
-        // Of a topic that does not exist Kafka says nothing more, either.
+        // Kafka also returns no message for an unknown topic.
         error_message: errors::error_message(code, message)
             .filter(|_| code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
     }

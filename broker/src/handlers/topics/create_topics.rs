@@ -1,4 +1,4 @@
-//! CreateTopics: what this broker can refuse by itself is refused here, the rest is forwarded (R2.1 to R2.10).
+//! CreateTopics: rejects what this broker can check locally and forwards the rest (R2.1 to R2.10).
 //!
 //! Must not: decide on a topic; the controller does.
 
@@ -17,10 +17,10 @@ use wire::{ApiVersion, ErrorCode};
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// The one name that is never a topic, even though its letters are fine.
+/// A syntactically valid name that is reserved for the metadata log.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: CreateTopicsRequest) -> CreateTopicsResponse {
     let (rejected, forwarded) = validate_topics(&request.topics);
     let mut response = match forwarded.is_empty() {
@@ -31,7 +31,7 @@ pub async fn handle(ctx: RequestContext, request: CreateTopicsRequest) -> Create
     response
 }
 
-/// R2.1: a name given more than once is refused once, however often it stands there.
+/// R2.1: a repeated name gets a single error, however often it is listed.
 fn validate_topics(topics: &[CreatableTopic]) -> (Vec<CreatableTopicResult>, Vec<&CreatableTopic>) {
     let mut by_name: BTreeMap<&str, Vec<&CreatableTopic>> = BTreeMap::new();
     for topic in topics {
@@ -99,7 +99,7 @@ async fn forward(
 }
 
 fn new_topic(topic: &CreatableTopic) -> v1::NewTopic {
-    // −1 is "the default"; every other number is the controller's to judge.
+    // −1 selects the default; the controller validates all other values.
     let unless_default = |number: i32| (number != -1).then_some(number);
     v1::NewTopic {
         name: topic.name.clone(),
@@ -131,7 +131,7 @@ fn to_result(
 ) -> CreatableTopicResult {
     use v1::new_topic_result::Result as Outcome;
     match result.result {
-        // Who may create a topic need not be allowed to see what it is like (R2.8).
+        // Create permission does not imply permission to describe the topic's config (R2.8).
         Some(Outcome::Made(created))
             if !ctx.authorize(Operation::DescribeConfigs, ResourceType::Topic, &result.name) =>
         {
@@ -164,7 +164,8 @@ fn to_result(
     }
 }
 
-/// What holds for the new topic (R2.8): from the request, since the answer may be given before the image has it.
+/// Returns the new topic's effective config (R2.8). It is built from the request because the image may not have the
+/// topic yet.
 fn configs(ctx: &RequestContext, topic: Option<&CreatableTopic>) -> Vec<CreatableTopicConfigs> {
     let provided = topic.into_iter().flat_map(|topic| &topic.configs);
     let overrides: BTreeMap<String, String> = provided

@@ -1,4 +1,4 @@
-//! DeleteTopics: malformed entries are refused here, the rest is forwarded (R2.40 to R2.43).
+//! DeleteTopics: rejects malformed entries and forwards the rest (R2.40 to R2.43).
 //!
 //! Must not: decide on a topic; the controller does.
 
@@ -24,7 +24,7 @@ struct RequestedTopic {
     id: Uuid,
 }
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: DeleteTopicsRequest) -> DeleteTopicsResponse {
     let requested = requested_topics(&ctx, &request);
     if !ctx.node.settings.topics.delete_enabled {
@@ -69,8 +69,8 @@ fn requested_topics(ctx: &RequestContext, request: &DeleteTopicsRequest) -> Vec<
         .collect()
 }
 
-/// R2.41: neither or both of name and id; the same name or id more than once. That a name and an id are of one topic only the
-/// controller finds: not everybody may know it.
+/// R2.41: rejects entries with neither or both of name and ID, and repeated names or IDs. Only the controller detects
+/// that a name and an ID refer to the same topic, because not every client may learn that.
 fn validate_topics(requested: Vec<RequestedTopic>) -> (Vec<DeletableTopicResult>, Vec<RequestedTopic>) {
     let mut rejected = Vec::new();
     let mut counts: BTreeMap<RequestedTopic, usize> = BTreeMap::new();

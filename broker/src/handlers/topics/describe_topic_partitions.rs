@@ -17,7 +17,7 @@ use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::partitions::{self, LeaderStatus, SupportsListenerNotFound};
 use crate::handlers::topic_names;
 
-/// Answers the request.
+/// Handles the request.
 pub fn handle(
     ctx: &RequestContext,
     request: &DescribeTopicPartitionsRequest,
@@ -34,7 +34,7 @@ pub fn handle(
         .iter()
         .filter(|name| start.is_none_or(|cursor| cursor.topic_name <= **name))
     {
-        // Asked for all, he is told of those that he may see; whom he names himself he is refused, there or not.
+        // A request for all topics omits unauthorized ones. A named topic gets an error, whether or not it exists.
         if request.topics.is_empty() {
             if !ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, name) {
                 continue;
@@ -79,7 +79,7 @@ pub fn handle(
     response
 }
 
-/// The names asked for, sorted; all when none is given.
+/// Returns the requested names in order, or all topics if none are requested.
 fn requested_names(ctx: &RequestContext, request: &DescribeTopicPartitionsRequest) -> BTreeSet<String> {
     if request.topics.is_empty() {
         return ctx.image.topic_names.keys().cloned().collect();
@@ -149,7 +149,7 @@ fn describe_partition(
         LeaderStatus::NoLeader => ErrorCode::NONE,
         other => partitions::code_for_leader_status(other, SupportsListenerNotFound::Yes),
     };
-    // Kafka keeps them as a set, which its tools print by number.
+    // Kafka stores the ELR as a set, which its tools print in ID order.
     let mut elr = partitions::broker_ids(&partition.elr);
     elr.sort_unstable();
     DescribeTopicPartitionsResponsePartition {
@@ -182,7 +182,7 @@ fn topic_error(name: String, error_code: ErrorCode) -> DescribeTopicPartitionsRe
     }
 }
 
-/// Only of topics that the request names: the others need not be his to know.
+/// Lists only the requested topics, because the client may not be authorized to see others.
 fn error_response(
     request: &DescribeTopicPartitionsRequest,
     code: ErrorCode,

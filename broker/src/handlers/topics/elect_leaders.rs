@@ -1,6 +1,6 @@
 //! ElectLeaders: forwarded (R3.70, R3.71).
 //!
-//! Must not: decide who leads; the controller does.
+//! Must not: choose a leader; the controller does.
 
 use millrace_proto::v1;
 use wire::ErrorCode;
@@ -13,10 +13,10 @@ use crate::handlers::context::{ErrorResponse, RequestContext};
 
 const PREFERRED: i8 = 0;
 const UNCLEAN: i8 = 1;
-/// First version that says which election is meant; before it, leadership goes back to preferred replicas.
+/// First version with an election type. Earlier versions run a preferred leader election.
 const ELECTION_TYPE_MIN_VERSION: i16 = 1;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: ElectLeadersRequest) -> ElectLeadersResponse {
     let kind = match request.election_type {
         _ if ctx.version.0 < ELECTION_TYPE_MIN_VERSION => v1::ElectionKind::Preferred,
@@ -37,14 +37,14 @@ pub async fn handle(ctx: RequestContext, request: ElectLeadersRequest) -> ElectL
         Ok(reply) => reply,
         Err(error) => {
             let code = errors::code_for_forward_error(error);
-            // Out of time, Kafka says nothing more (R0.4).
+            // Kafka returns no message for a timeout (R0.4).
             let reason = Some(error.to_string()).filter(|_| code != errors::TIMED_OUT);
             return error_response(&request, code, reason.as_deref());
         }
     };
     if let Some(refusal) = &reply.refusal {
         let code = errors::code_for_refusal(refusal);
-        // Out of time, Kafka says nothing more (R0.4).
+        // Kafka returns no message for a timeout (R0.4).
         let reason = Some(refusal.message.as_str()).filter(|_| code != errors::TIMED_OUT);
         return error_response(&request, code, reason);
     }
@@ -84,7 +84,7 @@ fn requested_partitions(request: &ElectLeadersRequest) -> Option<Vec<v1::NamedPa
     Some(named.collect())
 }
 
-/// Results of one topic stand together, topics in the order in which they first come.
+/// Groups results by topic, in order of first appearance.
 fn by_topic(results: impl Iterator<Item = (String, PartitionResult)>) -> Vec<ReplicaElectionResult> {
     let mut topics: Vec<ReplicaElectionResult> = Vec::new();
     let mut indexes = std::collections::BTreeMap::new();
@@ -101,7 +101,7 @@ fn by_topic(results: impl Iterator<Item = (String, PartitionResult)>) -> Vec<Rep
     topics
 }
 
-/// The whole request failed: said at the top and of every partition.
+/// Builds the response for a failed request, with the error at the top level and on every partition.
 fn error_response(
     request: &ElectLeadersRequest,
     code: ErrorCode,

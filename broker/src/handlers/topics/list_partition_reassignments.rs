@@ -1,6 +1,7 @@
-//! ListPartitionReassignments: from this broker's image, once that has all that the active controller has committed (R3.65).
+//! ListPartitionReassignments: uses this broker's metadata image after it has caught up with the active controller
+//! (R3.65).
 //!
-//! Must not: answer from an older one. A tool would take a move that has just begun for one that is over.
+//! Must not: use an older image. A tool would mistake a reassignment that just started for a finished one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +18,7 @@ use crate::controller_client::status;
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: Request) -> Response {
     if !ctx.authorize_cluster(Operation::Describe) {
         return response(ErrorCode::CLUSTER_AUTHORIZATION_FAILED);

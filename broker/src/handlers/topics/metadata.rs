@@ -1,6 +1,6 @@
-//! Metadata: brokers and topics as this broker's image knows them.
+//! Metadata: the brokers and topics in this broker's metadata image.
 //!
-//! Must not: mix two images in one answer, or create a topic itself: that is asked of the controller.
+//! Must not: mix two images in one response, or create a topic itself; the controller does that.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +19,7 @@ use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::partitions::{self, LeaderStatus, SupportsListenerNotFound};
 use crate::handlers::topic_names;
 
-/// Answers the request.
+/// Handles the request.
 pub fn handle(ctx: &RequestContext, request: &MetadataRequest) -> MetadataResponse {
     let version = ctx.version.0;
     if let Some(rejected) = reject_unsupported_ids(version, request) {
@@ -50,7 +50,7 @@ pub fn handle(ctx: &RequestContext, request: &MetadataRequest) -> MetadataRespon
     }
 }
 
-/// Everything but the topics.
+/// Builds the response without topics.
 fn base_response(ctx: &RequestContext, request: &MetadataRequest) -> MetadataResponse {
     let brokers = ctx
         .image
@@ -80,7 +80,7 @@ fn base_response(ctx: &RequestContext, request: &MetadataRequest) -> MetadataRes
     }
 }
 
-/// Versions 10 and 11 have the id's field but may not use it.
+/// Rejects topic IDs in versions 10 and 11, which have the field but may not use it.
 fn reject_unsupported_ids(version: i16, request: &MetadataRequest) -> Option<Vec<MetadataResponseTopic>> {
     let topics = request.topics.as_ref()?;
     let early =
@@ -120,7 +120,7 @@ fn by_id(
             Some(topic) if ctx.authorize(Operation::Describe, ResourceType::Topic, &topic.name) => {
                 describe_topic(ctx, request, topic)
             }
-            // That there is a topic of this id is no secret; its name is.
+            // The existence of a topic ID is not secret, but its name is.
             Some(_) => rejected(id, ErrorCode::TOPIC_AUTHORIZATION_FAILED),
             None => rejected(id, ErrorCode::UNKNOWN_TOPIC_ID),
         })
@@ -132,7 +132,7 @@ fn by_name(
     request: &MetadataRequest,
     topics: &[MetadataRequestTopic],
 ) -> Vec<MetadataResponseTopic> {
-    // A null name without an id is a request that means nothing. Kafka's own handler crashes on it.
+    // A null name without an ID is invalid. Kafka's handler crashes on it.
     if topics.iter().any(|topic| topic.name.is_none()) {
         return error_response(request, ctx, ErrorCode::UNKNOWN_SERVER_ERROR).topics;
     }
@@ -184,7 +184,7 @@ fn unknown_topic(ctx: &RequestContext, request: &MetadataRequest, name: &str) ->
     }
 }
 
-/// What is said of a topic that the client may not see, whether there is one or not.
+/// Returns the entry for a topic that the client may not describe, whether or not it exists.
 fn unauthorized_topic(name: &str) -> MetadataResponseTopic {
     MetadataResponseTopic {
         error_code: ErrorCode::TOPIC_AUTHORIZATION_FAILED,
@@ -242,7 +242,7 @@ fn describe_partition(ctx: &RequestContext, index: i32, partition: &Partition) -
         partitions::broker_ids(&partition.isr),
     );
     if version == 0 {
-        // Version 0 lists only live nodes and says that some are missing.
+        // Version 0 lists only live replicas and returns an error if some are missing.
         if code == ErrorCode::NONE && !offline.is_empty() {
             code = ErrorCode::REPLICA_NOT_AVAILABLE;
         }

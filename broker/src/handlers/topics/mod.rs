@@ -1,4 +1,4 @@
-//! Topics, their partitions, and who leads those.
+//! APIs for topics, partitions and leaders.
 
 pub mod alter_partition_reassignments;
 pub mod auto_create;

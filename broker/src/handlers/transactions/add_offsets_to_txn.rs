@@ -13,7 +13,7 @@ use crate::transactions::verify;
 /// First version that knows PRODUCER_FENCED.
 const PRODUCER_FENCED_MIN_VERSION: i16 = 2;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: AddOffsetsToTxnRequest) -> AddOffsetsToTxnResponse {
     let code = add(&ctx, &request).await.err().unwrap_or(ErrorCode::NONE);
     response(transaction::downgrade_error(
@@ -39,7 +39,8 @@ async fn add(ctx: &RequestContext, request: &AddOffsetsToTxnRequest) -> Result<(
         .map(drop)
 }
 
-/// Where the group's offsets are, or will be: a producer looks for the group's coordinator only after this.
+/// Returns the group's offsets partition, even if the topic does not exist yet: a producer looks up the group
+/// coordinator only after this request.
 fn partition_of(ctx: &RequestContext, group: &str) -> i32 {
     let planned = || {
         let count = i32::try_from(ctx.node.config.integer("offsets.topic.num.partitions")).ok()?;

@@ -1,6 +1,7 @@
-//! AddPartitionsToTxn: a producer's up to version 3 (T-17, T-18), and from 4 on a leader's for many of them (T-19).
+//! AddPartitionsToTxn: sent by a producer up to version 3 (T-17, T-18), and from version 4 by a partition leader for
+//! many producers (T-19).
 //!
-//! Must not: add some of the partitions where others are refused.
+//! Must not: add some partitions if others are rejected.
 
 use broker_core::transaction::{AddMode, AddPartitions, TransactionVersion};
 use futures::future::join_all;
@@ -19,10 +20,10 @@ use crate::transactions::verify;
 
 /// First version that knows PRODUCER_FENCED.
 const PRODUCER_FENCED_MIN_VERSION: i16 = 2;
-/// First version that only brokers speak.
+/// First version that only brokers send.
 const BROKER_ONLY_MIN_VERSION: i16 = 4;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: AddPartitionsToTxnRequest) -> AddPartitionsToTxnResponse {
     if ctx.version.0 < BROKER_ONLY_MIN_VERSION {
         let requested = AddPartitionsToTxnTransaction {
@@ -99,7 +100,7 @@ async fn handle_one(
     }
 }
 
-/// Of each partition. A leader has asked for its client's rights already, and adds `__consumer_offsets` too.
+/// Validates each partition. A leader has already authorized its client, and may also add `__consumer_offsets`.
 fn validate_partitions<'a>(
     ctx: &'a RequestContext,
     topic: &'a AddPartitionsToTxnTopic,
@@ -119,7 +120,7 @@ fn validate_partitions<'a>(
     })
 }
 
-/// The partitions as they were asked for, each with the next code.
+/// Pairs the requested partitions, in order, with `codes`.
 fn results(
     topics: &[AddPartitionsToTxnTopic],
     mut codes: impl Iterator<Item = ErrorCode>,

@@ -1,4 +1,4 @@
-//! DescribeProducers (D-3): what a replica here, leading or not, remembers of those who wrote to it.
+//! DescribeProducers (D-3): the producer state of a local replica, leader or follower.
 
 use ids::{PartitionId, PartitionIndex};
 use metadata::image::Topic;
@@ -16,7 +16,7 @@ use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::handlers::{partitions, topic_names};
 use crate::storage::event::Event;
 
-/// Answers the request. A partition that is named again is left out: its answer may be long.
+/// Handles the request. Repeated partitions are omitted because each result can be large.
 pub async fn handle(ctx: RequestContext, request: DescribeProducersRequest) -> DescribeProducersResponse {
     let mut topics = Vec::with_capacity(request.topics.len());
     let mut named = std::collections::HashSet::new();

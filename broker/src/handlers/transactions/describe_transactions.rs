@@ -1,6 +1,6 @@
 //! DescribeTransactions (D-4).
 //!
-//! Must not: name a topic that the client may not see.
+//! Must not: name a topic that the client may not describe.
 
 use broker_core::transaction::{Request, TxnResponse};
 use metadata::security::{Operation, ResourceType};
@@ -13,7 +13,7 @@ use super::transaction;
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(
     ctx: RequestContext,
     request: DescribeTransactionsRequest,

@@ -1,4 +1,4 @@
-//! EndTxn (T-24 to T-26): answered when the decision is committed; the markers follow.
+//! EndTxn (T-24 to T-26): responds when the commit or abort decision is committed. The markers are written afterwards.
 
 use broker_core::transaction::{EndTxn, Request, TransactionVersion, TxnResult};
 use metadata::security::Operation;
@@ -10,10 +10,10 @@ use crate::handlers::context::{ErrorResponse, RequestContext};
 
 /// First version that knows PRODUCER_FENCED.
 const PRODUCER_FENCED_MIN_VERSION: i16 = 2;
-/// First version whose producer takes a new epoch with the answer (T-32).
+/// First version whose response gives the producer a new epoch (T-32).
 const TXN_V2_MIN_VERSION: i16 = 5;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: EndTxnRequest) -> EndTxnResponse {
     let end = EndTxn {
         producer: transaction::producer(request.producer_id, request.producer_epoch),

@@ -1,7 +1,7 @@
-//! InitProducerId: any broker has an id for an idempotent producer (T-12); a transactional one gets it from its coordinator
-//! (T-13 to T-16).
+//! InitProducerId: any broker assigns an ID to an idempotent producer (T-12); a transactional producer gets its ID from
+//! its coordinator (T-13 to T-16).
 //!
-//! Must not: hand an id to a producer that asked for a transaction.
+//! Must not: assign an ID directly to a transactional producer.
 
 use broker_core::transaction::{InitProducerId, ProducerIdAndEpoch, Request, TxnTimeout};
 use metadata::security::Operation;
@@ -15,7 +15,7 @@ use crate::transactions::verify;
 /// First version that knows PRODUCER_FENCED.
 const PRODUCER_FENCED_MIN_VERSION: i16 = 4;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: InitProducerIdRequest) -> InitProducerIdResponse {
     let producer = match &request.transactional_id {
         Some(id) => transactional(&ctx, id, &request).await,
@@ -75,7 +75,7 @@ async fn transactional(
     )
 }
 
-/// Who the producer takes itself to be: it names both its id and its epoch, or neither.
+/// Returns the producer ID and epoch that the client claims. It must set both or neither.
 fn expected_producer(request: &InitProducerIdRequest) -> Result<Option<ProducerIdAndEpoch>, ErrorCode> {
     match (request.producer_id, request.producer_epoch) {
         (-1, -1) => Ok(None),

@@ -1,6 +1,6 @@
-//! ListTransactions (D-5): the ids whose coordinator is this broker; tools ask every broker.
+//! ListTransactions (D-5): the transactional IDs that this broker coordinates. Tools query every broker.
 //!
-//! Must not: give a part of them for the whole. Who misses an id takes its transaction for one that hangs.
+//! Must not: return a partial list as complete. A tool would treat a missing ID's transaction as hanging.
 
 use std::collections::BTreeSet;
 
@@ -16,10 +16,10 @@ use wire::messages::list_transactions::{
 use crate::errors;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 
-/// States that Kafka has a name for, and no id is ever found in.
+/// States that Kafka defines but that no transactional ID is ever listed in.
 const TRANSIENT_STATES: [&str; 2] = ["Dead", "PrepareEpochFence"];
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: ListTransactionsRequest) -> ListTransactionsResponse {
     let Ok(pattern) = compile_pattern(request.transactional_id_pattern.as_deref()) else {
         return error_response(ErrorCode::INVALID_REGULAR_EXPRESSION);
@@ -74,10 +74,10 @@ pub async fn handle(ctx: RequestContext, request: ListTransactionsRequest) -> Li
     }
 }
 
-/// What matches a whole id; nothing where none is given.
+/// Compiles a pattern that must match the whole ID. Returns `None` for a missing or empty pattern.
 fn compile_pattern(pattern: Option<&str>) -> Result<Option<Regex>, regex::Error> {
     let anchored = |pattern: &str| {
-        // By itself first: `a)(b` is none, though it would be one in brackets.
+        // Compile it alone first: `a)(b` is invalid, but would be valid inside a group.
         Regex::new(pattern)?;
         Regex::new(&format!("^(?:{pattern})$"))
     };

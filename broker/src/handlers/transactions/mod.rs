@@ -1,4 +1,4 @@
-//! The ids of producers, and their transactions.
+//! APIs for producer IDs and transactions.
 
 pub mod add_offsets_to_txn;
 pub mod add_partitions_to_txn;

@@ -1,6 +1,6 @@
-//! What the handlers of transactions share: rights, and the way to the coordinator.
+//! Helpers for the transaction handlers: authorization and calling the coordinator.
 //!
-//! Must not: differ by API; what does is in the handler.
+//! Must not: differ by API; API-specific logic belongs in the handler.
 
 use broker_core::transaction::{ProducerIdAndEpoch, Request, TransactionalId, TxnResponse};
 use ids::ProducerId;
@@ -11,10 +11,10 @@ use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::transactions::verify;
 
-/// Asks the coordinator for a client that may do this with the id.
+/// Authorizes `operation` on the transactional ID and calls the coordinator.
 ///
 /// # Errors
-/// That he may not; the coordinator's code.
+/// The authorization error, or the coordinator's error code.
 pub async fn call_coordinator(
     ctx: &RequestContext,
     operation: Operation,
@@ -25,10 +25,10 @@ pub async fn call_coordinator(
     verify::call_local_coordinator(&ctx.node, &ctx.image, id.into(), request).await
 }
 
-/// Whether the client may do something with a transactional id.
+/// Authorizes an operation on a transactional ID.
 ///
 /// # Errors
-/// That he may not.
+/// The client is not authorized.
 pub fn authorize(ctx: &RequestContext, operation: Operation, id: &str) -> Result<(), ErrorCode> {
     match ctx.authorize(operation, ResourceType::TransactionalId, id) {
         true => Ok(()),
@@ -36,16 +36,16 @@ pub fn authorize(ctx: &RequestContext, operation: Operation, id: &str) -> Result
     }
 }
 
-/// A producer as requests name it.
+/// Builds a producer identity from request fields.
 pub fn producer(id: i64, epoch: i16) -> ProducerIdAndEpoch {
     let id = ProducerId(id);
     ProducerIdAndEpoch { id, epoch }
 }
 
-/// The producer that an answer names.
+/// Extracts the producer from a coordinator response.
 ///
 /// # Errors
-/// It is another answer: a defect of ours.
+/// The response has another type, which is a bug.
 pub fn expect_producer(response: TxnResponse) -> Result<ProducerIdAndEpoch, ErrorCode> {
     match response {
         TxnResponse::Producer(producer) => Ok(producer),
@@ -53,7 +53,7 @@ pub fn expect_producer(response: TxnResponse) -> Result<ProducerIdAndEpoch, Erro
     }
 }
 
-/// A code as a client knows it whose API has PRODUCER_FENCED from this version on (T-16).
+/// Replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH for versions before `min_version` (T-16).
 pub fn downgrade_error(ctx: &RequestContext, min_version: i16, code: ErrorCode) -> ErrorCode {
     match code {
         ErrorCode::PRODUCER_FENCED if ctx.version.0 < min_version => ErrorCode::INVALID_PRODUCER_EPOCH,

@@ -1,4 +1,4 @@
-//! WriteTxnMarkers (T-28): a coordinator's, or an operator's who ends a transaction that hangs.
+//! WriteTxnMarkers (T-28): sent by a coordinator, or by an operator to end a hanging transaction.
 
 use broker_core::transaction::{TransactionVersion, TxnMarker, TxnResult};
 use futures::future::join_all;
@@ -14,7 +14,7 @@ use super::transaction;
 use crate::handlers::context::{ErrorResponse, RequestContext};
 use crate::transactions::markers;
 
-/// Answers the request.
+/// Handles the request.
 pub async fn handle(ctx: RequestContext, request: WriteTxnMarkersRequest) -> WriteTxnMarkersResponse {
     if !(ctx.authorize_cluster_quietly(Operation::Alter) || ctx.authorize_inter_broker()) {
         return error_response(&request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
@@ -47,7 +47,7 @@ async fn handle_one(ctx: &RequestContext, requested: &WritableTxnMarker) -> Writ
     )
 }
 
-/// The partitions as they were asked for, each with the next code.
+/// Pairs the requested partitions, in order, with `codes`.
 fn to_result(
     requested: &WritableTxnMarker,
     mut codes: impl Iterator<Item = ErrorCode>,

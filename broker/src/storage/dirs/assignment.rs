@@ -1,6 +1,6 @@
-//! Whether a log lies where the controller thinks (R3.80). A directory that fails takes from a partition what the
-//! controller knows to lie there, and nothing else: where it does not know, the partition keeps a leader that cannot
-//! serve. So it is told (R3.81), and until the metadata show that, no stop counts as an orderly one.
+//! Tracks logs that are not in the directory that the controller assigned (R3.80). When a directory fails, the
+//! controller only removes the replicas that it knows to be there, so a misplaced log could keep a leader that cannot
+//! serve. The broker therefore reports it (R3.81), and no shutdown counts as clean until the metadata reflects that.
 
 use ids::{BrokerId, DirectoryId, PartitionId};
 use metadata::image::Image;
@@ -11,7 +11,8 @@ use super::LogDirs;
 use super::directory::DirIndex;
 
 impl LogDirs {
-    /// Looks whether a log lies in the directory that is assigned, or in the only one. Returns whether it does.
+    /// Returns true if the log is in its assigned directory or there is only one directory. Otherwise records it as
+    /// misplaced.
     pub fn is_in_assigned_dir(&self, id: PartitionId, dir: DirIndex, assigned: DirectoryId) -> bool {
         let is_assigned = self.id(dir) == assigned || self.count() == 1;
         if !is_assigned {
@@ -25,7 +26,7 @@ impl LogDirs {
         self.misplaced_notify.notify_one();
     }
 
-    /// A start found it so.
+    /// Warns about a misplaced log found at startup.
     pub(super) fn log_misplaced(&self, partition: &TopicPartition, dir: DirIndex, assigned: DirectoryId) {
         let known = self.dirs.iter().find(|dir| dir.id == assigned);
         let assigned = known.map_or_else(|| "none".to_owned(), |dir| dir.path.display().to_string());
@@ -33,7 +34,7 @@ impl LogDirs {
             "a log is not in its assigned log directory; serving it from where it is and notifying the controller");
     }
 
-    /// Where the replicas lie of which `image` says something else. The others are forgotten.
+    /// Returns the actual directories of the replicas that `image` assigns elsewhere, and forgets the others.
     pub fn misplaced(&self, image: &Image, broker_id: BrokerId) -> Vec<(PartitionId, DirectoryId)> {
         let mut misplaced = self.misplaced.lock();
         misplaced.retain(|id, dir| {
@@ -45,7 +46,7 @@ impl LogDirs {
         misplaced.iter().map(|(id, dir)| (*id, self.id(*dir))).collect()
     }
 
-    /// Waits until there may be one more of them.
+    /// Waits until another log may be misplaced.
     pub async fn wait_for_misplaced(&self) {
         self.misplaced_notify.notified().await;
     }

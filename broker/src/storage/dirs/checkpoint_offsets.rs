@@ -1,4 +1,4 @@
-//! What is noted of each log for the checkpoints, and when a note became void because its log was cut.
+//! The per-log offsets for the checkpoints, and their invalidation by truncation.
 
 use std::collections::BTreeMap;
 
@@ -7,50 +7,47 @@ use partition_log::TopicPartition;
 
 use super::directory::DirIndex;
 
-/// What is written down regularly about one log.
+/// The offsets of one log that are checkpointed periodically.
 #[derive(Clone, Debug)]
 pub struct CheckpointOffsets {
     pub partition: TopicPartition,
-    /// In which directory.
     pub dir: DirIndex,
-    /// Everything before is durable.
+    /// All records below this offset are durable.
     pub recovery_point: Offset,
-    /// First readable offset.
     pub log_start: Offset,
-    /// Everything before is committed.
     pub high_watermark: Offset,
-    /// Everything before is compacted.
+    /// All records below this offset are compacted.
     pub cleaned_upto: Offset,
-    /// How often logs had been cut when this was noted.
+    /// The truncation count when these offsets were collected.
     pub truncations: u64,
 }
 
-/// When the marks of a log became void that were noted before.
+/// Tracks truncations, which invalidate checkpoint offsets collected earlier.
 #[derive(Debug, Default)]
 pub struct Truncations {
     count: u64,
-    /// By the count after the cut.
+    /// The value of `count` after each log's last truncation.
     last_truncation: BTreeMap<TopicPartition, u64>,
 }
 
 impl Truncations {
-    /// How often logs have been cut so far, for [`CheckpointOffsets::truncations`].
+    /// Returns the number of truncations so far, for [`CheckpointOffsets::truncations`].
     pub fn count(&self) -> u64 {
         self.count
     }
 
-    /// This log is cut: what was noted of it before is void.
+    /// Records a truncation, which invalidates the log's earlier offsets.
     pub fn invalidate(&mut self, partition: &TopicPartition) {
         self.count += 1;
         self.last_truncation.insert(partition.clone(), self.count);
     }
 
-    /// There is no log of this name any more.
+    /// Forgets a deleted log.
     pub fn forget(&mut self, partition: &TopicPartition) {
         self.last_truncation.remove(partition);
     }
 
-    /// Whether its log was cut after this was noted.
+    /// Returns true if the log was truncated after `entry` was collected.
     pub fn is_stale(&self, entry: &CheckpointOffsets) -> bool {
         let since = self.last_truncation.get(&entry.partition);
         since.is_some_and(|since| entry.truncations < *since)

@@ -1,6 +1,6 @@
-//! What a broker notes in its log directories beside the logs: the checkpoints, and the mark of an orderly stop (L-23, L-24).
+//! The checkpoints and the clean shutdown marker in each log directory (L-23, L-24).
 //!
-//! Must not: decide which mark that is; [`CleanShutdownMarker::for_shutdown`] does.
+//! Must not: decide the marker's contents; [`CleanShutdownMarker::for_shutdown`] does.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,20 +16,19 @@ use super::directory::DirIndex;
 use crate::convert;
 use crate::storage::recovery::RecoveryProgress;
 
-/// How often recovery points are written while logs are being recovered.
+/// The interval for checkpointing recovery points during recovery.
 const RECOVERY_CHECKPOINT_INTERVAL_MS: i64 = 1_000;
 
-/// Whether every log that the cluster gives to this broker had been opened.
+/// States whether every log assigned to this broker was opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogLoading {
-    /// It had.
     Finished,
-    /// The broker was asked to stop before.
+    /// Shutdown was requested before all logs were opened.
     Unfinished,
 }
 
 impl LogDirs {
-    /// The mark that an orderly stop left in all of them (R1.15); nothing if one lacks it or has another.
+    /// Returns the clean shutdown marker if all directories have the same one (R1.15).
     pub fn clean_shutdown_marker(&self) -> Option<CleanShutdownMarker> {
         let offsets: Option<Vec<CleanShutdownMarker>> = self
             .dirs
@@ -46,7 +45,7 @@ impl LogDirs {
         offsets.iter().all(|entry| *entry == first).then_some(first)
     }
 
-    /// How often logs have been cut so far, for [`CheckpointOffsets::truncations`].
+    /// Returns the number of truncations so far, for [`CheckpointOffsets::truncations`].
     pub fn truncation_count(&self) -> u64 {
         self.truncations.lock().count()
     }
@@ -55,22 +54,22 @@ impl LogDirs {
         self.truncations.lock().invalidate(partition);
     }
 
-    /// The recovery point that is written down for a log.
+    /// Returns the checkpointed recovery point of a log.
     pub fn checkpointed_recovery_point(&self, partition: &TopicPartition, dir: DirIndex) -> Offset {
         let log_dir = self.dirs[dir.0].log_dir.lock();
         log_dir.recovery_point(partition).unwrap_or_default()
     }
 
-    /// How far the recovery is of logs that were not closed in order.
+    /// Returns the progress of recovery after an unclean shutdown.
     pub fn recovery(&self) -> &Arc<RecoveryProgress> {
         &self.recovery
     }
 
-    /// A log was recovered and synced before `point`. That is written down now and then, so that a process that is killed
-    /// half-way does not begin from the start again.
+    /// Records that a log was recovered and synced below `point`. This is checkpointed periodically, so that a process
+    /// killed during recovery does not start over.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// Disk errors.
     pub fn record_recovered(
         &self,
         partition: &TopicPartition,
@@ -88,21 +87,21 @@ impl LogDirs {
         log_dir.checkpoint_recovery_points()
     }
 
-    /// Writes down, at once, that a log begins anew: nothing that was noted of it before counts any more.
+    /// Immediately removes a log from the checkpoints, because it is restarting and its earlier offsets are invalid.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// Disk errors.
     pub fn forget_offsets(&self, partition: &TopicPartition, dir: DirIndex) -> Result<(), LogFault> {
         let mut log_dir = self.dirs[dir.0].log_dir.lock();
         self.invalidate_offsets(partition);
         log_dir.remove_from_checkpoints(partition)
     }
 
-    /// Writes down, at once, that a log was cut and is durable only before `to`. Marks that were noted before the cut and
-    /// are not written yet no longer count.
+    /// Immediately checkpoints that a truncated log is durable only below `to`. Invalidates offsets that were collected
+    /// before the truncation and are not written yet.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// Disk errors.
     pub fn lower_recovery_point(
         &self,
         partition: &TopicPartition,
@@ -114,20 +113,20 @@ impl LogDirs {
         log_dir.lower_recovery_point(partition, to)
     }
 
-    /// A log was cleaned or moved: that work is done again after a kill, unless the checkpoints tell of it.
+    /// Requests a checkpoint after a compaction or move, whose work would otherwise be repeated after a kill.
     pub fn request_checkpoint(&self) {
         self.checkpoints_due.notify_one();
     }
 
-    /// Waits for that.
+    /// Waits for [`Self::request_checkpoint`].
     pub async fn checkpoint_requested(&self) {
         self.checkpoints_due.notified().await;
     }
 
-    /// Writes the watermarks down.
+    /// Checkpoints the high watermarks.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// Disk errors.
     pub fn write_high_watermarks(&self, offsets: &[CheckpointOffsets]) -> Result<(), LogFault> {
         self.write_checkpoint(
             "the high watermarks",
@@ -138,10 +137,10 @@ impl LogDirs {
         )
     }
 
-    /// Writes down recovery points, log starts, and how far logs are compacted.
+    /// Checkpoints the recovery points, log start offsets and cleaner offsets.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// Disk errors.
     pub fn write_recovery_checkpoints(&self, offsets: &[CheckpointOffsets]) -> Result<(), LogFault> {
         let points = self.write_checkpoint(
             "the recovery points",
@@ -167,18 +166,18 @@ impl LogDirs {
         points.and(starts).and(cleaned)
     }
 
-    /// Writes the checkpoints again as they were found, where a directory was not left in order: a sync of theirs may have
-    /// failed, and the disk may hold older ones, or still the mark of an orderly stop. A fault is told here.
+    /// Rewrites the checkpoints unchanged after an unclean shutdown. Their last sync may have failed, so the disk may
+    /// hold older ones or a stale clean shutdown marker. Errors are reported here.
     pub fn rewrite_checkpoints(&self) {
         if self.dirs.iter().any(|dir| !dir.was_clean) {
             let points = self.write_recovery_checkpoints(&[]);
-            // What could not be written is written with the next ones.
+            // A failed write is repeated by the next checkpoint.
             drop(points.and(self.write_high_watermarks(&[])));
         }
     }
 
-    /// The logs on the disk that this process has not opened: there was no room, or they are damaged, or it has not come
-    /// to them.
+    /// Returns the logs on disk that this process has not opened, because of a full disk or corruption, or because it
+    /// has not reached them yet.
     fn unopened_logs(&self) -> BTreeMap<TopicPartition, DirIndex> {
         let owners = self.owners.lock();
         let locations = self.locations.lock();
@@ -186,8 +185,8 @@ impl LogDirs {
         unopened.map(|(name, dir)| (name.clone(), *dir)).collect()
     }
 
-    /// Writes one checkpoint in every directory that works. Where a mark is void, or the log was not opened, what is written
-    /// already stays. What cannot be written in one is reported here, and keeps no other from being written.
+    /// Writes one checkpoint file in every online directory. Stale offsets and unopened logs keep their stored values.
+    /// A failure is reported here and does not stop the other directories.
     fn write_checkpoint(
         &self,
         operation: &'static str,
@@ -241,15 +240,15 @@ impl LogDirs {
         written
     }
 
-    /// Marks a clean shutdown in every directory that works. Last of all (L-24). Where not every log had been opened, only
-    /// a directory that was clean before still is: what else lies there was never recovered.
+    /// Writes the clean shutdown marker in every online directory, as the last step (L-24). If not all logs were
+    /// opened, only directories that were already clean are marked, because the others were never recovered.
     ///
-    /// Where a log lies in another directory than the assigned one, the mark names nobody: no log has to be recovered, yet
-    /// the next process is trusted with nothing. It may come without that directory, and the controller would take the
-    /// replica for one that still has what it had (R3.80).
+    /// If a log is outside its assigned directory, the marker has no broker epoch: no log needs recovery, but the
+    /// controller does not trust the next process. That process may start without the directory, and the controller
+    /// would assume that the replica still has its data (R3.80).
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// Disk errors.
     pub fn mark_clean_shutdown(
         &self,
         marker: &CleanShutdownMarker,

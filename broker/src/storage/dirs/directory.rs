@@ -1,31 +1,28 @@
-//! One log directory as others name it, and as an operator is told of it.
+//! The index and status of one log directory.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use partition_log::{PartitionDir, TopicPartition};
 
-/// Place of a directory in the configured list.
+/// The position of a directory in `log.dirs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DirIndex(pub usize);
 
-/// Copies of logs that an earlier process was moving, by what they are copies of.
+/// The future logs that an earlier process left unfinished, by partition.
 pub(super) type FutureLogs = BTreeMap<TopicPartition, Vec<(DirIndex, PartitionDir)>>;
 
-/// A directory as an operator is told of it.
+/// The status of a log directory, as reported to operators.
 #[derive(Clone, Debug)]
 pub struct LogDirStatus {
-    /// Where it is.
     pub path: PathBuf,
-    /// The room on its disk; nothing where the directory, or the question, failed.
+    /// The disk space, or `None` if the directory is offline or the query failed.
     pub space: Option<DiskSpace>,
 }
 
-/// The room on a disk.
+/// The total and free space of a file system.
 #[derive(Clone, Copy, Debug)]
 pub struct DiskSpace {
-    /// Of the whole file system.
     pub total_bytes: u64,
-    /// What may still be written.
     pub free_bytes: u64,
 }

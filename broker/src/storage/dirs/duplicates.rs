@@ -1,7 +1,7 @@
-//! Partitions that lie in more than one log directory (L-25), as an operator is told of them: all at once, with what tells
-//! their copies apart.
+//! Reports partitions that are stored in more than one log directory (L-25), all in one error and with the facts that
+//! distinguish the copies.
 //!
-//! Must not: choose among them. Who copied a log, and why, is not known here.
+//! Must not: choose a copy. The broker cannot know who copied a log or why.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,15 +16,16 @@ const MINUTE_MS: i64 = 60_000;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
 const DAY_MS: i64 = 24 * HOUR_MS;
 
-/// How many partitions are told by name: each of their copies is looked at, and a whole directory may have been copied.
+/// The maximum number of partitions listed by name. Each listed copy is read, and a whole directory may have been
+/// copied.
 const LISTED_MAX: usize = 20;
 
 /// The partitions with more than one log.
 #[derive(Clone, Debug)]
 pub struct DuplicateLogs {
-    /// The first of them.
+    /// The first [`LISTED_MAX`] partitions.
     listed: Vec<DuplicatePartition>,
-    /// How many there are.
+    /// The total number, including those not listed.
     count: usize,
 }
 
@@ -42,10 +43,10 @@ struct DuplicateLog {
     now: WallMs,
 }
 
-/// Where each partition lies.
+/// Returns the directory of each partition.
 ///
 /// # Errors
-/// When one lies in several directories.
+/// A partition is stored in several directories.
 pub(super) fn unique_locations(
     host: &LogHost,
     paths: &[PathBuf],
@@ -76,7 +77,7 @@ pub(super) fn unique_locations(
     }
 }
 
-/// One line for the cause and what to do, one for each partition that is named, and one for how many are not.
+/// One line with the cause and the fix, one per listed partition, and one with the number not listed.
 impl fmt::Display for DuplicateLogs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.count {
@@ -164,7 +165,7 @@ mod tests {
         LogDirs::open(locked, Arc::new(SimClock::new(NOW)), &owner)
     }
 
-    /// A log with so many batches of three records.
+    /// Creates a log with `batches` batches of three records.
     fn log_at(disk: &SimDisk, path: &str, batches: i64) {
         let config = LogConfig::default();
         let mut log = Log::create(
@@ -181,7 +182,7 @@ mod tests {
         }
     }
 
-    /// The start failed one partition at a time, with no word about which copy to keep.
+    /// Regression: startup failed on one partition at a time and did not say which copy to keep.
     #[test]
     fn error_lists_every_duplicate_partition_with_its_copies() {
         let disk = SimDisk::new();
@@ -222,7 +223,8 @@ mod tests {
         );
     }
 
-    /// "1 partitions lie"; and where a whole directory had been copied, every copy was opened, and told on a line.
+    /// Regression: the message used the plural for one partition, and opened and listed every log of a copied
+    /// directory.
     #[test]
     fn error_uses_the_singular_for_one_partition_and_caps_the_list() {
         let disk = SimDisk::new();

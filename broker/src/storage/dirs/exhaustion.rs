@@ -1,6 +1,6 @@
-//! What runs out in the log directories, as others ask for it and as an operator is told.
+//! Queries and reports resource exhaustion in the log directories.
 //!
-//! Must not: count; [`super::room`] does.
+//! Must not: count; [`super::exhaustion_state`] does.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -13,25 +13,25 @@ use tracing::{debug, info, warn};
 use super::LogDirs;
 use super::directory::{DirIndex, DiskSpace};
 
-/// With less, and less than a hundredth of it, a disk counts as full, as in `millrace status`.
+/// A disk is full if its free space is below both this and 1% of its size, as in `millrace status`.
 const MIN_FREE_BYTES: u64 = 64 << 20;
 const MIN_FREE_DIVISOR: u64 = 100;
-/// So long a sync may find no room though there is some.
+/// The time for which syncs may fail with "no space" although the file system reports free space.
 const BACKING_STORE_FULL_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl LogDirs {
-    /// Whether the disk of a directory is full: what may be deleted is then removed at once.
+    /// Returns true if any directory's disk is full. Deletable files are then removed immediately.
     pub fn is_any_full(&self) -> bool {
         self.exhaustion.lock().iter().any(|state| state.is_full())
     }
 
-    /// Waits until something is refused for want of room.
+    /// Waits until a write fails because a disk is full.
     pub async fn wait_for_disk_full(&self) {
         self.disk_full_notify.notified().await;
     }
 
-    /// The directories whose disks have no room. Asks those that were full whether they still are: one that has only a little
-    /// takes a small batch, and refuses the next one.
+    /// Returns the directories whose disks are full, rechecking the free space of each. A nearly full disk still
+    /// counts, because it would accept one small batch and reject the next.
     pub fn full_dirs(&self) -> BTreeSet<DirectoryId> {
         let exhaustion = self.exhaustion.lock().clone();
         let full = exhaustion.iter().enumerate().filter(|(_, state)| state.is_full());
@@ -52,7 +52,8 @@ impl LogDirs {
         is_cleared
     }
 
-    /// What a full disk is that stays full at every sync while its file system has room: see [`backing_store_fault`].
+    /// Returns a disk failure if syncs keep failing with "no space" although the file system has free space. See
+    /// [`backing_store_fault`].
     pub fn backing_store_fault(
         &self,
         dir: DirIndex,
@@ -63,7 +64,7 @@ impl LogDirs {
         backing_store_fault(fault, duration, space.free_bytes)
     }
 
-    /// This machine ran out of something that is no room. Nothing is broken.
+    /// Logs that the machine ran out of file descriptors or memory. This is not a disk failure.
     pub(super) fn report_shortage(
         &self,
         dir: DirIndex,
@@ -85,7 +86,8 @@ const fn has_free_space(space: DiskSpace) -> bool {
     MIN_FREE_BYTES <= space.free_bytes || space.total_bytes / MIN_FREE_DIVISOR <= space.free_bytes
 }
 
-/// A thin volume, or the like, whose own storage ran out. That may last, and others can lead what is here: it is a failed disk.
+/// Detects a thin-provisioned or similar volume whose backing storage is full. That may last, and other brokers can
+/// lead its partitions, so it counts as a failed disk.
 fn backing_store_fault(fault: &LogFault, duration: Duration, free_bytes: u64) -> Option<LogFault> {
     let LogFault::DiskFull { path } = fault else {
         return None;

@@ -1,56 +1,57 @@
-//! What runs out: room on the disk of a log directory, or descriptors and memory of this machine. What an operator is told of
-//! it: that it is so, how much was refused since, that it is over. Clients that ask again and again must not fill another disk
-//! with what is told of them.
+//! Tracks exhaustion of a log directory's disk space and of the machine's file descriptors and memory. The operator
+//! sees when it starts, how many operations failed since, and when it ends. Logging is rate-limited, so that retrying
+//! clients cannot fill another disk with log lines.
 //!
-//! Must not: decide what a fault means for a log; [`partition_log::LogFault`] and the log's owner do.
+//! Must not: decide what an error means for a log; [`partition_log::LogFault`] and the log's owner do.
 
 use std::time::Duration;
 
 use ids::Moment;
 use observe::log_limiter::{LogInterval, LogLimiter};
 
-/// A disk that has room is no longer full when nothing was refused for so long: a quota may be what is used up.
+/// A disk with free space stops counting as full after this long without a failure. The cause may be a quota, which
+/// free space does not show.
 const RECOVERED_AFTER: Duration = Duration::from_secs(2);
 
-/// What was refused in a directory lately.
+/// The recent exhaustion failures of one directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ExhaustionState {
-    /// For want of room on its disk.
+    /// Failures because the disk is full.
     disk_full: Rejections,
-    /// For want of anything else.
+    /// Failures because of file descriptors or memory.
     resources: Rejections,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Rejections {
-    /// None as far as is known.
     #[default]
     None,
     Some {
-        /// When that is to be told.
         limiter: LogLimiter,
-        /// The last time.
+        /// The time of the last failure.
         last: Moment,
     },
 }
 
 impl ExhaustionState {
-    /// A write found no room. Returns, where that is to be told now, how many were refused since it was told last.
+    /// Records a write that failed on a full disk. If it should be logged now, returns the number of failures since the
+    /// last log line.
     pub fn record_disk_full(&mut self, now: Moment) -> Option<u64> {
         self.disk_full.record(now)
     }
 
-    /// Something was refused for want of descriptors or memory. Returns the same.
+    /// Like [`Self::record_disk_full`], for running out of file descriptors or memory.
     pub fn record_shortage(&mut self, now: Moment) -> Option<u64> {
         self.resources.record(now)
     }
 
-    /// Whether the disk is full as far as is known.
+    /// Returns true if the disk is considered full.
     pub fn is_full(&self) -> bool {
         self.disk_full != Rejections::None
     }
 
-    /// Its file system has room. Returns whether the disk was full, and no longer is.
+    /// Clears the full state if no write failed recently, and returns true if it did. Call it when the file system has
+    /// free space.
     pub fn maybe_clear_full(&mut self, now: Moment) -> bool {
         let is_cleared =
             matches!(self.disk_full, Rejections::Some { last, .. } if last.after(RECOVERED_AFTER) <= now);

@@ -1,7 +1,9 @@
-//! Copies of logs that move from one log directory to another, `<topic>-<partition>.<id>-future` (L-1).
+//! Future logs: the copies made while moving a log to another log directory, named `<topic>-<partition>.<id>-future`
+//! (L-1).
 //!
-//! A start serves the log where there is one; where there is none any more, a copy that says whose it is becomes the log. Must
-//! not: give a topic another one's records.
+//! Startup uses the original log if it exists. Otherwise a copy with a matching topic ID becomes the log.
+//!
+//! Must not: give a topic another topic's records.
 
 use std::path::PathBuf;
 
@@ -13,10 +15,10 @@ use super::LogDirs;
 use super::directory::DirIndex;
 
 impl LogDirs {
-    /// Makes the directory of a copy.
+    /// Creates the directory of a future log.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// Disk errors.
     pub fn create_future_log(
         &self,
         partition: &TopicPartition,
@@ -25,10 +27,10 @@ impl LogDirs {
         self.dirs[to.0].log_dir.lock().create_future_dir(partition)
     }
 
-    /// A whole copy becomes the log. Returns what is left in `from`, for [`LogDirs::remove`].
+    /// Replaces the log with its complete copy. Returns the old path in `from`, for [`LogDirs::remove`].
     ///
     /// # Errors
-    /// Faults of either disk; the log lies where it did.
+    /// Errors of either disk. The log then stays where it was.
     pub fn swap_future_log(
         &self,
         id: PartitionId,
@@ -40,7 +42,7 @@ impl LogDirs {
         if self.is_offline(to) || !owners.is_owned_by(&copy.partition, id.topic) {
             return Err(self.offline_fault(to));
         }
-        // Two directories are locked only here, behind the names.
+        // The only place that locks two directories, and only while holding `owners`.
         let (mut source, mut target) = (self.dirs[from.0].log_dir.lock(), self.dirs[to.0].log_dir.lock());
         self.truncations.lock().invalidate(&copy.partition);
         let old_path = source.move_partition(&mut target, copy)?;
@@ -50,7 +52,7 @@ impl LogDirs {
         Ok(old_path)
     }
 
-    /// The copies that the start found, with the topics that they say to be of.
+    /// Returns the future logs found at startup, with their topic IDs.
     pub fn unfinished_moves(&self) -> Vec<(DirIndex, PartitionDir, Option<TopicId>)> {
         let copies: Vec<_> = self.future_logs.lock().values().flatten().cloned().collect();
         let with_topic = |(dir, copy): (DirIndex, PartitionDir)| {
@@ -60,7 +62,7 @@ impl LogDirs {
         copies.into_iter().map(with_topic).collect()
     }
 
-    /// Makes a copy the log of a partition that has none.
+    /// Promotes a future log if the partition has no log.
     pub(super) fn promote_future_log(
         &self,
         partition: &TopicPartition,
@@ -90,7 +92,7 @@ impl LogDirs {
         Ok(())
     }
 
-    /// Removes the copies of a log whose topic is deleted.
+    /// Removes the future logs of a deleted topic's partition.
     pub(super) fn remove_future_logs(&self, partition: &TopicPartition, topic: TopicId) {
         for (dir, copy) in self.future_logs_for(partition, topic) {
             if let Err(fault) = self.remove(dir, &copy.path) {
@@ -153,7 +155,7 @@ mod tests {
         }
     }
 
-    /// Opens the partition of topic 7; where its log lies, and where it ends.
+    /// Opens the partition of topic 7 and returns its log's path and end offset.
     fn served(dirs: &LogDirs) -> (PathBuf, Offset) {
         let topic = ids::TopicId(ids::Uuid::from_bytes([7; 16]));
         let opened = dirs.open_log(&orders(), topic, dirs.id(DirIndex(0)), LogConfig::default(), NOW);
@@ -165,7 +167,7 @@ mod tests {
         disk.exists(Path::new(path)).unwrap()
     }
 
-    /// The disk that the log was moved away from is gone. An empty log was made beside the copy.
+    /// Regression: the source disk of a move was lost, and an empty log was created next to the copy.
     #[test]
     fn future_log_is_promoted_when_the_log_is_missing() {
         let disk = SimDisk::new();

@@ -1,6 +1,6 @@
-//! Whether the log directories belong to this node, to one cluster, and together.
+//! Checks that the log directories belong to this node and to a single cluster.
 //!
-//! Must not: change what they hold.
+//! Must not: change their contents.
 
 use std::path::PathBuf;
 
@@ -9,61 +9,59 @@ use partition_log::{LogDir, LogDirError, LogHost};
 
 use super::duplicates::DuplicateLogs;
 
-/// Why the directories cannot be used together.
+/// The reason that the log directories cannot be used together.
 #[derive(Debug, thiserror::Error)]
 pub enum LogDirsError {
-    /// One of them cannot be used.
+    /// One directory is unusable.
     #[error(transparent)]
     Unusable(#[from] LogDirError),
-    /// Two names lead to one of them.
+    /// Two paths refer to the same directory.
     #[error("{} and {} are the same directory; list it only once", .0.display(), .1.display())]
     DuplicatePath(PathBuf, PathBuf),
-    /// Two of them belong to different clusters.
+    /// Two directories belong to different clusters.
     #[error("{} belongs to cluster {held}, but another log directory belongs to cluster {other}", path.display())]
     MixedClusters {
-        /// The second one.
+        /// The second directory.
         path: PathBuf,
-        /// Its cluster.
+        /// The second directory's cluster ID.
         held: String,
-        /// That of the first one.
+        /// The first directory's cluster ID.
         other: String,
     },
-    /// It belongs to another node.
+    /// A directory belongs to another node.
     #[error("{} belongs to node {held}, but this is node {given}", path.display())]
     NodeIdMismatch {
-        /// The directory.
         path: PathBuf,
-        /// Whose it is.
+        /// The stored node ID.
         held: i32,
-        /// This node.
+        /// This node's ID.
         given: i32,
     },
-    /// It belongs to another cluster than the configuration says.
+    /// A directory's cluster ID differs from `cluster.id`.
     #[error("{} belongs to cluster {held}, but cluster.id is {given}", path.display())]
     ClusterIdMismatch {
-        /// The directory.
         path: PathBuf,
-        /// Whose it is.
+        /// The stored cluster ID.
         held: String,
-        /// As configured.
+        /// The configured cluster ID.
         given: String,
     },
-    /// Partitions lie in several of them (L-25).
+    /// Partitions are stored in several directories (L-25).
     #[error("{0}")]
     DuplicatePartitions(DuplicateLogs),
 }
 
-/// Log directories that no other process can take.
+/// Log directories that are locked against other processes.
 pub struct LockedDirs {
     pub(super) host: LogHost,
     pub(super) paths: Vec<PathBuf>,
     pub(super) guards: Vec<LockGuard>,
 }
 
-/// Locks all of them.
+/// Locks all log directories.
 ///
 /// # Errors
-/// When one is in use, named twice, or cannot be written.
+/// A directory is in use, listed twice, or not writable.
 pub fn lock(host: LogHost, paths: &[PathBuf]) -> Result<LockedDirs, LogDirsError> {
     let mut guards = Vec::new();
     for path in paths {
@@ -82,10 +80,10 @@ pub fn lock(host: LogHost, paths: &[PathBuf]) -> Result<LockedDirs, LogDirsError
     })
 }
 
-/// The cluster that the directories say they belong to, if any does. Opens and changes nothing.
+/// Returns the cluster ID stored in the directories, if any. Opens and changes nothing.
 ///
 /// # Errors
-/// When they belong to another node, or not to one cluster.
+/// They belong to another node, or do not all belong to the same cluster.
 pub fn read_cluster_id(
     host: &LogHost,
     paths: &[PathBuf],

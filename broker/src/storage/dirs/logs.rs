@@ -1,6 +1,7 @@
-//! The logs in the directories: where each lies and which topic has its name; found, created, set aside and deleted.
+//! The logs in the log directories: their locations, the topic that owns each name, and opening, creating, renaming and
+//! deleting them.
 //!
-//! Must not: keep a log. Lanes do, each its own.
+//! Must not: hold a log. Each lane holds its own.
 
 use std::path::{Path, PathBuf};
 
@@ -13,22 +14,22 @@ use super::LogDirs;
 use super::directory::DirIndex;
 
 impl LogDirs {
-    /// The directory that holds this partition, or would hold it.
+    /// Returns the directory that holds this partition, or would hold it.
     pub fn dir_for(&self, partition: &TopicPartition, assigned: DirectoryId) -> DirIndex {
         let known = self.locations.lock().get(partition).copied();
         known.unwrap_or_else(|| self.choose_dir(assigned))
     }
 
-    /// The partitions that lie on the disk.
+    /// Returns the partitions that have a log on disk.
     pub fn partitions_on_disk(&self) -> Vec<TopicPartition> {
         self.locations.lock().keys().cloned().collect()
     }
 
-    /// Opens a partition's log, or creates it: in the directory that the image assigns (R3.80), else in the one that
-    /// has the fewest partitions (L-56). One that is found somewhere else stays there, and that is told.
+    /// Opens a partition's log, or creates it in the assigned directory (R3.80) or else in the one with the fewest
+    /// partitions (L-56). A log found in another directory stays there and is reported.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// Disk errors.
     pub fn open_log(
         &self,
         partition: &TopicPartition,
@@ -69,8 +70,8 @@ impl LogDirs {
             match log_ownership::classify_existing_log(found, log.log_end() == Offset::ZERO, topic) {
                 ExistingLog::SameTopic => {
                     owners.claim(partition.clone(), topic);
-                    // What is appended to a log that lost its tail is not durable yet. Where a full disk has no room to
-                    // write that down, whoever appends owes it.
+                    // A log that lost its tail needs a lower recovery point, because new appends are not durable. If
+                    // the disk is too full to write it now, it is written before the next append.
                     match self.lower_recovery_point(partition, dir, log.recovery_point()) {
                         Err(fault) if fault.is_retriable() => {}
                         lowered => lowered?,
@@ -109,7 +110,7 @@ impl LogDirs {
     ) -> Result<(Log, DirIndex, OpenReport), LogFault> {
         let dir = self.choose_dir(assigned);
         if self.is_offline(dir) {
-            // The assigned one did, as the controller is about to hear, or all of them, and the broker is about to end.
+            // The assigned directory failed, which is being reported, or all did and the broker is exiting.
             return Err(self.offline_fault(dir));
         }
         self.forget_offsets(partition, dir)?;
@@ -155,11 +156,11 @@ impl LogDirs {
         DirIndex(usable.min_by_key(|index| load(*index)).unwrap_or(0))
     }
 
-    /// Deletes a partition's files: the name is free at once. Returns what is to be removed later, by
-    /// [`LogDirs::remove`]; nothing when the name is already another topic's.
+    /// Deletes a partition by renaming its directory, which frees the name immediately. Returns the path for
+    /// [`LogDirs::remove`], or `None` if another topic already owns the name.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// Disk errors.
     pub fn delete(
         &self,
         partition: &TopicPartition,
@@ -175,12 +176,12 @@ impl LogDirs {
         Ok(renamed)
     }
 
-    /// Whether the name is this topic's: no later topic has taken it.
+    /// Returns true if this topic owns the name, meaning that no recreated topic has taken it.
     pub fn owns_name(&self, partition: &TopicPartition, topic: TopicId) -> bool {
         self.owners.lock().is_owned_by(partition, topic)
     }
 
-    /// Does something to the files of a log if the name is this topic's; no later topic takes it meanwhile.
+    /// Runs `act` if this topic owns the name, and prevents a recreated topic from taking it meanwhile.
     pub fn with_name_owned<T>(
         &self,
         partition: &TopicPartition,
@@ -191,10 +192,10 @@ impl LogDirs {
         owners.is_owned_by(partition, topic).then(act)
     }
 
-    /// Sets aside what the cluster does not know here (L-22).
+    /// Renames and keeps a log that is not assigned to this broker (L-22).
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// Disk errors.
     pub fn rename_as_stray(&self, partition: &TopicPartition) -> Result<(), LogFault> {
         let _owners = self.owners.lock();
         self.release_name(partition, LogDir::rename_to_stray).map(drop)
@@ -211,24 +212,24 @@ impl LogDirs {
         };
         let renamed = rename(&mut self.dirs[dir.0].log_dir.lock(), partition);
         if renamed.is_err() {
-            // It lies where it did, and nobody else may have its name.
+            // The log is still in place, so its name stays taken.
             self.locations.lock().insert(partition.clone(), dir);
         }
         Ok(Some((dir, renamed?)))
     }
 
-    /// Removes what [`LogDirs::delete`] renamed.
+    /// Removes a directory that [`LogDirs::delete`] renamed.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// Disk errors.
     pub fn remove(&self, dir: DirIndex, path: &Path) -> Result<(), LogFault> {
         self.dirs[dir.0].log_dir.lock().remove(path)
     }
 
-    /// Finishes what an earlier process was deleting.
+    /// Finishes the deletions that an earlier process started.
     ///
     /// # Errors
-    /// Faults of the disk.
+    /// Disk errors.
     pub fn finish_deletions(&self) -> Result<(), LogFault> {
         for dir in &self.dirs {
             let log_dir = dir.log_dir.lock();

@@ -1,4 +1,4 @@
-//! The log directories of this broker: opened together, and which of them still work.
+//! This broker's log directories: opens them together and tracks which are offline. Kafka's equivalent is `LogManager`.
 //!
 //! Must not: know what a lane does with a log.
 
@@ -49,29 +49,29 @@ pub struct LogDirs {
     host: LogHost,
     clock: Arc<dyn Clock>,
     dirs: Vec<OpenDir>,
-    /// Where each partition lies.
+    /// The directory of each partition.
     locations: Mutex<BTreeMap<TopicPartition, DirIndex>>,
-    /// Copies that an earlier process was moving.
+    /// Future logs that an earlier process left unfinished.
     future_logs: Mutex<FutureLogs>,
-    /// Names change hands only under this lock; it comes before all others.
+    /// The topic that owns each name. Take this lock before all others.
     owners: Mutex<LogOwners<TopicPartition>>,
-    /// Taken after a directory's lock.
+    /// Take this lock after a directory's lock.
     truncations: Mutex<Truncations>,
     offline_dirs: Mutex<Vec<DirIndex>>,
     next_failure: Notify,
-    /// By directory.
+    /// Indexed by directory.
     exhaustion: Mutex<Vec<ExhaustionState>>,
     disk_full_notify: Notify,
-    /// Logs that may lie where the controller does not look for them.
+    /// Logs that may be outside their assigned directory.
     misplaced: Mutex<BTreeMap<PartitionId, DirIndex>>,
     misplaced_notify: Notify,
-    /// Something happened that a start after a kill should know.
+    /// Notified when a checkpoint should be written early.
     checkpoints_due: Notify,
-    /// What a directory lacks to be marked clean.
+    /// The failed operations that prevent marking each directory clean.
     incomplete: Mutex<BTreeSet<(DirIndex, &'static str)>>,
-    /// Of logs that were not closed in order.
+    /// The progress of recovery after an unclean shutdown.
     recovery: Arc<RecoveryProgress>,
-    /// When the checkpoint of recovery points was last written because logs had been recovered.
+    /// The time at which recovery last checkpointed the recovery points.
     recovery_written_ms: AtomicI64,
 }
 
@@ -84,10 +84,10 @@ impl std::fmt::Debug for LogDirs {
 }
 
 impl LogDirs {
-    /// Opens all of them.
+    /// Opens all log directories.
     ///
     /// # Errors
-    /// When one cannot be used, or partitions lie in several.
+    /// A directory is unusable, or a partition is stored in several.
     pub fn open(
         locked: LockedDirs,
         clock: Arc<dyn Clock>,
@@ -116,7 +116,7 @@ impl LogDirs {
         }
         let locations = duplicates::unique_locations(&host, &paths, found, clock.wall())
             .map_err(LogDirsError::DuplicatePartitions)?;
-        // All of them can be used: from here on something is changed.
+        // All directories are usable, so it is now safe to modify them.
         for dir in &dirs {
             dir.log_dir
                 .lock()
@@ -146,27 +146,27 @@ impl LogDirs {
         })
     }
 
-    /// The directories' ids, in the configured order.
+    /// Returns the directory IDs in configured order.
     pub fn ids(&self) -> Vec<DirectoryId> {
         self.dirs.iter().map(|dir| dir.id).collect()
     }
 
-    /// The id of one.
+    /// Returns a directory's ID.
     pub fn id(&self, dir: DirIndex) -> DirectoryId {
         self.dirs[dir.0].id
     }
 
-    /// Where one is.
+    /// Returns a directory's path.
     pub fn path(&self, dir: DirIndex) -> &Path {
         &self.dirs[dir.0].path
     }
 
-    /// The one that is called so in `log.dirs`.
+    /// Finds a directory by its path in `log.dirs`.
     pub fn find_by_path(&self, path: &Path) -> Option<DirIndex> {
         self.dirs.iter().position(|dir| dir.path == path).map(DirIndex)
     }
 
-    /// Every directory as it is now. Asks the disks.
+    /// Returns the current status of every directory. Blocks on the disks.
     pub fn statuses(&self) -> Vec<(DirIndex, LogDirStatus)> {
         let failed = self.offline_dirs.lock().clone();
         let status = |(index, dir): (usize, &OpenDir)| {
@@ -186,13 +186,14 @@ impl LogDirs {
         })
     }
 
-    /// How many there are.
+    /// Returns the number of directories.
     pub fn count(&self) -> usize {
         self.dirs.len()
     }
 
-    /// `what` could not be done, to `whom`. The one place where a fault of the disk is told, and where a directory fails
-    /// because of it (L-55). A full disk is no failure: what was to be written is refused, and that is told once a minute.
+    /// Reports that `operation` failed on `subject`. This is the only place that logs a disk error and takes a
+    /// directory offline for it (L-55). A full disk is not a failure: the write is rejected, and that is logged once a
+    /// minute.
     pub fn report_fault(
         &self,
         dir: DirIndex,
@@ -231,17 +232,17 @@ impl LogDirs {
         }
     }
 
-    /// A log was not closed in order: the next start looks at it again.
+    /// Records that a log was not closed cleanly, so that the next start recovers it.
     pub fn mark_unclean(&self, dir: DirIndex) {
         self.incomplete.lock().insert((dir, "a log"));
     }
 
-    /// The time on the core's clock.
+    /// Returns the monotonic time.
     pub fn now(&self) -> Moment {
         self.clock.now()
     }
 
-    /// A directory does not work any more.
+    /// Takes a directory offline.
     fn mark_offline(&self, dir: DirIndex) {
         let mut failed = self.offline_dirs.lock();
         if !failed.contains(&dir) {
@@ -253,22 +254,22 @@ impl LogDirs {
         }
     }
 
-    /// Whether a directory does not work any more.
+    /// Returns true if the directory is offline.
     pub fn is_offline(&self, dir: DirIndex) -> bool {
         self.offline_dirs.lock().contains(&dir)
     }
 
-    /// Those that do not work any more.
+    /// Returns the offline directories.
     pub fn offline_dirs(&self) -> Vec<DirIndex> {
         self.offline_dirs.lock().clone()
     }
 
-    /// Waits until one more directory does not work any more.
+    /// Waits until another directory goes offline.
     pub async fn next_failure(&self) {
         self.next_failure.notified().await;
     }
 
-    /// The machine that the logs live on.
+    /// Returns the disk and entropy source that the logs use.
     pub fn host(&self) -> &LogHost {
         &self.host
     }

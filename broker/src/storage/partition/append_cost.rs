@@ -1,4 +1,4 @@
-//! What an append will take, known before it is begun: a thread of the network does only what takes a moment.
+//! Predicts the cost of an append, because a network thread may only run quick ones inline.
 //!
 //! Must not: change anything.
 
@@ -9,24 +9,24 @@ use wire::codec::Codec;
 use super::super::fetched_data::FollowerOp;
 use super::LocalPartition;
 
-/// So many bytes are checked and written in about the time that a few hand-overs between threads take.
+/// Validating and writing this many bytes takes about as long as a few thread handoffs.
 const SMALL_BYTES: usize = 256 * 1024;
-/// What a compressed byte counts for: every record is looked at.
+/// The weight of a compressed byte, because every record must be validated.
 const COMPRESSED_COST_FACTOR: usize = 8;
 
-/// What something takes.
+/// The cost class of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AppendCost {
     /// No file is touched.
     InMemory,
     /// One small write into the page cache.
     SingleWrite,
-    /// A sync, files that are opened, or much work.
+    /// A sync, opening files, or heavy work.
     Blocking,
 }
 
 impl LocalPartition {
-    /// Of appending a producer's batch.
+    /// Returns the cost of appending a producer's batch.
     pub fn batch_cost(&self, batch: &Batch) -> AppendCost {
         let size = batch.header.size();
         match (self.log.config().compression, batch.header.attributes.codec()) {
@@ -36,11 +36,11 @@ impl LocalPartition {
         }
     }
 
-    /// Of what a fetch brought.
+    /// Returns the cost of applying fetched data.
     pub fn follower_op_cost(&self, op: &FollowerOp) -> AppendCost {
         let start = self.log.log_start().0;
         match op {
-            // A new log start may have to be written down.
+            // A new log start offset may need to be written to disk.
             FollowerOp::Append { log_start, .. } if start < log_start.0.0 || self.needs_sync => {
                 AppendCost::Blocking
             }

@@ -1,4 +1,4 @@
-//! A partition that leads: what producers, and this broker's own coordinators, append to its log, and their answers.
+//! A leader's appends, from producers and from this broker's coordinators, and their completion.
 //!
 //! Must not: decide who may append; [`broker_core::replica`] does.
 
@@ -61,7 +61,7 @@ impl LocalPartition {
                     delayed_produce: delayed,
                 };
                 match appended.sync {
-                    // Order among the answers of one log is the order of its offsets.
+                    // A log's appends must complete in offset order.
                     SyncAction::None | SyncAction::Background if self.unsynced_appends.is_empty() => {
                         self.complete_append(shared, waiters, pending);
                     }
@@ -98,7 +98,7 @@ impl LocalPartition {
         }
     }
 
-    /// As Kafka, only what no client expects counts as a failure.
+    /// Counts a failed append. As in Kafka, only errors that clients do not expect count as failures.
     fn record_append_failure(&self, error: &AppendError, batch: &Batch) {
         let traffic = &self.handle.traffic;
         match error {
@@ -121,12 +121,12 @@ impl LocalPartition {
         }
     }
 
-    /// Whether there are appends that are answered after a sync.
+    /// Returns true if appends are waiting for a sync.
     pub fn awaits_sync(&self) -> bool {
         !self.unsynced_appends.is_empty()
     }
 
-    /// Syncs, then answers what waited for it. Where something had run out, that goes on waiting.
+    /// Syncs the log and completes the appends that waited for it. They keep waiting if a resource ran out.
     pub fn sync_and_respond(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
         if self.retry_sync_at.is_some_and(|index| shared.now() < index) {
             return;
@@ -142,7 +142,7 @@ impl LocalPartition {
         }
     }
 
-    /// What waits for a sync is not told that it is durable any more: whoever sent it asks again. It is in the log all the same.
+    /// Fails the appends that wait for a sync, so that their senders retry. The batches stay in the log.
     pub(super) fn fail_unsynced_appends(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
         while let Some(UnsyncedAppend {
             appended,
@@ -159,7 +159,7 @@ impl LocalPartition {
         }
     }
 
-    /// The leader holds it: tell the replica, and whoever wants to know no more than that.
+    /// Reports an append to the replica, and completes it unless it must wait for the ISR.
     fn complete_append(&mut self, shared: &LaneContext, waiters: &mut Waiters, pending: UnsyncedAppend) {
         let UnsyncedAppend {
             appended,

@@ -1,6 +1,7 @@
-//! A partition that is compacted: the work is the cleaner's, its lane only hands it out and takes the result.
+//! A partition's side of compaction: the cleaner does the work, and the lane only starts a pass and installs its
+//! result.
 //!
-//! Must not: tell of a fault. The cleaner does, once for each.
+//! Must not: report a disk error. The cleaner reports each one once.
 
 use ids::PartitionId;
 use partition_log::{
@@ -13,7 +14,7 @@ use super::super::waiter::Waiters;
 use super::LocalPartition;
 
 impl LocalPartition {
-    /// How much there is to clean; nothing where nothing is compacted.
+    /// Returns the cleanable range, or `None` if the log is not compacted.
     pub fn cleanable_range(
         &mut self,
         shared: &LaneContext,
@@ -40,7 +41,7 @@ impl LocalPartition {
         TombstonePolicy::for_isr(state.isr.len(), state.replicas.len())
     }
 
-    /// Whoever asks may have gone: what it would have got is dropped then.
+    /// Runs one step of a compaction pass. The reply is dropped if the cleaner is gone.
     pub fn clean(&mut self, shared: &LaneContext, waiters: &mut Waiters, step: CleaningStep) {
         match step {
             CleaningStep::Begin(limits, reply) => {
@@ -63,7 +64,7 @@ impl LocalPartition {
         waiters: &mut Waiters,
         limits: CleanerLimits,
     ) -> Result<Option<CleaningPass>, LogFault> {
-        // Nothing is deleted during a cleaning, and one may follow the other.
+        // Retention is paused during a pass, and passes may run back to back.
         self.apply_retention(shared, waiters);
         if self.is_offline() {
             return Ok(None);

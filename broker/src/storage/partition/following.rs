@@ -1,6 +1,6 @@
-//! A partition that follows: what a fetch brought goes into its log.
+//! A follower's writes: applies fetched data to the log.
 //!
-//! Must not: decide what is to be done to the log; [`broker_core::fetcher`] has.
+//! Must not: decide what to do to the log; `broker_core::replica_fetcher` does.
 
 use std::sync::atomic::Ordering;
 
@@ -18,13 +18,13 @@ use super::super::waiter::Waiters;
 use super::LocalPartition;
 
 impl LocalPartition {
-    /// This broker fetched from the leader.
+    /// Applies data fetched from the leader.
     pub fn on_fetched(&mut self, shared: &LaneContext, waiters: &mut Waiters, part: FetchedData) {
         if self.replica.check_follower_epoch(part.leader_epoch).is_err() {
             part.discard();
             return;
         }
-        // An answer without records touches no file, and there are two a second for each idle replica.
+        // An empty response touches no file, and each idle replica gets two per second.
         if !part.op.is_empty() {
             self.touch(shared);
         }
@@ -37,7 +37,7 @@ impl LocalPartition {
                     false => LogWriteOutcome::Failed,
                 }
             });
-        // Whoever fetched may have been told to stop meanwhile.
+        // The fetcher may have stopped meanwhile.
         let _ = part.done.send(outcome);
     }
 
@@ -48,7 +48,7 @@ impl LocalPartition {
         op: FollowerOp,
         leader_epoch: LeaderEpoch,
     ) -> Result<LogWriteOutcome, LogFault> {
-        // The leader takes whatever it is asked for next as a sign that the rest is safe here.
+        // The leader treats the next fetch offset as confirmation that earlier records are safe here.
         self.ensure_synced(shared)?;
         match op {
             FollowerOp::Append {
@@ -75,7 +75,7 @@ impl LocalPartition {
                             return Ok(LogWriteOutcome::CorruptRecords);
                         }
                         Err(AppendError::Fault(fault)) => {
-                            // An empty log may have begun anew, at an offset before its end.
+                            // An empty log may have restarted at an offset below its previous end.
                             self.replica.on_truncated(LogEnd(self.log.log_end()));
                             return Err(fault);
                         }
@@ -103,7 +103,7 @@ impl LocalPartition {
         self.checkpoint_truncation(shared, end)?;
         let committed = self.log.bounds().high_watermark.0;
         let truncated = self.log.truncate_to(end);
-        // However far that came, the replica knows where the log ends.
+        // Update the replica's log end offset even if the truncation failed partway.
         let new_end = self.log.log_end();
         self.replica.on_truncated(LogEnd(new_end));
         if let Ok(records @ 1..) = u64::try_from(committed - new_end.0) {
@@ -111,7 +111,7 @@ impl LocalPartition {
             warn!(partition = %self.handle.name, records, from = new_end.0, "truncated committed records that were lost in an unclean leader election");
         }
         let sync = truncated?;
-        // Whole batches go.
+        // Truncation removes whole batches, so the new end may be below `end`.
         self.checkpoint_truncation(shared, new_end)?;
         self.sync_as_needed(sync, shared)?;
         info!(partition = %self.handle.name, log_end = new_end.0, "truncated the log to match the leader");
@@ -142,7 +142,7 @@ impl LocalPartition {
         }
     }
 
-    /// How much of what is committed is still missing here.
+    /// Publishes the number of committed records that this follower lacks.
     fn publish_lag(&self, leader_hwm: HighWatermark) {
         let missing = leader_hwm.0.0.saturating_sub(self.log.log_end().0);
         let missing = u64::try_from(missing).unwrap_or(0);

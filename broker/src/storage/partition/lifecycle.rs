@@ -1,4 +1,4 @@
-//! How a partition begins here and how it ends: its log is opened, closed in order, or deleted.
+//! A local partition's lifecycle: opening, cleanly closing and deleting its log.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -19,21 +19,21 @@ use super::super::waiter::Waiters;
 use super::LocalPartition;
 use crate::convert;
 
-/// Why a log is not open.
+/// The reason that a log could not be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenFailure {
-    /// Something had run out, such as room on the disk: to be tried again.
+    /// A resource, such as disk space, ran out.
     Retriable,
-    /// Nothing changes by trying again.
+    /// Retrying does not help.
     Permanent,
 }
 
 impl LocalPartition {
-    /// Opens the log, or creates it, and takes up the role.
+    /// Opens or creates the log and assumes the assigned role.
     ///
     /// # Errors
-    /// Why not. The partition then stays out of service: until there is room, or for good when the disk failed, which
-    /// the heartbeat tells the controller.
+    /// The partition stays offline until the resource is available, or permanently if the disk failed, which the
+    /// heartbeat reports to the controller.
     pub fn open(
         shared: &LaneContext,
         waiters: &mut Waiters,
@@ -97,13 +97,13 @@ impl LocalPartition {
         };
         local.publish_high_watermark(offsets.high_watermark);
         local.apply_effects(shared, waiters, effects);
-        // Thousands may be opened in one go, and few of them are written to at once.
+        // Release the files: thousands of logs may be opened together, and few are written soon.
         local.checkpoint_recovery(shared, waiters, &report);
         local.release_files(shared, Log::release_after_open);
         Ok(local)
     }
 
-    /// The replica leaves this broker, or its topic is gone.
+    /// Deletes a replica that was reassigned away or whose topic was deleted.
     pub fn delete(mut self, shared: &LaneContext, waiters: &mut Waiters) {
         shared.partitions.remove(self.handle.id);
         let offline = Replica::offline(self.replica.assignment().clone(), shared.lag_max);
@@ -126,11 +126,11 @@ impl LocalPartition {
         }
     }
 
-    /// Writes down what the log still has in memory. What must then be made durable, if anything, is done beside that of
-    /// other logs; [`LocalPartition::on_closed`] follows.
+    /// Flushes the log and returns any remaining sync job, which runs concurrently with those of other logs. Call
+    /// [`LocalPartition::on_closed`] afterwards.
     ///
     /// # Errors
-    /// Faults of the disk: the log is recovered at the next start.
+    /// Disk errors. The log is then recovered at the next start.
     pub fn close(&mut self, shared: &LaneContext) -> Result<Option<SyncJob>, LogFault> {
         shared.partitions.remove(self.handle.id);
         if shared.dirs.is_offline(self.dir) {
@@ -142,16 +142,16 @@ impl LocalPartition {
         self.log.close()
     }
 
-    /// Closes it after all, if something had run out: beside it no other log has files open now.
+    /// Retries a close that ran out of a resource, now that no other log has open files.
     ///
     /// # Errors
-    /// As [`LocalPartition::close`].
+    /// See [`LocalPartition::close`].
     pub fn retry_close(&mut self, shared: &LaneContext) -> Result<Option<SyncReceipt>, LogFault> {
         let job = self.close(shared)?;
         job.map(|job| job.run()).transpose()
     }
 
-    /// The log is closed in order, or could not be. What is written into the checkpoints then.
+    /// Finishes a successful or failed close and returns the offsets to checkpoint.
     pub fn on_closed(
         mut self,
         shared: &LaneContext,
@@ -165,12 +165,12 @@ impl LocalPartition {
                 shared.dirs.mark_unclean(self.dir);
             }
         }
-        // Of a log that could not be closed, too: its recovery point says how much of it is safe.
+        // Also after a failed close: the recovery point says how much of the log is durable.
         self.checkpoint_offsets(shared)
     }
 }
 
-/// A log cannot be opened. An operator is told so once, and why, and what to do; clients are told that it is the disk.
+/// Reports a log that cannot be opened. The operator gets the cause and the fix once; clients get a storage error.
 fn report_open_failure(
     shared: &LaneContext,
     id: PartitionId,
@@ -191,7 +191,7 @@ fn report_open_failure(
             "if another replica is in the ISR, stop this broker, move the partition's directory away \
              and restart the broker; it then fetches the log from that replica",
         ),
-        // That is told of the whole directory.
+        // This is reported for the whole directory.
         LogFault::Io { .. } => None,
     };
     if let Some(next) = next.filter(|_| is_new) {
@@ -203,7 +203,7 @@ fn report_open_failure(
     }
 }
 
-/// The directory that the image assigns to this replica.
+/// Returns the directory that the image assigns to this replica.
 pub(super) fn assigned_directory(assignment: &ReplicaAssignment) -> DirectoryId {
     let directory = assignment.state.directory_on(assignment.me);
     directory.unwrap_or(DirectoryId::UNASSIGNED)

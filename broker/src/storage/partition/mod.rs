@@ -1,7 +1,9 @@
-//! One partition as its lane owns it: the log, the replica that decides, and how its decisions are carried out.
+//! One partition as owned by its lane: the log, the replica that makes decisions, and the code that applies them.
+//! Kafka's equivalent is `Partition`.
 //!
-//! What may happen to a partition stands below, a file for each subject. Must not: decide by itself what an event means, or
-//! be named by anyone but its lane.
+//! Each submodule handles one kind of event.
+//!
+//! Must not: decide what an event means, or be used outside its lane.
 
 mod append_cost;
 mod appending;
@@ -35,7 +37,7 @@ use super::shared::LaneContext;
 use super::waiter::Waiters;
 use crate::replication::FetcherCommand;
 
-/// An append that is answered after a sync.
+/// An append that completes after a sync.
 struct UnsyncedAppend {
     appended: AppendInfo,
     acks: Acks,
@@ -48,23 +50,23 @@ pub struct LocalPartition {
     replica: Replica,
     log: Log,
     dir: DirIndex,
-    /// No recovery point above this one is written down, or on its way there.
+    /// An upper bound on the recovery point that is checkpointed or about to be.
     checkpointed_point: ids::Offset,
     handle: Arc<PartitionHandle>,
     unsynced_appends: VecDeque<UnsyncedAppend>,
     last_used: Moment,
     files_are_open: bool,
-    /// When everything was durable, or on its way there, for the last time.
+    /// The last time at which all data was durable or submitted for a sync.
     synced_at: Moment,
-    /// What is there must be durable before anything else is written, or told of.
+    /// True if the log must be synced before anything else is written or acknowledged.
     needs_sync: bool,
-    /// Since when what is there could not be made durable.
+    /// The time since which syncs have been failing.
     not_synced_since: Option<Moment>,
-    /// When a sync is tried again for which something had run out.
+    /// The time to retry a sync that ran out of a resource.
     retry_sync_at: Option<Moment>,
-    /// Up to here it was handed over to be synced when it fell idle.
+    /// The offset up to which an idle sync was submitted.
     idle_synced_to: ids::Offset,
-    /// Where the oldest open transaction began when last looked at.
+    /// The first offset of the oldest open transaction at the last check.
     first_unstable_offset: Option<ids::Offset>,
 }
 
@@ -74,7 +76,7 @@ impl LocalPartition {
         self.files_are_open = true;
     }
 
-    /// Gives its files back.
+    /// Closes the log's files.
     fn release_files(&mut self, shared: &LaneContext, release: fn(&mut Log) -> Result<(), LogFault>) {
         if let Err(fault) = release(&mut self.log) {
             self.report_fault(shared, "cannot close the files of an idle log", &fault);
@@ -82,7 +84,7 @@ impl LocalPartition {
         self.files_are_open = false;
     }
 
-    /// The log as a fetcher must know it.
+    /// Returns the log state that a fetcher needs.
     fn local_log(&self) -> LocalLog {
         let bounds = self.log.bounds();
         LocalLog {
@@ -160,7 +162,7 @@ impl LocalPartition {
         }
     }
 
-    /// What was published last is the set before the change.
+    /// Counts an ISR change. The published snapshot still has the previous ISR.
     fn record_isr_change(&self, shared: &LaneContext, members: usize) {
         let before = self.handle.snapshot.load().assignment.state.isr.len();
         let counts = &shared.metrics.isr;
@@ -189,8 +191,8 @@ impl LocalPartition {
         self.log.publish(high_watermark, last_stable);
     }
 
-    /// The disk would not do something. Where that fails the directory, the log serves nothing any more, and the heartbeat
-    /// tells the controller.
+    /// Reports a disk error. If it fails the directory, the replica goes offline and the heartbeat reports that to the
+    /// controller.
     fn handle_fault(
         &mut self,
         shared: &LaneContext,
@@ -205,7 +207,7 @@ impl LocalPartition {
     }
 
     fn report_fault(&self, shared: &LaneContext, operation: &'static str, fault: &LogFault) {
-        // Where the next topic of this name has taken it, the files went with the name, and the disk is well.
+        // If a recreated topic now owns the name, the files were renamed away and the disk is healthy.
         if shared.dirs.owns_name(&self.handle.name, self.handle.id.topic) {
             shared
                 .dirs

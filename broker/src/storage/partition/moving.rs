@@ -1,4 +1,5 @@
-//! A partition whose log goes on in another log directory. Its role stays what it is, and nobody outside notices.
+//! Switches a partition's log to another log directory. The role is unchanged, and the switch is invisible to clients
+//! and other brokers.
 
 use ids::Offset;
 use partition_log::{FutureLog, LogFault};
@@ -9,7 +10,7 @@ use super::super::waiter::Waiters;
 use super::LocalPartition;
 
 impl LocalPartition {
-    /// The last step of a move.
+    /// Performs the last step of a move.
     pub fn finish_move(&mut self, shared: &LaneContext, waiters: &mut Waiters, step: FinishMove) {
         let FinishMove {
             log_move,

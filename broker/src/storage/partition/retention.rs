@@ -1,4 +1,4 @@
-//! What goes from the start of a log: records that a client deletes, and segments that are old enough.
+//! Deletion from the start of a log: DeleteRecords and retention.
 
 use broker_core::offsets::LogStart;
 use partition_log::CleanupPolicy;
@@ -11,10 +11,11 @@ use super::super::waiter::{Waiter, Waiters};
 use super::LocalPartition;
 
 impl LocalPartition {
-    /// Moves the log start up to `before`, −1 being the watermark, and waits for the replicas (L-27).
+    /// Advances the log start offset to `before` (−1 means the high watermark) and starts waiting for the replicas
+    /// (L-27).
     ///
     /// # Errors
-    /// Why not.
+    /// [`DeletionFailure`].
     pub fn delete_records(
         &mut self,
         shared: &LaneContext,
@@ -41,18 +42,18 @@ impl LocalPartition {
         let effects = self.replica.await_low_watermark(waiter, start);
         self.apply_effects(shared, waiters, effects);
         if shared.dirs.is_any_full() {
-            // Whoever deletes now does it for the room.
+            // On a full disk, the purpose of the deletion is to free space now.
             self.apply_retention(shared, waiters);
         }
         Ok(DelayedDeleteRecords { waiter, outcome })
     }
 
-    /// Where the logs of all replicas that are alive start at the latest.
+    /// Returns the low watermark across the live replicas.
     pub fn low_watermark(&self) -> Option<LogStart> {
         self.replica.low_watermark()
     }
 
-    /// Deletes what retention allows, and forgets silent producers.
+    /// Deletes segments past their retention and expires idle producers.
     pub fn apply_retention(&mut self, shared: &LaneContext, waiters: &mut Waiters) {
         if self.is_offline() {
             return;

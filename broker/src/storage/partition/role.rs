@@ -1,4 +1,4 @@
-//! What the image, the controller, followers, a disk and the time change in the role of a partition.
+//! Changes to a partition's role caused by metadata, the controller, followers, disk failures and timers.
 
 use std::time::Duration;
 
@@ -13,14 +13,15 @@ use super::super::waiter::Waiters;
 use super::LocalPartition;
 use super::lifecycle::assigned_directory;
 
-/// A log without traffic for so long gives its files back.
+/// A log closes its files after being idle for this long.
 const IDLE_RELEASE_AFTER: Duration = Duration::from_secs(30);
 
-/// And is synced before, while they are open: of a closed file the kernel may forget that it could not write it.
+/// An idle log is synced earlier, while its files are open, because the kernel may forget a write error on a closed
+/// file.
 const IDLE_SYNC_AFTER: Duration = Duration::from_secs(20);
 
 impl LocalPartition {
-    /// The image says this now.
+    /// Applies the partition's state from a new image.
     pub fn apply_assignment(
         &mut self,
         shared: &LaneContext,
@@ -33,7 +34,7 @@ impl LocalPartition {
             self.fail_unsynced_appends(shared, waiters);
         }
         self.log.update_config(configs.get(shared, assignment.partition));
-        // What the controller was told of an earlier move may come late.
+        // The controller may apply the report of an earlier move late.
         shared
             .dirs
             .is_in_assigned_dir(self.handle.id, self.dir, assigned_directory(&assignment));
@@ -42,12 +43,12 @@ impl LocalPartition {
         self.publish_role();
     }
 
-    /// Something else is configured for the log from now on.
+    /// Applies a changed log config.
     pub fn configure(&mut self, shared: &LaneContext, configs: &mut LogConfigs<'_>) {
         self.log.update_config(configs.get(shared, self.handle.id));
     }
 
-    /// A follower fetched here.
+    /// Handles a follower's fetch.
     pub fn on_follower_fetch(
         &mut self,
         shared: &LaneContext,
@@ -55,13 +56,13 @@ impl LocalPartition {
         follower: BrokerId,
         fetch: FollowerFetch,
     ) {
-        // What makes a fetch not count was told to the follower when it was read; here it may only have changed since.
+        // The read already returned any error to the follower; one here only means the state changed since.
         if let Ok(effects) = self.replica.on_follower_fetch(follower, fetch) {
             self.apply_effects(shared, waiters, effects);
         }
     }
 
-    /// The controller answered.
+    /// Handles the controller's response to an ISR proposal.
     pub fn on_alter_partition_response(
         &mut self,
         shared: &LaneContext,
@@ -72,20 +73,20 @@ impl LocalPartition {
         self.apply_effects(shared, waiters, effects);
     }
 
-    /// Nobody waits for this any more.
+    /// Cancels a wait whose caller timed out.
     pub fn cancel_wait(&mut self, waiter: WaiterId) {
         self.replica.cancel_waiter(waiter);
     }
 
-    /// A directory failed: what lies there is neither served nor fetched for any more, whether or not the disk would still
-    /// answer for it (L-55). A replica that went on would be taken back into in-sync sets.
+    /// Takes the replica offline if it is in the failed directory, even if the disk would still serve it (L-55). A
+    /// replica that kept fetching would rejoin the ISR.
     pub fn on_directory_failed(&mut self, dir: DirIndex, shared: &LaneContext, waiters: &mut Waiters) {
         if self.dir == dir {
             self.go_offline(shared, waiters);
         }
     }
 
-    /// Time has passed.
+    /// Runs the partition's timers.
     pub fn tick(&mut self, shared: &LaneContext, waiters: &mut Waiters, now: Moment) {
         if self.is_offline() {
             return;
@@ -96,7 +97,7 @@ impl LocalPartition {
         }
         self.publish_producers(shared);
         if !self.files_are_open && self.log.has_open_files() {
-            // Somebody read.
+            // A reader reopened the files.
             self.touch(shared);
         }
         let idle = now.since(self.last_used);

@@ -1,6 +1,6 @@
-//! What of a log is durable, when the rest will be, and what the checkpoints may say of it.
+//! Syncing a log: what is durable, when the rest will be, and what the checkpoints may claim.
 //!
-//! Must not: answer anybody.
+//! Must not: send responses.
 
 use std::time::Duration;
 
@@ -13,16 +13,16 @@ use super::super::sync::{self, SyncRequest};
 use super::super::waiter::Waiters;
 use super::LocalPartition;
 
-/// So many bytes that were checked again make it worth while to sync a log at its start.
+/// A log is synced at startup if recovery scanned at least this many bytes.
 const RECOVERY_SYNC_MIN_BYTES: u64 = 1 << 20;
-/// Pause between two attempts at a sync for which something had run out.
+/// The backoff before retrying a sync that ran out of a resource.
 const SYNC_RETRY_BACKOFF: Duration = Duration::from_millis(400);
 
 impl LocalPartition {
-    /// Syncs, and waits for it.
+    /// Syncs the log and waits for the result.
     ///
     /// # Errors
-    /// Why nothing more is durable. It is owed from then on: see [`LocalPartition::ensure_synced`].
+    /// The sync failed and remains pending; see [`LocalPartition::ensure_synced`].
     pub(super) fn make_durable(&mut self, shared: &LaneContext) -> Result<(), LogFault> {
         let result = self.sync(shared);
         self.needs_sync = result.is_err();
@@ -44,7 +44,7 @@ impl LocalPartition {
         Ok(())
     }
 
-    /// Before anything is written, or a leader hears of what is here: a sync that is owed comes first.
+    /// Completes any pending sync. Call it before writing, or before a fetch acknowledges data to the leader.
     pub(super) fn ensure_synced(&mut self, shared: &LaneContext) -> Result<(), LogFault> {
         match self.needs_sync {
             false => Ok(()),
@@ -63,7 +63,8 @@ impl LocalPartition {
         }
     }
 
-    /// A sync failed. Where something ran out, it is tried again; of any other failure nobody knows what it leaves.
+    /// Handles a failed sync. It is retried if a resource ran out. After any other failure the data on disk is unknown,
+    /// so the replica goes offline.
     pub(super) fn on_sync_failed(&mut self, shared: &LaneContext, waiters: &mut Waiters, fault: &LogFault) {
         let since = *self.not_synced_since.get_or_insert(shared.now());
         let broken = shared
@@ -89,7 +90,7 @@ impl LocalPartition {
         }
     }
 
-    /// Nobody writes to it: what it has is made durable while its files are open.
+    /// Syncs an idle log while its files are still open.
     pub(super) fn sync_idle(&mut self, shared: &LaneContext) {
         let end = self.log.log_end();
         if self.idle_synced_to != end && self.log.recovery_point() < end && shared.syncs.has_capacity() {
@@ -98,8 +99,8 @@ impl LocalPartition {
         }
     }
 
-    /// What it took long to recover is made durable at once, so that the work is not lost when the process is killed before
-    /// it serves. Where it took no time, it can as well be done again.
+    /// Syncs and checkpoints a log whose recovery was expensive, so that the work is not lost if the process is killed
+    /// before it serves. Cheap recoveries are simply repeated.
     pub(super) fn checkpoint_recovery(
         &mut self,
         shared: &LaneContext,
@@ -122,7 +123,7 @@ impl LocalPartition {
         }
     }
 
-    /// `flush.ms`: nothing is left unsynced for longer.
+    /// Enforces `flush.ms`, the longest time that data stays unsynced.
     pub(super) fn sync_when_due(&mut self, shared: &LaneContext, now: Moment) {
         let Some(interval) = self.log.config().flush_interval else {
             return;
@@ -135,7 +136,7 @@ impl LocalPartition {
         }
     }
 
-    /// After an append.
+    /// Starts writeback of the next full chunk after an append.
     pub(super) fn write_back(&mut self, shared: &LaneContext) {
         if let Some(chunk) = self.log.next_writeback() {
             shared.syncs.write_back(self.dir, chunk);
@@ -144,12 +145,12 @@ impl LocalPartition {
 
     pub(super) fn sync_in_background(&mut self, shared: &LaneContext) {
         if self.submit_sync(shared) {
-            // Its files are open again.
+            // The sync reopened the files.
             self.touch(shared);
         }
     }
 
-    /// Hands over to be synced what is not durable. Returns whether there is any.
+    /// Submits unsynced data to a sync thread. Returns true if there was any.
     fn submit_sync(&mut self, shared: &LaneContext) -> bool {
         match self.log.sync_job() {
             Ok(Some(job)) => {
@@ -167,7 +168,7 @@ impl LocalPartition {
         }
     }
 
-    /// The log was synced, or was not.
+    /// Handles the result of a background sync.
     pub fn on_synced(
         &mut self,
         shared: &LaneContext,
@@ -184,14 +185,14 @@ impl LocalPartition {
         }
     }
 
-    /// Before the log is cut back to an offset: what is appended there is not durable, and the checkpoints must not say that
-    /// it is. Where they do not, nothing is written; where that is not possible, nothing is cut.
+    /// Lowers the checkpoints before a truncation to `to`, because later appends there are not durable. Writes nothing
+    /// if they are already low enough. On an error, the log must not be truncated.
     pub(super) fn checkpoint_truncation(
         &mut self,
         shared: &LaneContext,
         to: ids::Offset,
     ) -> Result<(), LogFault> {
-        // Where the next topic of this name has taken it, the marks are that one's.
+        // If a recreated topic now owns the name, the checkpoint entries belong to it.
         if !shared.dirs.owns_name(&self.handle.name, self.handle.id.topic) {
             return Ok(());
         }
@@ -207,8 +208,8 @@ impl LocalPartition {
         Ok(())
     }
 
-    /// Before anything is appended to a log that was found shorter than its recovery point on a disk that had no room to
-    /// write that down: what comes now is not durable.
+    /// Lowers a stale checkpointed recovery point before an append. It is stale if the log was found shorter at startup
+    /// and the disk was too full to record that.
     pub(super) fn ensure_recovery_point(&mut self, shared: &LaneContext) -> Result<(), LogFault> {
         self.ensure_synced(shared)?;
         let point = self.log.recovery_point();
@@ -218,9 +219,9 @@ impl LocalPartition {
         Ok(())
     }
 
-    /// What is written into the checkpoints; nothing when the name is another topic's by now.
+    /// Returns the offsets to checkpoint, or `None` if another topic now owns the name.
     pub fn checkpoint_offsets(&mut self, shared: &LaneContext) -> Option<CheckpointOffsets> {
-        // Counted before the name is looked at: whoever takes it then makes these marks void.
+        // Read the count before checking the name, so that a topic that takes it later invalidates these offsets.
         let truncations = shared.dirs.truncation_count();
         if !shared.dirs.owns_name(&self.handle.name, self.handle.id.topic) {
             return None;

@@ -1,4 +1,4 @@
-//! What a partition is asked of its producers and their transactions.
+//! Queries about a partition's producers and their transactions.
 
 use std::sync::atomic::Ordering;
 
@@ -10,7 +10,7 @@ use super::super::shared::LaneContext;
 use super::LocalPartition;
 
 impl LocalPartition {
-    /// Gives a guard if it leads.
+    /// Replies with a verification guard if this replica is the leader.
     pub fn start_verification(
         &mut self,
         shared: &LaneContext,
@@ -18,7 +18,7 @@ impl LocalPartition {
         reply: oneshot::Sender<VerificationStatus>,
     ) {
         if let Ok(leader_epoch) = self.replica.validate_append(Acks::Leader, || false) {
-            // Whoever asked may have gone.
+            // The caller may be gone.
             let _ = reply.send(
                 self.log
                     .start_verification(txn_producer, leader_epoch, shared.wall()),
@@ -26,12 +26,12 @@ impl LocalPartition {
         }
     }
 
-    /// All that the log remembers.
+    /// Returns all producers in the log's producer state.
     pub fn producers(&self) -> Vec<ActiveProducer> {
         self.log.active_producers().collect()
     }
 
-    /// Tells those who look at metrics.
+    /// Publishes producer and open-transaction state for the metrics.
     pub(super) fn publish_producers(&mut self, shared: &LaneContext) {
         let oldest = self
             .log
@@ -40,7 +40,7 @@ impl LocalPartition {
             .and_then(|it| it.txn_first_offset);
         if self.first_unstable_offset != oldest {
             self.first_unstable_offset = oldest;
-            // Not the time of its records, which may be that of events long past.
+            // Use the current time, because record timestamps may be far in the past.
             let since_ms = oldest.map_or(i64::MAX, |_| shared.wall().0);
             self.handle
                 .lso_blocked_since_ms

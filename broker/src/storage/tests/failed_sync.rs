@@ -1,5 +1,5 @@
-//! A sync that fails takes its log directory offline, as any other failure of a disk does. The process goes on: it may have
-//! other directories.
+//! A failed sync takes its log directory offline, like any other disk failure. The process keeps running because it may
+//! have other directories.
 
 use broker_core::offsets::{HighWatermark, LogStart};
 use broker_core::replica::ServingState;
@@ -29,7 +29,7 @@ fn failed_sync_takes_the_directory_offline_without_exiting() {
     assert_eq!(follower.serving(), Some(ServingState::Offline));
 }
 
-/// The disk failed while the broker was asked to stop.
+/// The disk fails during shutdown.
 #[test]
 fn a_directory_is_not_marked_clean_when_a_log_could_not_be_synced() {
     let follower = Follower::new();

@@ -1,5 +1,5 @@
-//! A full disk refuses writes and costs nothing else: no log directory goes offline because of it, whatever the broker is
-//! doing. What any other fault does to a directory.
+//! A full disk only rejects writes and never takes a log directory offline, whatever the broker is doing. Also tests
+//! what other disk errors do to a directory.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use super::super::fetched_data::FollowerOp;
 use super::super::partition_handle::PartitionUnavailable;
 use super::super::testing::{EPOCH, Follower, ORDERS, batch, clean_shutdown_marker, dirs_on, image, name};
 
-/// Broker 1 leads from now on.
+/// Returns an image in which broker 1 is the leader.
 fn image_as_leader() -> Arc<Image> {
     let mut image = (*image("1000000")).clone();
     let topic = Arc::make_mut(image.topics.get_mut(&ORDERS.topic).unwrap());
@@ -35,8 +35,8 @@ fn io_fault() -> LogFault {
     }
 }
 
-/// A broker fails, others take its leaderships over, and their disks are full: all their directories went offline, and
-/// stayed so when there was room again.
+/// Regression: brokers with full disks took over a failed broker's partitions. All their directories went offline and
+/// stayed offline after space was freed.
 #[test]
 fn a_broker_begins_to_lead_on_a_full_disk() {
     let follower = Follower::new();
@@ -53,13 +53,13 @@ fn a_broker_begins_to_lead_on_a_full_disk() {
     );
 }
 
-/// A fetch was appended in part, for want of room, and the replica was not told: it began to lead as if it had none of it.
-/// Followers could join that lacked it, and a producer that repeated its batch ended the process.
+/// Regression: a fetch was partly appended on a full disk without updating the replica, which then became leader as if
+/// it had none of those records. Followers without them could join the ISR, and a producer's retry crashed the process.
 #[test]
 fn replica_tracks_a_partial_append_on_a_full_disk() {
     let follower = Follower::new();
     let fetched: Vec<u8> = (0..6_000).flat_map(|n| batch(3 * n, b'a').to_vec()).collect();
-    // Its first segment has room, the second one has not.
+    // The first segment fits on the disk, but the second does not.
     follower.disk.set_capacity(Some(1_500_000));
     let log = follower.apply(FollowerOp::Append {
         from: Offset(0),
@@ -78,13 +78,13 @@ fn replica_tracks_a_partial_append_on_a_full_disk() {
     );
 }
 
-/// Every broker was restarted while its disk was full, and the one that led could not open its log, for its index had no
-/// room. Nobody could read what all of them had.
+/// Regression: every broker restarted with a full disk, and the leader could not open its log because its index could
+/// not be written. The data was unreadable although every replica had it.
 #[test]
 fn a_broker_leads_after_a_restart_on_a_full_disk() {
     let follower = Follower::new();
     follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
-    // More than a segment: the index of the first one is written as soon as it is made again.
+    // More than one segment: the first one's index is written as soon as it is rebuilt.
     follower.append(0, 4_000, b'a');
     let disk = follower.killed();
     let indexes = ["00000000000000000000.index", "00000000000000000000.timeindex"];
@@ -105,7 +105,7 @@ fn a_broker_leads_after_a_restart_on_a_full_disk() {
     assert!(!again.dirs.is_offline(DirIndex(0)));
 }
 
-/// A log that lost its tail is durable up to its end and no further, whether or not there was room to write that down.
+/// A log that lost its tail is durable only up to its end, even if the disk was too full to checkpoint that.
 #[test]
 fn appends_after_a_lost_tail_lower_the_stale_recovery_point() {
     let follower = Follower::new();
@@ -141,8 +141,8 @@ fn appends_after_a_lost_tail_lower_the_stale_recovery_point() {
     again.assert_durable_before(9);
 }
 
-/// What took long to recover is noted as durable at once. That made the checkpoint count as lowered, which no full disk had
-/// room for, and a loss of power later nobody checked what was appended meanwhile.
+/// Regression: the checkpoint after a long recovery counted as lowered although the full disk had rejected it. After a
+/// power loss, the records appended meanwhile were not verified.
 #[test]
 fn appends_after_a_lost_tail_and_a_long_recovery_lower_the_stale_recovery_point() {
     let follower = Follower::new();
@@ -186,8 +186,8 @@ fn appends_after_a_lost_tail_and_a_long_recovery_lower_the_stale_recovery_point(
     assert!(point.0 <= end, "{point:?}, synced before {end}");
 }
 
-/// Nobody was told which partition was not served, and its clients were told to look for another leader. Later they were
-/// told of the disk where there was another leader, too, and not who that is.
+/// Regression: the offline partition was not reported, and its clients were sent to look for another leader. Later they
+/// got a storage error, without a leader hint, even when another broker led.
 #[test]
 fn partition_whose_log_cannot_be_opened_is_reported_offline() {
     let follower = Follower::with_disk(SimDisk::new());
@@ -235,8 +235,7 @@ fn replica_is_created_once_disk_space_is_freed() {
     }
 }
 
-/// What could not be written down for the next start is found again by that start; it must not take the log for one that
-/// was closed in order.
+/// The next start must rebuild what could not be written, so it must not treat the log as cleanly closed.
 #[test]
 fn a_log_that_is_closed_on_a_full_disk_is_neither_offline_nor_clean() {
     let follower = Follower::new();
@@ -260,7 +259,7 @@ fn a_log_that_is_closed_on_a_full_disk_is_neither_offline_nor_clean() {
     assert_eq!(dirs_on(&follower.disk).clean_shutdown_marker(), None);
 }
 
-/// A checkpoint that is refused now and written later costs no recovery at the next start.
+/// A checkpoint that fails at first and is written later causes no recovery at the next start.
 #[test]
 fn directory_is_marked_clean_once_a_failed_checkpoint_is_written() {
     let follower = Follower::new();
@@ -284,8 +283,8 @@ fn directory_is_marked_clean_once_a_failed_checkpoint_is_written() {
     );
 }
 
-/// One log of a directory met a broken disk. The others there had not touched it yet: they went on fetching, and their
-/// leaders took them back into the in-sync sets that the controller had just removed them from.
+/// Regression: one log hit a failed disk, but the others in its directory had not touched it yet. They kept fetching
+/// and rejoined the ISRs that the controller had just removed them from.
 #[test]
 fn a_directory_that_fails_takes_every_log_in_it_out_of_service() {
     let follower = Follower::new();
@@ -304,7 +303,7 @@ fn a_directory_that_fails_takes_every_log_in_it_out_of_service() {
     follower.dirs.write_recovery_checkpoints(&offsets).unwrap();
 }
 
-/// Kafka's rule for a checkpoint, too: who cannot write it has lost the directory (L-55).
+/// As in Kafka, a failed checkpoint write takes the directory offline (L-55).
 #[test]
 fn checkpoint_io_error_takes_the_directory_offline() {
     let follower = Follower::new();

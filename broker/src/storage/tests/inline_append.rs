@@ -1,4 +1,4 @@
-//! Whoever brings a small append to an idle lane does it himself; nothing else, and never out of turn.
+//! A sender runs a small append inline on an idle lane. Nothing else runs inline, and never out of order.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Sender, channel};
@@ -41,7 +41,7 @@ fn following(flush_messages: &str) -> Follower {
     follower
 }
 
-/// Whether a thread of the network would append this itself; it is appended either way.
+/// Appends the batches and returns true if a network thread would have done so inline.
 fn is_handled_inline(follower: &Follower, from: i64, batches: Bytes) -> bool {
     let (event, outcome) = fetched(from, batches);
     let left = follower
@@ -74,7 +74,7 @@ fn only_a_single_small_write_runs_inline() {
     assert!(!is_handled_inline(&follower, 3, batch(3, 1)), "it is synced");
 }
 
-/// Takes everything at once, and says so.
+/// A lane that handles every event inline and reports it.
 struct AlwaysInline(Sender<()>);
 
 impl InlineLane for AlwaysInline {

@@ -1,4 +1,4 @@
-//! How far a follower is behind is seen while it follows.
+//! A follower publishes its lag.
 
 use std::sync::atomic::Ordering;
 

@@ -1,4 +1,4 @@
-//! What a lane does with a partition that follows and begins to lead, on a disk in memory: a file for each subject.
+//! Lane tests for a follower that may become leader, on an in-memory disk. One file per subject.
 
 mod failed_sync;
 mod full_disk;

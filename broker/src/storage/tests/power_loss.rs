@@ -1,4 +1,4 @@
-//! What a loss of power may leave of a log that was cut shortly before: nothing that was never written.
+//! A power loss shortly after a truncation must not leave data that was never written.
 
 use broker_core::offsets::LogStart;
 use broker_core::replica_changes::ReplicaChange;
@@ -11,8 +11,8 @@ use super::super::dirs::{DirIndex, LogLoading};
 use super::super::fetched_data::FollowerOp;
 use super::super::testing::{Follower, batch, clean_shutdown_marker, dirs_on, image, name};
 
-/// Whole batches, each as it was appended, without a hole. What was cut may be back: its epoch tells, and the leader's
-/// history cuts it again.
+/// Asserts that the log has only complete batches, as appended and without gaps. Truncated batches may reappear: their
+/// epoch reveals them, and the follower truncates them again.
 fn assert_was_written(log: &Log, seed: u64) {
     let (view, mut index) = (log.view(), ids::Offset::ZERO);
     while index < log.log_end() {
@@ -53,8 +53,8 @@ fn appends_after_truncation_are_not_covered_by_the_old_recovery_point() {
     }
 }
 
-/// Of what was cut off, nothing comes back behind what was written in its place: nobody would notice, for the epochs of the
-/// whole log would be right up to its end.
+/// Truncated batches must not reappear after the batches that replaced them. That would go undetected, because the
+/// log's epochs would look correct up to its end.
 #[test]
 fn truncated_batches_do_not_reappear_after_their_replacement() {
     for seed in 0..48 {
@@ -79,7 +79,7 @@ fn truncated_batches_do_not_reappear_after_their_replacement() {
     }
 }
 
-/// BC-006: a process that is killed while it recovers must not throw the work away.
+/// BC-006: a process killed during recovery must not lose the recovery work.
 #[test]
 fn long_recovery_is_checkpointed_and_not_repeated() {
     let follower = Follower::new();
@@ -103,7 +103,8 @@ fn long_recovery_is_checkpointed_and_not_repeated() {
     );
 }
 
-/// What was just recovered was written down as durable, and a cut right afterwards did not take it back.
+/// Regression: recovered data was checkpointed as durable, and a truncation right afterwards did not lower the
+/// checkpoint.
 #[test]
 fn truncation_after_recovery_lowers_the_recovery_point() {
     let follower = Follower::new();
@@ -119,7 +120,7 @@ fn truncation_after_recovery_lowers_the_recovery_point() {
     again.assert_durable_before(8_400);
 }
 
-/// A broker that is asked to stop before it has opened its logs must not say that they are in order: nobody looked.
+/// A broker that stops before opening its logs must not mark them clean, because it never checked them.
 #[test]
 fn logs_that_were_not_opened_are_not_marked_clean() {
     let follower = Follower::new();
@@ -141,7 +142,7 @@ fn logs_that_were_not_opened_are_not_marked_clean() {
     let disk = again.killed();
     let clean = dirs_on(&disk);
     assert_eq!(clean.clean_shutdown_marker(), Some(clean_shutdown_marker()));
-    // The mark is used up by the start; what was clean and was not touched still is.
+    // Startup consumes the marker, but a clean directory that was not touched stays clean.
     clean
         .mark_clean_shutdown(&clean_shutdown_marker(), LogLoading::Unfinished)
         .unwrap();
@@ -152,8 +153,8 @@ fn logs_that_were_not_opened_are_not_marked_clean() {
     );
 }
 
-/// A log stays closed where the disk has no room for its indexes, or it is damaged. A mark would have the next start trust
-/// it unseen, and without its checkpoints deleted records would come back.
+/// A log stays unopened if its indexes do not fit on the disk or it is corrupt. A marker would make the next start
+/// trust it unchecked, and without its checkpoints deleted records would reappear.
 #[test]
 fn a_log_that_could_not_be_opened_keeps_its_checkpoints_and_its_directory_is_not_marked_clean() {
     let follower = Follower::new();
