@@ -1,38 +1,38 @@
-//! Who a caller may say that he is. By TLS that is the one node that his certificate names, where it names one; in plain text
-//! everybody is believed.
+//! Verifies the node ID that a caller claims. With TLS, it must match the node that the certificate names, if it names
+//! one. Over plaintext, every claim is accepted.
 //!
-//! Must not: let anybody in; that is decided before a call is read.
+//! Must not: admit connections; that is decided before a call is read.
 
 use metadata::config::{NodeId, Role};
 use net::Caller;
 use tls::Peer;
 use tonic::Request;
 
-/// What is known of a caller beside his own words; nothing in plain text.
+/// The authenticated identity of a caller; empty over plaintext.
 #[derive(Clone, Debug, Default)]
 pub struct CallerIdentity(Option<Peer>);
 
 impl CallerIdentity {
-    /// Of whoever sent this.
+    /// Returns the identity of the request's sender.
     pub fn from_request<T>(request: &Request<T>) -> CallerIdentity {
         let caller = request.extensions().get::<Caller>();
         CallerIdentity(caller.and_then(|caller| caller.peer.clone()))
     }
 
-    /// Whether he showed who he is.
+    /// Returns true if the caller is authenticated.
     pub fn is_authenticated(&self) -> bool {
         self.0.is_some()
     }
 
-    /// Whether he can be this broker.
+    /// Checks that the caller may act as this broker.
     ///
     /// # Errors
-    /// Why not, with what his certificate says.
+    /// A message that includes the identity in the caller's certificate.
     pub fn verify_broker(&self, id: i32) -> Result<(), String> {
         self.verify(Role::Broker, id)
     }
 
-    /// Whether he can be this controller.
+    /// Checks that the caller may act as this controller.
     ///
     /// # Errors
     /// As [`Self::verify_broker`].

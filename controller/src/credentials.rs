@@ -1,6 +1,7 @@
-//! What nodes log in with at a controller: the committed metadata, and before it has any the configuration.
+//! The credentials with which a controller authenticates nodes. They come from the committed metadata, or from the
+//! configuration until the metadata has them.
 //!
-//! Must not: decide who is a node.
+//! Must not: decide which principals are nodes.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -13,27 +14,27 @@ use sasl::CredentialProvider;
 use crate::initial_credentials::InitialCredentials;
 use crate::published::PublishedMetadata;
 
-/// The users that a controller knows.
+/// The SCRAM credentials that a controller accepts.
 pub struct NodeCredentials {
     initial: InitialCredentials,
     own: Option<OwnCredential>,
     published: OnceLock<Arc<PublishedMetadata>>,
 }
 
-/// With whom this node logs in at others.
+/// The credential with which this node authenticates to other nodes.
 ///
-/// Metadata come from the leader, and the leader must log in to bring them. A controller that was away while a password changed
-/// would refuse it for ever by what it knows; its own configuration has the new one.
+/// Metadata comes from the leader, which must authenticate to deliver it. A controller that was down during a password
+/// change would reject the leader forever, based on its stale metadata. Its own configuration has the new password.
 struct OwnCredential {
     user: String,
     mechanism: ScramMechanism,
     credential: ScramCredential,
-    /// Whether it counts next, or what the metadata says: each in turn, for nobody knows which is older.
+    /// Alternates between this credential and the one in the metadata, because it is unknown which is newer.
     use_next: AtomicBool,
 }
 
 impl NodeCredentials {
-    /// Those of the configuration, for now.
+    /// Creates the credentials from the configuration alone.
     #[must_use]
     pub fn new(
         initial: InitialCredentials,
@@ -48,13 +49,13 @@ impl NodeCredentials {
         })
     }
 
-    /// From now on the metadata counts as well.
+    /// Adds the published metadata as a source of credentials.
     pub fn attach_metadata(&self, published: &Arc<PublishedMetadata>) {
-        // A controller has one.
+        // This is called only once per controller.
         let _ = self.published.set(Arc::clone(published));
     }
 
-    /// That of the metadata, or of the configuration where the metadata is not begun.
+    /// Returns the credential from the metadata, or from the configuration if the metadata is not bootstrapped.
     fn stored(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
         let image = self.published.get().map(|published| published.image());
         let access = image.as_ref().map(|image| &image.security);
@@ -109,7 +110,7 @@ mod tests {
         sasl::derive_credential(password, b"salt", ITERATIONS_MIN, MECHANISM)
     }
 
-    /// A controller that logs in as `node`, and begins a cluster with alice.
+    /// Returns the credentials of a controller that authenticates as `node` and has alice as an initial user.
     fn users() -> Arc<NodeCredentials> {
         let file = "process.roles=controller\nnode.id=1\ncontroller.quorum.voters=1@127.0.0.1:1\n\
                     controller.listener.names=C\nlisteners=C://127.0.0.1:1\nlog.dirs=x\n\
@@ -156,7 +157,7 @@ mod tests {
         assert_eq!(deleted.scram("alice", MECHANISM), None);
     }
 
-    /// The leader could not log in to tell it of the new password.
+    /// Otherwise the leader could not authenticate to replicate the new password.
     #[test]
     fn controller_with_stale_metadata_also_accepts_its_own_credential() {
         let users = users();

@@ -1,7 +1,7 @@
-//! Room on the disk of the metadata log, so that a full disk is a refusal of what would grow, and nothing else fails.
+//! Monitors free space on the metadata log disk, so that a full disk only rejects commands that grow the metadata.
 //!
-//! Topics can be deleted, configurations changed and leaders elected on a full disk: the store has taken the room for that
-//! beforehand, and a [`DiskReserve`] is kept for the worst. Must not touch the disk from an async task.
+//! Topic deletion, configuration changes and leader elections still work on a full disk: the store preallocates space
+//! for them, and a [`DiskReserve`] is kept as a last resort. Must not touch the disk from an async task.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,27 +13,27 @@ use tokio::sync::watch;
 
 use crate::quorum::storage::reserve::DiskReserve;
 
-/// Below this no command is taken that makes the metadata grow. Four times the largest batch, with the store's own
-/// waste (a segment being rewritten) on top.
+/// Below this, commands that grow the metadata are rejected. It covers four maximum-size batches plus the store's
+/// overhead for rewriting a segment.
 pub const LOW_SPACE_BYTES: u64 = 64 * 1024 * 1024;
-/// Below this a controller whose reserve is gone should not lead: one batch, its place in a fresh segment of the store,
-/// and a snapshot's beginning.
+/// Below this, a controller without its reserve should not lead. It covers one batch, its place in a fresh store
+/// segment, and the start of a snapshot.
 pub const EXHAUSTED_BYTES: u64 = 16 * 1024 * 1024;
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// How much room there is.
+/// The free space state of the metadata log disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskSpace {
-    /// Nothing is held back.
+    /// All commands are accepted.
     Enough,
-    /// Nothing new is taken on.
+    /// Topics and partitions cannot be created.
     Scarce,
-    /// Nor is there a reserve any more: another controller should lead.
+    /// The reserve is gone too, so another controller should lead.
     Exhausted,
 }
 
 impl DiskSpace {
-    /// What so many free bytes mean, with a reserve or without.
+    /// Returns the state for an amount of free space.
     #[must_use]
     pub fn from_free_bytes(free_bytes: u64, has_reserve: bool) -> DiskSpace {
         if free_bytes < EXHAUSTED_BYTES && !has_reserve {
@@ -46,7 +46,7 @@ impl DiskSpace {
     }
 }
 
-/// Looks once a second, for as long as it is polled, keeps the reserve, and tells of every change.
+/// Checks the free space once a second, maintains the reserve, and publishes every change. Runs until it is dropped.
 pub async fn monitor(disk: Arc<dyn Disk>, dir: PathBuf, sender: watch::Sender<DiskSpace>) {
     let mut ticks = tokio::time::interval(INTERVAL);
     loop {

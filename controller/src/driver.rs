@@ -1,8 +1,8 @@
-//! The one task that owns the driver of `controller-core`: it tells it what happened, in order, and carries out what
-//! it wants done, in order.
+//! The task that owns the driver of `controller-core`. It passes events to the driver and applies its effects, both in
+//! order.
 //!
-//! Must not decide anything, and must not wait for anything but the next event: proposals are queued, their outcomes
-//! come back as events.
+//! Must not decide anything, and must not wait for anything but the next event: proposals are queued, and their
+//! outcomes return as events.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -37,7 +37,7 @@ use crate::quorum::{Committed, ProposalFuture, RaftNode, SnapshotContents};
 type RejectedProposal = (Term, MetadataOffset);
 type ProposalFutures = FuturesUnordered<futures::future::BoxFuture<'static, Option<RejectedProposal>>>;
 
-/// What the driver's task works on.
+/// The state of the driver task.
 pub struct DriverTask {
     driver: Driver,
     quorum: Arc<RaftNode>,
@@ -53,30 +53,28 @@ pub struct DriverTask {
     proposals: ProposalFutures,
     /// The newest term in which this node saw a leader.
     last_leader_term: Option<Term>,
-    /// The term that the driver was told it leads.
+    /// The term that the driver knows it leads.
     leader_term: Option<Term>,
-    /// The newest acknowledgement that the driver was told of.
+    /// The newest acknowledgement passed to the driver.
     last_acknowledged: Option<Moment>,
 }
 
-/// Where the driver's task puts what others look at.
+/// The shared state that the driver task updates.
 pub struct DriverOutputs {
     /// The committed state.
     pub published: Arc<PublishedMetadata>,
-    /// Its past.
     pub history: History,
     /// The term in which this node is active.
     pub active: watch::Sender<Option<Term>>,
-    /// Why replay stopped, if it did.
+    /// The reason why replay stopped, if it did.
     pub quarantine: Arc<Mutex<Option<String>>>,
-    /// What is counted.
     pub metrics: Arc<ControllerMetrics>,
-    /// Brokers against which something speaks.
+    /// Brokers that show signs of failure.
     pub suspected_brokers: Arc<Mutex<Vec<BrokerId>>>,
 }
 
 impl DriverTask {
-    /// A task for `driver`, whose image is the published one.
+    /// Creates a task for `driver`, whose image must be the published one.
     pub fn new(
         driver: Driver,
         quorum: Arc<RaftNode>,
@@ -102,7 +100,7 @@ impl DriverTask {
         }
     }
 
-    /// Runs until both queues have ended.
+    /// Runs until the queues are closed.
     pub async fn run(
         mut self,
         mut committed: mpsc::UnboundedReceiver<Committed>,
@@ -115,8 +113,8 @@ impl DriverTask {
             tokio::select! {
                 biased;
                 _ = ticks.tick() => {
-                    // A tick is due after everything that was waiting, or a stall would fence brokers whose
-                    // heartbeats lie in the queue.
+                    // Handle waiting events before the tick, or a pause would fence brokers whose heartbeats are still
+                    // queued.
                     self.drain(&mut committed, &mut inputs).await;
                     self.poll_quorum_status().await;
                     self.step(Event::Tick).await;
@@ -183,7 +181,7 @@ impl DriverTask {
             Committed::CaptureSnapshot(reply_tx) => {
                 let image = self.published.image();
                 self.history.checkpoint(image.clone());
-                // Whoever asked may have been cancelled.
+                // The requester may have been cancelled.
                 let _ = reply_tx.send(Box::new(move || snapshot_from_image(&image)));
             }
         }
@@ -228,7 +226,7 @@ impl DriverTask {
         }
     }
 
-    /// Tells the driver about a lead that was won or lost, and about acknowledgements of the quorum.
+    /// Notifies the driver of leadership changes and quorum acknowledgements.
     async fn poll_quorum_status(&mut self) {
         self.quorum.update_progress();
         let status = self.quorum.status();
@@ -288,7 +286,7 @@ impl DriverTask {
                 visible_at,
             } => {
                 if let Some(response) = self.reply_senders.remove(&id) {
-                    // Whoever asked may have gone.
+                    // The caller may have disconnected.
                     let _ = response.send(CommandResult { result, visible_at });
                 }
             }
@@ -369,7 +367,7 @@ impl DriverTask {
                 }
                 let (before, after) = (self.published.image(), &publication.image);
                 if is_downgrade(&before, after) {
-                    // An older release may come back now, and could not replay what the higher level wrote.
+                    // An older release may rejoin now, and could not replay records of the higher level.
                     self.quorum.purge_upto(publication.position.0);
                 }
                 let has_changes = published
@@ -405,10 +403,10 @@ fn describe(quarantine: &Quarantine) -> String {
     quarantine.to_string()
 }
 
-/// The image in a dump.
+/// Builds an image from a snapshot.
 ///
 /// # Errors
-/// What of it cannot be read or replayed, for people.
+/// A message if a record cannot be decoded or replayed.
 pub fn image_from_snapshot(snapshot: SnapshotContents) -> Result<Image, String> {
     let records: Result<Vec<_>, _> = snapshot
         .records
@@ -423,7 +421,7 @@ pub fn image_from_snapshot(snapshot: SnapshotContents) -> Result<Image, String> 
     Image::from_snapshot(header, records).map_err(|error| error.to_string())
 }
 
-/// The dump of an image.
+/// Builds a snapshot of an image.
 #[must_use]
 pub fn snapshot_from_image(image: &Image) -> SnapshotContents {
     let next_offset = image.next_offset.0;

@@ -1,7 +1,8 @@
-//! Two processes under one controller id: the second must end, and say why.
+//! Detects two processes with the same controller ID. The second must exit and log why.
 //!
-//! The others reach a controller at the address in `controller.quorum.voters`. Whoever listens there is alone under its
-//! id; whoever does not must ask who answers. Must not judge by the directory alone: a first start has none yet.
+//! Peers reach a controller at its address in `controller.quorum.voters`. A process that listens on that address is the
+//! only one with its ID; any other must probe the address. Must not rely on the directory alone: there is none at the
+//! first start.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -15,13 +16,13 @@ use tokio::sync::mpsc;
 
 use crate::quorum::{self, Dialer, PeerRegistry};
 
-/// How often a controller that is not where the others look for it makes sure that nobody else is there.
+/// The probe interval of a controller that does not listen on its voter address.
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// A silent resolver must not hold up the start.
+/// An unresponsive DNS resolver must not delay startup.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// This process is the second one with its id: another answers where everybody looks for this controller.
+/// The error for a controller whose voter address is served by another process with the same ID.
 #[derive(Clone, Debug)]
 pub struct DuplicateController {
     id: ControllerId,
@@ -45,7 +46,8 @@ impl fmt::Display for DuplicateController {
     }
 }
 
-/// Where the others look for this controller, unless that is one of its listeners: then nobody else can be there.
+/// Returns this controller's voter address, or `None` if it is one of its own listeners and so cannot belong to another
+/// process.
 pub async fn external_address(settings: &ControllerSettings, listeners: &[Listener]) -> Option<String> {
     let known = settings
         .voters
@@ -60,7 +62,7 @@ pub async fn external_address(settings: &ControllerSettings, listeners: &[Listen
     (!addresses.any(is_own)).then(|| format_host_port(&known.host, known.port))
 }
 
-/// The process that answers as this controller, if it is another one: it has another directory than `own`.
+/// Returns the process that responds as this controller, if its directory differs from `own`.
 pub async fn find_duplicate(
     dial: &Dialer,
     id: ControllerId,
@@ -75,7 +77,7 @@ pub async fn find_duplicate(
     })
 }
 
-/// Ends this node when another process turns up as this controller.
+/// Shuts this node down if another process responds as this controller.
 pub async fn watch_for_duplicate(
     peers: Arc<PeerRegistry>,
     address: String,
@@ -86,7 +88,7 @@ pub async fn watch_for_duplicate(
         ticks.tick().await;
         let (id, own) = (peers.controller_id(), Some(peers.directory()));
         if let Some(duplicate) = find_duplicate(peers.dialer(), id, &address, own).await {
-            // A node that stops in order listens no more.
+            // The receiver is gone during a graceful shutdown.
             let _ = exit_tx.send(duplicate.to_string());
             return;
         }

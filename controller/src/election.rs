@@ -1,27 +1,27 @@
-//! How a partition came by its leader, as far as a committed change shows it.
+//! Classifies the leader election in a committed partition change.
 
 use metadata::delta::PartitionDelta;
 use metadata::record::LeaderRecovery;
 
-/// Whom a partition got for its leader.
+/// The set that a partition's new leader came from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeaderSource {
-    /// One of the ISR.
     Isr,
-    /// One that was known to hold all that is committed.
+    /// The ELR, whose members have all committed records.
     Elr,
-    /// Any other.
+    /// Neither the ISR nor the ELR.
     Unclean,
 }
 
 impl LeaderSource {
-    /// The one in a change, if there is one.
+    /// Returns the source of the new leader, if the change elected one.
     pub fn from_delta(PartitionDelta { before, after }: &PartitionDelta) -> Option<LeaderSource> {
         let before = before.as_ref()?;
         let leader = after
             .leader
             .filter(|_| after.leader_epoch != before.leader_epoch)?;
-        // The change that takes the last new replica into the ISR also ends a reassignment, and may make it the leader.
+        // The change that adds the last new replica to the ISR also completes the reassignment, and may elect that
+        // replica.
         let has_joined = before.is_reassigning() && after.recovery == LeaderRecovery::Recovered;
         Some(
             if before.isr.contains(&leader) || (has_joined && !before.isr.is_empty()) {

@@ -1,5 +1,4 @@
-//! Files of frames, `[length u32][crc32c u32][bytes]`, behind a few bytes that say what they are. Everything here blocks on the
-//! disk.
+//! Files of frames, `[length u32][crc32c u32][bytes]`, after a magic number. All functions here block on disk I/O.
 
 use std::io;
 use std::sync::Arc;
@@ -10,10 +9,10 @@ use host::File;
 const HEADER_BYTES: usize = 8;
 /// Larger than any record: a batch is at most 4 MiB.
 const FRAME_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// Read and written at once.
+/// The I/O buffer size.
 const CHUNK_BYTES: usize = 256 * 1024;
 
-/// Adds frames to a file.
+/// Appends frames to a file.
 #[derive(Debug)]
 pub struct FrameWriter {
     file: Arc<dyn File>,
@@ -22,14 +21,14 @@ pub struct FrameWriter {
 }
 
 impl FrameWriter {
-    /// Begins a file anew.
+    /// Truncates the file and writes the magic number.
     pub fn create(file: Arc<dyn File>, magic: &[u8]) -> io::Result<FrameWriter> {
         let mut writer = FrameWriter::resume(file, 0)?;
         writer.buffer.put_slice(magic);
         Ok(writer)
     }
 
-    /// Goes on at a place; what stood behind it is gone.
+    /// Truncates the file at `at` and continues writing there.
     pub fn resume(file: Arc<dyn File>, at: u64) -> io::Result<FrameWriter> {
         file.set_len(at)?;
         let buffer = BytesMut::new();
@@ -40,7 +39,7 @@ impl FrameWriter {
         })
     }
 
-    /// One more frame.
+    /// Appends a frame.
     pub fn write_frame(&mut self, bytes: &[u8]) -> io::Result<()> {
         let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
         self.buffer.put_u32(length);
@@ -52,7 +51,7 @@ impl FrameWriter {
         Ok(())
     }
 
-    /// Hands what was put to the kernel.
+    /// Writes the buffered bytes to the file.
     pub fn flush(&mut self) -> io::Result<()> {
         let bytes = self.buffer.split();
         self.file.write_at(&bytes, self.offset)?;
@@ -60,19 +59,19 @@ impl FrameWriter {
         Ok(())
     }
 
-    /// Makes it durable.
+    /// Flushes and fsyncs the file.
     pub fn sync(&mut self) -> io::Result<()> {
         self.flush()?;
         self.file.sync_data()
     }
 
-    /// How much the kernel has.
+    /// Returns the number of bytes flushed.
     pub fn size_bytes(&self) -> u64 {
         self.offset
     }
 }
 
-/// Reads the frames that a file had when it was opened. What is not as it was written is `InvalidData`.
+/// Reads the frames that a file had when it was opened. Corruption is reported as `InvalidData`.
 #[derive(Debug)]
 pub struct FrameReader {
     file: Arc<dyn File>,
@@ -82,7 +81,7 @@ pub struct FrameReader {
 }
 
 impl FrameReader {
-    /// Behind the first bytes, which must be these.
+    /// Opens a file and checks its magic number.
     pub fn open(file: Arc<dyn File>, magic: &[u8]) -> io::Result<FrameReader> {
         let (end, buffered) = (file.len()?, BytesMut::new());
         let mut reader = FrameReader {
@@ -99,7 +98,7 @@ impl FrameReader {
         }
     }
 
-    /// The next frame.
+    /// Reads the next frame.
     pub fn read_frame(&mut self) -> io::Result<Bytes> {
         let mut header = self.read_exact(HEADER_BYTES)?;
         let (length, checksum) = (header.get_u32() as usize, header.get_u32());
@@ -113,12 +112,12 @@ impl FrameReader {
         }
     }
 
-    /// Where the next frame begins.
+    /// Returns the position of the next frame.
     pub fn position(&self) -> u64 {
         self.offset - self.buffer.len() as u64
     }
 
-    /// Whether nothing follows.
+    /// Returns true at the end of the file.
     pub fn is_at_end(&self) -> bool {
         self.position() == self.end
     }

@@ -1,6 +1,6 @@
-//! The way into the driver: commands and ended session streams, each stamped when it reached this process.
+//! The driver's input queue: commands, stamped with their arrival time, and closed session streams.
 //!
-//! Must not decide, and must not hold a command back: order of arrival is order of the queue.
+//! Must not decide, and must not hold a command back: the queue preserves arrival order.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,47 +16,42 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::disk_space::DiskSpace;
 
-/// Commands that may wait. A broker has few at a time; beyond this the callers wait at the door.
+/// The maximum number of queued commands. A broker sends few at a time; at the limit, callers wait.
 const QUEUE_CAPACITY: usize = 4_096;
 
-/// Who asks.
+/// The origin of a command.
 #[derive(Clone, Debug, Default)]
 pub struct CommandOrigin {
-    /// What stands beside the command in the log.
+    /// Stored in the log with the command's records.
     pub provenance: Provenance,
-    /// Whose rights count; `None` where a node asks for itself.
+    /// The client to authorize; `None` if a node acts on its own behalf.
     pub requester: Option<Requester>,
 }
 
-/// What came of a command.
+/// The result of a command.
 #[derive(Debug)]
 pub struct CommandResult {
-    /// The reply, or why not.
     pub result: Result<Reply, Refusal>,
-    /// An image whose `next_offset` is at least this shows the result.
+    /// The result is visible in any image whose `next_offset` is at least this offset.
     pub visible_at: MetadataOffset,
 }
 
-/// Something for the driver.
+/// An input for the driver task.
 pub enum DriverInput {
-    /// A command.
     Command {
-        /// When it reached this process.
+        /// The time at which the command reached this process.
         arrived: Moment,
-        /// The session stream it came on.
+        /// The session stream that carried the command.
         stream: Option<StreamId>,
-        /// Who asks.
         origin: Box<CommandOrigin>,
-        /// What is asked.
         command: Box<Command>,
-        /// Where the answer goes.
         reply_tx: oneshot::Sender<CommandResult>,
     },
     /// A session stream ended.
     StreamClosed { stream: StreamId, end: StreamEnd },
 }
 
-/// Hands things to the driver.
+/// The sending side of the driver's input queue.
 #[derive(Clone)]
 pub struct CommandQueue {
     inputs: mpsc::Sender<DriverInput>,
@@ -67,7 +62,7 @@ pub struct CommandQueue {
     space: watch::Receiver<DiskSpace>,
 }
 
-/// An answer on its way.
+/// The future result of a submitted command.
 pub struct PendingResult(PendingState);
 
 enum PendingState {
@@ -76,7 +71,7 @@ enum PendingState {
 }
 
 impl PendingResult {
-    /// Waits for it. A driver that is not there, or ends meanwhile, is not active.
+    /// Waits for the result. Returns `NotActive` if the driver has stopped.
     pub async fn wait(self) -> CommandResult {
         let refused = |refusal| CommandResult {
             result: Err(refusal),
@@ -90,7 +85,7 @@ impl PendingResult {
 }
 
 impl CommandQueue {
-    /// An inbox, and the end that the driver reads.
+    /// Creates the queue and the receiver for the driver.
     #[must_use]
     pub fn new(
         clock: Arc<dyn Clock>,
@@ -109,7 +104,7 @@ impl CommandQueue {
         (inbox, queue)
     }
 
-    /// The moment now, for stamps.
+    /// Returns the current time, for arrival stamps.
     #[must_use]
     pub fn now(&self) -> Moment {
         self.clock.now()
@@ -145,51 +140,51 @@ impl CommandQueue {
         }
     }
 
-    /// Tells that a session stream ended.
+    /// Notifies the driver that a session stream ended.
     pub async fn stream_closed(&self, stream: StreamId, end: StreamEnd) {
-        // A driver that has ended keeps no sessions.
+        // A stopped driver has no sessions.
         let _ = self.inputs.send(DriverInput::StreamClosed { stream, end }).await;
     }
 
-    /// A name for a new session stream.
+    /// Returns an ID for a new session stream.
     #[must_use]
     pub fn next_stream_id(&self) -> StreamId {
         StreamId(self.streams.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// The term in which this node is active, if it is. A copy: who looked twice while the driver changes it would keep
-    /// the driver waiting, and wait for the driver.
+    /// Returns the term in which this node is active, if it is. It returns a copy, because a caller that borrowed the
+    /// value twice during an update would deadlock with the driver.
     #[must_use]
     pub fn active(&self) -> Option<Term> {
         *self.active.borrow()
     }
 
-    /// The room on the disk of the metadata log.
+    /// Returns the free space state of the metadata log disk.
     #[must_use]
     pub fn space(&self) -> DiskSpace {
         *self.space.borrow()
     }
 
-    /// The term in which this node is active, as it changes.
+    /// Returns a watch on the term in which this node is active.
     #[must_use]
     pub fn watch_active(&self) -> watch::Receiver<Option<Term>> {
         self.active.clone()
     }
 
-    /// Takes no more commands: this node is about to leave.
+    /// Rejects further commands, because this node is shutting down.
     pub fn close(&self) {
         self.open.send_replace(false);
     }
 
-    /// Turns false when this node is about to leave.
+    /// Returns a watch that turns false when this node starts to shut down.
     #[must_use]
     pub fn open(&self) -> watch::Receiver<bool> {
         self.open.subscribe()
     }
 }
 
-/// Whether a command asks for more metadata, and for more records behind it. What keeps a cluster alive on a full disk, or
-/// leads out of it, must not be refused with it.
+/// Returns true if the command adds metadata that later causes more records. Commands that keep the cluster running on
+/// a full disk, or that free space, must not be rejected.
 fn grows_metadata(command: &Command) -> bool {
     matches!(command, Command::CreateTopics(_) | Command::CreatePartitions(_))
 }

@@ -1,18 +1,18 @@
-//! Whom the configuration begins the cluster with: `initial.scram.credentials`, hashed once at the start.
+//! The cluster's initial users from `initial.scram.credentials`, hashed once at startup.
 //!
-//! Until a cluster has them in its metadata, its controllers know each other by these. Must not: keep a password, or decide when
-//! they are written; the driver does.
+//! Controllers authenticate each other with these until the metadata has them. Must not: keep a password, or decide
+//! when they are written; the driver does.
 
 use host::Entropy;
 use metadata::config::{InitialCredential, InitialSecret};
 use metadata::security::{ScramCredential, ScramMechanism};
 
-/// What those users log in with.
+/// The hashed initial SCRAM credentials.
 #[derive(Clone, Debug, Default)]
 pub struct InitialCredentials(Vec<(String, ScramMechanism, ScramCredential)>);
 
 impl InitialCredentials {
-    /// Hashes what the configuration says. Where it names no salt, each controller draws one of its own.
+    /// Hashes the configured credentials. If a salt is not configured, each controller generates its own.
     #[must_use]
     pub fn from_config(configured: &[InitialCredential], entropy: &dyn Entropy) -> InitialCredentials {
         let hashed = configured.iter().map(|user| {
@@ -40,7 +40,7 @@ impl InitialCredentials {
         InitialCredentials(hashed.collect())
     }
 
-    /// That of a user. It holds as long as the metadata is not begun with it (`Access::is_bootstrapped`).
+    /// Returns a user's credential. It applies only until the metadata is bootstrapped (`is_bootstrapped`).
     #[must_use]
     pub fn get(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
         let mut all = self.0.iter();
@@ -48,7 +48,7 @@ impl InitialCredentials {
         found.map(|(_, _, credential)| credential.clone())
     }
 
-    /// All of them, for the metadata.
+    /// Returns all credentials, for writing to the metadata.
     #[must_use]
     pub fn all(&self) -> &[(String, ScramMechanism, ScramCredential)] {
         &self.0
@@ -79,7 +79,7 @@ mod tests {
             password: Secret::new("alice"),
             salt: Some(salt.clone()),
         });
-        // What Kafka's own example of the notation says of the same password.
+        // The salted form of the same password, from Kafka's own example.
         let salted_password = Bytes::from_static(&[
             0x99, 0x3d, 0x32, 0xc9, 0x45, 0x31, 0x9e, 0x52, 0x5a, 0x0b, 0xdf, 0x47, 0x5e, 0x04, 0x53, 0x49,
             0x89, 0x5b, 0xba, 0xa6, 0xb8, 0x15, 0x21, 0xad, 0x24, 0x22, 0x5f, 0x4c, 0xcb, 0xe3, 0x60, 0x21,

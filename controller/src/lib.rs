@@ -1,9 +1,9 @@
-//! The controller's shell: it carries out what `controller-core` decides.
+//! The controller's shell: it applies the decisions of `controller-core`.
 //!
-//! Reading order: [`node`] (what is started and stopped), [`quorum`] (the replicated log), [`driver`] (the one task
-//! around the decisions), [`inbox`] and [`published`] (its two sides), [`services`] (who asks).
+//! Reading order: [`node`] (startup and shutdown), [`quorum`] (the replicated log), [`driver`] (the task around the
+//! decisions), [`inbox`] and [`published`] (its input and output), [`services`] (the gRPC API).
 //!
-//! Never here: a decision about the cluster, Kafka's wire protocol, anything of the broker.
+//! Never here: a decision about the cluster, the Kafka protocol, any broker code.
 #![deny(clippy::unwrap_used)]
 
 mod caller_identity;

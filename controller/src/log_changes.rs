@@ -1,10 +1,10 @@
-//! One log line per change of state that an operator cares about, as it is committed. Only the active controller
-//! tells them: the others would say the same, and again after every restart.
+//! Logs one line for each committed state change that matters to operators. Only the active controller logs them; the
+//! others would repeat the same lines, and again after every restart.
 
 use metadata::delta::Delta;
 use metadata::image::Image;
 
-/// Tells what a committed batch changed in brokers and topics.
+/// Logs the broker, topic, leader and feature changes of a committed batch.
 pub fn log_delta(before: &Image, delta: &Delta) {
     for (broker, after) in &delta.brokers {
         match (before.brokers.get(broker), after) {

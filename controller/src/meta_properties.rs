@@ -54,7 +54,7 @@ mod tests {
         assert_eq!(parse(text.as_bytes(), ME, None), Ok(complete()));
     }
 
-    /// A file cut behind `node.id=300` must not be taken for that of another node.
+    /// A file truncated after `node.id=300` must not be mistaken for another node's.
     #[test]
     fn truncated_file_is_damaged_and_never_foreign() {
         let text = complete().render();

@@ -1,8 +1,7 @@
-//! A metadata directory: whose it is, and that one process alone uses it.
+//! The metadata directory: its identity, and the lock that limits it to one process.
 //!
-//! `meta.properties` is Kafka's: version, node.id, directory.id, and cluster.id once that is known. A directory of
-//! another node or cluster is refused; nothing in it is changed then. What it means that the file is damaged is not
-//! decided here.
+//! `meta.properties` has Kafka's format: version, node.id, directory.id and, once known, cluster.id. A directory of
+//! another node or cluster is rejected and left unchanged. The caller decides how to handle a damaged file.
 
 use std::fmt;
 use std::io;
@@ -18,24 +17,19 @@ use crate::meta_properties;
 const META_PROPERTIES: &str = "meta.properties";
 const META_BYTES_MAX: u64 = 64 * 1024;
 
-/// Why a directory cannot be used. The display is one line.
+/// The reason why a directory cannot be used. It displays as one line.
 #[derive(Debug)]
 pub enum MetadataDirError {
-    /// It belongs to somebody else, or says something that we never write.
+    /// The directory belongs to another node or cluster, or has contents that Millrace never writes.
     Foreign {
-        /// The directory.
         dir: PathBuf,
-        /// What it says and what was expected.
+        /// The value found and the value expected.
         reason: String,
     },
-    /// Another process uses it.
+    /// Another process holds the lock.
     InUse(PathBuf),
     /// The disk failed.
-    Io {
-        /// The directory.
-        dir: PathBuf,
-        fault: io::Error,
-    },
+    Io { dir: PathBuf, fault: io::Error },
 }
 
 impl fmt::Display for MetadataDirError {
@@ -50,7 +44,7 @@ impl fmt::Display for MetadataDirError {
 
 impl std::error::Error for MetadataDirError {}
 
-/// A directory that this process holds.
+/// A metadata directory that this process has locked.
 #[derive(Debug)]
 pub struct MetadataDir {
     disk: Arc<dyn Disk>,
@@ -63,8 +57,8 @@ pub struct MetadataDir {
 }
 
 impl MetadataDir {
-    /// Locks the directory, creating it if needed, and checks whose it is. A new one gets an id at once, so that the
-    /// id is the same whenever it is asked for. A damaged `meta.properties` is left as it is.
+    /// Locks the directory, creating it if needed, and checks its owner. A new directory gets its ID immediately, so
+    /// that the ID never changes afterwards. A damaged `meta.properties` is left as it is.
     ///
     /// # Errors
     /// [`MetadataDirError`].
@@ -114,54 +108,55 @@ impl MetadataDir {
         Ok(directory)
     }
 
-    /// Its id.
+    /// Returns the directory ID.
     pub fn id(&self) -> DirectoryId {
         self.id
     }
 
-    /// Where it is.
+    /// Returns the directory's path.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The cluster that it belongs to, if that was known when it was opened.
+    /// Returns the ID of the directory's cluster, if known.
     pub fn cluster_id(&self) -> Option<&str> {
         self.properties.cluster_id.as_deref()
     }
 
-    /// What was drawn when that was founded, if it is known.
+    /// Returns the random ID that was generated when the cluster was bootstrapped, if known.
     pub fn founding_id(&self) -> Option<&str> {
         self.properties.founding_id.as_deref()
     }
 
-    /// Why its `meta.properties` did not say which directory this is, if it did not. The id is a new one then. Nothing is
-    /// wrong with that if there is nothing else here.
+    /// Returns the reason why `meta.properties` gave no directory ID, in which case the ID is new. That is normal for
+    /// an empty directory.
     pub fn missing_id_reason(&self) -> Option<&str> {
         self.missing_id_reason.as_deref()
     }
 
-    /// Makes it belong to a cluster, durably.
+    /// Durably stores the cluster ID.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn set_cluster_id(&mut self, cluster_id: &str) -> io::Result<()> {
         self.properties.cluster_id = Some(cluster_id.to_owned());
         self.write()
     }
 
-    /// Notes what was drawn when its cluster was founded, durably.
+    /// Durably stores the cluster's founding ID.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn set_founding_id(&mut self, founding_id: &str) -> io::Result<()> {
         self.properties.founding_id = Some(founding_id.to_owned());
         self.write()
     }
 
-    /// Gives it a new id, durably: what was in it is no longer answered for. The old `meta.properties` goes to `aside`.
+    /// Durably assigns a new directory ID, which disowns the previous contents. The old `meta.properties` moves to
+    /// `backup_dir`.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn assign_new_id(&mut self, backup_dir: &Path, entropy: &dyn Entropy) -> io::Result<()> {
         self.disk.rename(
             &self.path.join(META_PROPERTIES),
@@ -171,10 +166,10 @@ impl MetadataDir {
         self.write()
     }
 
-    /// Gives it back the id that its own log names, durably.
+    /// Durably restores the ID that the directory's own log records.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn restore_id(&mut self, id: DirectoryId) -> io::Result<()> {
         self.id = id;
         self.write()
@@ -225,7 +220,7 @@ impl MetadataDir {
     }
 }
 
-/// 128 random bits.
+/// Returns 128 random bits.
 pub fn random_u128(entropy: &dyn Entropy) -> u128 {
     u128::from(entropy.next_u64()) << 64 | u128::from(entropy.next_u64())
 }

@@ -1,11 +1,11 @@
-//! Planted faults of the shell, so that the checks of this project can show that they catch them. Compiled only with
-//! the cargo feature `mutants`, and inert until one is selected.
+//! Mutants of the shell: deliberate bugs that prove that the tests catch them. Compiled only with the cargo feature
+//! `mutants`, and inactive until one is selected.
 //!
-//! Never part of a release, and never a way to change behaviour that is meant.
+//! Never part of a release, and never a way to configure intended behaviour.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Each with its judges: `tests/power_loss.rs` for the first two, `tests/turmoil` for all.
+/// `tests/power_loss.rs` catches the first two, and `tests/turmoil` catches all.
 const NAMES: [&str; 5] = [
     "commit_before_sync",
     "vote_not_synced",
@@ -14,10 +14,10 @@ const NAMES: [&str; 5] = [
     "old_incarnation_votes",
 ];
 
-/// One more than the place in [`NAMES`]; 0 is none.
+/// The index in [`NAMES`] plus one; 0 means none.
 static SELECTED: AtomicUsize = AtomicUsize::new(0);
 
-/// Switches a fault on for the life of the process. False when no crate of the controller has one of that name.
+/// Enables a mutant for the lifetime of the process. Returns false if no controller crate has a mutant of that name.
 #[must_use]
 pub fn select(name: &str) -> bool {
     let Some(at) = NAMES.iter().position(|known| *known == name) else {
@@ -37,22 +37,22 @@ pub(crate) fn commit_before_sync() -> bool {
     is_selected("commit_before_sync")
 }
 
-/// A vote is given before it is durable.
+/// A vote is granted before it is durable.
 pub(crate) fn vote_not_synced() -> bool {
     is_selected("vote_not_synced")
 }
 
-/// A snapshot does not say where its image ends.
+/// A snapshot omits the next offset of its image.
 pub(crate) fn snapshot_without_next_offset() -> bool {
     is_selected("snapshot_without_next_offset")
 }
 
-/// Everybody who waits for a vote gets it together.
+/// All waiting learners become voters in one change.
 pub(crate) fn two_changes_at_once() -> bool {
     is_selected("two_changes_at_once")
 }
 
-/// A controller answers for whichever directory has its id's vote.
+/// A controller accepts messages for any directory of its ID.
 pub(crate) fn old_incarnation_votes() -> bool {
     is_selected("old_incarnation_votes")
 }

@@ -1,7 +1,6 @@
-//! A controller from its settings to its last word: opens what it needs, starts its tasks, and stops in order.
+//! The controller's lifecycle: opens its resources, starts its tasks, and shuts down gracefully.
 //!
-//! Nothing is changed on disk before everything that can be refused was looked at. Must not read a configuration
-//! file: that is `main`'s.
+//! Nothing on disk changes until all startup checks have passed. Must not read a configuration file: `main` does that.
 
 use std::fmt;
 use std::io;
@@ -41,29 +40,29 @@ use crate::services::{self, ControllerAcceptor, ServiceContext};
 use crate::settings;
 use crate::startup_recovery::{DirectoryContents, LOG_DIR, RecoveryError, StartupRecovery};
 
-/// How long a leader that stops waits for another to take over.
+/// The time that a stopping leader waits for another controller to take over.
 const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_millis(250);
-/// How long open calls may take to end once the lead is handed over.
+/// The time that open calls have to finish after the leadership transfer.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(50);
-/// Pause between two attempts to hand the lead to a controller that has room on its disk.
+/// The pause between attempts to transfer leadership away from a full disk.
 const DISK_FULL_BACKOFF: Duration = Duration::from_secs(5);
 
-/// Why a controller does not start. The display is one line.
+/// The reason why a controller cannot start. It displays as one line.
 #[derive(Debug)]
 pub enum StartError {
-    /// Keys, certificates and logins that protect nothing.
+    /// The keys, certificates or SASL settings are invalid.
     Security(String),
-    /// A listener that may not be opened.
+    /// A plaintext listener is reachable from other machines.
     InsecureListener(String),
     /// A listener that cannot be opened.
     Listen(String, io::Error),
-    /// Another process is this controller.
+    /// Another process runs with this controller's ID.
     DuplicateId(DuplicateController),
     /// The listener for metrics cannot be opened.
     ListenForMetrics(String, io::Error),
-    /// The metadata directory is not this node's.
+    /// The metadata directory cannot be used.
     MetadataDir(MetadataDirError),
-    /// The metadata log may not be started on.
+    /// The metadata log cannot be opened or recovered.
     MetadataLog(PathBuf, RecoveryError),
 }
 
@@ -104,24 +103,21 @@ impl From<MetadataDirError> for StartError {
     }
 }
 
-/// The machine that a controller runs on.
+/// The operating system services that a controller uses.
 #[derive(Clone)]
 pub struct Platform {
-    /// Its disk.
     pub disk: Arc<dyn Disk>,
-    /// Its clocks.
     pub clock: Arc<dyn Clock>,
-    /// Its randomness.
     pub entropy: Arc<dyn Entropy>,
 }
 
-/// A controller that runs.
+/// A running controller.
 pub struct ControllerServer {
     quorum: Arc<RaftNode>,
     inbox: CommandQueue,
     addresses: Vec<SocketAddr>,
     stopping: watch::Sender<bool>,
-    /// Tasks that this node cannot live without, once one has ended.
+    /// Receives a message when a critical task exits.
     task_exits: mpsc::UnboundedReceiver<String>,
     servers: Vec<JoinHandle<()>>,
     tasks: Vec<JoinHandle<()>>,
@@ -142,7 +138,7 @@ async fn check_id_is_free(
 }
 
 impl ControllerServer {
-    /// Starts a controller; it serves when this returns.
+    /// Starts a controller. It is serving when this returns.
     ///
     /// # Errors
     /// [`StartError`].
@@ -180,7 +176,7 @@ impl ControllerServer {
                      controllers have a leader"
                 );
                 watch.health.awaiting_recovery(&reason);
-                // Whoever asks here meanwhile is refused at once.
+                // Close the listeners, so that callers fail fast meanwhile.
                 drop(listeners);
                 recovery.wait_for_peer_quorum(&reason).await.map_err(open_error)?;
                 let storage = recovery
@@ -217,13 +213,13 @@ impl ControllerServer {
         .run(listeners, apply_stream))
     }
 
-    /// Where it listens.
+    /// Returns the addresses that the controller listens on.
     #[must_use]
     pub fn addresses(&self) -> &[SocketAddr] {
         &self.addresses
     }
 
-    /// Resolves when something that this node cannot live without has died, with what is known of it.
+    /// Waits until a critical component fails, and returns the reason.
     pub async fn wait_for_failure(&mut self) -> String {
         tokio::select! {
             reason = self.quorum.wait_for_failure() => reason,
@@ -231,11 +227,11 @@ impl ControllerServer {
         }
     }
 
-    /// Stops in order: takes no more commands, hands the lead over if it has it, and leaves.
+    /// Shuts down gracefully: rejects new commands, transfers leadership if it leads, and stops its tasks.
     pub async fn stop(self) {
         self.inbox.close();
         if !self.quorum.transfer_leadership(LEADERSHIP_TRANSFER_TIMEOUT).await {
-            // Nothing is wrong when all stop together.
+            // This is normal when all controllers stop together.
             tracing::info!("stopping as the leader: no other controller took over in time");
         }
         self.stopping.send_replace(true);
@@ -248,15 +244,15 @@ impl ControllerServer {
     }
 }
 
-/// How this node is watched.
+/// The metrics and health endpoint of this node.
 struct Monitoring {
     metrics: Arc<ControllerMetrics>,
     health: Arc<ControllerHealth>,
     endpoint: Option<JoinHandle<()>>,
 }
 
-/// Serves metrics and probes before anything else is opened: a probe must not take a controller that reads its log for
-/// a dead one.
+/// Starts serving metrics and probes before anything else is opened, so that a controller that is loading its log is
+/// not mistaken for a dead one.
 fn start_monitoring(settings: &ControllerSettings, clock: Arc<dyn Clock>) -> Result<Monitoring, StartError> {
     let metrics = ControllerMetrics::new(clock.clone());
     let watch = Arc::new(ControllerHealth::new(
@@ -291,7 +287,7 @@ fn initial_image(snapshot: Option<(u64, SnapshotContents)>) -> Result<(LogPositi
     }
 }
 
-/// Binds every listener. In plain text none may be reachable from elsewhere, unless the network is trusted.
+/// Binds every listener. A plaintext listener must not be reachable from other machines, unless the network is trusted.
 fn bind(settings: &ControllerSettings) -> Result<Vec<Listener>, StartError> {
     let mut listeners = Vec::new();
     for ControllerListener { bind, tls, .. } in &settings.listeners {
@@ -315,7 +311,7 @@ fn bind(settings: &ControllerSettings) -> Result<Vec<Listener>, StartError> {
     Ok(listeners)
 }
 
-/// Everything that was opened.
+/// The components opened at startup.
 struct Components<'a> {
     settings: &'a ControllerSettings,
     config: Arc<NodeConfig>,
@@ -323,13 +319,12 @@ struct Components<'a> {
     quorum: Arc<RaftNode>,
     position: LogPosition,
     image: Image,
-    /// Where the others look for this controller, when that is none of its own listeners.
+    /// This controller's voter address, if it is not one of its own listeners.
     external_address: Option<String>,
     monitoring: Monitoring,
     security: Security,
-    /// Whom the cluster begins with.
     initial_credentials: InitialCredentials,
-    /// What nodes log in with.
+    /// The credentials that nodes authenticate with.
     credentials: Arc<NodeCredentials>,
 }
 
@@ -404,14 +399,14 @@ impl Components<'_> {
         }
     }
 
-    /// It lies beside the log, and is set aside with it.
+    /// Starts the history writer. Its files are in the log directory, and are moved with a damaged log.
     fn history(&self, space: watch::Receiver<DiskSpace>, image: Arc<Image>) -> History {
         let Platform { disk, clock, .. } = self.platform.clone();
         let dir = self.settings.metadata_dir.join(LOG_DIR).join("history");
         History::start(disk, clock, dir, self.settings.history, space, image)
     }
 
-    /// The listeners, with who may come in there.
+    /// Pairs each listener with its security settings.
     fn acceptors(&self, listeners: Vec<Listener>) -> Vec<ControllerAcceptor> {
         let configured = self.settings.listeners.iter().zip(&self.security.listeners);
         let acceptor =
@@ -426,7 +421,7 @@ impl Components<'_> {
         listeners.into_iter().zip(configured).map(acceptor).collect()
     }
 
-    /// Watches for a second process under this id, if there can be one.
+    /// Starts watching for another process with this ID, if there can be one.
     fn spawn_duplicate_id_check(&self, exit_tx: &mpsc::UnboundedSender<String>) -> Option<JoinHandle<()>> {
         let address = self.external_address.clone()?;
         let peers = self.quorum.peers().clone();
@@ -471,8 +466,8 @@ impl Components<'_> {
     }
 }
 
-/// Hands the lead over for as long as this node's disk has no room to propose anything: others may have it. Ends with
-/// the watch over the disk.
+/// Keeps transferring leadership while this node's disk is too full to propose, because other controllers may have
+/// space. Ends when the disk monitor does.
 async fn resign_while_disk_full(quorum: Arc<RaftNode>, mut space: watch::Receiver<DiskSpace>) {
     while space
         .wait_for(|space| *space == DiskSpace::Exhausted)
@@ -488,7 +483,7 @@ async fn resign_while_disk_full(quorum: Arc<RaftNode>, mut space: watch::Receive
     }
 }
 
-/// Spawns a task and tells when it has ended, be it by a panic.
+/// Spawns a task and reports when it exits, including by a panic.
 fn spawn_critical(
     name: &'static str,
     exit_tx: mpsc::UnboundedSender<String>,
@@ -497,7 +492,7 @@ fn spawn_critical(
     struct ExitGuard(&'static str, mpsc::UnboundedSender<String>);
     impl Drop for ExitGuard {
         fn drop(&mut self) {
-            // Nobody listens any more when the node stops in order.
+            // The receiver is gone during a graceful shutdown.
             let _ = self.1.send(format!("{} exited", self.0));
         }
     }
@@ -510,7 +505,7 @@ fn spawn_critical(
 async fn serve(acceptor: ControllerAcceptor, context: Arc<ServiceContext>, mut stop: watch::Receiver<bool>) {
     let incoming = services::accept_connections(acceptor, stop.clone());
     let stopped = async move {
-        // A sender that is gone is a node that was dropped: stop as well.
+        // A closed channel means that the node was dropped, so stop too.
         let _ = stop.wait_for(|stop| *stop).await;
     };
     let served = Server::builder()

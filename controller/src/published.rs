@@ -1,7 +1,6 @@
-//! The committed state, for everybody who reads or follows it: [`controller_core::feed`] behind a lock, and a signal for
-//! those who wait for more.
+//! The committed state for readers and followers: [`controller_core::feed`] behind a lock, with a change notification.
 //!
-//! Must not wait, or decide what a follower is given: [`PublishedMetadata::updates`] wakes up.
+//! Must not wait, or decide what a follower gets: callers wait on [`PublishedMetadata::updates`].
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,12 +20,12 @@ const LIMITS: FeedLimits = FeedLimits {
     read_bytes_max: 1024 * 1024,
 };
 
-/// Positions of the log whose offsets are remembered, for the status.
+/// The number of log positions whose offsets are kept for the status.
 const POSITIONS_MAX: usize = 4_096;
 
 /// The committed state of this node.
 pub struct PublishedMetadata {
-    /// The newest image of the feed, for those who only read.
+    /// The feed's newest image, for lock-free reads.
     image: ArcSwap<Image>,
     feed: Mutex<Feed<Bytes>>,
     updates: watch::Sender<MetadataOffset>,
@@ -34,7 +33,7 @@ pub struct PublishedMetadata {
 }
 
 impl PublishedMetadata {
-    /// Begins with the image of the newest snapshot, or an empty one.
+    /// Creates the state from the image of the newest snapshot, or from an empty image.
     #[must_use]
     pub fn new(image: Image) -> PublishedMetadata {
         let image = Arc::new(image);
@@ -46,17 +45,17 @@ impl PublishedMetadata {
         }
     }
 
-    /// The newest committed image.
+    /// Returns the newest committed image.
     pub fn image(&self) -> Arc<Image> {
         self.image.load_full()
     }
 
-    /// Wakes up when there is more.
+    /// Returns a watch on the committed end offset.
     pub fn updates(&self) -> watch::Receiver<MetadataOffset> {
         self.updates.subscribe()
     }
 
-    /// A batch was applied and led to `image`.
+    /// Publishes an applied batch and the resulting image.
     pub fn push(&self, batch: &MetadataBatch, bytes: Bytes, image: Arc<Image>) {
         assert!(
             batch.end_offset() == image.next_offset,
@@ -71,7 +70,7 @@ impl PublishedMetadata {
         self.updates.send_replace(batch.end_offset());
     }
 
-    /// The log up to `position` adds up to `end`.
+    /// Records that log position `position` corresponds to metadata offset `end`.
     pub fn record_position(&self, position: u64, end: MetadataOffset) {
         let mut positions = self.positions.lock();
         if POSITIONS_MAX <= positions.len() {
@@ -80,14 +79,14 @@ impl PublishedMetadata {
         positions.push_back((position, end));
     }
 
-    /// The offset that the log up to a position adds up to, as far as it was applied here lately.
+    /// Returns the metadata offset of a log position, if it was applied here recently.
     pub fn offset_at(&self, position: u64) -> Option<MetadataOffset> {
         let positions = self.positions.lock();
         let behind = positions.partition_point(|(marked, _)| *marked <= position);
         behind.checked_sub(1).map(|at| positions[at].1)
     }
 
-    /// The state was replaced by a snapshot.
+    /// Replaces the state with the image of a snapshot.
     pub fn replace(&self, image: Arc<Image>) {
         let next_offset = image.next_offset;
         {
@@ -98,12 +97,12 @@ impl PublishedMetadata {
         self.updates.send_replace(next_offset);
     }
 
-    /// A stream of a follower that stands at `position`.
+    /// Creates a subscription for a follower at `position`.
     pub fn subscribe(&self, position: SnapshotHeader) -> Subscription {
         Subscription::new(&self.feed.lock(), position)
     }
 
-    /// What a follower is to be sent now.
+    /// Returns the next item to send to a follower.
     pub fn next_item(&self, subscription: &mut Subscription) -> FeedItem<Bytes> {
         subscription.next_item(&self.feed.lock())
     }

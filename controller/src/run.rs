@@ -1,4 +1,4 @@
-//! A controller from its configuration to its end.
+//! Runs a controller process from its configuration until it exits.
 
 use std::sync::Arc;
 
@@ -51,7 +51,7 @@ async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig
     };
     let started = tokio::select! {
         started = ControllerServer::start(settings, config, platform) => started,
-        // What it did until now is as after a crash, and the next start goes on from there.
+        // An interrupted startup is like a crash, and the next start recovers from it.
         () = signals.wait_for_stop() => return ExitReason::Stopped,
     };
     let mut node = match started {

@@ -1,6 +1,7 @@
-//! The keys, certificates and logins of a controller: each read once, whoever uses it, and taken anew when its files are replaced.
+//! A controller's keys, certificates and SASL settings. Each is loaded once, shared by all users, and reloaded when its
+//! files are replaced.
 //!
-//! Must not: decide who is a node; [`net::NodeSecurity`] does.
+//! Must not: decide which principals are nodes; [`net::NodeSecurity`] does.
 
 use std::sync::Arc;
 
@@ -11,21 +12,21 @@ use tls::{Tls, TlsError};
 
 use crate::credentials::NodeCredentials;
 
-/// How a controller and those who call it show each other who they are.
+/// The settings with which a controller and its callers authenticate each other.
 pub struct Security {
-    /// At each listener, in the order of the configuration; `None` is plain text without a login.
+    /// One entry per listener, in configuration order. `None` is plaintext without SASL.
     pub listeners: Vec<Option<NodeSecurity>>,
-    /// Where this controller dials another one.
+    /// The settings for connections to other controllers.
     pub outbound: Option<NodeSecurity>,
-    /// All that is held, each once.
+    /// All distinct TLS configurations.
     pub tls_configs: Vec<Arc<Tls>>,
 }
 
 impl Security {
-    /// Reads everything that the settings name.
+    /// Loads all files that the settings refer to.
     ///
     /// # Errors
-    /// What is wrong, with the key to mend.
+    /// A message that names the configuration key to fix.
     pub fn open(
         settings: &ControllerSettings,
         users: &Arc<NodeCredentials>,
@@ -39,7 +40,7 @@ impl Security {
         let outbound = match (&settings.controller_tls, &settings.controller_sasl) {
             (None, None) => None,
             (tls, sasl_config) => {
-                // Equal to that of the listener, and so read once: for those who go out it means nothing.
+                // Unused for outbound connections. Matching the listener lets both share one TLS configuration.
                 let client_auth = match sasl_config {
                     None => ClientAuth::Required,
                     Some(_) => ClientAuth::None,
@@ -71,7 +72,7 @@ fn with_sasl_client(
     }
 }
 
-/// Each once, with what it was made from.
+/// The loaded TLS configurations, keyed by their settings.
 #[derive(Default)]
 struct TlsCache(Vec<(TlsSettings, Arc<Tls>)>);
 
@@ -88,7 +89,7 @@ impl TlsCache {
             .as_ref()
             .map_or(ClientAuth::None, |tls| tls.client_auth);
         let Some(sasl) = &listener.sasl else {
-            // Whoever comes in must show a certificate.
+            // Without SASL, callers must present a certificate.
             let tls = self.tls(listener.tls.as_ref(), ClientAuth::Required)?;
             return Ok(tls.map(|tls| NodeSecurity::new(Some(tls), &settings.super_users)));
         };

@@ -1,4 +1,4 @@
-//! What the shell itself takes from the configuration. What decisions depend on is in `controller-core`.
+//! The shell's own settings. Those that decisions depend on are in `controller-core`.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use metadata::config::ControllerSettings;
 
 use crate::quorum::{RETAINED_ENTRIES, RaftTiming};
 
-/// How the quorum keeps time.
+/// Returns the election and snapshot settings of the quorum.
 #[must_use]
 pub fn timing(settings: &ControllerSettings) -> RaftTiming {
     RaftTiming {
@@ -18,7 +18,7 @@ pub fn timing(settings: &ControllerSettings) -> RaftTiming {
     }
 }
 
-/// How often those who follow are told that there is nothing new.
+/// Returns the interval of progress events to idle followers.
 #[must_use]
 pub fn progress_interval(settings: &ControllerSettings) -> Duration {
     settings.idle_interval.unwrap_or(Duration::from_millis(500))

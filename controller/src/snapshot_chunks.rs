@@ -1,13 +1,13 @@
-//! An image in the pieces that followers are sent, and that the history keeps.
+//! Splits an image into chunks for followers and for the history.
 
 use metadata::image::Image;
 use metadata::snapshot::snapshot_records;
 use millrace_proto::v1;
 
-/// Records in one piece.
+/// The target size of the records in one chunk.
 const CHUNK_BYTES: usize = 256 * 1024;
 
-/// At least one; each is made when it is asked for.
+/// Returns the chunks of an image, built lazily. There is at least one.
 pub fn snapshot_chunks(image: &Image) -> impl Iterator<Item = v1::SnapshotPiece> + '_ {
     let mut rest = snapshot_records(image).peekable();
     let mut is_done = false;

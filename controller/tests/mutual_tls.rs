@@ -1,4 +1,5 @@
-//! Controllers that speak TLS: who is a node comes in as himself, and nobody else comes in.
+//! Tests of controllers with mutual TLS: nodes are admitted under their own identity, and all other callers are
+//! rejected.
 
 use std::net::TcpListener;
 use std::path::PathBuf;
@@ -19,10 +20,10 @@ use tokio_stream::StreamExt as _;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
 
-/// Far longer than anything takes, so that only a fault is ever cut off.
+/// Far longer than any step takes, so that only a real failure times out.
 const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Somebody whom all trust, and the files that he signs.
+/// A test CA and the files that it signs.
 struct CertificateAuthority {
     issuer: CertifiedIssuer<'static, KeyPair>,
     dir: tempfile::TempDir,
@@ -39,7 +40,7 @@ impl CertificateAuthority {
         CertificateAuthority { issuer, dir }
     }
 
-    /// The key and the certificate of `CN=name`; `node` is whose it is, such as `broker:1`.
+    /// Writes the key and certificate for `CN=name`. `node` is its node identity, such as `broker:1`.
     fn file(&self, name: &str, node: Option<&str>) -> PathBuf {
         let mut params = CertificateParams::new(vec!["localhost".into(), "127.0.0.1".into()]).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
@@ -61,7 +62,7 @@ impl CertificateAuthority {
         )
     }
 
-    /// How somebody with such a certificate calls controllers.
+    /// Returns the security settings of a caller with such a certificate.
     fn caller(&self, name: &str, node: Option<&str>) -> NodeSecurity {
         let file = format!(
             "process.roles=controller\nnode.id=1\nlog.dirs=x\ncontroller.quorum.voters=1@127.0.0.1:1\n\
@@ -131,7 +132,7 @@ impl Cluster {
         net::channel(&format!("127.0.0.1:{}", self.ports[at]), timeout, nodes)
     }
 
-    /// The status of the active controller, as soon as there is one.
+    /// Waits for an active controller, and returns its index and status.
     async fn active(&self, caller: &NodeSecurity) -> (usize, v1::StatusReply) {
         let polling = async {
             let mut ticks = tokio::time::interval(Duration::from_millis(10));
@@ -162,13 +163,13 @@ async fn status(channel: Channel) -> Result<v1::StatusReply, Status> {
     response.expect("an answer").map(tonic::Response::into_inner)
 }
 
-/// What a heartbeat in the name of a broker is answered.
+/// Sends a heartbeat as `broker` and returns the refusal.
 async fn heartbeat(channel: Channel, broker: i32) -> v1::Refusal {
     let message = v1::broker_says::Says::Heartbeat(v1::Heartbeat {
         broker,
         ..Default::default()
     });
-    // A broker that has nothing more to say has gone.
+    // Keep the stream open, or the controller would treat the broker as gone.
     let message = tokio_stream::iter([v1::BrokerSays { says: Some(message) }]).chain(tokio_stream::pending());
     let mut responses = SessionClient::new(channel)
         .open(message)

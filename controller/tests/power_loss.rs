@@ -1,6 +1,6 @@
-//! The law that the store stands on: what it acknowledged, a power loss cannot take back.
+//! Tests the store's core invariant: acknowledged writes survive a power loss.
 //!
-//! With the feature `mutants`, `MILLRACE_MUTANT` plants a fault that this must catch: `commit_before_sync` or
+//! With the feature `mutants`, `MILLRACE_MUTANT` selects a mutant that this must catch: `commit_before_sync` or
 //! `vote_not_synced`.
 
 use std::sync::mpsc::channel;
@@ -10,8 +10,8 @@ use controller::quorum::storage::crash_test_store::{CrashTestStore, PendingWrite
 use controller::quorum::storage::mem_backend::MemMedium;
 use host::OsDisk;
 
-/// Makes a change and loses the power when its sync begins, or when it is acknowledged without one. Returns whether it was
-/// acknowledged by then, and the store after a restart.
+/// Makes a change, and loses power when its sync begins or when it is acknowledged without a sync. Returns whether it
+/// was acknowledged, and the store after a restart.
 fn change_and_lose_power(change: impl FnOnce(&mut CrashTestStore) -> PendingWrite) -> (bool, CrashTestStore) {
     #[cfg(feature = "mutants")]
     if let Ok(mutant) = std::env::var("MILLRACE_MUTANT") {
@@ -27,7 +27,7 @@ fn change_and_lose_power(change: impl FnOnce(&mut CrashTestStore) -> PendingWrit
     let (reached, at_sync) = channel();
     let (go_on, gate) = channel::<()>();
     medium.set_sync_hook(move || {
-        // The second sync, when the drill closes, finds nobody waiting.
+        // The second sync, when the store closes, has no receiver.
         let _ = reached.send(());
         let _ = gate.recv();
     });
@@ -42,7 +42,7 @@ fn change_and_lose_power(change: impl FnOnce(&mut CrashTestStore) -> PendingWrit
         }
         std::thread::yield_now();
     };
-    // What a disk would hold if the power went now.
+    // The disk contents if power were lost now.
     let survivor = medium.durable_copy();
     drop(go_on);
     drop(store);

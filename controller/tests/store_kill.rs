@@ -1,7 +1,9 @@
-//! The store under SIGKILL and damage: a child process appends and is killed; copies of its store get damaged.
+//! Tests the store under SIGKILL and corruption: a child process appends and is killed, and copies of its store are
+//! damaged.
 //!
-//! Law: what was acknowledged is there after a kill; a damaged store holds everything acknowledged or is not started
-//! on, and never has a hole. `STORE_KILL_ROUNDS` and `STORE_DAMAGE_ROUNDS` set how often; `STORE_SEED` the choices.
+//! Invariant: acknowledged entries survive a kill. A damaged store either has every acknowledged entry or fails to
+//! open, and never has a gap. `STORE_KILL_ROUNDS` and `STORE_DAMAGE_ROUNDS` set the round counts, and `STORE_SEED` the
+//! seed.
 #![allow(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -92,7 +94,7 @@ impl std::fmt::Display for Tally {
     }
 }
 
-/// The bytes of an entry say which one it is; its length varies, now and then beyond one value of the store.
+/// Returns a payload that encodes its index. The length varies, and sometimes exceeds one sled value.
 fn payload(index: u64) -> Bytes {
     let length = match index % 97 {
         0 => 40_000,
@@ -103,7 +105,7 @@ fn payload(index: u64) -> Bytes {
     Bytes::from(bytes)
 }
 
-/// Appends for ever, and says on standard output what is durable.
+/// Appends forever, and prints each durable index to standard output.
 fn write_until_killed(dir: &Path) -> ! {
     let mut store = CrashTestStore::open(&disk(), dir).unwrap();
     let mut out = std::io::stdout();
@@ -123,7 +125,7 @@ fn write_until_killed(dir: &Path) -> ! {
     }
 }
 
-/// Starts a writer, kills it after a random number of batches, and returns the last index that it said is durable.
+/// Starts a writer, kills it after a random number of batches, and returns the last index that it reported as durable.
 fn kill_writer(dir: &Path, rng: &SeededEntropy) -> u64 {
     let mut child = Command::new(std::env::current_exe().unwrap())
         .args([WRITER.as_ref(), dir.as_os_str()])
@@ -143,7 +145,7 @@ fn kill_writer(dir: &Path, rng: &SeededEntropy) -> u64 {
     }
     child.kill().unwrap();
     child.wait().unwrap();
-    // Whole lines still in the pipe were said before the kill. The last one may be cut.
+    // Complete lines in the pipe were written before the kill. The last line may be truncated.
     for line in lines {
         if let Ok(index) = line.unwrap().parse::<u64>()
             && acknowledged + BATCH == index
@@ -169,7 +171,7 @@ fn check(store: &CrashTestStore, acknowledged: u64) {
     }
 }
 
-/// Damages a copy, half of the time at the tail of what was written last, and opens it.
+/// Corrupts a copy of the store, half of the time at its tail, and opens it.
 fn corrupt_copy(dir: &Path, next: u64, current: u64, rng: &SeededEntropy, tally: &mut Tally) {
     let copied = tempfile::tempdir().unwrap();
     let copy = copied.path();
@@ -185,7 +187,7 @@ fn corrupt_copy(dir: &Path, next: u64, current: u64, rng: &SeededEntropy, tally:
     };
     let mut bytes = std::fs::read(&path).unwrap();
     let damage = usize::try_from(1 + rng.below(DAMAGE_BYTES_MAX)).unwrap();
-    // The file may end in space that was laid out and never written: the tail is what has content.
+    // The file may end in preallocated space, so find the last written byte.
     let written = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |at| at + 1);
     let end = if is_tail {
         written
@@ -213,7 +215,7 @@ fn corrupt_copy(dir: &Path, next: u64, current: u64, rng: &SeededEntropy, tally:
     }
 }
 
-/// A damaged store may panic inside sled; the panic becomes an error, and its text is nobody's concern here.
+/// Suppresses panic output. Sled may panic on a damaged store, which is converted to an error.
 fn without_panic_output<T>(open: impl FnOnce() -> T) -> T {
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));

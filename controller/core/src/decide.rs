@@ -1,4 +1,4 @@
-//! From a command to a decision, by the subject that it belongs to. This file alone knows them all.
+//! Dispatches each command to the module that decides it. This is the only file that knows all subjects.
 
 use crate::brokers::{assignment, fencing, heartbeat, producer_ids, registration, unregistration};
 use crate::command::Command;
@@ -15,7 +15,7 @@ use crate::topics::{create_partitions, create_topics, delete_topics};
 /// Decides one command.
 ///
 /// # Errors
-/// Why the command is not carried out; nothing is changed then.
+/// The reason why the command is rejected. Nothing is changed in that case.
 pub fn decide(
     context: &DecisionContext<'_>,
     liveness: &BrokerLiveness,

@@ -1,4 +1,5 @@
-//! What a decision is, and what it may see. Deciding only reads: twice on one state gives the same.
+//! The inputs and the result of a decision. Deciding has no side effects, and the same state always gives the same
+//! result.
 
 use ids::{BrokerEpoch, BrokerId, Moment};
 use metadata::image::{Broker, Image};
@@ -11,23 +12,21 @@ use crate::refusal::Refusal;
 use crate::requester::Requester;
 use crate::settings::Settings;
 
-/// What every decision may depend on, besides the command. Only those about brokers are also shown who was heard when.
+/// The inputs of every decision, besides the command. Only decisions about brokers also get the liveness state.
 #[derive(Clone, Copy, Debug)]
 pub struct DecisionContext<'a> {
-    /// Everything decided so far, committed or not.
+    /// All decided metadata, including what is not yet committed.
     pub image: &'a Image,
-    /// What the operator decided.
     pub settings: &'a Settings,
-    /// The present.
     pub now: Moment,
-    /// For whom a broker asks; `None` where a node asks for itself.
+    /// The client for which a broker forwards the command; `None` if a node sends it on its own behalf.
     pub requester: Option<&'a Requester>,
-    /// How much he may change.
+    /// The requester's remaining mutation quota.
     pub mutation_quota: MutationQuota,
 }
 
 impl DecisionContext<'_> {
-    /// Whether whoever asks may do something to a resource.
+    /// Returns true if the requester may perform the operation on the resource.
     #[must_use]
     pub fn is_authorized(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         let (Some(authorizer), Some(requester)) = (&self.settings.authorizer, self.requester) else {
@@ -43,7 +42,7 @@ impl DecisionContext<'_> {
             .is_allowed()
     }
 
-    /// Whether he may do something to the cluster.
+    /// Checks that the requester may perform the operation on the cluster.
     ///
     /// # Errors
     /// [`Refusal::ClusterAuthorizationFailed`].
@@ -54,7 +53,7 @@ impl DecisionContext<'_> {
         }
     }
 
-    /// Whether he may do something to a topic, which need not exist.
+    /// Checks that the requester may perform the operation on a topic, which need not exist.
     ///
     /// # Errors
     /// [`Refusal::TopicAuthorizationFailed`].
@@ -69,35 +68,35 @@ impl DecisionContext<'_> {
     }
 }
 
-/// What a command leads to.
+/// The records and the reply that result from a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "ControllerResult")]
 pub struct Decision {
-    /// What is to be written; may be nothing.
+    /// The records to append; may be empty.
     pub records: Vec<Record>,
-    /// The answer, once the records are committed.
+    /// The reply to send once the records are committed.
     pub reply: Reply,
-    /// Whether the records stand or fall together.
     pub atomicity: Atomicity,
-    /// How many partitions it creates and deletes, or would: whoever asked pays for them.
+    /// The number of partitions that the command creates or deletes, or would if applied. It is charged to the
+    /// requester's quota.
     pub partitions_changed: u32,
     /// A broker that enters controlled shutdown with this decision: soft state, never in the log (R1.25).
     pub shutting_down: Option<(BrokerId, BrokerEpoch)>,
-    /// What the records do not say of why they are written; it stands beside them in the log.
+    /// The reason for the change, stored in the log next to the records.
     pub reason: String,
 }
 
-/// Whether the records of a decision stand or fall together (R0.8).
+/// The atomicity requirement of a decision's records (R0.8).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Atomicity {
-    /// All in one batch, or the command is refused.
+    /// The records must fit in one batch, or the command is rejected.
     Atomic,
-    /// Several batches when there are many; every prefix is a sound state.
+    /// The records may span several batches, because every prefix is a valid state.
     Splittable,
 }
 
 impl Decision {
-    /// A decision that writes nothing.
+    /// Creates a decision without records.
     #[must_use]
     pub fn new(reply: Reply) -> Self {
         Self {
@@ -110,7 +109,7 @@ impl Decision {
         }
     }
 
-    /// What the decision took of an allowance, and what follows from that for whoever asked.
+    /// Records the quota usage, and adds a throttle time to the reply if the quota is exceeded.
     pub(crate) fn with_quota_usage(mut self, usage: &QuotaUsage) -> Self {
         self.partitions_changed = usage.partitions();
         let throttle_ms = usage.throttle_ms();
@@ -139,7 +138,7 @@ impl Decision {
     }
 }
 
-/// The registration under this epoch.
+/// Returns the broker's registration if it has the given epoch.
 pub(crate) fn check_broker_epoch(
     image: &Image,
     broker: BrokerId,

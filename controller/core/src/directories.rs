@@ -1,25 +1,25 @@
-//! In which log directory of its broker a new replica lies: in the one that holds the fewest, and is not cordoned (R3.80, R3.83).
+//! Assigns each new replica to the log directory of its broker that has the fewest replicas and is not cordoned (R3.80,
+//! R3.83).
 //!
-//! The controller chooses. Kafka's controller leaves the choice to a broker with several directories, which tells it
-//! later (R3.81); until it has, a directory that fails is not known to have held the replica, and the partition keeps
-//! a leader that cannot serve. Here there is no such time, and nothing to be told.
+//! In Kafka, a broker with several directories chooses and reports the choice later (R3.81). If the directory fails
+//! before that report, the controller does not know that it held the replica, and the partition keeps a leader that
+//! cannot serve. Here the controller chooses, so there is no such window and no report.
 //!
-//! Must not: look at a disk. How full the directories are is not known here, and does not count in Kafka either.
+//! Must not: access a disk. Disk usage is unknown here, and Kafka ignores it too.
 
 use std::collections::BTreeMap;
 
 use ids::{BrokerId, DirectoryId};
 use metadata::image::Image;
 
-/// The directories that one decision gives to new replicas: the image is counted once for each broker, and what was
-/// chosen counts from then on. So thousands of new partitions cost no more than a look at what is there.
+/// Assigns directories to the new replicas of one decision. It counts each broker's replicas in the image once and then
+/// tracks its own choices, so thousands of new partitions cost only one scan.
 pub(crate) struct DirectoryAssigner<'a> {
     image: &'a Image,
     brokers: BTreeMap<BrokerId, DirectoryLoad>,
 }
 
 impl<'a> DirectoryAssigner<'a> {
-    /// Nothing is chosen yet.
     pub(crate) fn new(image: &'a Image) -> Self {
         Self {
             image,
@@ -27,7 +27,7 @@ impl<'a> DirectoryAssigner<'a> {
         }
     }
 
-    /// That of one more replica on a broker. Only where the broker is not registered it is `UNASSIGNED`.
+    /// Returns the directory for a new replica on a broker, or `UNASSIGNED` if the broker is not registered.
     pub(crate) fn assign(&mut self, broker: BrokerId) -> DirectoryId {
         let image = self.image;
         let Some(registered) = image.brokers.get(&broker) else {
@@ -40,20 +40,20 @@ impl<'a> DirectoryAssigner<'a> {
     }
 }
 
-/// The directories of one broker in the order of its registration, and how many of its replicas lie in each.
+/// The replica count of each directory of one broker, in registration order.
 pub(crate) struct DirectoryLoad(Vec<(DirectoryId, usize)>);
 
 impl DirectoryLoad {
-    /// What the image says of these directories, which need not be those that the broker has registered yet.
+    /// Counts the replicas in `directories`, which need not be registered yet.
     pub(crate) fn new(image: &Image, broker: BrokerId, directories: &[DirectoryId]) -> Self {
         let cordoned = image.brokers.get(&broker).map_or(&[][..], |it| &it.cordoned);
-        // A replica that the broker has already must lie somewhere.
+        // If all directories are cordoned, the broker's existing replicas still need one.
         let all_cordoned = directories.iter().all(|it| cordoned.contains(it));
         let usable = directories
             .iter()
             .filter(|it| all_cordoned || !cordoned.contains(it));
         let mut counts: Vec<(DirectoryId, usize)> = usable.map(|it| (*it, 0)).collect();
-        // Where there is nothing to choose, nothing is counted: a broker may hold very many replicas.
+        // Skip counting if there is no choice, because a broker may have very many replicas.
         if 1 < counts.len() {
             for id in image.lookup().assigned_to(broker) {
                 let directory = image.partition(id).and_then(|it| it.directory_on(broker));
@@ -65,10 +65,10 @@ impl DirectoryLoad {
         Self(counts)
     }
 
-    /// The directory for one more replica, which counts from then on; of several with the fewest, the one that was
-    /// registered first. `MIGRATING` where there is none, until the broker registers some.
+    /// Returns the directory with the fewest replicas and counts the new replica in it. Ties go to the first
+    /// registered. Returns `MIGRATING` if the broker has no directory, until it registers one.
     pub(crate) fn assign_least_loaded(&mut self) -> DirectoryId {
-        // The first of equals.
+        // `min_by_key` returns the first of equal elements.
         let Some((directory, replicas)) = self.0.iter_mut().min_by_key(|(_, replicas)| *replicas) else {
             return DirectoryId::MIGRATING;
         };

@@ -1,5 +1,5 @@
-//! What of a topic's configuration decides elections, by the precedence of R4.20 with the deciding controller's own
-//! id and file in the place of the node (R4.21).
+//! The topic settings that affect elections. They resolve with the precedence of R4.20, using the deciding controller's
+//! own ID and configuration file as the node (R4.21).
 
 use std::collections::BTreeMap;
 
@@ -11,28 +11,27 @@ use metadata::record::ConfigResource;
 
 use crate::settings::Settings;
 
-/// The configuration key that decides whether an election may be unclean.
+/// The configuration key that allows unclean elections.
 pub(crate) const UNCLEAN_LEADER_ELECTION_ENABLE: &str = "unclean.leader.election.enable";
 
-/// Whether a replica that may lack committed records can be elected.
+/// The policy for electing a replica that may lack committed records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UncleanPolicy {
-    /// No: the partition waits.
+    /// The partition stays leaderless.
     Forbidden,
-    /// Yes: records may be lost (R3.40).
+    /// Committed records may be lost (R3.40).
     Allowed,
 }
 
-/// What holds for the elections of one topic.
+/// The election settings of one topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ElectionConfig {
-    /// How many in-sync replicas a write needs, where its partition has as many (R3.20).
+    /// The ISR size that a write needs, capped by the partition's replica count (R3.20).
     pub min_isr: usize,
-    /// Whether an election may be unclean.
     pub unclean: UncleanPolicy,
 }
 
-/// Answers per topic, computed once each.
+/// Computes each topic's election settings once.
 #[derive(Debug)]
 pub struct ElectionConfigCache<'a> {
     image: &'a Image,
@@ -42,7 +41,7 @@ pub struct ElectionConfigCache<'a> {
 }
 
 impl<'a> ElectionConfigCache<'a> {
-    /// Answers from this image.
+    /// Creates an empty cache for an image.
     #[must_use]
     pub fn new(image: &'a Image, settings: &'a Settings) -> Self {
         Self {
@@ -53,7 +52,7 @@ impl<'a> ElectionConfigCache<'a> {
         }
     }
 
-    /// The rules of a topic.
+    /// Returns the election settings of a topic.
     pub fn for_topic(&mut self, topic: &Topic) -> ElectionConfig {
         if let Some(config) = self.cache.get(&topic.id) {
             return *config;
@@ -80,7 +79,7 @@ impl<'a> ElectionConfigCache<'a> {
     }
 }
 
-/// Whether replicas that left the in-sync set below the minimum stay eligible (R3.30).
+/// Returns true if ELR is enabled: replicas that leave an ISR below its minimum size stay eligible to lead (R3.30).
 #[must_use]
 pub fn is_elr_enabled(image: &Image) -> bool {
     image.feature_level(ELIGIBLE_LEADER_REPLICAS) >= 1

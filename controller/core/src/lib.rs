@@ -1,19 +1,19 @@
-//! The control plane's decisions: commands become records, or are refused; and the rules by which a controller
-//! leads, proposes, answers and steps down, as a step machine.
+//! The control plane's logic. Commands become records or are rejected, and a state machine decides when the controller
+//! leads, proposes, replies and steps down.
 //!
 //! ```text
-//!  driver       the machine around the decisions                     feed   what is committed, for whoever follows it
-//!  decide       from a command to a decision
-//!  features   liveness   leaders   topics   brokers   configs        a folder for each subject, its transcripts inside
-//!  access   reassignment   voters
-//!  command   refusal   decision   mutations   settings   rules   …   the words that every subject uses
+//!  driver       the state machine around the decisions               feed   committed metadata for followers
+//!  decide       dispatches a command to its subject
+//!  features   liveness   leaders   topics   brokers   configs        one folder per subject, with its transcripts
+//!  security   reassignment   voters
+//!  command   refusal   decision   mutation_quota   settings   …      the types that every subject uses
 //! ```
 //!
-//! A line imports from those below it, and a subject from those before it; nothing imports the other way. Reading order:
-//! [`command`] and [`refusal`] (the contract), [`settings`], a subject with its transcripts, [`driver`].
+//! Each row imports only from the rows below it, and each subject only from those before it. Reading order: [`command`]
+//! and [`refusal`] (the contract), [`settings`], a subject with its transcripts, [`driver`].
 //!
-//! Pure. Never here: openraft, gRPC types, Kafka's wire, clocks, entropy, threads, async, logging. Time comes in as a
-//! [`time::Moment`], entropy as part of a command, and everything that happened is returned.
+//! The crate is pure. Never here: openraft, gRPC types, the Kafka protocol, clocks, entropy, threads, async, logging.
+//! Time is passed in as a [`time::Moment`], entropy is part of a command, and all effects are returned.
 #![deny(clippy::unwrap_used)]
 
 pub mod command;

@@ -1,36 +1,36 @@
-//! Planted defects. A check that cannot fail is a defect itself, so each important check is also run once against a
-//! controller that breaks the rule it guards. Without the cargo feature `mutants` nothing can be selected and the
-//! questions are constants.
+//! Mutants: deliberate bugs that prove that the checks can fail. Each important check also runs once against a
+//! controller that breaks the rule that it guards. Without the cargo feature `mutants`, none can be selected and the
+//! conditions are constants.
 
 metadata::define_mutants! {
-    /// A broker that comes back without a clean stop is trusted like one with it (breaks R1.6).
+    /// A broker is trusted after an unclean shutdown (breaks R1.6).
     UncleanRestartKeepsItsPlace = "unclean_restart_keeps_its_place",
-    /// A wish for an in-sync set counts whatever state it was made on (breaks R3.51).
+    /// An ISR change is accepted regardless of its partition epoch (breaks R3.51).
     StaleAlterPartitionAccepted = "stale_alter_partition_accepted",
-    /// The fence comes before the leaderships move (breaks R1.32).
+    /// The broker is fenced before its leaderships move (breaks R1.32).
     FenceBeforeMovingLeaders = "fence_before_moving_leaders",
-    /// A batch that the quorum refused is proposed once more (breaks a promise of the README).
+    /// A batch that the quorum rejected is proposed again (breaks a guarantee in the README).
     RefusedBatchProposedAgain = "refused_batch_proposed_again",
-    /// A parked reply goes out with whatever entry takes its place in the log (breaks a promise of the README).
+    /// A held reply is released by any entry that takes its position in the log (breaks a guarantee in the README).
     ParkedReplyReleasedByIndex = "parked_reply_released_by_index",
-    /// A leader decides before it has applied what was in its log (breaks a promise of the README).
+    /// A leader decides before it has applied its log (breaks a guarantee in the README).
     ActivatedBeforeTheLogIsApplied = "activated_before_the_log_is_applied",
-    /// A log directory that failed is taken off the registration, and its partitions are left as they are (breaks R3.82).
+    /// A failed log directory is removed from the registration, but its partitions are not updated (breaks R3.82).
     LostDirectoryKeepsItsReplicas = "lost_directory_keeps_its_replicas",
-    /// Any live replica may be elected as if it were in sync (breaks R3.13).
+    /// Any live replica can be elected as if it were in the ISR (breaks R3.13).
     ElectedOutsideInSync = "elected_outside_in_sync",
-    /// A reassignment ends as if its new replicas were in sync (breaks R3.62).
+    /// A reassignment completes before its new replicas are in the ISR (breaks R3.62).
     ReassignedBeforeInSync = "reassigned_before_in_sync",
-    /// A controller gets its vote whether it has caught up and answers or not (breaks R5.12).
+    /// A controller becomes a voter even if it is lagging or unresponsive (breaks R5.12).
     SilentNewcomerCounted = "silent_newcomer_counted",
-    /// A level is finalised whatever the registered brokers run (breaks R4.80).
+    /// A level is finalised even if a registered broker does not support it (breaks R4.80).
     FinalisedPastOldBroker = "finalised_past_old_broker",
-    /// A record is written whatever the finalised levels are (breaks R4.89).
+    /// A record is written even if the finalised levels do not allow it (breaks R4.89).
     WrittenBelowItsLevel = "written_below_its_level",
-    /// An unclean election takes the first replica, whatever its log holds.
+    /// An unclean election chooses the first replica, regardless of its log.
     UncleanTakesTheFirst = "unclean_takes_the_first",
-    /// The word of one broker is enough to fence another.
+    /// One witness is enough to fence a broker.
     FencesOnOneWitness = "fences_on_one_witness",
-    /// Time in which the controller could not listen counts as the silence of brokers.
+    /// Time in which the controller was paused counts against broker sessions.
     IgnoresBusyController = "ignores_busy_controller",
 }

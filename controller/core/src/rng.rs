@@ -1,8 +1,8 @@
-//! Chance that comes from a seed: the same seed draws the same. The seed comes inside a command, from outside.
+//! A deterministic random number generator. The seed is passed in as part of a command.
 //!
-//! Good for spreading and for ids; never for secrets.
+//! Suitable for placement and IDs, never for secrets.
 
-/// A stream of draws (SplitMix64, with both halves of the seed mixed in).
+/// A SplitMix64 generator that mixes in both halves of its seed.
 #[derive(Clone, Debug)]
 pub struct SeededRng {
     low: u64,
@@ -10,7 +10,7 @@ pub struct SeededRng {
 }
 
 impl SeededRng {
-    /// The draws of a seed.
+    /// Creates a generator from a seed.
     #[must_use]
     pub fn from_seed(seed: u128) -> Self {
         let bytes = seed.to_le_bytes();
@@ -23,19 +23,19 @@ impl SeededRng {
         }
     }
 
-    /// 64 bits. Two generators side by side, so that no half of the seed is lost.
+    /// Returns 64 random bits. Two generators run side by side, so that both halves of the seed are used.
     pub fn next_u64(&mut self) -> u64 {
         self.low = self.low.wrapping_add(0x9E37_79B9_7F4A_7C15);
         self.high = self.high.wrapping_add(0xD1B5_4A32_D192_ED03);
         mix(self.low) ^ mix(self.high).rotate_left(32)
     }
 
-    /// 128 bits.
+    /// Returns 128 random bits.
     pub fn next_u128(&mut self) -> u128 {
         (u128::from(self.next_u64()) << 64) | u128::from(self.next_u64())
     }
 
-    /// A number below `end`, which is not zero.
+    /// Returns a number below `end`, which must not be zero.
     pub fn below(&mut self, end: usize) -> usize {
         assert!(end > 0, "the upper bound must be positive");
         let end = u128::try_from(end).expect("usize fits in u128");
@@ -43,7 +43,7 @@ impl SeededRng {
         usize::try_from(scaled).expect("the result is below a usize bound")
     }
 
-    /// Puts the items into another order, each order as likely as any.
+    /// Shuffles the items uniformly.
     pub fn shuffle<T>(&mut self, items: &mut [T]) {
         for last in (1..items.len()).rev() {
             let other = self.below(last + 1);

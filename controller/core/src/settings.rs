@@ -1,4 +1,5 @@
-//! What the operator decides about decisions: timeouts, defaults, and the file that topic configuration falls back on.
+//! The configuration that decisions depend on: timeouts, defaults, and the node configuration that topic settings fall
+//! back to.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,44 +7,43 @@ use std::time::Duration;
 use metadata::config::{ControllerSettings, NodeConfig, TopicDefaults};
 use metadata::security::{Authorizer, ScramCredential, ScramMechanism};
 
-/// The settings of a controller, as far as decisions depend on them.
+/// The controller settings that affect decisions.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The cluster that this controller belongs to.
     pub cluster_id: String,
-    /// `broker.session.timeout.ms`: a broker that is silent for longer is fenced (R1.30).
+    /// `broker.session.timeout.ms`: a broker that is unresponsive for longer is fenced (R1.30).
     pub session_timeout: Duration,
-    /// `broker.session.disconnect.grace.ms`: how long a broken stream is waited for.
+    /// `broker.session.disconnect.grace.ms`: the time that a broken stream has to reconnect.
     pub disconnect_grace: Duration,
-    /// `broker.session.silence.ms`; `None` where witnesses do not count.
+    /// `broker.session.silence.ms`; `None` if witnesses are disabled.
     pub witness_silence_timeout: Option<Duration>,
-    /// `broker.heartbeat.interval.ms`: for so long a broker has nothing to say.
+    /// `broker.heartbeat.interval.ms`.
     pub heartbeat_interval: Duration,
-    /// `metadata.max.idle.interval.ms`: a no-op is written after so much silence; `None` is never.
+    /// `metadata.max.idle.interval.ms`: a no-op is written after this much idle time; `None` disables it.
     pub idle_interval: Option<Duration>,
-    /// How long a quorum's acknowledgement makes its leader the active controller: nobody else can be elected in it.
+    /// The time for which a majority acknowledgement keeps the leader active. No other leader can be elected within it.
     pub quorum_lease: Duration,
-    /// How long the lease may be lapsed before the leader stops being active.
+    /// The time for which the lease may be expired before the leader steps down.
     pub demotion_timeout: Duration,
-    /// How often leadership goes back to preferred replicas by itself (R3.72); `None` is never.
+    /// The interval of automatic preferred leader elections (R3.72); `None` disables them.
     pub leader_imbalance_check_interval: Option<Duration>,
-    /// Who may do what, beside the rules; `None` is everybody everything.
+    /// `None` allows every operation.
     pub authorizer: Option<Authorizer>,
-    /// Whom the cluster begins with; written once in its life, by whoever is active first with them.
+    /// The initial credentials. The first active controller that has any writes them, once per cluster.
     pub initial_credentials: Vec<(String, ScramMechanism, ScramCredential)>,
-    /// How much change of the metadata a client may be ahead of his quota: `controller.quota.window.num` windows of
+    /// The burst allowance of the mutation quota: `controller.quota.window.num` windows of
     /// `controller.quota.window.size.seconds`.
     pub mutation_window: Duration,
-    /// With which levels an empty log begins, where not with the newest.
+    /// The feature levels of a new cluster, where they are not the newest.
     pub initial_levels: Vec<(String, i16)>,
-    /// What a topic gets whose creator does not say.
     pub topics: TopicDefaults,
-    /// This controller's own file, the last word on topic configuration (R4.21).
+    /// This controller's own configuration, the final fallback for topic settings (R4.21).
     pub node: Arc<NodeConfig>,
 }
 
 impl Settings {
-    /// The settings of a controller of this cluster. Credentials are hashed elsewhere.
+    /// Builds the settings from a controller's configuration. The initial credentials are hashed and set elsewhere.
     #[must_use]
     pub fn from_config(cluster_id: String, config: &ControllerSettings, node: Arc<NodeConfig>) -> Self {
         Self {
@@ -65,7 +65,8 @@ impl Settings {
         }
     }
 
-    /// The `min.insync.replicas` of its file, which eligible leader replicas begin with (R3.37).
+    /// Returns the `min.insync.replicas` of this controller's configuration, which is the initial value when ELR is
+    /// enabled (R3.37).
     pub(crate) fn min_isr(&self) -> u32 {
         let minimum = self.node.integer(metadata::feature::MIN_ISR_CONFIG);
         u32::try_from(minimum)

@@ -1,7 +1,7 @@
-//! The past of the metadata, for people: every batch that says something, far longer than the log keeps it.
+//! The metadata history for operators: every batch with changes, retained far longer than the log keeps it.
 //!
-//! Must not: hold up the driver, or matter to anything else. It is written on a thread of its own and hardly synced; what is lost
-//! of it shows as a gap, and on a disk that fills it is the first thing to go.
+//! Must not: block the driver, or affect anything else. The history is written on its own thread and rarely synced.
+//! Lost parts show as gaps, and it is the first thing deleted when the disk fills.
 
 mod segment;
 #[cfg(test)]
@@ -23,17 +23,17 @@ use crate::disk_space::DiskSpace;
 pub use segment::SegmentReader;
 use writer::HistoryWriter;
 
-/// What may wait for the disk; more is dropped.
+/// The maximum number of queued jobs. Further jobs are dropped.
 const QUEUE_CAPACITY: usize = 4_096;
 
 type Job = Box<dyn FnOnce(&mut HistoryWriter) + Send>;
 
-/// The way to the thread that keeps it; by default there is none.
+/// A handle to the history writer thread. The default handle has no writer.
 #[derive(Clone, Debug, Default)]
 pub struct History(Option<SyncSender<Job>>);
 
 impl History {
-    /// Keeps one in `dir`, for a controller that begins with `image`, until the last clone is dropped.
+    /// Starts recording history in `dir`, from `image`. The writer runs until the last clone is dropped.
     #[must_use]
     pub fn start(
         disk: Arc<dyn Disk>,
@@ -59,17 +59,18 @@ impl History {
         )
     }
 
-    /// A batch was applied; `None` is one that says nothing.
+    /// Records an applied batch. `batch` is `None` if it has only no-ops.
     pub fn append(&self, before: Arc<Image>, batch: Option<Bytes>, after: SnapshotHeader) {
         self.submit(move |writer| writer.append(&before, batch, after));
     }
 
-    /// A snapshot of this image is written, or has come: a restart replays nothing before it.
+    /// Checkpoints the history when a snapshot of `image` is written or installed, because a restart replays nothing
+    /// before it.
     pub fn checkpoint(&self, image: Arc<Image>) {
         self.submit(move |writer| writer.checkpoint(&image));
     }
 
-    /// All that is kept, oldest first, and from where on the feed has the rest.
+    /// Returns all retained segments, oldest first, and the position from which the feed has the rest.
     pub async fn read(&self) -> Option<(Vec<SegmentReader>, SnapshotHeader)> {
         let (reply_tx, reply_rx) = oneshot::channel();
         self.submit(move |writer| drop(reply_tx.send(writer.read())));
@@ -78,7 +79,7 @@ impl History {
 
     fn submit(&self, job: impl FnOnce(&mut HistoryWriter) + Send + 'static) {
         if let Some(jobs) = &self.0 {
-            // The keeper sees by the offsets that something is missing.
+            // The writer detects dropped jobs from the offsets.
             let _ = jobs.try_send(Box::new(job));
         }
     }

@@ -1,5 +1,5 @@
-//! One file of the history: `MRHIST01`, then frames of `FollowEvent`. First come the pieces of an image, then batches, and
-//! between them progress, which says that nothing but no-ops was committed up to an offset.
+//! One history file: `MRHIST01`, then frames of `FollowEvent`. The chunks of an image come first, then batches.
+//! Progress events between them mean that only no-ops were committed up to an offset.
 
 use std::io;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::snapshot_chunks::snapshot_chunks;
 
 const MAGIC: &[u8] = b"MRHIST01";
 
-/// The events of a file, as far as they are whole.
+/// Iterates over the intact events of a file.
 #[derive(Debug)]
 pub struct SegmentReader(FrameReader);
 
@@ -35,18 +35,18 @@ impl Iterator for SegmentReader {
     }
 }
 
-/// The file that is written.
+/// The history file that is being written.
 #[derive(Debug)]
 pub(super) struct HistorySegment {
     pub writer: FrameWriter,
-    /// Of its image.
+    /// The size of the initial image.
     pub base_bytes: u64,
-    /// It has every batch below.
+    /// The file has every batch below this offset.
     pub end: MetadataOffset,
 }
 
 impl HistorySegment {
-    /// A new one, which begins with an image.
+    /// Creates a file that starts with an image.
     pub fn create(disk: &dyn Disk, path: &Path, image: &Image) -> io::Result<HistorySegment> {
         let writer = FrameWriter::create(disk.open(path, OpenMode::CreateOrWrite)?, MAGIC)?;
         let mut segment = HistorySegment {
@@ -59,7 +59,7 @@ impl HistorySegment {
         Ok(segment)
     }
 
-    /// One that an earlier process wrote, without what is torn at its end; none where its image is not whole.
+    /// Reopens a file of an earlier process and truncates a torn tail. Returns `None` if its image is incomplete.
     pub fn resume(disk: &dyn Disk, path: &Path) -> Option<HistorySegment> {
         let mut events = SegmentReader::open(disk, path).ok()?;
         let (mut base_bytes, mut valid_bytes, mut last) = (None, 0, None);
@@ -84,6 +84,7 @@ impl HistorySegment {
         })
     }
 
+    /// Appends an event and flushes it.
     pub fn append(&mut self, event: Event) -> io::Result<()> {
         self.writer
             .write_frame(&FollowEvent { event: Some(event) }.encode_to_vec())?;

@@ -1,4 +1,4 @@
-//! The keeper on a real disk, through restarts.
+//! Tests of the history writer on a real disk, across restarts.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ fn started(dir: &Path, limits: HistorySettings, image: &Image) -> (HistoryWriter
     (writer, sender)
 }
 
-/// One record; every other one says nothing.
+/// Applies `count` single-record batches. Every second one is a no-op.
 fn advance(writer: &mut HistoryWriter, image: &mut Image, count: usize) {
     for _ in 0..count {
         let (before, has_changes) = (image.clone(), image.next_offset.0 % 2 == 0);
@@ -57,7 +57,7 @@ fn advance(writer: &mut HistoryWriter, image: &mut Image, count: usize) {
     }
 }
 
-/// `[4]` is an image, `4` a batch.
+/// Summarizes the history: `[4]` is an image, and `4` is a batch.
 fn summarize(writer: &HistoryWriter) -> String {
     let events = writer.read().into_iter().flat_map(|(files, _)| files).flatten();
     let words = events.filter_map(|event| match event {

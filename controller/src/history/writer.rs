@@ -1,6 +1,6 @@
-//! Which files of the history there are: when the next one begins, and when the oldest goes.
+//! Rolls and prunes history files.
 //!
-//! A file is named by the offset and the time at which it begins. It needs no other to be read.
+//! A file is named after its starting offset and time, and can be read without any other file.
 
 use std::io;
 use std::path::PathBuf;
@@ -18,9 +18,9 @@ use tokio::sync::watch;
 use super::segment::{HistorySegment, SegmentReader};
 use crate::disk_space::{DiskSpace, LOW_SPACE_BYTES};
 
-/// What may be kept is kept in about so many files, so that one can go.
+/// The retained history is split into about this many files, so that the oldest can be deleted.
 const TARGET_FILE_COUNT: u64 = 4;
-/// After trouble with the disk nothing is tried for so long.
+/// The pause after a disk error.
 const RETRY_BACKOFF_MS: i64 = 60_000;
 
 struct HistoryFile {
@@ -35,14 +35,15 @@ pub(super) struct HistoryWriter {
     dir: PathBuf,
     limits: HistorySettings,
     space: watch::Receiver<DiskSpace>,
-    /// With when it began.
+    /// The open segment and its start time.
     open: Option<(HistorySegment, i64)>,
-    /// Where the controller stands. After a restart that is behind the end of the file for a moment.
+    /// The controller's position. After a restart it is briefly behind the end of the file.
     position: SnapshotHeader,
     retry_at_ms: Option<i64>,
 }
 
 impl HistoryWriter {
+    /// Creates a writer, and resumes the newest file in `dir` if there is one.
     pub fn open(
         disk: Arc<dyn Disk>,
         clock: Arc<dyn Clock>,
@@ -71,6 +72,7 @@ impl HistoryWriter {
         writer
     }
 
+    /// Appends a batch that was applied to `before`, rolling the file if needed.
     pub fn append(&mut self, before: &Image, batch: Option<Bytes>, after: SnapshotHeader) {
         self.position = after;
         self.try_write(|writer| {
@@ -84,6 +86,7 @@ impl HistoryWriter {
         });
     }
 
+    /// Records progress up to `image`, fsyncs the file, and prunes old files.
     pub fn checkpoint(&mut self, image: &Image) {
         self.position = image.snapshot_header();
         self.try_write(|writer| {
@@ -98,6 +101,7 @@ impl HistoryWriter {
         });
     }
 
+    /// Returns readers for all files, oldest first, and the current position.
     pub fn read(&self) -> Option<(Vec<SegmentReader>, SnapshotHeader)> {
         self.open.as_ref()?;
         let files = self.list_files().ok()?;
@@ -129,7 +133,7 @@ impl HistoryWriter {
         self.retry_at_ms = done.err().map(|_| now_ms + RETRY_BACKOFF_MS);
     }
 
-    /// The file, with everything up to this image in it: a new one where something is missing, or one is due.
+    /// Returns a segment that has everything up to this image. Starts a new one if there is a gap or a roll is due.
     fn segment_for(&mut self, image: &Image, is_due: bool) -> io::Result<&mut HistorySegment> {
         let is_contiguous = |(open, _): &(HistorySegment, i64)| {
             image.next_offset < open.end || (image.next_offset == open.end && !is_due)
@@ -143,7 +147,7 @@ impl HistoryWriter {
 
     fn roll(&self, image: &Image) -> io::Result<(HistorySegment, i64)> {
         self.disk.create_dir_all(&self.dir)?;
-        // It must not be what makes room scarce.
+        // The history must not cause low disk space.
         if self.disk.free_bytes(&self.dir)? < 2 * LOW_SPACE_BYTES {
             return Err(io::ErrorKind::StorageFull.into());
         }
@@ -156,7 +160,8 @@ impl HistoryWriter {
         Ok((segment, now_ms))
     }
 
-    /// Not before its batches are as large as its image: else a large cluster would write little but images.
+    /// Returns true if the segment should roll. It rolls by size only once its batches are as large as its image, or a
+    /// large cluster would write mostly images.
     fn is_full(&self) -> bool {
         self.open.as_ref().is_some_and(|(segment, start_ms)| {
             let batches_bytes = segment.writer.size_bytes() - segment.base_bytes;
@@ -174,7 +179,7 @@ impl HistoryWriter {
         age_ms.is_some_and(|age| age < is)
     }
 
-    /// The newest file always stays.
+    /// Deletes files beyond the size or age limit. The newest file is always kept.
     fn prune(&self) -> io::Result<()> {
         let files = self.list_files()?;
         let mut size_bytes: u64 = files.iter().map(|it| it.size_bytes).sum();
@@ -190,7 +195,7 @@ impl HistoryWriter {
         Ok(())
     }
 
-    /// Oldest first.
+    /// Returns the files, oldest first.
     fn list_files(&self) -> io::Result<Vec<HistoryFile>> {
         let files = self.disk.list(&self.dir)?.into_iter().filter_map(|entry| {
             let (_, start_ms) = entry.name.strip_suffix(".history")?.split_once('-')?;

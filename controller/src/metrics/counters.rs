@@ -1,4 +1,4 @@
-//! What is counted when it happens, under its name.
+//! The controller's counters and histograms.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,43 +12,41 @@ use observe::{Counter, DenialLog, LatencyHistogram, Metrics, RejectedConnections
 use super::window::WindowedStats;
 use crate::election::LeaderSource;
 
-/// Everything that is counted.
+/// The metrics that are updated as events happen.
 #[doc(alias = "QuorumControllerMetrics")]
 pub struct ControllerMetrics {
-    /// By name, for the endpoint.
+    /// The registry that the endpoint serves.
     pub metrics: Metrics,
-    /// Controllers that became active, as far as this one saw it.
+    /// Active controller changes that this controller has seen.
     pub new_active_controllers: Counter,
-    /// Elections of leaders that were not in sync.
     pub unclean_elections: Counter,
-    /// Committed records that they are known to have given up.
+    /// Committed records known to be lost in unclean elections.
     pub unclean_records_lost: Counter,
-    /// Elections of eligible replicas.
+    /// Leaders elected from the ELR.
     pub elr_elections: Counter,
-    /// Commands that were begun.
+    /// Commands started.
     pub commands: Counter,
     /// Decisions that failed, and records that cannot be replayed.
     pub errors: Counter,
-    /// Brokers that were given up because they were silent, their stream broke, or they left without being let go.
+    /// Brokers fenced because they were unresponsive, their stream broke, or they exited without an approved shutdown.
     pub timed_out_brokers: Counter,
-    /// The same by evidence, in the order of [`FenceCause::ALL`].
+    /// `timed_out_brokers` by cause, in the order of [`FenceCause::ALL`].
     by_evidence: [Counter; FenceCause::ALL.len()],
-    /// How long commands wait for the driver.
+    /// The time that commands wait for the driver.
     pub queue_time: Arc<LatencyHistogram>,
-    /// How long the driver takes for one event.
+    /// The time that the driver takes for one event.
     pub processing_time: Arc<LatencyHistogram>,
     /// Records that were committed while this controller led.
     pub appended: WindowedStats,
-    /// Those while another did.
+    /// Records that were committed while another controller led.
     pub fetched: WindowedStats,
-    /// From a proposal to its commit.
+    /// The time from a proposal to its commit.
     pub commit_ms: WindowedStats,
-    /// Connections that were turned away.
     pub rejected_connections: Arc<RejectedConnections>,
-    /// What clients of brokers asked for and may not do.
+    /// Denied requests of the brokers' clients.
     pub denials: Arc<DenialLog>,
     clock: Arc<dyn Clock>,
-    /// When a batch was last applied, in nanoseconds of the clock.
+    /// The time of the last applied entry, in nanoseconds on `clock`.
     applied_at: AtomicU64,
 }
 
@@ -59,7 +57,7 @@ impl std::fmt::Debug for ControllerMetrics {
 }
 
 impl ControllerMetrics {
-    /// Nothing is counted yet.
+    /// Registers all metrics at zero.
     #[must_use]
     pub fn new(clock: Arc<dyn Clock>) -> Arc<ControllerMetrics> {
         let metrics = Metrics::new(Arc::clone(&clock));
@@ -129,7 +127,7 @@ impl ControllerMetrics {
         })
     }
 
-    /// A broker was fenced without having asked for it.
+    /// Counts a broker that was fenced without requesting it.
     pub fn record_fencing(&self, cause: FenceCause) {
         self.timed_out_brokers.inc();
         let counters = FenceCause::ALL.iter().zip(&self.by_evidence);
@@ -138,7 +136,8 @@ impl ControllerMetrics {
             .for_each(|(_, counter)| counter.inc());
     }
 
-    /// A batch of this controller was committed. The others do not count it: a sum would be threefold, and rise with every replay.
+    /// Counts the elections in a committed batch. Only the active controller calls this; otherwise the sum over
+    /// controllers would triple, and grow with every replay.
     pub fn record_delta(&self, delta: &Delta) {
         for partition in delta.partitions.values() {
             match LeaderSource::from_delta(partition) {
@@ -149,13 +148,13 @@ impl ControllerMetrics {
         }
     }
 
-    /// The log moves on.
+    /// Records that a log entry was applied.
     pub fn record_progress(&self) {
         self.applied_at
             .store(self.clock.now().as_nanos(), Ordering::Relaxed);
     }
 
-    /// When it last did.
+    /// Returns the time at which a log entry was last applied.
     pub fn applied_at(&self) -> Moment {
         Moment::from_nanos(self.applied_at.load(Ordering::Relaxed))
     }

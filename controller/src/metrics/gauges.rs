@@ -1,4 +1,4 @@
-//! What is found out of the published state and the quorum when somebody looks.
+//! Gauges that are computed from the published image and the quorum at scrape time.
 
 use std::sync::{Arc, Weak};
 
@@ -10,7 +10,7 @@ use super::raft;
 use crate::disk_space::DiskSpace;
 use crate::services::ServiceContext;
 
-/// Of all partitions of the cluster.
+/// Partition counts for the whole cluster.
 #[derive(Default)]
 struct PartitionCounts {
     count: usize,
@@ -37,7 +37,7 @@ impl PartitionCounts {
     }
 }
 
-/// Shows the state of a controller for as long as it lives.
+/// Registers the gauges. They are reported for as long as the controller is alive.
 pub fn register_gauges(metrics: &Arc<ControllerMetrics>, context: &Arc<ServiceContext>) {
     let (counts, context): (_, Weak<ServiceContext>) = (Arc::downgrade(metrics), Arc::downgrade(context));
     let registry: &Metrics = &metrics.metrics;

@@ -1,4 +1,5 @@
-//! What probes are told: whether this controller has its vote and the log of a quorum that makes progress, and if not, why.
+//! The readiness probe. A controller is ready if it is a voter and is caught up with a quorum that makes progress.
+//! Otherwise the probe returns the reason.
 
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -11,26 +12,25 @@ use crate::disk_space::DiskSpace;
 use crate::quorum::NotReadyReason;
 use crate::services::ServiceContext;
 
-/// The active controller writes at least so often while it has not much to say; several are missed before a controller
-/// counts as left behind.
+/// A controller counts as stalled after it misses this many of the active controller's idle writes.
 const MISSED_WRITES_MAX: u32 = 6;
-/// Shorter silences are a busy machine's.
+/// Shorter stalls are normal on a busy machine.
 const STALL_THRESHOLD_MIN: Duration = Duration::from_secs(3);
 
-/// What the endpoint asks.
+/// The source of metrics and readiness for the HTTP endpoint.
 pub struct ControllerHealth {
     metrics: Arc<ControllerMetrics>,
     clock: Arc<dyn Clock>,
-    /// How often the active controller writes something; nothing is expected without it.
+    /// The interval of the active controller's idle writes. Without it, stalls are not detected.
     idle_interval: Option<Duration>,
-    /// What there is once the log is open.
+    /// Set once the log is open.
     context: OnceLock<Weak<ServiceContext>>,
-    /// What is wrong with the log, if the others are waited for.
+    /// The damage to the log, while this controller waits for the others.
     awaiting_recovery: OnceLock<String>,
 }
 
 impl ControllerHealth {
-    /// A controller that begins.
+    /// Creates the health state of a starting controller.
     #[must_use]
     pub fn new(
         metrics: Arc<ControllerMetrics>,
@@ -46,15 +46,15 @@ impl ControllerHealth {
         }
     }
 
-    /// The log is damaged, and can only be learnt anew from the others.
+    /// Records that the log is damaged and must be copied from the other controllers.
     pub fn awaiting_recovery(&self, reason: &str) {
-        // It is opened once.
+        // The log is opened only once.
         let _ = self.awaiting_recovery.set(reason.to_owned());
     }
 
-    /// The log is open, and everything is at work.
+    /// Records that the log is open and all tasks are running.
     pub fn set_running(&self, context: &Arc<ServiceContext>) {
-        // It begins once.
+        // The controller starts only once.
         let _ = self.context.set(Arc::downgrade(context));
     }
 
@@ -116,7 +116,7 @@ impl ControllerHealth {
     }
 }
 
-/// What lack of room means for those who ask this controller.
+/// Describes the effect of low disk space on clients.
 fn describe_disk_space(space: DiskSpace) -> Option<&'static str> {
     match space {
         DiskSpace::Enough => None,

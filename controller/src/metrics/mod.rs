@@ -1,7 +1,7 @@
-//! What a controller counts, under the names that Kafka's operators chart, and what probes are told of it.
+//! The controller's metrics, under Kafka's names, and its health probes.
 //!
-//! Must not: be asked for a decision, or keep the driver waiting: what can be found out of the published state is found
-//! out when somebody looks.
+//! Must not: influence a decision, or block the driver. Values that derive from the published state are computed at
+//! scrape time.
 
 mod counters;
 mod gauges;

@@ -1,4 +1,4 @@
-//! What Kafka shows of its quorum as `raft-metrics` and `raft-channel-metrics`. Offsets are metadata offsets.
+//! The equivalents of Kafka's `raft-metrics` and `raft-channel-metrics`. Offsets are metadata offsets.
 
 use ids::ControllerId;
 use metadata::batch::MetadataBatch;
@@ -12,7 +12,7 @@ use crate::services::ServiceContext;
 const PREFIX: &str = "kafka_server_raftmetrics";
 const LEGACY_PREFIX: &str = "kafka_server_raft_metrics";
 
-/// Those that a release showed behind another prefix stand there as well.
+/// Registers aliases for the metrics that an earlier release exported with another prefix.
 pub fn register_legacy_names(metrics: &Metrics) {
     for name in [
         "current_leader",
@@ -25,7 +25,7 @@ pub fn register_legacy_names(metrics: &Metrics) {
     }
 }
 
-/// Shows the quorum as this controller sees it; `image` is what is committed.
+/// Collects this controller's view of the quorum. `image` is the committed image.
 pub fn collect(
     metrics: &ControllerMetrics,
     context: &ServiceContext,

@@ -1,4 +1,4 @@
-//! Each number changes when what it counts happens.
+//! Tests that each metric changes when its event happens.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,7 @@ fn value(metrics: &ControllerMetrics, series: &str) -> Option<f64> {
     line.parse().ok()
 }
 
-/// Led by 1, with 1 and 2 in sync, 3 eligible and 4 neither.
+/// Returns a partition led by broker 1, with 1 and 2 in the ISR, 3 in the ELR, and 4 in neither.
 fn partition() -> Partition {
     Partition {
         replicas: [1, 2, 3, 4].map(BrokerId).to_vec(),
@@ -126,7 +126,7 @@ fn controller_is_not_ready_while_it_opens_its_log() {
     assert_eq!(watch.ready(), Err(NotReady(reason.into())));
 }
 
-/// It refused every new topic and was ready all the same.
+/// Regression test: the controller rejected every new topic but still reported ready.
 #[tokio::test(flavor = "multi_thread")]
 async fn controller_with_a_full_disk_is_not_ready_and_reports_why() {
     let dir = tempfile::tempdir().unwrap();

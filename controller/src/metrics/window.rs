@@ -1,4 +1,4 @@
-//! Rates and means of the last 30 to 60 seconds, for what Kafka shows so instead of as a counter.
+//! Rates and means over the last 30 to 60 seconds, for metrics that Kafka exports in that form instead of as counters.
 
 use std::time::Duration;
 
@@ -7,31 +7,28 @@ use parking_lot::Mutex;
 
 const WINDOW: Duration = Duration::from_secs(30);
 
-/// What was noted in the window that runs, and in the one before.
+/// The samples of the current and the previous window.
 #[derive(Debug, Default)]
 pub struct WindowedStats(Mutex<[Window; 2]>);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Window {
-    /// Which one of the clock's.
+    /// The index of the window on the clock.
     number: u64,
     count: u32,
     sum: f64,
     max: f64,
 }
 
-/// What that comes to; all 0 where nothing was noted.
+/// Statistics over the recent samples; all 0 if there are none.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct WindowSummary {
-    /// The sum, by seconds.
     pub per_second: f64,
-    /// The sum, by notes.
     pub mean: f64,
-    /// The largest note.
     pub max: f64,
 }
 
-/// The window that runs, and for how long.
+/// Returns the index of the current window, and the time elapsed in it.
 fn window_at(now: Moment) -> (u64, Duration) {
     let length = WINDOW.as_nanos() as u64;
     (
@@ -41,7 +38,7 @@ fn window_at(now: Moment) -> (u64, Duration) {
 }
 
 impl WindowedStats {
-    /// Notes an amount.
+    /// Records a sample.
     pub fn record(&self, now: Moment, amount: f64) {
         let (number, _) = window_at(now);
         let window = &mut self.0.lock()[(number % 2) as usize];
@@ -56,7 +53,7 @@ impl WindowedStats {
         window.max = window.max.max(amount);
     }
 
-    /// How it was lately.
+    /// Summarizes the last two windows.
     pub fn summary(&self, now: Moment) -> WindowSummary {
         let (number, running) = window_at(now);
         let (mut count, mut sum, mut max) = (0, 0.0, 0.0);

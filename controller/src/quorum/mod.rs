@@ -1,9 +1,9 @@
-//! The replicated log under the control plane, and the only place that knows the consensus library and the store.
+//! The replicated log of the control plane. This is the only module that knows openraft and the store.
 //!
-//! Start with `raft_node`, this controller's part in the quorum. The folders are [`storage`], `transport`, `membership` and
-//! `election`. `status` reports the state of the quorum, and `readiness` whether it can rely on this controller.
+//! Start with `raft_node`, this controller's part in the quorum. The folders are [`storage`], `transport`, `membership`
+//! and `election`. `status` reports the state of the quorum, and `readiness` whether it can rely on this controller.
 //!
-//! Must not leave: Raft indexes, and any type of the libraries. Must not enter: what a batch means.
+//! Must not expose Raft indexes or library types. Must not interpret a batch.
 
 mod election;
 mod membership;

@@ -1,4 +1,4 @@
-//! One member of the quorum: started on what its disk holds, asked to propose, to hand the lead over, to stop.
+//! One member of the quorum: it starts from its disk, proposes batches, transfers leadership and stops.
 
 use std::io;
 use std::sync::Arc;
@@ -28,30 +28,31 @@ use super::types::{CommittedLeader, Proposal, Runtime, TypeConfig, position};
 
 type Raft = openraft::Raft<TypeConfig, StateMachine>;
 
-/// However long elections may take, leaders speak at least this often.
+/// Leaders send heartbeats at least this often, whatever the election timeout is.
 const HEARTBEAT_INTERVAL_MAX: Duration = Duration::from_millis(250);
-/// Entries that are usually kept behind a snapshot, so that a follower that was away for a moment needs none.
+/// The usual number of entries kept before a snapshot's end, so that a briefly disconnected follower needs no snapshot.
 pub const RETAINED_ENTRIES: u64 = 5_000;
 
-/// How the quorum keeps time, and when it takes snapshots.
+/// The election timeouts and the snapshot policy.
 #[derive(Clone, Copy, Debug)]
 pub struct RaftTiming {
-    /// Shortest silence after which a follower stands for election.
+    /// The minimum time without a leader before a follower stands for election.
     pub election_timeout_min: Duration,
-    /// Longest one; a leader that heard no majority for this long is not active.
+    /// The maximum election timeout. A leader without a majority acknowledgement for this long is not active.
     pub election_timeout_max: Duration,
     /// A snapshot is due after this many bytes of batches.
     pub snapshot_bytes: u64,
-    /// Or this long after the last one, if there is anything new.
+    /// A snapshot is also due this long after the last one, if there are new batches.
     pub snapshot_age: Option<Duration>,
-    /// Entries kept behind a snapshot.
+    /// The number of entries kept before a snapshot's end.
     pub retained_entries: u64,
 }
 
-/// What came of a proposal. Anything but a refusal shows in the apply stream, or in the loss of the lead.
+/// The outcome of a proposal. Only a rejection is reported here; other outcomes show in the apply stream or as a loss
+/// of leadership.
 pub type ProposalFuture = Box<dyn Future<Output = Result<(), ProposalRejected>> + Send + Unpin>;
 
-/// A proposal never came into the log, and never will.
+/// The error for a proposal that was not appended to the log, and never will be.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("proposal rejected: {0:?}")]
 pub struct ProposalRejected(ForwardReason);
@@ -64,29 +65,27 @@ pub struct RaftNode {
     pub(super) peers: Arc<PeerRegistry>,
     pub(super) snapshots: SnapshotStore,
     pub(super) bytes_since_snapshot: Arc<AtomicU64>,
-    /// The log up to this position is to go as soon as it can.
+    /// The position up to which the log must be purged as soon as possible.
     pub(super) purge_target: tokio::sync::watch::Sender<u64>,
     pub(super) timing: RaftTiming,
     pub(super) entropy: Arc<dyn Entropy>,
     pub(super) caught_up: Mutex<CatchUpTracker>,
-    /// When this member last held everything that its leader had committed.
+    /// The last time at which this member had everything that its leader had committed.
     pub(super) last_caught_up: Mutex<Option<RaftInstant>>,
-    /// When a leader last spoke to it.
     pub(super) last_leader_contact: Mutex<Option<RaftInstant>>,
     pub(super) learner_catch_up: Mutex<LearnerCatchUp>,
-    /// What it has said to the others, and heard in answer.
     pub traffic: Arc<TrafficStats>,
     pub(super) vote_guard: VoteGuard,
-    /// Whether calls of other controllers still reach the consensus core. Read-held while one does.
+    /// True while calls from other controllers may reach the Raft core. Each call holds a read lock.
     is_running: RwLock<bool>,
 }
 
 impl RaftNode {
-    /// Starts the member. What is committed goes into `committed`, beginning with what follows the returned dump,
-    /// which stands for the log up to the returned position.
+    /// Starts the member. Returns it with the newest snapshot and that snapshot's log position. Committed entries after
+    /// the snapshot are sent to `committed`.
     ///
     /// # Errors
-    /// When the consensus core does not start.
+    /// The Raft core fails to start.
     pub async fn start(
         storage: RaftStorage,
         peers: Arc<PeerRegistry>,
@@ -131,8 +130,7 @@ impl RaftNode {
         Ok((Arc::new(quorum), snapshot.map(|snapshot| (position, snapshot))))
     }
 
-    /// Finds the other controllers, sees to their votes while it leads, and uses its own only while it may: for as long as it is
-    /// polled.
+    /// Discovers peers, guards this member's vote, and reconciles the voters while it leads. Runs until it is dropped.
     pub async fn maintain_membership(&self) {
         tokio::join!(
             self.discover_peers(),
@@ -141,8 +139,8 @@ impl RaftNode {
         );
     }
 
-    /// Proposes one encoded batch on behalf of the leader of `term`. Proposals of one caller are appended in order.
-    /// The outcome tells only of refusals.
+    /// Proposes an encoded batch as the leader of `term`. One caller's proposals are appended in order. The returned
+    /// future reports only rejections.
     pub async fn propose(&self, term: Term, batch: Bytes) -> ProposalFuture {
         let (responder, complete) = ProgressResponder::complete_only();
         let written = self
@@ -154,18 +152,18 @@ impl RaftNode {
         Box::new(Box::pin(async move {
             match written {
                 Ok(()) => {}
-                // The core has ended, and the process ends with it.
+                // The Raft core has stopped, and the process exits with it.
                 Err(_) => return Ok(()),
             }
             match complete.await {
                 Ok(Err(ClientWriteError::ForwardToLeader(forward))) => Err(ProposalRejected(forward.reason)),
-                // It was in the log, and went with the lead: the loss of the lead tells.
+                // The entry was appended, and any loss shows as a loss of leadership.
                 Ok(_) | Err(_) => Ok(()),
             }
         }))
     }
 
-    /// Resolves when this member cannot go on, with why. The process must end then.
+    /// Waits for a fatal error and returns its reason. The process must then exit.
     pub async fn wait_for_failure(&self) -> String {
         tokio::select! {
             reason = self.wait_for_raft_failure() => reason,
@@ -185,8 +183,8 @@ impl RaftNode {
         }
     }
 
-    /// Hands the lead to the follower that is furthest, once it has everything; returns when another leads or the
-    /// time is over. Does nothing on a node that does not lead or is alone. False if nobody took it over in time.
+    /// Transfers leadership to the most advanced follower once it has caught up. Returns when another node leads, or
+    /// false on timeout. Does nothing on a follower or a sole voter.
     pub async fn transfer_leadership(&self, timeout: Duration) -> bool {
         let transferred = tokio::time::timeout(timeout, async {
             let target = self.caught_up_follower().await?;
@@ -207,7 +205,7 @@ impl RaftNode {
         transferred.is_ok()
     }
 
-    /// The follower that has the whole log, as soon as there is one.
+    /// Waits for a follower that has the whole log.
     async fn caught_up_follower(&self) -> Option<u64> {
         let mut metrics = self.raft.metrics();
         loop {
@@ -227,15 +225,15 @@ impl RaftNode {
         }
     }
 
-    /// Held while a call of another controller is in the consensus core; none once this node stops taking part. The
-    /// core takes a call that it does not live to answer for a fault, and alarms the operator.
+    /// Returns a guard to hold while another controller's call is in the Raft core, or `None` once this node is
+    /// stopping. The core would log an error for a call that it cannot finish before it stops.
     pub(super) async fn running_guard(&self) -> Option<RwLockReadGuard<'_, bool>> {
         let guard = self.is_running.read().await;
         guard.then_some(guard)
     }
 
-    /// Stops taking part, once the calls of other controllers are answered, and waits until the store is closed as
-    /// far as this handle keeps it open.
+    /// Stops the member after in-flight calls from other controllers finish, and waits until this handle has released
+    /// the store.
     pub async fn stop(&self) {
         self.store.begin_shutdown();
         *self.is_running.write().await = false;
@@ -244,16 +242,15 @@ impl RaftNode {
         }
     }
 
-    /// Who this node is and where the others are.
+    /// Returns this node's identity and its peers' addresses.
     pub fn peers(&self) -> &Arc<PeerRegistry> {
         &self.peers
     }
 }
 
-/// How often a leader speaks, and how long it waits for each answer: the consensus library has one number for both. An
-/// answer that comes later does not count for the lease, and on a busy machine it takes tens of milliseconds. A follower
-/// stands for election after a silence of `election_longest` and once more at least `election_shortest`, which is longer
-/// than three heartbeats.
+/// Returns the heartbeat interval, which openraft also uses as the heartbeat timeout. A later response does not extend
+/// the lease, and a busy machine takes tens of milliseconds to respond. A follower stands for election after
+/// `election_timeout_max` plus at least `election_timeout_min` without contact, which is longer than three heartbeats.
 fn heartbeat_interval(timing: RaftTiming) -> Duration {
     HEARTBEAT_INTERVAL_MAX.min(timing.election_timeout_min * 2 / 3)
 }
@@ -271,9 +268,9 @@ fn config(timing: RaftTiming) -> Result<Config, openraft::ConfigError> {
         purge_batch_size: 1 + timing.retained_entries / 5,
         replication_lag_threshold: 100,
         enable_pre_vote: Some(true),
-        // Until it is known that this member may stand.
+        // Disabled until the vote guard allows this member to stand.
         enable_elect: false,
-        // A restarted leader must be elected anew: its state machine is rebuilt first.
+        // A restarted leader must be elected again, after its state machine is rebuilt.
         enable_leader_restore: Some(false),
         allow_log_reversion: Some(false),
         backoff: "20ms 40ms 80ms ..250ms".into(),

@@ -1,4 +1,4 @@
-//! Members of a quorum in one process, over real connections and real stores, without a driver.
+//! Tests of several quorum members in one process, with real connections and stores but no driver.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -31,7 +31,7 @@ const TIMING: RaftTiming = RaftTiming {
     retained_entries: 3,
 };
 
-/// What a member was told, replayed by the simplest of machines: a list.
+/// A minimal state machine: the list of applied batches.
 #[derive(Clone, Debug, Default)]
 struct AppliedState {
     batches: Vec<Bytes>,
@@ -46,7 +46,7 @@ struct TestNode {
 }
 
 impl TestNode {
-    /// Starts a member on `listener`, in a directory of this id.
+    /// Starts a member on `listener`, with the given directory ID.
     async fn start(
         id: i32,
         directory: &str,
@@ -63,7 +63,7 @@ impl TestNode {
             loop {
                 match RaftStorage::open(&disk, &StorageLayout::in_dir(dir)) {
                     Ok(storage) => return storage,
-                    // Connections of the member before hold the store until the others have noticed.
+                    // The previous member's connections hold the store until the peers notice that it stopped.
                     Err(StoreOpenError::Io(_)) => tokio::task::yield_now().await,
                     Err(damaged) => panic!("{damaged}"),
                 }
@@ -103,7 +103,7 @@ impl TestNode {
         }
     }
 
-    /// Leaves without a word, and waits until its store is free.
+    /// Stops without notifying the peers, and waits until the store is released.
     async fn stop(self) {
         self.stop.send_replace(true);
         self.tasks.iter().for_each(JoinHandle::abort);
@@ -182,7 +182,7 @@ impl TestQuorum {
         self.members.iter().flatten()
     }
 
-    /// The member that leads, and its term.
+    /// Waits for a leader, and returns its index and term.
     async fn leader(&self) -> (usize, Term) {
         let waiting = async {
             let mut ticks = tokio::time::interval(Duration::from_millis(5));
@@ -204,7 +204,7 @@ impl TestQuorum {
             .expect("somebody leads in the end")
     }
 
-    /// Proposes until the quorum takes it.
+    /// Proposes a batch until the quorum accepts it.
     async fn commit(&self, text: String) {
         loop {
             let (at, term) = self.leader().await;
@@ -417,7 +417,7 @@ fn copy(from: &Path, to: &Path) {
     }
 }
 
-/// As a backup does it, or a snapshot of the machine.
+/// Simulates restoring a backup or a VM snapshot.
 #[tokio::test(flavor = "multi_thread")]
 async fn disk_restored_from_an_older_copy_is_detected() {
     let mut cluster = TestQuorum::start().await;
@@ -450,7 +450,7 @@ async fn disk_restored_from_an_older_copy_is_detected() {
     );
 }
 
-/// Its log is that of another directory, or of a leader that went before it had everything.
+/// The log is that of another directory, or came from a leader that failed before the controller caught up.
 #[tokio::test(flavor = "multi_thread")]
 async fn non_voter_with_a_partial_log_becomes_a_voter() {
     let mut cluster = TestQuorum::start().await;
@@ -477,7 +477,7 @@ async fn non_voter_with_a_partial_log_becomes_a_voter() {
 }
 
 impl TestQuorum {
-    /// Waits until a leader knows that a member holds its whole log.
+    /// Waits until the leader knows that a member has its whole log.
     async fn wait_until_caught_up(&self, at: usize) {
         let id = ControllerId(i32::try_from(at).unwrap());
         let waiting = async {
@@ -501,7 +501,7 @@ impl TestQuorum {
 }
 
 impl TestNode {
-    /// Waits until the log begins behind an index.
+    /// Waits until the log is purged up to `index`.
     async fn wait_until_purged(&self, index: u64) {
         let waiting = async {
             let mut ticks = tokio::time::interval(Duration::from_millis(5));
@@ -520,7 +520,7 @@ impl TestNode {
     }
 }
 
-/// A leader that is deposed between the two entries of a change leaves two sets of voters, and each needs a majority.
+/// A leader that is deposed between the two entries of a change leaves two voter sets, each of which needs a majority.
 #[tokio::test(flavor = "multi_thread")]
 async fn interrupted_voter_change_is_completed() {
     let cluster = TestQuorum::start().await;
@@ -530,7 +530,7 @@ async fn interrupted_voter_change_is_completed() {
     let quorum = &cluster.members[leader].as_ref().unwrap().quorum;
     let removal = openraft::ChangeMembers::RemoveVoters([left as u64].into());
     let before = quorum.raft.metrics().borrow_watched().membership_config.clone();
-    // The second entry is proposed by whoever waits for the first.
+    // The future that awaits the first entry proposes the second.
     assert!(futures::FutureExt::now_or_never(quorum.raft.change_membership(removal, true)).is_none());
 
     let waiting = quorum.raft.wait(Some(TEST_TIMEOUT));
@@ -541,7 +541,7 @@ async fn interrupted_voter_change_is_completed() {
     waiting.metrics(is_whole, "all three vote again").await.unwrap();
 }
 
-/// As between the end of the driver and that of the quorum, when a node stops while another leads.
+/// This happens when a follower shuts down, because its driver stops before its Raft node.
 #[tokio::test(flavor = "multi_thread")]
 async fn commit_after_the_driver_exits_is_not_an_error() {
     let mut cluster = TestQuorum::start().await;

@@ -1,7 +1,7 @@
-//! Whether the others can count on this member: then any one of them may go, with its disk.
+//! Reports whether the quorum can rely on this member, so that any other member may fail or lose its disk.
 //!
-//! Must not go by the role that the consensus library gives it. A member on a new disk reads old memberships first, in which its
-//! id has a vote that was another directory's.
+//! Must not use the role that openraft reports. A member on a new disk first replays old memberships, in which its ID
+//! was a voter with another directory.
 
 use std::time::Duration;
 
@@ -12,20 +12,20 @@ use openraft::type_config::TypeConfigExt;
 use super::raft_node::RaftNode;
 use super::types::{StoredMembership, TypeConfig};
 
-/// A follower that has not had everything for so long is behind. Leaders speak several times a second.
+/// A follower that has not been caught up for this long is behind. Leaders send several heartbeats a second.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What a member lacks.
+/// The reason why a member is not ready.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NotReadyReason {
-    /// No committed membership gives this directory a whole vote.
+    /// No committed membership lists this directory as a full voter.
     NotVoter,
-    /// It does not hold what is committed.
+    /// The member lacks committed entries.
     NotCaughtUp,
 }
 
 impl RaftNode {
-    /// What keeps the others from counting on this member, if anything does.
+    /// Returns the reason why the quorum cannot rely on this member, if there is one.
     pub fn not_ready_reason(&self) -> Option<NotReadyReason> {
         let metrics = self.raft.metrics();
         let raft_metrics = metrics.borrow_watched();
@@ -40,13 +40,14 @@ impl RaftNode {
         (raft_metrics.state != ServerState::Leader && !is_caught_up).then_some(NotReadyReason::NotCaughtUp)
     }
 
-    /// A leader found everything here that it has committed.
+    /// Records that this member has everything that its leader has committed.
     pub(super) fn record_caught_up(&self) {
         *self.last_caught_up.lock() = Some(TypeConfig::now());
     }
 }
 
-/// Halfway through a change both the old and the new voters need a majority: who is only among the new stands in for nobody.
+/// Returns true if the directory is in every voter set. In a joint configuration both sets need a majority, so a member
+/// of only the new set cannot replace a failed voter.
 fn is_voter_in(stored: &StoredMembership, id: u64, directory: &str) -> bool {
     let membership = stored.membership();
     membership

@@ -1,6 +1,6 @@
-//! What a member knows of the quorum and of its own place in it.
+//! A member's view of the quorum and of its own role.
 //!
-//! Facts only, read from the consensus library's metrics. Must not decide who is active: the driver does.
+//! Only facts from openraft's metrics. Must not decide which controller is active: the driver does.
 
 use std::time::Duration;
 
@@ -15,21 +15,19 @@ use super::membership::encoding::decode_members;
 use super::raft_node::RaftNode;
 use super::types::{RaftMetrics, TypeConfig, position, raft_id, wire_id};
 
-/// What a member does at present.
+/// A member's current Raft role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RaftRole {
-    /// It leads the term.
     Leader,
-    /// It follows, or looks for a leader.
+    /// Follows a leader, or waits for one.
     Follower,
-    /// It stands for election.
     Candidate,
-    /// It takes everything and has no vote.
+    /// Replicates the log without voting.
     Learner,
 }
 
 impl RaftRole {
-    /// For people.
+    /// Returns the role's display name.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
@@ -41,10 +39,10 @@ impl RaftRole {
     }
 }
 
-/// One look at the quorum.
+/// A point-in-time view of the quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumStatus {
-    /// This member's.
+    /// This member's role.
     pub role: RaftRole,
     /// The newest term known.
     pub term: Term,
@@ -52,13 +50,12 @@ pub struct QuorumStatus {
     pub leader: Option<(ControllerId, String)>,
     /// The last position in this node's log.
     pub log_end: u64,
-    /// How long ago the last message was sent that a majority acknowledged to this leader; a sole voter acknowledges
-    /// itself all the time.
+    /// The age of the last message that a majority acknowledged to this leader. Always zero for a sole voter.
     pub acknowledged_ago: Option<Duration>,
 }
 
 impl QuorumStatus {
-    /// The term that this node leads, if it leads.
+    /// Returns the term that this node leads, if it is the leader.
     #[must_use]
     pub fn leader_term(&self) -> Option<Term> {
         (self.role == RaftRole::Leader).then_some(self.term)
@@ -69,38 +66,36 @@ impl QuorumStatus {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberStatus {
     pub id: ControllerId,
-    /// Whether it has a vote, or is still learning.
     pub is_voter: bool,
-    /// Whether it has lost its vote at an operator's word.
+    /// True if an operator removed it from the voters.
     pub is_removed: bool,
-    /// Whether it is to have a vote, unlike one that only observes.
+    /// True if it should be a voter, unlike an observer.
     pub is_desired_voter: bool,
     /// host:port.
     pub address: String,
     /// Base64url id of its data directory.
     pub directory: String,
-    /// How far it is.
     pub progress: ReplicationProgress,
 }
 
-/// How far a member is. Nothing is known of the others by whoever does not lead.
+/// A member's replication progress. Only the leader knows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReplicationProgress {
-    /// The position up to which it is known to hold the log.
+    /// The position up to which the member is known to have the log.
     pub matched: Option<u64>,
-    /// How long ago it answered last; zero for the leader itself.
+    /// The time since its last response; zero for the leader itself.
     pub last_response_ago: Option<Duration>,
-    /// How long ago it last had everything that was in the log when it was asked before.
+    /// The time since it last reached the log end of the previous update.
     pub caught_up_ago: Option<Duration>,
 }
 
-/// Wakes up when the standing may have changed.
+/// A watch that fires when the quorum status may have changed.
 pub struct StatusChanges {
     metrics: openraft::alias::WatchReceiverOf<TypeConfig, RaftMetrics>,
 }
 
 impl StatusChanges {
-    /// Waits for the next change. Never returns once the consensus core has ended: [`RaftNode::wait_for_failure`] tells.
+    /// Waits for the next change. Never returns after the Raft core stops; [`RaftNode::wait_for_failure`] reports that.
     pub async fn changed(&mut self) {
         if self.metrics.changed().await.is_err() {
             std::future::pending::<()>().await;
@@ -109,7 +104,7 @@ impl StatusChanges {
 }
 
 impl RaftNode {
-    /// How it stands now.
+    /// Returns the current status.
     pub fn status(&self) -> QuorumStatus {
         let metrics = self.raft.metrics();
         let raft_metrics = metrics.borrow_watched();
@@ -132,25 +127,25 @@ impl RaftNode {
         }
     }
 
-    /// For whom this member voted in the newest term, or whom it follows.
+    /// Returns the controller that this member voted for, or follows, in the newest term.
     pub fn voted_for(&self) -> Option<ControllerId> {
         let vote = self.store.vote()?;
         Some(ControllerId(wire_id(vote.leader_id.voted_for)))
     }
 
-    /// The last batch in this member's log, committed or not.
+    /// Returns the last batch in this member's log, committed or not.
     pub fn last_batch(&self) -> Option<Bytes> {
         self.store.last_batch()
     }
 
-    /// Wakes up when the standing may have changed.
+    /// Returns a watch on the quorum status.
     pub fn watch_status(&self) -> StatusChanges {
         StatusChanges {
             metrics: self.raft.metrics(),
         }
     }
 
-    /// Whether this node leads a majority of live voters, `without` not counted among the living.
+    /// Returns true if this node leads a majority of responsive voters, not counting `without`.
     pub(super) fn leads_live_quorum(&self, without: Option<u64>) -> bool {
         let metrics = self.raft.metrics();
         let raft_metrics = metrics.borrow_watched();
@@ -177,7 +172,7 @@ impl RaftNode {
         voters.len() < 2 * live
     }
 
-    /// Whether a member answers this leader's heartbeats.
+    /// Returns true if a member responds to this leader's heartbeats.
     pub(super) fn is_responsive(&self, raft_metrics: &RaftMetrics, id: u64) -> bool {
         id == self.peers.me()
             || last_response_at(raft_metrics, id)
@@ -188,7 +183,7 @@ impl RaftNode {
         self.peers.address_book().address(id).cloned()
     }
 
-    /// The seats, as they are committed.
+    /// Returns the committed membership.
     pub fn committed_members(&self) -> QuorumMembers {
         decode_members(
             self.raft
@@ -199,14 +194,14 @@ impl RaftNode {
         )
     }
 
-    /// Remembers who has caught up. To be called whenever something may have changed.
+    /// Updates which followers are caught up. Call it whenever the status may have changed.
     pub fn update_progress(&self) {
         let metrics = self.raft.metrics();
         let raft_metrics = metrics.borrow_watched();
         self.caught_up.lock().update(&raft_metrics);
     }
 
-    /// The members, by the last membership that is committed: one that is not may still come to nothing.
+    /// Returns the members of the last committed membership. An uncommitted one may still be discarded.
     pub fn member_statuses(&self) -> Vec<MemberStatus> {
         let metrics = self.raft.metrics();
         let raft_metrics = metrics.borrow_watched();

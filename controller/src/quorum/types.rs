@@ -1,7 +1,7 @@
-//! The consensus library's type parameters, and the stable bytes of a log entry and a vote.
+//! The type parameters for openraft, and the stable encoding of log entries and votes.
 //!
-//! What stands on disk is encoded here by hand, so that a new version of the library can never change it. Must not
-//! know what a proposal contains.
+//! The on-disk format is encoded by hand here, so that a new version of openraft cannot change it. Must not interpret a
+//! proposal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -17,7 +17,7 @@ use serde::de::Visitor;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 openraft::declare_raft_types!(
-    /// What the consensus library is instantiated with, once.
+    /// The type configuration for openraft.
     pub TypeConfig:
         D = Proposal,
         R = (),
@@ -28,29 +28,36 @@ openraft::declare_raft_types!(
         AsyncRuntime = Runtime,
 );
 
-/// Where the consensus library's tasks run. What it leaves to chance, its election timeouts above all, comes from a
-/// seed that is handed in: [`Runtime::scope`] must be around its start.
+/// The runtime for openraft's tasks. Its randomness, mainly election timeouts, comes from a given seed, so openraft
+/// must be started inside [`Runtime::scope`].
 pub type Runtime = DeterministicRng<TokioRuntime>;
 
+/// The term and index of a log entry.
 pub type LogId = openraft::alias::LogIdOf<TypeConfig>;
+/// A Raft vote.
 pub type Vote = openraft::alias::VoteOf<TypeConfig>;
+/// A Raft log entry.
 pub type Entry = openraft::alias::EntryOf<TypeConfig>;
+/// A membership with the ID of its log entry.
 pub type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfig>;
+/// The last log ID and the membership that a snapshot covers.
 pub type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
+/// The state that openraft reports about a node.
 pub type RaftMetrics = openraft::RaftMetrics<TypeConfig>;
+/// The leader ID in a log ID, which is its term.
 pub type CommittedLeader = openraft::alias::CommittedLeaderIdOf<TypeConfig>;
 
-/// A place in the log as others count it: the number of entries up to and with this one, so that 0 is the empty log.
+/// Returns the log position after an entry: the number of entries up to and including it. The empty log is 0.
 pub fn position(id: Option<LogId>) -> u64 {
     id.map_or(0, |id| id.index + 1)
 }
 
-/// A controller's id as the consensus library names it.
+/// Converts a controller ID to an openraft node ID.
 pub fn raft_id(id: ControllerId) -> u64 {
     u64::try_from(id.0).expect("node.id is never negative")
 }
 
-/// A node of the consensus library as messages name it.
+/// Converts an openraft node ID to its form in gRPC messages.
 pub fn wire_id(id: u64) -> i32 {
     i32::try_from(id).unwrap_or(i32::MAX)
 }
@@ -90,10 +97,10 @@ impl<'de> Deserialize<'de> for Proposal {
     }
 }
 
-/// Where a controller is reached, and which incarnation of its disk is meant.
+/// A controller's address and directory ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Peer {
-    /// host:port of its gRPC listener, and what `seating` writes behind it.
+    /// The host:port of its gRPC listener, with any role suffix that `membership::encoding` adds.
     pub address: String,
     /// Base64url id of its data directory.
     pub directory: String,
@@ -111,7 +118,7 @@ const BLANK: u8 = 0;
 const NORMAL: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 
-/// The stable bytes of an entry: term, index, kind, then the payload. All numbers big-endian.
+/// Encodes an entry as term, index, kind and payload. All numbers are big-endian.
 pub fn encode_entry(entry: &Entry) -> Bytes {
     let mut out = BytesMut::with_capacity(64);
     out.put_u64(entry.log_id.leader_id.term);
@@ -130,7 +137,7 @@ pub fn encode_entry(entry: &Entry) -> Bytes {
     out.freeze()
 }
 
-/// The stable bytes of an entry, and the entry with its payload in them: both are kept, at the price of one.
+/// Encodes an entry, and also returns a copy whose payload points into the encoded bytes, so that both share memory.
 pub fn encode_shared(entry: Entry) -> (Bytes, Entry) {
     let bytes = encode_entry(&entry);
     let payload = match entry.payload {
@@ -171,7 +178,7 @@ fn put_membership(out: &mut BytesMut, membership: &Membership<u64, Peer>) {
     }
 }
 
-/// A vote as it is kept: term, whom for, whether a quorum granted it.
+/// Encodes a vote as term, candidate, and whether a majority granted it.
 pub fn encode_vote(vote: &Vote) -> Bytes {
     let mut out = BytesMut::with_capacity(17);
     out.put_u64(vote.leader_id.term);
@@ -190,7 +197,7 @@ pub fn decode_vote(bytes: &Bytes) -> io::Result<Vote> {
     })
 }
 
-/// A log id as it is kept: term and index.
+/// Encodes a log ID as term and index.
 pub fn encode_log_id(id: &LogId) -> Bytes {
     let mut out = BytesMut::with_capacity(16);
     out.put_u64(id.leader_id.term);
@@ -204,7 +211,7 @@ pub fn decode_log_id(bytes: &Bytes) -> io::Result<LogId> {
     Ok(LogId::new(CommittedLeader::new(at.u64()?), at.u64()?))
 }
 
-/// An error for bytes that cannot have been written by us.
+/// Returns an `InvalidData` error, which signals corruption.
 pub fn corrupt_data(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what.to_owned())
 }
@@ -267,7 +274,7 @@ impl Cursor<'_> {
     }
 }
 
-/// What a snapshot stands for, in stable bytes.
+/// Encodes the log ID and the membership that a snapshot covers.
 pub fn encode_snapshot_meta(meta: &SnapshotMeta) -> Bytes {
     let mut out = BytesMut::with_capacity(64);
     for id in [&meta.last_log_id, meta.last_membership.log_id()] {

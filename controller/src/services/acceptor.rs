@@ -1,7 +1,7 @@
-//! The connections of those who call a controller: brokers and other controllers.
+//! Accepts connections from brokers and other controllers.
 //!
-//! All of them speak as soon as they are connected. Whoever connects and says nothing must not keep them out. Must not: decide who
-//! is a node; [`net::NodeAuthenticator`] does.
+//! Nodes send data as soon as they connect, and idle connections must not lock them out. Must not: decide which
+//! principals are nodes; [`net::NodeAuthenticator`] does.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,25 +16,23 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Connections that wait to be served.
+/// The maximum number of accepted connections that wait to be served.
 const QUEUE_CAPACITY: usize = 16;
-/// How long one may take to say who it is when descriptors run short.
+/// The handshake timeout while file descriptors are scarce.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A listener, and who may come in there.
+/// A listener with its security settings.
 pub struct ControllerAcceptor {
-    /// Where they come from.
     pub listener: Listener,
-    /// Its name in the configuration.
+    /// The listener name in the configuration.
     pub name: String,
-    /// How nodes show who they are; `Exhausted` is in plain text.
+    /// The way nodes authenticate; `None` is plaintext.
     pub node_security: Option<NodeSecurity>,
-    /// Where those are counted who may not.
     pub rejected_connections: Arc<observe::RejectedConnections>,
 }
 
-/// Those who connect until this node stops. Nothing listens from that moment on: brokers that stop as well see by it that
-/// nobody is left to let them go.
+/// Returns the stream of authenticated connections. The listener closes as soon as this node stops, which shows brokers
+/// that are also stopping that no controller is left to approve their shutdown.
 pub fn accept_connections(
     listener_config: ControllerAcceptor,
     mut stop: watch::Receiver<bool>,
@@ -54,7 +52,7 @@ pub fn accept_connections(
     });
     tokio::spawn(async move {
         let mut acceptor = Acceptor::new("controller", listener);
-        // Whoever has not said who he is when this ends is not waited for.
+        // Unfinished handshakes are aborted when this task exits.
         let mut handshakes = JoinSet::new();
         loop {
             let (stream, address, headroom) = tokio::select! {
@@ -71,7 +69,7 @@ pub fn accept_connections(
                 FdHeadroom::Reserved => {
                     acceptor.warn_out_of_fds();
                     handshakes.spawn(async move {
-                        // Out of time: the connection is closed.
+                        // On timeout, the connection is closed.
                         let _ = tokio::time::timeout(HANDSHAKE_TIMEOUT, handshake).await;
                     });
                 }
@@ -82,7 +80,7 @@ pub fn accept_connections(
     ReceiverStream::new(accepted)
 }
 
-/// Lets callers in.
+/// Authenticates new connections.
 struct Handshaker {
     authenticator: NodeAuthenticator,
     name: String,

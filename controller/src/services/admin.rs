@@ -1,4 +1,4 @@
-//! Commands of brokers for themselves and on behalf of their clients.
+//! The admin service: commands that brokers send for themselves or for their clients.
 
 use std::sync::Arc;
 
@@ -23,16 +23,16 @@ use crate::caller_identity::CallerIdentity;
 use crate::inbox::{CommandOrigin, CommandResult};
 use crate::metadata_dir::random_u128;
 
-/// Takes commands.
+/// The gRPC service that accepts commands.
 #[doc(alias = "ControllerApis")]
 pub struct AdminService(pub Arc<ServiceContext>);
 
-/// What the core says to a command that is not this one's: a defect of ours.
+/// Returns the error for a reply that does not match its command, which is a bug.
 pub(super) fn unexpected_reply(reply: &Reply) -> Refusal {
     Refusal::DecisionFailed(format!("the reply does not match its command: {reply:?}"))
 }
 
-/// An answer, and for so long the client is to ask nothing more.
+/// Splits a result into the inner reply and the throttle time.
 fn split_throttle(response: CommandResult) -> (CommandResult, i32) {
     match response.result {
         Ok(Reply::Throttled { throttle_ms, reply }) => {
@@ -44,8 +44,8 @@ fn split_throttle(response: CommandResult) -> (CommandResult, i32) {
 }
 
 impl AdminService {
-    /// What a command may draw from: the random bits in the name of its request, so that a retry draws the same, else
-    /// bits of our own.
+    /// Returns the seed for a command: the random bits of its request ID, so that a retry gets the same result, or else
+    /// fresh random bits.
     fn entropy(&self, caller: Option<&v1::Caller>) -> u128 {
         let named = caller.and_then(|caller| {
             let id = caller.request_id.as_str();

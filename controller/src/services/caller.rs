@@ -1,4 +1,4 @@
-//! In whose name a command is carried out: what stands beside it in the log, and whose rights count.
+//! Builds the origin of a command: the provenance for the log, and the principal to authorize.
 
 use controller_core::requester::Requester;
 use metadata::batch::Provenance;
@@ -7,8 +7,8 @@ use millrace_proto::v1;
 
 use crate::inbox::CommandOrigin;
 
-/// A client that a broker speaks for. One that is not named as it must be has nobody's rights. Where there is no client, the
-/// broker asks for itself: only nodes come in here.
+/// Returns the origin of a forwarded command. A client with an invalid principal is anonymous. Without a client, the
+/// broker acts on its own behalf; only nodes can connect here.
 pub fn client_origin(caller: Option<v1::Caller>) -> CommandOrigin {
     let Some(caller) = caller else {
         return CommandOrigin {
@@ -41,7 +41,7 @@ pub fn client_origin(caller: Option<v1::Caller>) -> CommandOrigin {
 
 const UNKNOWN_HOST: std::net::IpAddr = std::net::IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED);
 
-/// A broker that acts for itself.
+/// Returns the origin of a broker that acts on its own behalf.
 pub fn broker_origin(broker: i32) -> CommandOrigin {
     CommandOrigin {
         provenance: Provenance {

@@ -1,4 +1,4 @@
-//! What every service works with.
+//! The state that all services share.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,39 +17,36 @@ use crate::inbox::CommandQueue;
 use crate::published::PublishedMetadata;
 use crate::quorum::RaftNode;
 
-/// All that a service may touch.
+/// The resources available to a service.
 pub struct ServiceContext {
-    /// The way to the driver.
+    /// The driver's input queue.
     pub inbox: CommandQueue,
     /// The committed state.
     pub published: Arc<PublishedMetadata>,
-    /// Its past.
     pub history: History,
-    /// The quorum, for who leads.
     pub quorum: Arc<RaftNode>,
-    /// For topic ids and placements.
+    /// The source of seeds for topic IDs and replica placement.
     pub entropy: Arc<dyn Entropy>,
-    /// For what is told about observers.
     pub clock: Arc<dyn Clock>,
-    /// Why replay stopped, if it did.
+    /// The reason why replay stopped, if it did.
     pub quarantine: Arc<Mutex<Option<String>>>,
-    /// Brokers against which something speaks.
+    /// Brokers that show signs of failure.
     pub suspected_brokers: Arc<Mutex<Vec<BrokerId>>>,
-    /// How often those who follow hear something.
+    /// The interval of progress events to followers.
     pub progress_interval: Duration,
     /// The keys and certificates of this controller.
     pub tls_configs: Vec<Arc<Tls>>,
-    /// What is denied to clients.
+    /// Denied client requests.
     pub denials: Arc<DenialLog>,
-    /// Brokers that follow.
+    /// Brokers that follow the metadata.
     pub observers: Mutex<Observers>,
-    /// Brokers whose logs belong to another cluster: the epoch that each had then, and how that is known.
+    /// Brokers whose logs belong to another cluster, with their epoch at detection and the evidence.
     pub diverged_brokers: Mutex<BTreeMap<i32, (Option<BrokerEpoch>, String)>>,
 }
 
 impl ServiceContext {
-    /// Where the active controller is believed to be. A leader that was cut off is the last to hear of its successor: it
-    /// knows that it is not active any more, and must not send brokers back to itself.
+    /// Returns the presumed address of the active controller. A partitioned leader is the last to learn of its
+    /// successor; once it is inactive, it must not redirect brokers to itself.
     pub(super) fn active_address(&self) -> Option<v1::ControllerAddress> {
         let status = self.quorum.status();
         let was_demoted = status.leader_term().is_some() && self.inbox.active().is_none();

@@ -1,4 +1,4 @@
-//! What messages ask for, in the words of commands.
+//! Converts gRPC messages to commands.
 
 use controller_core::command::{
     AlterPartitionEntry, AssignDirectories, ConfigAlteration, ConfigChange, ConfigOperation, IsrMember,
@@ -9,6 +9,7 @@ use metadata::record::{ConfigResource, LeaderRecovery};
 use millrace_proto::convert::{self, MalformedField};
 use millrace_proto::v1;
 
+/// Converts a topic to create.
 pub fn new_topic(message: v1::NewTopic) -> NewTopic {
     let brokers = |ids: Vec<i32>| ids.into_iter().map(BrokerId).collect();
     let assignments = message.assignments.into_iter().map(|given| ReplicaAssignment {
@@ -25,6 +26,7 @@ pub fn new_topic(message: v1::NewTopic) -> NewTopic {
     }
 }
 
+/// Converts a topic name or ID.
 pub fn topic_ref(message: v1::TopicRef) -> Result<TopicRef, MalformedField> {
     match message.topic {
         Some(v1::topic_ref::Topic::Name(name)) => Ok(TopicRef::Name(name)),
@@ -33,6 +35,7 @@ pub fn topic_ref(message: v1::TopicRef) -> Result<TopicRef, MalformedField> {
     }
 }
 
+/// Converts a leader's proposed ISR change.
 pub fn proposal(message: v1::PartitionProposal) -> Result<AlterPartitionEntry, MalformedField> {
     let members = message.in_sync.into_iter().map(|member| IsrMember {
         broker: BrokerId(member.broker),
@@ -51,6 +54,7 @@ pub fn proposal(message: v1::PartitionProposal) -> Result<AlterPartitionEntry, M
     })
 }
 
+/// Converts a broker's directory assignments.
 pub fn directories(message: &v1::AssignDirectoriesRequest) -> Result<AssignDirectories, MalformedField> {
     let replicas = message.replicas.iter().map(|replica| {
         let partition = convert::parse_partition(&replica.topic_id, replica.partition)?;
@@ -66,6 +70,7 @@ pub fn directories(message: &v1::AssignDirectoriesRequest) -> Result<AssignDirec
     })
 }
 
+/// Converts a request to add partitions to a topic.
 pub fn more_partitions(message: v1::MorePartitions) -> NewPartitions {
     let brokers = |replicas: v1::Replicas| replicas.brokers.into_iter().map(BrokerId).collect();
     let manual = message.assignments;
@@ -76,6 +81,7 @@ pub fn more_partitions(message: v1::MorePartitions) -> NewPartitions {
     }
 }
 
+/// Converts the configuration change for one resource.
 pub fn config_alteration(message: v1::ConfigAlteration) -> Result<ConfigAlteration, MalformedField> {
     use v1::config_alteration::Wish;
     let resource = message.resource.unwrap_or_default();

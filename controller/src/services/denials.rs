@@ -1,4 +1,4 @@
-//! What was denied to the clients that brokers speak for: counted and told here, where it was decided.
+//! Counts and logs authorization failures of forwarded requests, on the controller that decided them.
 //!
 //! Must not: decide.
 
@@ -8,7 +8,7 @@ use controller_core::requester::Requester;
 use metadata::security::{CLUSTER_NAME, Operation, ResourceType};
 use observe::{Denial, DenialLog};
 
-/// Notes every denial in what came of a command.
+/// Records every authorization failure in a command's result.
 pub(super) fn record_denials(denials: &DenialLog, requester: &Requester, result: &Result<Reply, Refusal>) {
     let refusals = match result {
         Ok(reply) => refusals(reply),
@@ -30,7 +30,7 @@ pub(super) fn record_denials(denials: &DenialLog, requester: &Requester, result:
     }
 }
 
-/// What was refused in a reply, one by one.
+/// Returns the per-item errors in a reply.
 fn refusals(reply: &Reply) -> Vec<&Refusal> {
     match reply {
         Reply::TopicsCreated(all) => all.iter().filter_map(|one| one.result.as_ref().err()).collect(),

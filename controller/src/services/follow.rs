@@ -1,4 +1,4 @@
-//! Committed metadata for brokers and tools, from any controller, and what this one knows of the quorum.
+//! Serves committed metadata and the quorum status to brokers and tools, from any controller.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +36,7 @@ impl v1::metadata_server::Metadata for MetadataService {
     ) -> Result<Response<Self::FollowStream>, Status> {
         let (caller, request) = (CallerIdentity::from_request(&request), request.into_inner());
         if let Some(broker) = request.broker {
-            // The answer for which a broker tells its operator why it cannot follow.
+            // A broker reports this status to its operator as the reason why it cannot follow.
             let expected = caller.verify_broker(broker);
             expected.map_err(Status::failed_precondition)?;
         }
@@ -46,7 +46,7 @@ impl v1::metadata_server::Metadata for MetadataService {
             let closed = events.clone();
             tokio::select! {
                 () = MetadataStream { context, events }.run(request) => {}
-                // A follower that has gone is not waited for.
+                // Stop as soon as the follower disconnects.
                 () = closed.closed() => {}
             }
         });
@@ -117,7 +117,7 @@ fn millis(ago: Duration) -> i64 {
     i64::try_from(ago.as_millis()).unwrap_or(i64::MAX)
 }
 
-/// The offset that a member's position adds up to.
+/// Returns the metadata offset of a member's log position.
 fn log_end(context: &ServiceContext, member: &MemberStatus) -> Option<i64> {
     let end = context.published.offset_at(member.progress.matched?)?;
     Some(end.0)
@@ -137,7 +137,7 @@ fn voter_status(context: &ServiceContext, voter: MemberStatus) -> v1::VoterStatu
     }
 }
 
-/// A controller without a vote; one that never answered was not heard.
+/// Returns the status of a learner, or `None` if it has never responded.
 fn learner_status(context: &ServiceContext, learner: MemberStatus) -> Option<v1::ObserverStatus> {
     Some(v1::ObserverStatus {
         id: learner.id.0,
@@ -153,7 +153,7 @@ struct MetadataStream {
     events: EventSender,
 }
 
-/// The other side has gone.
+/// The follower has disconnected.
 struct Disconnected;
 
 impl MetadataStream {
@@ -164,7 +164,7 @@ impl MetadataStream {
                 "cluster ID mismatch: this is cluster {cluster_id}, not {}",
                 request.cluster_id
             );
-            // Gone or told: both end here.
+            // The stream ends here whether or not the send succeeds.
             let _ = self.events.send(Err(Status::failed_precondition(reason))).await;
             return;
         }
@@ -184,7 +184,7 @@ impl MetadataStream {
         let observer = request
             .broker
             .map(|broker| ObserverGuard::new(&self.context, broker));
-        // The stream ends when the other side goes; that is its normal end.
+        // A disconnect is the normal end of the stream.
         let _ = self.stream(cluster_id, position, observer.as_ref()).await;
     }
 
@@ -194,7 +194,7 @@ impl MetadataStream {
         position: SnapshotHeader,
         observer: Option<&ObserverGuard>,
     ) -> Result<(), Disconnected> {
-        // Nothing is told of a cluster that is not founded yet.
+        // Send nothing until the cluster is bootstrapped.
         let founding_id = self.context.quorum.peers().wait_for_founding_id().await;
         let mut updates = self.context.published.updates();
         let mut ticks = tokio::time::interval(self.context.progress_interval);
@@ -220,7 +220,7 @@ impl MetadataStream {
                     return self.events.send(Err(reason)).await.map_err(|_| Disconnected);
                 }
                 FeedItem::Nothing => tokio::select! {
-                    // The sender lives as long as the desk.
+                    // The sender lives as long as the context.
                     _ = updates.changed() => {}
                     _ = ticks.tick() => {
                         self.send(Event::Progress(self.progress(subscription.position()))).await?;
@@ -252,7 +252,7 @@ impl MetadataStream {
         Ok(())
     }
 
-    /// Sends all that is kept of the past, and says where that ends.
+    /// Sends all retained history, and returns the position at which it ends.
     async fn send_history(&self) -> Option<SnapshotHeader> {
         let (files, end) = self.context.history.read().await?;
         let events = self.events.clone();
@@ -271,7 +271,7 @@ impl MetadataStream {
     }
 }
 
-/// Lists a broker among the observers, and knows how many of its streams are open: it may have two for a moment.
+/// Lists a broker as an observer and counts its open streams, of which it may briefly have two.
 struct ObserverGuard {
     context: Arc<ServiceContext>,
     broker: i32,
@@ -296,7 +296,7 @@ impl Drop for ObserverGuard {
     }
 }
 
-/// Notes what an observer was sent.
+/// Records the position sent to an observer.
 fn record_sent(observer: Option<&ObserverGuard>, position: SnapshotHeader) {
     let Some(observer) = observer else {
         return;
@@ -321,8 +321,8 @@ mod tests {
     const TEST_TIMEOUT: Duration = Duration::from_secs(60);
     const ITERATIONS: u32 = 20_000;
 
-    /// A status that looked twice at who is active waited for the driver, which waited for the first look to end: both
-    /// threads of the controller stood still for good.
+    /// Regression test: `status` borrowed the active term twice and deadlocked with the driver, which blocked both
+    /// controller threads.
     #[tokio::test(flavor = "multi_thread")]
     async fn status_does_not_deadlock_while_leadership_changes() {
         let dir = tempfile::tempdir().unwrap();
@@ -332,7 +332,7 @@ mod tests {
         let (sender, encoded) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
             let looked = (0..ITERATIONS).filter(|_| status(&context).id == 1).count();
-            // Nobody listens any more once this took too long.
+            // The receiver is gone after a timeout.
             let _ = sender.send(looked);
         });
 

@@ -1,5 +1,5 @@
-//! Whether a broker's logs belong to this cluster. One that followed what this cluster never committed must not take its
-//! word: it would put aside the logs of every topic that is not known here.
+//! Checks that a broker's logs belong to this cluster. A broker that has seen metadata that this cluster never
+//! committed must not follow it, because it would rename the logs of every topic that is unknown here.
 
 use ids::{BrokerId, MetadataOffset, Term};
 use metadata::snapshot::SnapshotHeader;
@@ -7,9 +7,9 @@ use millrace_proto::v1;
 
 use super::context::ServiceContext;
 
-/// Why a broker must not follow this cluster, if it must not. Returns once this controller can tell. It stays with what it
-/// said: a log that was too short grows, and is still not the one that was followed. That ends when the broker
-/// gives its past up: it has followed nothing then, and is registered anew.
+/// Returns the reason why a broker must not follow this cluster, if any. Waits until this controller can decide. A
+/// rejection is remembered, because a log that was too short grows but is still not the one that the broker followed.
+/// It ends when the broker discards its lineage and registers again.
 pub async fn check_lineage(context: &ServiceContext, broker: i32, followed: &v1::Followed) -> Option<String> {
     let registered = || Some(context.published.image().brokers.get(&BrokerId(broker))?.epoch);
     let encoded = context.diverged_brokers.lock().get(&broker).cloned();
@@ -54,12 +54,12 @@ async fn find_divergence(context: &ServiceContext, followed: &v1::Followed) -> O
     let (mut updates, mut active) = (context.published.updates(), context.inbox.watch_active());
     let end = loop {
         let end = updates.borrow_and_update().0;
-        // The active controller has everything that was ever committed; another may be behind.
+        // The active controller has every committed record, but another may be behind.
         if followed.end <= end || active.borrow_and_update().is_some() {
             break end;
         }
         tokio::select! {
-            // Their senders live as long as the desk.
+            // The senders live as long as the context.
             _ = updates.changed() => {}
             _ = active.changed() => {}
         }

@@ -1,4 +1,4 @@
-//! Commands about nodes that come and go: replicas that move, brokers that are forgotten, voters.
+//! Handles reassignments, broker unregistration and voter changes.
 
 use controller_core::command::{AlterPartitionReassignments, Command, Reassignment, Reply};
 use controller_core::refusal::Refusal;

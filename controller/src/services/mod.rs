@@ -1,6 +1,6 @@
-//! What brokers, tools and the operator's CLI ask of a controller, over gRPC.
+//! The gRPC services for brokers, tools and the CLI.
 //!
-//! Protobuf types end here: requests become commands, replies become messages. Must not decide.
+//! Protobuf types end here: requests become commands, and replies become messages. Must not decide.
 
 mod acceptor;
 mod admin;
@@ -31,10 +31,10 @@ pub use acceptor::{ControllerAcceptor, accept_connections};
 pub use context::ServiceContext;
 pub use observers::Observers;
 
-/// Largest message taken or sent: a batch is at most 4 MiB.
+/// The maximum message size. A batch is at most 4 MiB.
 const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// Largest reply to a command: it says something about each of the things that the command names, and a command that
-/// was carried out must not look like one that was never answered.
+/// The maximum size of a reply to a command. It has a result for every item, and an applied command must not appear to
+/// have gone unanswered.
 const REPLY_BYTES_MAX: usize = 32 * MESSAGE_BYTES_MAX;
 
 /// The server of [`v1::metadata_server::Metadata`].

@@ -1,7 +1,7 @@
-//! Who follows the metadata without a vote, for the status (R5.11).
+//! Tracks the brokers that follow the metadata, for the status (R5.11).
 //!
-//! A broker is heard in two ways: it follows this controller, or its session's heartbeats say what it has applied. Must
-//! not decide anything with what it knows.
+//! A broker's position comes from its stream on this controller, or from its session heartbeats. Must not base any
+//! decision on this data.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,10 +9,10 @@ use std::time::Duration;
 use ids::Moment;
 use millrace_proto::v1;
 
-/// Who was not heard for so long is forgotten.
+/// An observer without contact for this long is dropped.
 const OBSERVER_EXPIRY: Duration = Duration::from_secs(300);
 
-/// Everybody who was heard lately, by broker id.
+/// The recently seen observers, by broker ID.
 #[derive(Debug, Default)]
 pub struct Observers(BTreeMap<i32, Observer>);
 
@@ -21,14 +21,14 @@ struct Observer {
     log_end: i64,
     last_contact: Moment,
     caught_up: Option<Moment>,
-    /// Where the committed metadata ended when it was heard.
+    /// The committed end offset at the last contact.
     committed_end_at_contact: i64,
-    /// Streams of it that this controller feeds: what they were sent is newer than what a heartbeat says.
+    /// The number of its open streams on this controller. Their position is more recent than a heartbeat's.
     streams: u32,
 }
 
 impl Observers {
-    /// It begins to follow this controller.
+    /// Records that a broker opened a metadata stream.
     pub fn stream_opened(&mut self, broker: i32, now: Moment) {
         let observer = self.0.entry(broker).or_insert(Observer {
             log_end: 0,
@@ -40,21 +40,21 @@ impl Observers {
         observer.streams += 1;
     }
 
-    /// One of its streams is over.
+    /// Records that a broker's metadata stream closed.
     pub fn stream_closed(&mut self, broker: i32) {
         if let Some(observer) = self.0.get_mut(&broker) {
             observer.streams = observer.streams.saturating_sub(1);
         }
     }
 
-    /// It was sent everything below `log_end`, of `end` that is committed.
+    /// Records that a broker was sent everything below `log_end`. `end` is the committed end offset.
     pub fn record_sent(&mut self, broker: i32, log_end: i64, end: i64, now: Moment) {
         if let Some(observer) = self.0.get_mut(&broker) {
             observer.update(log_end, end, now);
         }
     }
 
-    /// Its heartbeat says that it has applied everything below `log_end`.
+    /// Records a heartbeat of a broker that has applied everything below `log_end`.
     pub fn record_applied(&mut self, broker: i32, log_end: i64, end: i64, now: Moment) {
         let observer = self.0.entry(broker).or_insert(Observer {
             log_end,
@@ -68,7 +68,7 @@ impl Observers {
         }
     }
 
-    /// As the status shows them.
+    /// Drops expired observers and returns the status of the rest.
     pub fn status(&mut self, now: Moment) -> Vec<v1::ObserverStatus> {
         self.0
             .retain(|_, observer| 0 < observer.streams || now.since(observer.last_contact) < OBSERVER_EXPIRY);
@@ -85,8 +85,8 @@ impl Observers {
 }
 
 impl Observer {
-    /// As Kafka counts: who has everything now has caught up now, who has everything that there was when it was heard
-    /// before had caught up then.
+    /// Updates the position as Kafka does. An observer at the current end is caught up now; one at the end of its
+    /// previous contact was caught up then.
     fn update(&mut self, log_end: i64, end: i64, now: Moment) {
         if end <= log_end {
             self.caught_up = Some(now);

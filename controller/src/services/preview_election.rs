@@ -1,4 +1,4 @@
-//! What an unclean election would do.
+//! Previews an unclean election.
 
 use controller_core::command::{Candidate, Command, Reply};
 use controller_core::refusal::PartitionName;

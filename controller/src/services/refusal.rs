@@ -1,4 +1,4 @@
-//! Refusals as messages: one kind per variant, and the words.
+//! Converts refusals to gRPC messages, with a kind for each variant and the message text.
 
 use controller_core::refusal::Refusal;
 use millrace_proto::convert::MalformedField;
@@ -8,11 +8,11 @@ use millrace_proto::v1::RefusalKind as Kind;
 use super::context::ServiceContext;
 
 impl ServiceContext {
-    /// The message for a refusal; one that sends the caller elsewhere says where.
+    /// Encodes a refusal. `NotActive` includes the address of the active controller.
     pub(super) fn encode_refusal(&self, refusal: &Refusal) -> v1::Refusal {
         let kind = refusal_kind(refusal);
         let message = match kind {
-            // Whoever reads this at a client has to know which node is to be looked at.
+            // The client needs to know which node to inspect.
             Kind::Unavailable => format!("controller {}: {refusal}", self.quorum.peers().controller_id().0),
             _ => refusal.to_string(),
         };
@@ -24,12 +24,12 @@ impl ServiceContext {
     }
 }
 
-/// The message for a request that does not say what it must.
+/// Returns the refusal for a malformed request.
 pub(super) fn malformed(kind: Kind, problem: &MalformedField) -> v1::Refusal {
     new_refusal(kind, problem.to_string())
 }
 
-/// The message for what is refused before anybody decides.
+/// Returns a refusal for a request that is rejected before it reaches the driver.
 pub(super) fn new_refusal(kind: Kind, message: String) -> v1::Refusal {
     v1::Refusal {
         kind: kind.into(),

@@ -1,4 +1,4 @@
-//! Commands about rules, quotas and credentials: requests become commands, replies become messages. Must not decide.
+//! Converts ACL, quota and credential requests to commands, and their replies to messages. Must not decide.
 
 use controller_core::command::{
     AclDeletion, AlterClientQuotas, AlterUserScramCredentials, Command, CreateAcls, DeleteAcls,
@@ -117,7 +117,7 @@ impl AdminService {
     }
 }
 
-/// Kafka has no numbers beyond a byte: what is beyond it means as little as −1.
+/// Converts a Kafka code to a byte. A value out of range becomes −1, which is unknown too.
 fn to_code(given: i32) -> i8 {
     i8::try_from(given).unwrap_or(-1)
 }

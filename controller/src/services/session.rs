@@ -1,7 +1,7 @@
-//! Sessions of brokers: registration, then heartbeats, on one stream.
+//! Broker sessions: a registration and then heartbeats, on one stream.
 //!
-//! A message is stamped when it is read, before any queue (R1.20); answers leave in the order of the questions. How a
-//! stream ended is told to the driver: it decides what that means.
+//! A message is timestamped when it is read, before any queue (R1.20). Responses are sent in request order. The driver
+//! is notified of how a stream ended, and decides what that means.
 
 use std::sync::Arc;
 
@@ -27,10 +27,10 @@ use super::lineage;
 use super::refusal::{malformed, new_refusal};
 use crate::caller_identity::CallerIdentity;
 
-/// Answers that may wait for a broker that reads slowly.
+/// The maximum number of responses buffered for a slow broker.
 const RESPONSE_QUEUE_CAPACITY: usize = 16;
 
-/// Takes sessions.
+/// The gRPC service for broker sessions.
 pub struct SessionService(pub Arc<ServiceContext>);
 
 type PendingResponses = FuturesOrdered<BoxFuture<'static, Says>>;
@@ -92,7 +92,7 @@ impl SessionStream {
         };
         self.context.inbox.stream_closed(self.stream, end).await;
         if end == StreamEnd::Goodbye {
-            // What was asked before the farewell is still answered.
+            // Requests from before the goodbye still get their responses.
             while let Some(result) = responses.next().await {
                 if !self.send(result).await {
                     return;
@@ -108,7 +108,7 @@ impl SessionStream {
             .is_ok()
     }
 
-    /// A heartbeat also tells how far its broker follows. What it says is only shown.
+    /// Records the applied offset in a heartbeat. It is used only for the status.
     fn record_observer(&self, message: &v1::Heartbeat) {
         let context = &self.context;
         let image = context.published.image();
@@ -120,7 +120,7 @@ impl SessionStream {
         }
     }
 
-    /// Hands a message to the driver and returns its answer to come.
+    /// Submits a message to the driver, and returns the future response.
     async fn submit(&self, request: SessionMessage) -> BoxFuture<'static, Says> {
         let arrived = self.context.inbox.now();
         let claimed = match &request {

@@ -1,4 +1,4 @@
-//! What tests of those who look at a desk begin with.
+//! Test support for code that needs a service context.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -18,7 +18,7 @@ use crate::inbox::CommandQueue;
 use crate::published::PublishedMetadata;
 use crate::quorum::{PeerRegistry, QuorumConfig, RaftNode, RaftStorage, RaftTiming, StorageLayout};
 
-/// The desk of a controller that leads itself.
+/// Returns the context of a single controller that leads.
 pub async fn test_context(
     dir: &Path,
     active: watch::Receiver<Option<Term>>,
@@ -37,13 +37,13 @@ pub async fn test_context(
     };
     let storage = RaftStorage::open(&disk, &StorageLayout::in_dir(dir)).unwrap();
     let (committed, mut committed_rx) = mpsc::unbounded_channel();
-    // The core ends when nobody takes what it commits.
+    // Drain committed entries, or the Raft core would stop.
     tokio::spawn(async move { while committed_rx.recv().await.is_some() {} });
     let starting = RaftNode::start(storage, Arc::new(peers), timing, entropy.clone(), committed);
     let (quorum, _) = starting.await.unwrap();
     quorum.bootstrap().await.unwrap();
     let mut changes = quorum.watch_status();
-    // It leads a moment before its founding is committed, and is not ready until then.
+    // The node leads just before its bootstrap entry commits, and is not ready until then.
     while quorum.status().leader_term().is_none() || quorum.not_ready_reason().is_some() {
         changes.changed().await;
     }

@@ -1,10 +1,9 @@
-//! What a controller finds in its metadata directory, and what becomes of it: it goes on with what is whole, begins on what
-//! is new, and sets aside what is damaged, but only while the others lead a live quorum without this node. It then learns
-//! everything anew, as another incarnation.
+//! Inspects the metadata directory at startup. An intact directory is used, and an empty one is initialized. A damaged
+//! one is renamed and kept, but only while the other controllers have a live quorum without this node. The controller
+//! then replicates everything again as a new incarnation.
 //!
-//! Every file may be emptied or missing alone. A directory that took part in a quorum is known by any of its traces:
-//! `meta.properties` names a cluster only once the floor file is there, and the floor holds the last vote. Must not delete
-//! anything.
+//! Any single file may be empty or missing, so any trace shows that the directory was in a quorum: `meta.properties`
+//! has a cluster ID only once the floor file exists, and the floor holds the last vote. Must not delete anything.
 
 use std::fmt;
 use std::io;
@@ -20,23 +19,23 @@ use parking_lot::Mutex;
 use crate::metadata_dir::MetadataDir;
 use crate::quorum::{self, Dialer, PeerRegistry, QuorumConfig, RaftStorage, StorageLayout, StoreOpenError};
 
-/// The metadata log's folder, under Kafka's name for its only partition.
+/// The metadata log's directory, named after Kafka's metadata partition.
 pub const LOG_DIR: &str = "__cluster_metadata-0";
-/// What the metadata log must at least hold.
+/// The store floor, which records the minimum that the log must contain.
 const FLOOR_FILE: &str = "metadata.floor";
-/// How long the others may take to lead, when all were started together.
+/// The time that the other controllers have to elect a leader, in case all started together.
 const PEER_QUORUM_TIMEOUT: Duration = Duration::from_secs(60);
-/// Pause between two questions whether they do.
+/// The pause between probes for a leader.
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Why a directory cannot be started on. The display continues a sentence about the metadata log.
+/// The reason why a directory cannot be used. Its display text follows "the metadata log".
 #[derive(Debug)]
 pub enum RecoveryError {
-    /// It is damaged, and nobody leads that it could learn from.
+    /// The log is damaged, and there is no leader to replicate from.
     Corrupt(String),
-    /// The log is whole, and nothing says any more to which cluster it belongs.
+    /// The log is intact, but its cluster ID is unknown.
     MissingClusterId(String),
-    /// As the quorum says.
+    /// The store cannot be opened.
     Store(StoreOpenError),
 }
 
@@ -75,15 +74,15 @@ impl From<io::Error> for RecoveryError {
     }
 }
 
-/// What the directory holds.
+/// The result of inspecting the directory.
 pub enum DirectoryContents {
-    /// What can be started on.
+    /// The storage is usable.
     Intact(RaftStorage),
-    /// Less than it promised, and how that is known.
+    /// The directory has lost acknowledged data. The string is the evidence.
     Corrupt(String),
 }
 
-/// A directory that a controller begins with.
+/// The startup inspection and recovery of a metadata directory.
 pub struct StartupRecovery<'a> {
     settings: &'a ControllerSettings,
     disk: Arc<dyn Disk>,
@@ -94,7 +93,7 @@ pub struct StartupRecovery<'a> {
 }
 
 impl<'a> StartupRecovery<'a> {
-    /// Begins with a directory; `dial` reaches the others.
+    /// Creates the recovery for a directory. `dial` connects to the other controllers.
     pub fn new(
         settings: &'a ControllerSettings,
         disk: Arc<dyn Disk>,
@@ -103,7 +102,7 @@ impl<'a> StartupRecovery<'a> {
     ) -> StartupRecovery<'a> {
         let dir = directory.path();
         let layout = StorageLayout {
-            // Beside the folder that it watches over: who removes that one alone is found out.
+            // The floor is outside the log directory, so that deleting only that directory is detected.
             floor: dir.join(FLOOR_FILE),
             ..StorageLayout::in_dir(&dir.join(LOG_DIR))
         };
@@ -117,10 +116,10 @@ impl<'a> StartupRecovery<'a> {
         }
     }
 
-    /// Looks at everything, and asks the others whether they know better.
+    /// Verifies the directory, and probes the peers for evidence of a rollback.
     ///
     /// # Errors
-    /// [`RecoveryError`], when it cannot be told or waiting does not help.
+    /// [`RecoveryError`] if the state cannot be determined, or waiting would not help.
     pub async fn inspect(&mut self) -> Result<DirectoryContents, RecoveryError> {
         let has_floor = has_content(self.disk.as_ref(), &self.layout.floor)?;
         let has_log = has_floor || self.disk.exists(&self.directory.path().join(LOG_DIR))?;
@@ -129,7 +128,7 @@ impl<'a> StartupRecovery<'a> {
             missing_id.map(|reason| format!("meta.properties does not identify this directory: {reason}"));
         let has_cluster = self.directory.cluster_id().is_some();
         match missing_id.clone() {
-            // Its own log may name the directory of an only controller.
+            // A sole controller can restore its directory ID from its own log.
             Some(reason) if !self.quorum_config.is_standalone() || !has_floor => {
                 return Ok(DirectoryContents::Corrupt(reason));
             }
@@ -163,8 +162,8 @@ impl<'a> StartupRecovery<'a> {
         )
     }
 
-    /// Takes the id that the log gives to the directory of an only controller: `meta.properties` may have lost it, and
-    /// nobody else can have promised anything since.
+    /// Restores a sole controller's directory ID from its log, if `meta.properties` lost it. This is safe because no
+    /// other voter can have acknowledged anything since.
     fn restore_directory_id(&mut self, storage: &RaftStorage) -> io::Result<()> {
         let named = storage.sole_voter_directory(self.settings.node_id);
         let named = named.and_then(|named| named.parse().ok()).map(DirectoryId);
@@ -177,10 +176,10 @@ impl<'a> StartupRecovery<'a> {
         }
     }
 
-    /// Waits until the others lead a live quorum without this node.
+    /// Waits until the other controllers have a live quorum without this node.
     ///
     /// # Errors
-    /// [`RecoveryError::Corrupt`], when they do not in time, or there are none.
+    /// [`RecoveryError::Corrupt`] on timeout, or if there are no other controllers.
     pub async fn wait_for_peer_quorum(&self, reason: &str) -> Result<(), RecoveryError> {
         let peers = self.read_only_peers();
         let waiting = async {
@@ -198,14 +197,14 @@ impl<'a> StartupRecovery<'a> {
         waited.map_err(|_| RecoveryError::Corrupt(reason.to_owned()))
     }
 
-    /// Sets everything aside, where it is kept, and begins anew as another incarnation.
+    /// Moves the damaged files to a backup directory, and starts empty as a new incarnation.
     ///
     /// # Errors
     /// [`RecoveryError`].
     pub fn reinitialize(&mut self, entropy: &dyn Entropy) -> Result<RaftStorage, RecoveryError> {
         let (disk, dir) = (self.disk.as_ref(), self.directory.path().to_owned());
         let backup_dir = create_backup_dir(disk, &dir)?;
-        // The new id comes first: an empty store under the old one could vote again where it had voted before.
+        // Assign the new ID first: an empty store with the old ID could vote twice in a term.
         self.directory.assign_new_id(&backup_dir, entropy)?;
         for name in [LOG_DIR, FLOOR_FILE] {
             if disk.exists(&dir.join(name))? {
@@ -218,16 +217,16 @@ impl<'a> StartupRecovery<'a> {
         Ok(RaftStorage::open(&self.disk, &self.layout)?)
     }
 
-    /// Who this node is, from now on.
+    /// Builds the peer registry with this node's final identity.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn into_peers(mut self, storage: &RaftStorage) -> Result<Arc<PeerRegistry>, RecoveryError> {
         if let (None, Some(configured)) = (self.directory.cluster_id(), self.settings.cluster_id.as_deref()) {
             self.directory.set_cluster_id(configured)?;
         }
         let founding_id = self.directory.founding_id().map(str::to_owned);
-        // Who took part in a cluster and knows nothing of its founding was founded by a release that drew nothing.
+        // An initialized store without a founding ID was bootstrapped by a release that had none.
         let founding_id = founding_id.or_else(|| (!storage.is_uninitialized()).then(String::new));
         let (settings, directory) = (&self.settings, Arc::new(Mutex::new(self.directory)));
         let joining = directory.clone();
@@ -238,7 +237,7 @@ impl<'a> StartupRecovery<'a> {
         Ok(Arc::new(peers.with_founding_id(founding_id, adopt_founding)))
     }
 
-    /// This node, as long as it only asks.
+    /// Returns a registry for probing only, which persists nothing.
     fn read_only_peers(&self) -> PeerRegistry {
         new_peer_registry(
             self.settings,
@@ -284,7 +283,7 @@ fn has_content(disk: &dyn Disk, path: &Path) -> io::Result<bool> {
     Ok(disk.exists(path)? && !disk.open(path, OpenMode::Read)?.is_empty()?)
 }
 
-/// A new folder for what is damaged.
+/// Creates a new `damaged-N` directory.
 fn create_backup_dir(disk: &dyn Disk, dir: &Path) -> io::Result<PathBuf> {
     let mut number = 1;
     loop {

@@ -1,4 +1,4 @@
-//! Directories whose files were emptied, or are gone.
+//! Tests of directories whose files are empty or missing.
 
 use std::fs;
 use std::net::TcpListener;
@@ -11,7 +11,7 @@ use super::*;
 use crate::quorum::RaftNode;
 use crate::settings::timing;
 
-/// Controller 101, configured with others that listen there and never answer.
+/// Returns the settings of controller 101, with peers that listen on `others` but never respond.
 fn settings(dir: &Path, others: &[TcpListener]) -> ControllerSettings {
     let other = |(id, listener): (i32, &TcpListener)| format!(",{id}@{}", listener.local_addr().unwrap());
     let others: String = (102..).zip(others).map(other).collect();
@@ -36,7 +36,7 @@ fn others() -> [TcpListener; 2] {
     [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap())
 }
 
-/// A directory that has taken part in a cluster, and its id.
+/// Creates a directory that has been part of a cluster, and returns its ID.
 async fn initialized_dir(dir: &Path) -> DirectoryId {
     let settings = settings(dir, &[]);
     let mut opening = recovery(&settings);
@@ -90,8 +90,8 @@ fn remove(path: &Path) {
 
 fn keep(_: &Path) {}
 
-/// Of every file of a directory that voted it is tried that it is whole, empty or gone, in all combinations. What is left
-/// never votes under the old id as if it were new.
+/// Tries every combination of intact, empty and missing files in a directory that has voted. The result must never
+/// start as new under the old ID.
 #[tokio::test(flavor = "multi_thread")]
 async fn directory_that_lost_files_is_damaged_or_gets_a_new_id() {
     let (root, others) = (tempfile::tempdir().unwrap(), others());
@@ -101,7 +101,7 @@ async fn directory_that_lost_files_is_damaged_or_gets_a_new_id() {
     let mut tried = 0;
     for meta in harms {
         for (at, floor) in harms.iter().enumerate() {
-            // An emptied store above a whole floor is the store's to judge.
+            // The store's own tests cover an emptied store with an intact floor.
             let logs = if at == 0 { &harms[..2] } else { &harms[..] };
             for log in logs {
                 tried += 1;
@@ -150,7 +150,7 @@ async fn damaged_files_are_kept_and_the_directory_gets_a_new_id() {
     assert!(backup_dir.join(FLOOR_FILE).exists() && backup_dir.join(LOG_DIR).exists());
 }
 
-/// Nobody is there to learn from, and nobody can know better: its own log names it.
+/// There is no peer to replicate from or to contradict it, and its own log has its directory ID.
 #[tokio::test(flavor = "multi_thread")]
 async fn sole_controller_recovers_its_log_once_cluster_id_is_configured() {
     let root = tempfile::tempdir().unwrap();

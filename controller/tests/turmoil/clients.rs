@@ -1,5 +1,5 @@
-//! Load: whoever is active is asked for producer ids, several times at once, so that batches are decided on batches
-//! that are not committed yet. Every block of ids is given away once; what was given is told to the history.
+//! The simulated load: bursts of producer ID requests to the active controller, so that batches are decided on top of
+//! uncommitted ones. Each block must be allocated only once, and every allocation is recorded in the history.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,12 +16,12 @@ use crate::node_host::World;
 use crate::process::sleep;
 use crate::streams;
 
-/// Commands of one burst.
+/// The maximum number of commands in a burst.
 const BURST_MAX: u64 = 8;
-/// Pause between bursts, at most.
+/// The maximum pause between bursts.
 const PAUSE_MAX_MS: u64 = 60;
 
-/// Asks for as long as the process lives, whenever it is active.
+/// Sends requests whenever this node is active, until the process exits.
 pub async fn run(world: Arc<World>, node: NodeIndex, incarnation: u32, inbox: CommandQueue) {
     let rng = SeededEntropy::new(streams::seed_for(
         world.seed,
@@ -40,7 +40,7 @@ pub async fn run(world: Arc<World>, node: NodeIndex, incarnation: u32, inbox: Co
                 sleep(Duration::from_millis(rng.below(PAUSE_MAX_MS))).await;
             }
         }
-        // What was refused once may be refused again at the same moment.
+        // An immediate retry could be rejected again without time advancing.
         sleep(Duration::from_millis(5)).await;
     }
 }

@@ -1,4 +1,4 @@
-//! What befalls the quorum: chosen by the seed, one after the other, each with its end.
+//! Injects faults into the quorum. The seed chooses them one after another, and each has an end time.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -12,7 +12,7 @@ use crate::history::{NodeIndex, Observation};
 use crate::node_host::{NodeCommand, World, name};
 use crate::streams;
 
-/// The kinds, as `TURMOIL_ONLY` names them.
+/// The fault kinds, by their names in `TURMOIL_ONLY`.
 pub const KINDS: &[&str] = &[
     "kill",
     "power",
@@ -52,15 +52,15 @@ pub struct FaultInjector<'a> {
     next: Duration,
     active: Vec<(Duration, Undo)>,
     down: Vec<NodeIndex>,
-    /// Who has lost its disk last.
+    /// The node that most recently lost its disk.
     wiped: Option<NodeIndex>,
-    /// Who gets no vote by itself.
+    /// Nodes that do not become voters automatically.
     excluded: BTreeSet<NodeIndex>,
     next_voter_change: Duration,
 }
 
 impl<'a> FaultInjector<'a> {
-    /// Faults of some kinds; an empty list is all of them.
+    /// Creates an injector for the given fault kinds. An empty list means all kinds.
     pub fn new(world: &'a World, only: &[String]) -> FaultInjector<'a> {
         let rng = SeededEntropy::new(streams::seed_for(world.seed, streams::FAULTS, 0));
         let mut kinds: Vec<_> = KINDS
@@ -68,7 +68,7 @@ impl<'a> FaultInjector<'a> {
             .copied()
             .filter(|kind| only.is_empty() || only.iter().any(|one| one == kind))
             .collect();
-        // Most seeds leave some kinds out, so that what those hide shows in others.
+        // Most seeds omit some kinds, because one fault can mask the bugs that another reveals.
         if only.is_empty() {
             kinds.retain(|_| rng.below(5) != 0);
         }
@@ -88,7 +88,7 @@ impl<'a> FaultInjector<'a> {
         }
     }
 
-    /// Ends what is over, and begins what is due.
+    /// Ends expired faults and injects those that are due.
     pub fn step(&mut self, sim: &mut Sim<'_>) {
         let now = sim.elapsed();
         let (over, open) = std::mem::take(&mut self.active)
@@ -98,7 +98,7 @@ impl<'a> FaultInjector<'a> {
         for (_, undo) in over {
             self.undo(sim, &undo);
         }
-        // Beside the other faults, so that they meet.
+        // Voter changes have their own schedule, so that they overlap with other faults.
         if self.next_voter_change <= now && self.kinds.contains(&"voters") {
             self.next_voter_change = now + self.millis(1, 1_000);
             self.change_voter();
@@ -111,7 +111,7 @@ impl<'a> FaultInjector<'a> {
         }
     }
 
-    /// Ends everything.
+    /// Ends all faults.
     pub fn heal(&mut self, sim: &mut Sim<'_>) {
         for (_, undo) in std::mem::take(&mut self.active) {
             self.undo(sim, &undo);
@@ -119,7 +119,7 @@ impl<'a> FaultInjector<'a> {
         self.world.record(Observation::Fault("none from here on".into()));
     }
 
-    /// Asks for the votes of those that get none by themselves.
+    /// Requests that the excluded nodes become voters.
     pub fn add_excluded_voters(&self) {
         for (node, leader) in self
             .excluded
@@ -131,7 +131,7 @@ impl<'a> FaultInjector<'a> {
         }
     }
 
-    /// An operator takes a vote away, or gives it.
+    /// Adds or removes a voter, as an operator would.
     fn change_voter(&mut self) {
         let free: Vec<NodeIndex> = (self.world.topology.permanent_voters..self.world.hosts.len()).collect();
         if let Some((node, leader)) = self.pick(&free).zip(self.world.leader()) {
@@ -159,7 +159,7 @@ impl<'a> FaultInjector<'a> {
             .unwrap_or(0)
     }
 
-    /// The leader more often than not: it is where things go wrong.
+    /// Picks a node, usually the leader, where most bugs show.
     fn victim(&self) -> NodeIndex {
         let leader = self.world.leader().filter(|_| self.rng.below(3) != 0);
         leader.unwrap_or_else(|| self.random_node())
@@ -206,7 +206,7 @@ impl<'a> FaultInjector<'a> {
             }
             "wipe" | "old-disk" => self.wipe(sim, kind),
             "voters" => self.change_voter(),
-            // Founders find each other by their configuration alone.
+            // Before bootstrap, controllers find each other only through their configuration.
             "move" if self.world.leader().is_some() => {
                 self.crash(sim, node, false);
                 self.world.hosts[node].lock().port += 1;
@@ -263,7 +263,7 @@ impl<'a> FaultInjector<'a> {
             }
         }
         self.record(format!("{kind}: {links:?}"));
-        // A lapse is about as long as the lease: sometimes it is noticed, sometimes only just not.
+        // A lapse lasts about as long as the lease, so it is sometimes detected and sometimes narrowly missed.
         let time = match kind {
             "lapse" => self.millis(150, 450),
             _ => self.millis(100, 3_000),
@@ -275,8 +275,8 @@ impl<'a> FaultInjector<'a> {
         self.schedule_undo(sim, time, undo);
     }
 
-    /// Takes a voter's disk away, or puts the one that went last back for a while. Only once that one's place has its vote again,
-    /// and where three voters stay: they bear the loss of one disk at a time.
+    /// Wipes a voter's disk, or temporarily restores the last wiped disk. Requires three permanent voters that all
+    /// currently vote, because the quorum tolerates one lost disk at a time.
     fn wipe(&mut self, sim: &mut Sim<'_>, kind: &str) {
         let world = self.world;
         let returning = self.wiped.filter(|_| kind == "old-disk");

@@ -1,4 +1,4 @@
-//! A quorum of one that grows: what depends on the very moment.
+//! Timing-sensitive tests of a quorum that grows from one voter.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,8 @@ use crate::determinism;
 use crate::node_host::{Topology, World, name};
 use crate::simulation::{build_sim, step};
 
-/// One founder, whose configuration never names anybody else, so many that join by themselves, and an observer.
+/// Returns one initial voter whose configuration never lists another node, `joining` controllers that auto-join, and
+/// one observer.
 fn growing<'a>(seed: u64, joining: usize) -> (Arc<World>, Sim<'a>) {
     determinism::set_seed(seed);
     let topology = Topology {
@@ -22,7 +23,7 @@ fn growing<'a>(seed: u64, joining: usize) -> (Arc<World>, Sim<'a>) {
     (world, sim)
 }
 
-/// Whether something comes to hold within five seconds.
+/// Returns true if the condition holds within five seconds.
 fn eventually(sim: &mut Sim<'_>, world: &World, holds: impl Fn() -> bool) -> bool {
     let end = sim.elapsed() + Duration::from_secs(5);
     while !holds() && sim.elapsed() < end {
@@ -31,7 +32,8 @@ fn eventually(sim: &mut Sim<'_>, world: &World, holds: impl Fn() -> bool) -> boo
     holds()
 }
 
-/// It was given its vote for being less than a hundred entries behind, and nobody led any more.
+/// Regression test: the learner was promoted for being less than a hundred entries behind, and the quorum lost its
+/// leader.
 #[test]
 fn learner_that_hangs_while_joining_does_not_stall_the_quorum() {
     let (world, mut sim) = growing(1, 1);

@@ -1,4 +1,4 @@
-//! What was seen of a simulated quorum, in order: all that the invariants may look at.
+//! The ordered observations of a simulated quorum. They are the only input of the invariants.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-/// One controller, counted from 0.
+/// A controller's index, from 0.
 pub type NodeIndex = usize;
 
-/// An entry as it stands in a log: its term, and a checksum of its bytes.
+/// A log entry: its term, and a checksum of its bytes.
 pub type Entry = (u64, u32);
 
-/// A log that was looked at.
+/// An observed log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Log {
     /// Entries with an index below this are only in a snapshot.
@@ -21,29 +21,38 @@ pub struct Log {
     pub entries: BTreeMap<u64, Entry>,
 }
 
-/// Something that was seen.
+/// An observed event.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Observation {
-    /// A process began, with a snapshot up to a position.
+    /// A process started from a snapshot at `position`.
     Started {
         node: NodeIndex,
         incarnation: u32,
         position: u64,
     },
-    /// A process that nobody had hurt ended, or could not start.
-    Crashed { node: NodeIndex, reason: String },
-    /// A vote became durable; `won` when it says whom the majority has chosen, which no vote of its own can undo.
+    /// A process exited without an injected fault, or failed to start.
+    Crashed {
+        node: NodeIndex,
+        reason: String,
+    },
+    /// A vote became durable. `won` means that it records the majority's choice, which the node's own vote cannot undo.
     Voted {
         directory: String,
         term: u64,
         candidate: u64,
         won: bool,
     },
-    /// A controller said that it leads, with this log.
-    BecameLeader { node: NodeIndex, term: u64, log: Log },
-    /// A log was looked at.
-    LogObserved { node: NodeIndex, log: Log },
-    /// A process was told that an entry is committed. `durable_on` counts the voters' disks that would keep it then.
+    /// A controller reported that it leads, with this log.
+    BecameLeader {
+        node: NodeIndex,
+        term: u64,
+        log: Log,
+    },
+    LogObserved {
+        node: NodeIndex,
+        log: Log,
+    },
+    /// A process applied a committed entry. `durable_on` counts the voters' disks that had it durably at that time.
     Applied {
         node: NodeIndex,
         incarnation: u32,
@@ -53,7 +62,7 @@ pub enum Observation {
         durable_on: usize,
         needed: usize,
     },
-    /// A process was given a snapshot up to a position in place of entries.
+    /// A process installed a snapshot up to `position`.
     SnapshotInstalled {
         node: NodeIndex,
         incarnation: u32,
@@ -66,20 +75,30 @@ pub enum Observation {
         next_offset: i64,
         digest: u32,
     },
-    /// A client was told that a block of producer ids is its own.
-    Acknowledged { node: NodeIndex, term: u64, first: i64 },
-    /// A client was told that nothing came of its command here.
-    Rejected { node: NodeIndex },
-    /// A change of the voters is committed, by their directories; `behind` are new ones that lack the membership before it.
+    /// A client was allocated a block of producer IDs.
+    Acknowledged {
+        node: NodeIndex,
+        term: u64,
+        first: i64,
+    },
+    /// A client's command was rejected.
+    Rejected {
+        node: NodeIndex,
+    },
+    /// A voter change was committed, with voters identified by directory. `behind` lists new voters that lack the
+    /// previous membership.
     VotersChanged {
         added: BTreeSet<String>,
         removed: BTreeSet<String>,
         behind: BTreeSet<String>,
     },
-    /// The quorum was disturbed.
+    /// A fault was injected.
     Fault(String),
-    /// Everything was healed long ago, and this is how far each one is.
-    Healed { ends: Vec<Option<i64>>, voters: usize },
+    /// The state of each controller after all faults have healed.
+    Healed {
+        ends: Vec<Option<i64>>,
+        voters: usize,
+    },
 }
 
 impl fmt::Debug for Observation {
@@ -154,32 +173,31 @@ impl fmt::Debug for Observation {
     }
 }
 
-/// Facts with their moments.
+/// Timestamped observations.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// In the order in which they were seen.
     pub observations: Vec<(Duration, Observation)>,
 }
 
 impl History {
-    /// Notes a fact.
+    /// Records an observation.
     pub fn record(&mut self, when: Duration, observation: Observation) {
         self.observations.push((when, observation));
     }
 
-    /// The facts without their moments.
+    /// Iterates over the observations without their timestamps.
     pub fn iter(&self) -> impl Iterator<Item = &Observation> {
         self.observations.iter().map(|(_, observation)| observation)
     }
 
-    /// One number for all of it, equal for equal runs.
+    /// Returns a checksum of the history, which is equal for identical runs.
     pub fn digest(&self) -> u32 {
         (self.observations.iter()).fold(0, |accumulated, (when, observation)| {
             crc32c::crc32c_append(accumulated, format!("{when:?} {observation:?}\n").as_bytes())
         })
     }
 
-    /// How many facts there are of a kind.
+    /// Counts the observations that match a predicate.
     pub fn count(&self, of: impl Fn(&Observation) -> bool) -> usize {
         self.iter().filter(|observation| of(observation)).count()
     }

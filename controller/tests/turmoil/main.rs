@@ -1,10 +1,11 @@
-//! The real quorum in virtual time: openraft, our store, our network code and the driver's shell, over turmoil's
-//! sockets and disks in memory, under kills, power losses, lost disks, cuts, lost messages and slow disks, while voters come, go
-//! and move.
+//! Simulates the real quorum in virtual time: openraft, the store, the transport and the driver task, over turmoil's
+//! sockets and in-memory disks. Faults include kills, power losses, lost and slow disks, network partitions and lost
+//! messages, while voters join, leave and move.
 //!
-//! Every run is decided by its seed and is a process of its own; [`rng`] lists each source of chance and how it is closed. In the environment:
-//! `TURMOIL_SEED` begins there, `TURMOIL_SEEDS` runs so many, `TURMOIL_MILLIS` disturbs each for so long, `TURMOIL_ONLY=kill,loss` allows only these faults, and
-//! `TURMOIL_STORY=1` prints everything that was seen. A law that breaks fails the run and prints the command that repeats it.
+//! Each run is determined by its seed and has its own process; [`determinism`] lists the sources of nondeterminism.
+//! Environment variables: `TURMOIL_SEED` is the first seed, `TURMOIL_SEEDS` the number of seeds, and `TURMOIL_MILLIS`
+//! the fault duration of each. `TURMOIL_ONLY=kill,loss` limits the fault kinds, and `TURMOIL_STORY=1` prints the full
+//! trace. A violated invariant fails the run and prints the command that reproduces it.
 #![allow(clippy::print_stdout, reason = "it reports to a terminal")]
 
 mod clients;
@@ -25,21 +26,21 @@ use std::time::Duration;
 
 use simulation::{Report, run};
 
-/// Seeds that every change must pass.
+/// The number of seeds that every change must pass.
 const SEEDS: u64 = 6;
-/// How long a quorum is disturbed, in the simulation.
+/// The simulated time during which faults are injected.
 const FAULT_DURATION: Duration = Duration::from_secs(12);
-/// Names the seed that a process was started for.
+/// The variable that passes the seed to a child process.
 const CHILD_SEED_VAR: &str = "TURMOIL_ALONE";
 const MILLIS_VAR: &str = "TURMOIL_MILLIS";
 const TRACE_VAR: &str = "TURMOIL_STORY";
-/// Begins the line of numbers that is added up.
+/// The prefix of the output line whose numbers are summed.
 const TOTALS: &str = "totals ";
-/// Less is enough to find a source of chance.
+/// A shorter run is enough to detect nondeterminism.
 const DETERMINISM_FAULT_DURATION: Duration = Duration::from_secs(6);
-/// Lines of a story that are shown when a law was broken.
+/// The number of trace lines printed after a violation.
 const TRACE_LINES: usize = 80;
-/// What fills a story and is rarely what matters.
+/// Frequent trace lines that rarely matter.
 const ORDINARY: &[&str] = &[" applies ", " publishes ", " acknowledges ", " refuses"];
 
 fn setting(name: &str) -> Option<u64> {
@@ -105,8 +106,8 @@ fn run_child(seed: u64) {
     assert!(report.violations.is_empty(), "seed {seed} breaks a law");
 }
 
-/// What a seed printed, run in a process of its own: tokio counts the runtimes of a process, and what it draws depends
-/// on the count.
+/// Runs a seed in a subprocess and returns its output. tokio's randomness depends on the number of runtimes that a
+/// process has created.
 fn run_in_subprocess(seed: u64, fault_duration: Duration, trace: bool) -> String {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args([

@@ -1,4 +1,4 @@
-//! The shipped network code over turmoil's sockets: the two ends that a machine would otherwise give it.
+//! The dialer and the listener that run the production transport over turmoil's sockets.
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -15,10 +15,10 @@ use tonic::codegen::http::Uri;
 use tonic::transport::server::Connected;
 use turmoil::net::{TcpListener, TcpStream};
 
-/// Where every controller listens at first.
+/// The initial port of every controller.
 pub const PORT: u16 = 9093;
 
-/// Channels that dial through the simulated network, by simulated names.
+/// Returns a dialer for the simulated network.
 pub fn dial() -> Dialer {
     let connector = tower::service_fn(|uri: Uri| async move {
         let host = uri.host().unwrap_or_default().to_owned();
@@ -31,7 +31,7 @@ pub fn dial() -> Dialer {
     })
 }
 
-/// Connections as they come in.
+/// Returns the stream of incoming connections.
 pub async fn incoming(port: u16) -> io::Result<impl Stream<Item = io::Result<Accepted>>> {
     let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?;
     Ok(futures::stream::unfold(listener, |listener| async {

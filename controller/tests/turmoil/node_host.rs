@@ -1,4 +1,4 @@
-//! What outlives a process: its disks, whose they are, and what was seen of it.
+//! The state that outlives a simulated process: its disks, their identity, and the observations.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -21,7 +21,7 @@ use tokio::sync::mpsc::UnboundedSender;
 use crate::history::{History, Log, NodeIndex, Observation};
 use crate::net::PORT;
 
-/// How a quorum of the simulation keeps time, and how soon it forgets its log.
+/// The election and snapshot settings of the simulated quorum.
 pub const TIMING: RaftTiming = RaftTiming {
     election_timeout_min: Duration::from_millis(150),
     election_timeout_max: Duration::from_millis(300),
@@ -30,36 +30,36 @@ pub const TIMING: RaftTiming = RaftTiming {
     retained_entries: 20,
 };
 
-/// Something asked of a process.
+/// A command for a simulated process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeCommand {
-    /// Hand the lead over, if it has it.
+    /// Transfer leadership, if the node leads.
     TransferLeadership,
     /// Take a snapshot.
     Snapshot,
-    /// Stop in order, handing the lead over first, and start again.
+    /// Transfer leadership, shut down gracefully, and restart.
     GracefulRestart,
-    /// Stop without a word, and start again at once: a leader comes back as itself.
+    /// Stop without notice and restart immediately, so that a leader returns while peers still follow it.
     RestartInPlace,
-    /// Change the vote of a controller, if it leads.
+    /// Add or remove a voter, if the node leads.
     ChangeVoter(VoterChange, NodeIndex),
 }
 
-/// Which controllers there are.
+/// The controllers of a simulation.
 #[derive(Clone, Copy, Debug)]
 pub struct Topology {
     pub controllers: usize,
-    /// The first so many found the cluster. Where that is not all, everybody has bootstrap servers, and the last one does not
-    /// join by itself.
+    /// The number of controllers that bootstrap the cluster. If that is not all of them, every controller uses
+    /// bootstrap servers and the last one does not auto-join.
     pub initial_voters: usize,
-    /// The first so many are never removed.
+    /// The nodes with an index below this are never removed.
     pub permanent_voters: usize,
-    /// Whether a controller on a new disk is told of all the others, or as before of the founders alone.
+    /// If true, a controller on a new disk has all controllers as bootstrap servers; otherwise only the initial voters.
     pub updates_bootstrap_servers: bool,
 }
 
 impl Topology {
-    /// So many static voters.
+    /// Returns a topology of static voters.
     pub fn fixed(controllers: usize) -> Topology {
         Topology {
             controllers,
@@ -70,35 +70,34 @@ impl Topology {
     }
 }
 
-/// The place of one controller.
+/// The simulated machine of one controller.
 pub struct Host {
     /// The log.
     pub medium: MemMedium,
     /// Floor and snapshots.
     pub disk: SimDisk,
-    /// Which disk it is.
+    /// The directory ID of the current disk.
     pub directory: String,
     /// The cluster that its disk belongs to.
     pub cluster_id: Option<String>,
-    /// Disks that were taken away.
+    /// Disks that were removed.
     pub lost: Vec<Host>,
-    /// Where its next process listens.
+    /// The port of the next process.
     pub port: u16,
-    /// Processes that ran here.
+    /// The number of processes started here.
     pub incarnations: u32,
-    /// The way to the one that runs.
+    /// The command channel of the running process.
     pub commands: Option<UnboundedSender<NodeCommand>>,
-    /// What it says of itself.
     pub status: NodeStatus,
     vote_seen: Option<(u64, u64, bool)>,
 }
 
-/// What a process says of itself.
+/// The status that a process reports.
 #[derive(Clone, Debug, Default)]
 pub struct NodeStatus {
     /// The term that it leads.
     pub leads: Option<u64>,
-    /// The end of what it published.
+    /// The next offset of its published image.
     pub end: Option<i64>,
     /// Directories of the voters, if it leads.
     pub voters: Vec<String>,
@@ -109,34 +108,31 @@ pub struct NodeStatus {
 pub struct AppliedMembership {
     position: u64,
     term: u64,
-    /// The directories that have a vote.
+    /// The directory IDs of the voters.
     pub voters: BTreeSet<String>,
 }
 
-/// All sites, and the history.
+/// All hosts and the history of a simulation.
 pub struct World {
-    /// The seed of the run.
     pub seed: u64,
-    /// Which controllers there are.
     pub topology: Topology,
-    /// The last membership that anybody has applied.
+    /// The newest membership that any node has applied.
     pub membership: Mutex<AppliedMembership>,
-    /// By controller.
     pub hosts: Vec<Mutex<Host>>,
     history: Mutex<History>,
     now_ms: AtomicU64,
-    /// Disk latency is multiplied by this, by controller.
+    /// The disk latency multiplier of each controller.
     pub slowness: Vec<AtomicU64>,
-    /// Snapshots given to followers.
+    /// The number of snapshots installed on followers.
     pub installs: AtomicUsize,
 }
 
-/// The id of a controller.
+/// Returns a controller's ID.
 pub fn id(node: NodeIndex) -> i32 {
     101 + i32::try_from(node).expect("few controllers")
 }
 
-/// Its name in the network.
+/// Returns a controller's host name.
 pub fn name(node: NodeIndex) -> String {
     format!("controller-{}", id(node))
 }
@@ -157,24 +153,24 @@ impl Host {
         }
     }
 
-    /// Where its files are.
+    /// Returns the paths of a host's files.
     pub fn layout() -> StorageLayout {
         StorageLayout::in_dir(Path::new("/metadata"))
     }
 
-    /// Only what was synced is left.
+    /// Simulates a power loss, which keeps only synced data.
     pub fn lose_power(&mut self, seed: u64) {
         self.medium.lose_power();
         self.disk.crash(seed);
     }
 
-    /// An empty disk takes the place of this one.
+    /// Replaces the disk with an empty one.
     pub fn lose_disk(&mut self, node: NodeIndex) {
         self.lost.push(Host::new(node, self.lost.len() + 1));
         self.swap_disks();
     }
 
-    /// The disk that was taken away last takes the place of this one.
+    /// Swaps the current disk with the most recently removed one.
     pub fn swap_disks(&mut self) {
         let other = self.lost.last_mut().expect("one was taken away");
         std::mem::swap(&mut self.medium, &mut other.medium);
@@ -184,12 +180,12 @@ impl Host {
         std::mem::swap(&mut self.vote_seen, &mut other.vote_seen);
     }
 
-    /// The log as it is written.
+    /// Returns the written log, synced or not.
     pub fn log(&self) -> Log {
         log_of(&self.medium.written())
     }
 
-    /// The disks of this place that keep the entry of a position durably.
+    /// Returns this host's disks that durably have the entry at a position.
     fn durable_copies(&self, position: u64, term: u64) -> Vec<String> {
         let is_it = |bytes: &Bytes| number(bytes, 0) == Some(term);
         let disks = self
@@ -221,7 +217,7 @@ fn log_of(loaded: &LoadedLog) -> Log {
 }
 
 impl World {
-    /// A world of so many controllers, none of which has ever run.
+    /// Creates a world in which no controller has run yet.
     pub fn new(seed: u64, topology: Topology) -> Arc<World> {
         let controllers = topology.controllers;
         Arc::new(World {
@@ -238,7 +234,8 @@ impl World {
         })
     }
 
-    /// What a controller that begins now is told. Those that run are not told when another moves.
+    /// Returns the configuration for a controller that starts now. Running controllers are not reconfigured when
+    /// another moves.
     pub fn quorum_config(&self, node: NodeIndex) -> QuorumConfig {
         let address = |node: NodeIndex| format!("{}:{}", name(node), self.hosts[node].lock().port);
         let Topology {
@@ -266,13 +263,13 @@ impl World {
         }
     }
 
-    /// Has a process do something; false where there is none.
+    /// Sends a command to a process. Returns false if none is running.
     pub fn send_command(&self, node: NodeIndex, command: NodeCommand) -> bool {
         let commands = self.hosts[node].lock().commands.clone();
         commands.is_some_and(|commands| commands.send(command).is_ok())
     }
 
-    /// Whether the disk that is there now has a vote.
+    /// Returns true if the host's current disk is a voter.
     pub fn is_voter(&self, node: NodeIndex) -> bool {
         self.membership
             .lock()
@@ -280,24 +277,24 @@ impl World {
             .contains(&self.hosts[node].lock().directory)
     }
 
-    /// Time goes on.
+    /// Sets the timestamp for new observations.
     pub fn set_time(&self, elapsed: Duration) {
         let now_ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
         self.now_ms.store(now_ms, Ordering::Relaxed);
     }
 
-    /// Notes what was seen.
+    /// Records an observation.
     pub fn record(&self, observation: Observation) {
         let now = Duration::from_millis(self.now_ms.load(Ordering::Relaxed));
         self.history.lock().record(now, observation);
     }
 
-    /// What was seen so far, once nobody looks any more.
+    /// Takes the history, at the end of the run.
     pub fn history(&self) -> History {
         std::mem::take(&mut *self.history.lock())
     }
 
-    /// The disks that would keep an entry if the power failed everywhere now.
+    /// Returns the disks that would keep an entry if all hosts lost power now.
     fn durable_copies(&self, position: u64, term: u64) -> BTreeSet<String> {
         self.hosts
             .iter()
@@ -305,10 +302,11 @@ impl World {
             .collect()
     }
 
-    /// A controller applies an entry: how many voters keep it, and how many must, so that every majority has one of them. Of an
-    /// even number that is half: the leader may already count with one voter more or less, before any disk knows.
+    /// Returns the number of voters that durably have an applied entry, and the number needed for every majority to
+    /// include one. For an even voter count that is half, because the leader may already use a membership with one
+    /// voter more or less before any disk has it.
     pub fn on_apply(&self, position: u64, term: u64) -> (usize, usize) {
-        // A leader with a slow disk may commit what only its followers have written.
+        // A leader with a slow disk may commit an entry that only its followers have written.
         let mut written = self
             .hosts
             .iter()
@@ -344,7 +342,7 @@ impl World {
         };
     }
 
-    /// Looks at every disk for votes that became durable.
+    /// Records the votes that have become durable on any disk.
     pub fn observe_votes(&self) {
         for host in &self.hosts {
             let mut host = host.lock();
@@ -366,7 +364,7 @@ impl World {
         }
     }
 
-    /// Looks at every log.
+    /// Records every host's log.
     pub fn observe_logs(&self) {
         for (node, host) in self.hosts.iter().enumerate() {
             let log = host.lock().log();
@@ -374,7 +372,7 @@ impl World {
         }
     }
 
-    /// The controller that says that it leads the newest term.
+    /// Returns the controller that claims to lead the newest term.
     pub fn leader(&self) -> Option<NodeIndex> {
         let leads = |node: &NodeIndex| self.hosts[*node].lock().status.leads;
         (0..self.hosts.len())
@@ -382,12 +380,12 @@ impl World {
             .max_by_key(leads)
     }
 
-    /// The disk of a controller, as the product takes it.
+    /// Returns a controller's disk as a `Disk`.
     pub fn disk(&self, node: NodeIndex) -> Arc<dyn Disk> {
         Arc::new(self.hosts[node].lock().disk.clone())
     }
 
-    /// Puts the cluster's id on the disk of a controller.
+    /// Stores the cluster ID on a controller's disk.
     pub fn join(&self, node: NodeIndex, cluster_id: &str) -> io::Result<()> {
         self.hosts[node].lock().cluster_id = Some(cluster_id.to_owned());
         Ok(())

@@ -1,5 +1,5 @@
-//! One controller process of the simulation: the shipped quorum, store, network and driver shell, put together as
-//! `node` does, with taps where something must be seen.
+//! One simulated controller process: the production quorum, store, transport and driver task, assembled as in `node`,
+//! with taps for observations.
 
 use std::io;
 use std::sync::Arc;
@@ -31,10 +31,10 @@ use crate::net::{dial, incoming};
 use crate::node_host::{Host, NodeCommand, TIMING, World, id};
 use crate::{clients, streams};
 
-/// How long an operating system takes to start a process anew.
+/// The time that a process takes to restart.
 const RESTART: Duration = Duration::from_millis(20);
 
-/// Runs a controller, over and over: until the machine it is on is crashed.
+/// Runs and restarts a controller until its host crashes.
 pub async fn run(world: Arc<World>, node: NodeIndex) -> turmoil::Result {
     loop {
         let process = match Process::start(&world, node).await {
@@ -54,7 +54,7 @@ pub async fn run(world: Arc<World>, node: NodeIndex) -> turmoil::Result {
     }
 }
 
-/// Lets time pass in the simulation.
+/// Sleeps in simulated time.
 pub async fn sleep(time: Duration) {
     tokio::time::sleep(time).await;
 }
@@ -79,7 +79,7 @@ struct Process {
     commands: mpsc::UnboundedReceiver<NodeCommand>,
     stop: watch::Sender<bool>,
     tasks: Vec<JoinHandle<()>>,
-    /// Ends when something that a process cannot live without has.
+    /// Receives the name of a critical task that exits.
     task_exits: mpsc::UnboundedReceiver<&'static str>,
 }
 
@@ -146,10 +146,10 @@ impl Process {
         })
     }
 
-    /// Runs until it is told to start anew.
+    /// Runs until a restart is requested.
     ///
     /// # Errors
-    /// Why it ended by itself.
+    /// The reason why the process exited by itself.
     async fn run_until_exit(mut self) -> Result<(), String> {
         loop {
             tokio::select! {
@@ -181,7 +181,7 @@ impl Process {
             controller: ControllerId(id(node)),
             directory: None,
         };
-        // What comes of it shows in the log.
+        // The outcome shows in the log.
         self.tasks.push(tokio::spawn(async move {
             drop(quorum.change_voter(&request, false).await)
         }));
@@ -214,7 +214,7 @@ fn peer_registry(world: &Arc<World>, node: NodeIndex) -> Arc<PeerRegistry> {
     Arc::new(peers.with_dialer(dial()))
 }
 
-/// The settings that a controller of the simulation reads from its file.
+/// Returns the settings of a simulated controller.
 pub fn settings(cluster_id: String) -> Settings {
     let file = "process.roles=controller\nnode.id=101\nlog.dirs=/metadata\n\
         controller.quorum.voters=101@localhost:9093\nlisteners=CONTROLLER://localhost:9093\n\
@@ -231,12 +231,12 @@ struct Components {
     quorum: Arc<RaftNode>,
 }
 
-/// Says what ended, be it by a panic.
+/// Reports that a task exited, including by a panic.
 struct ExitGuard(&'static str, mpsc::UnboundedSender<&'static str>);
 
 impl Drop for ExitGuard {
     fn drop(&mut self) {
-        // Nobody listens any more when the process ends in order.
+        // The receiver is gone during a graceful shutdown.
         let _ = self.1.send(self.0);
     }
 }
@@ -251,7 +251,7 @@ impl Components {
         let serving = tonic::transport::Server::builder()
             .add_service(server(self.quorum.clone()))
             .serve_with_incoming_shutdown(incoming(port).await?, async move {
-                // A sender that is gone is a process that was dropped.
+                // A closed channel means that the process was dropped.
                 let _ = stopped.wait_for(|stop| *stop).await;
             });
         Ok(tokio::spawn(async move {
@@ -326,7 +326,7 @@ impl Components {
     }
 }
 
-/// Sees everything that is committed on its way to the driver.
+/// Records every committed entry and forwards it to the driver.
 async fn tap(
     world: Arc<World>,
     node: NodeIndex,

@@ -1,4 +1,4 @@
-//! One seed: a quorum, its faults, its healing, and the verdict.
+//! Runs one seed: starts a quorum, injects faults, heals them, and checks the invariants.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -15,47 +15,44 @@ use crate::invariants::{Replayed, violations};
 use crate::node_host::{Topology, World, name};
 use crate::{determinism, process, streams};
 
-/// How long it may take to work again afterwards: a wiped disk may have to be learned first.
+/// The time allowed for recovery, which may include catching up a wiped disk.
 const HEALING_TIMEOUT: Duration = Duration::from_secs(30);
-/// How often the logs are compared.
+/// The number of steps between log comparisons.
 const LOG_CHECK_INTERVAL_STEPS: u64 = 200;
 
-/// What came of a seed.
+/// The result of one seed.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
     pub seed: u64,
-    /// One number for the whole history.
+    /// A checksum of the whole history.
     pub digest: u32,
-    /// Controllers.
     pub controllers: usize,
-    /// Leaderships won.
+    /// Elections won.
     pub elections: usize,
-    /// Faults begun.
+    /// Faults injected.
     pub faults: usize,
-    /// Batches that a client was told of.
+    /// Batches acknowledged to a client.
     pub acknowledged: usize,
-    /// Commands that came to nothing.
+    /// Commands rejected.
     pub rejected: usize,
     /// Batches that every replay skips.
     pub skipped: usize,
-    /// Snapshots given to followers.
+    /// Snapshots installed on followers.
     pub installs: usize,
-    /// Changes of the voters.
+    /// Voter changes.
     pub changes: usize,
     /// Disks that were lost.
     pub wipes: usize,
-    /// Entries applied, by all.
+    /// Entries applied, summed over all nodes.
     pub applied: usize,
-    /// Time in the simulation.
     pub simulated: Duration,
-    /// Laws that were broken.
     pub violations: Vec<String>,
-    /// What was seen, the last lines of it when a law was broken.
+    /// The observations as text. The last lines are printed after a violation.
     pub trace: Vec<String>,
 }
 
 impl Report {
-    /// What is added up over seeds, as one line.
+    /// Returns the counters to sum over seeds, as one line.
     pub fn totals(&self) -> String {
         let counts = [
             self.elections,
@@ -96,7 +93,7 @@ impl fmt::Display for Report {
     }
 }
 
-/// Runs a seed, disturbed for so long, on a thread of its own, so that nothing of another run is left in it.
+/// Runs a seed on a new thread, so that no thread-local state remains from another run.
 pub fn run(seed: u64, fault_duration: Duration, only: &[String]) -> Report {
     let only = only.to_vec();
     let running = std::thread::spawn(move || {
@@ -110,7 +107,8 @@ pub fn run(seed: u64, fault_duration: Duration, only: &[String]) -> Report {
     })
 }
 
-/// In turn: static voters; a quorum that grows and loses disks; one that may shrink to any one controller.
+/// Rotates between static voters, a quorum that grows and loses disks, and one that may shrink to any single
+/// controller.
 fn topology(seed: u64, rng: &SeededEntropy) -> Topology {
     let one_of = |counts: [usize; 4]| counts[usize::try_from(rng.below(4)).expect("few")];
     match seed % 3 {
@@ -146,7 +144,7 @@ fn simulate(seed: u64, fault_duration: Duration, only: &[String]) -> Report {
     build_report(&world, simulated)
 }
 
-/// The controllers of a world on their machines, with messages that take so many milliseconds.
+/// Builds a simulation of the world's controllers with the given message latency.
 pub fn build_sim<'a>(world: &Arc<World>, rng_seed: u64, latency_ms: RangeInclusive<u64>) -> Sim<'a> {
     let mut sim = Builder::new()
         .rng_seed(rng_seed)
@@ -164,10 +162,10 @@ pub fn build_sim<'a>(world: &Arc<World>, rng_seed: u64, latency_ms: RangeInclusi
     sim
 }
 
-/// Moves everything on by a millisecond.
+/// Advances the simulation by one millisecond.
 ///
 /// # Errors
-/// What died.
+/// The failure of a host.
 pub fn step(sim: &mut Sim<'_>, world: &World) -> Result<(), String> {
     world.set_time(sim.elapsed());
     sim.step().map_err(|error| error.to_string())?;
@@ -193,7 +191,7 @@ fn run_with_faults(
     Ok(())
 }
 
-/// Waits until everybody is at one offset and votes, and something new was acknowledged.
+/// Waits until every controller is a voter at the same offset, and a new batch has been committed.
 fn heal(sim: &mut Sim<'_>, world: &Arc<World>, faults: &FaultInjector<'_>) -> Result<(), String> {
     let end = sim.elapsed() + HEALING_TIMEOUT;
     let started: Vec<Option<i64>> = ends(world);
@@ -217,7 +215,7 @@ fn ends(world: &World) -> Vec<Option<i64>> {
     world.hosts.iter().map(|host| host.lock().status.end).collect()
 }
 
-/// Voters on the disks that are there, as the leader counts them.
+/// Returns the number of current disks that the leader counts as voters.
 fn voters(world: &World) -> usize {
     let Some(leader) = world.leader() else {
         return 0;
@@ -255,7 +253,7 @@ fn build_report(world: &World, simulated: Duration) -> Report {
     }
 }
 
-/// The history as lines, without what only counts.
+/// Formats the history as lines, without the log observations.
 fn trace(history: &History) -> Vec<String> {
     let committed_rx = history
         .observations

@@ -1,4 +1,4 @@
-//! What must not cost a leader its lead: long ways, and followers whose disks are slow.
+//! Tests that high latency and slow follower disks do not cause elections.
 
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering;
@@ -9,20 +9,20 @@ use crate::history::Observation;
 use crate::node_host::{Topology, World};
 use crate::simulation::{build_sim, step};
 
-/// The cluster is founded and has its leader by then.
+/// The cluster is bootstrapped and has a leader within this time.
 const WARM_UP: Duration = Duration::from_secs(5);
-/// What happens from then on is looked at for so long.
+/// The length of the observation after the warm-up.
 const OBSERVATION_TIME: Duration = Duration::from_secs(20);
 
-/// What was seen once a leader was there.
+/// The event counts after the warm-up.
 #[derive(Debug)]
 struct Counts {
     elections: usize,
     acknowledged: usize,
 }
 
-/// Three controllers that nobody hurts, with messages that take so many milliseconds; once they have a leader, the
-/// disks of the others are so many times slower.
+/// Runs three controllers with the given message latency and no faults. Once there is a leader, the followers' disks
+/// become `slowness` times slower.
 fn watch(seed: u64, latency_ms: RangeInclusive<u64>, slowness: u64) -> Counts {
     determinism::set_seed(seed);
     let world = World::new(seed, Topology::fixed(3));
@@ -49,8 +49,8 @@ fn watch(seed: u64, latency_ms: RangeInclusive<u64>, slowness: u64) -> Counts {
     }
 }
 
-/// Every heartbeat was given up after 50 ms, and the stream with it; the next one opened another stream first, for
-/// which 50 ms were not enough either. No heartbeat arrived, and the lead was lost every second.
+/// Regression test: each heartbeat timed out after 50 ms and closed its stream, and the next could not open a new
+/// stream within 50 ms. No heartbeat arrived, and leadership was lost every second.
 #[test]
 fn round_trip_of_80_ms_causes_no_election() {
     for seed in 1..=3 {
@@ -60,7 +60,7 @@ fn round_trip_of_80_ms_causes_no_election() {
     }
 }
 
-/// A heartbeat must not stand in line behind entries that are being written.
+/// A heartbeat must not queue behind entries that are being written.
 #[test]
 fn followers_with_one_second_writes_cause_no_election() {
     for seed in 1..=3 {

@@ -1,11 +1,11 @@
-//! `host:port`, as it is written on the command line.
+//! Parses `host:port` addresses from the command line.
 
 use std::fmt;
 use std::str::FromStr;
 
 use metadata::config::{format_host_port, split_host_port};
 
-/// Where a process listens.
+/// A host and port.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Address {
     /// A name, an IPv4 address, or an IPv6 address without its brackets.
@@ -15,7 +15,7 @@ pub struct Address {
 }
 
 impl Address {
-    /// The host as certificates name it: an IPv6 address without the interface that it is reached by (`fe80::1%eth0`).
+    /// Returns the host as it appears in certificates: an IPv6 address loses its zone (`fe80::1%eth0`).
     pub fn tls_server_name(&self) -> &str {
         match self.host.split_once('%') {
             Some((address, _)) if address.contains(':') => address,
@@ -29,7 +29,7 @@ impl FromStr for Address {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let bad = || format!("invalid address {text:?}: expected HOST:PORT, with a port from 1 to 65535");
-        // As it stands in advertised.listeners, in controller.quorum.voters, or in a browser.
+        // Accept the forms used in advertised.listeners, controller.quorum.voters and URLs.
         let text = text.split_once("://").map_or(text, |(_, address)| address).trim();
         let voter = text.split_once('@').filter(|(id, _)| id.parse::<i32>().is_ok());
         let text = voter.map_or(text, |(_, address)| address);

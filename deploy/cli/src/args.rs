@@ -25,27 +25,27 @@ use crate::commands::up::args::UpArgs;
 
 pub use crate::commands::log_dump::LogCommand;
 
-/// Millrace: a Kafka-compatible event-streaming platform. This is its operator's command.
+/// Manage Millrace, a Kafka-compatible event-streaming platform.
 #[derive(Debug, Parser)]
 #[command(name = "millrace", version, about, propagate_version = true)]
 pub struct Cli {
-    /// What to do.
+    /// The command to run.
     #[command(subcommand)]
     pub command: Command,
-    /// Answer in JSON.
+    /// Print the output as JSON.
     #[arg(long, global = true)]
     pub json: bool,
 }
 
 impl Cli {
-    /// What this process was begun with. Ends it where that is not understood.
+    /// Parses this process's arguments, and exits on a usage error.
     pub fn parse_from_env() -> Self {
         Self::from_arg_matches(&with_lenient_options(Self::command()).get_matches())
             .unwrap_or_else(|error| error.exit())
     }
 }
 
-/// In all options an empty variable is no value, and a negative number is one.
+/// Makes every option ignore an empty environment variable and accept a negative number as its value.
 fn with_lenient_options(command: clap::Command) -> clap::Command {
     let option = |option: Arg| {
         let takes_values = option.get_action().takes_values();
@@ -59,112 +59,113 @@ fn with_lenient_options(command: clap::Command) -> clap::Command {
     command.mut_args(option).mut_subcommands(with_lenient_options)
 }
 
-/// What to do.
+/// The top-level commands.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Start a cluster on this machine and stay until Ctrl-C.
+    /// Start a local cluster and run it until Ctrl-C.
     Up(UpArgs),
     /// Create, list, describe, alter and delete topics.
     Topic {
-        /// Which of them.
+        /// The subcommand to run.
         #[command(subcommand)]
         command: TopicCommand,
     },
-    /// Write the lines of standard input as records.
+    /// Produce each line of standard input as a record.
     Produce(ProduceArgs),
-    /// Read records to standard output, alone or in a group.
+    /// Consume records to standard output, with or without a consumer group.
     Consume(ConsumeArgs),
-    /// Show and change configurations of topics and brokers.
+    /// Show and change topic and broker configuration.
     Config {
-        /// Which of them.
+        /// The subcommand to run.
         #[command(subcommand)]
         command: ConfigCommand,
     },
-    /// Show and change who may do what, and explain why somebody may or may not.
+    /// List, add and remove ACLs, and explain why access is allowed or denied.
     Acl {
-        /// Which of them.
+        /// The subcommand to run.
         #[command(subcommand)]
         command: AclCommand,
     },
     /// List, describe and delete consumer groups, and reset their offsets.
     Group {
-        /// Which of them.
+        /// The subcommand to run.
         #[command(subcommand)]
         command: GroupCommand,
     },
-    /// List, describe and abort transactions, and find those that hang.
+    /// List, describe and abort transactions, and find hanging transactions.
     Transaction {
-        /// Which of them.
+        /// The subcommand to run.
         #[command(subcommand)]
         command: TransactionCommand,
     },
-    /// Make, show and renew keys and certificates of nodes and clients.
+    /// Create, show and renew keys and certificates for nodes and clients.
     Certificates {
-        /// Which of them.
+        /// The subcommand to run.
         #[command(subcommand)]
         command: CertificatesCommand,
     },
-    /// Empty a broker, so that it can go.
+    /// Drain a broker so that it can be removed.
     Broker {
-        /// Which of them.
+        /// The subcommand to run.
         #[command(subcommand)]
         command: BrokerCommand,
     },
-    /// Spread partitions evenly over the brokers, and recover one without a leader.
+    /// Balance partitions across the brokers, and recover a partition that has no leader.
     Partition {
-        /// Which of them.
+        /// The subcommand to run.
         #[command(subcommand)]
         command: PartitionCommand,
     },
-    /// Add and remove controllers, and bring back a quorum that has lost its majority.
+    /// Add and remove controllers, and recover a quorum that has lost its majority.
     Controller {
-        /// Which of them.
+        /// The subcommand to run.
         #[command(subcommand)]
         command: ControllerCommand,
     },
-    /// Show, finalise and lower feature levels, and see beforehand what that does.
+    /// Show, upgrade and downgrade feature levels, and preview the effects.
     Features {
-        /// Which of them.
+        /// The subcommand to run.
         #[command(subcommand)]
         command: FeaturesCommand,
     },
-    /// Show the metadata as it is and was, what changed, and who changed it.
+    /// Show the current and past cluster metadata, what changed, and who changed it.
     Metadata {
-        /// Which of them.
+        /// The subcommand to run.
         #[command(subcommand)]
         command: MetadataCommand,
     },
-    /// Say why a topic, partition, broker, group or feature is as it is, and the cheapest next step.
+    /// Explain the state of a topic, partition, broker, group or feature, and suggest the least costly next step.
     Explain(ExplainArgs),
-    /// What the chart runs inside of pods.
+    /// Commands that the Helm chart runs inside pods.
     Kubernetes {
-        /// Which of them.
+        /// The subcommand to run.
         #[command(subcommand)]
         command: KubernetesCommand,
     },
-    /// Look into the files of a log.
+    /// Inspect the files of a partition log.
     Log {
-        /// Which of them.
+        /// The subcommand to run.
         #[command(subcommand)]
         command: LogCommand,
     },
-    /// Show the quorum, the brokers, and partitions without a leader or too few in-sync replicas.
+    /// Show the controller quorum, the brokers, and partitions that have no leader or too few in-sync replicas.
     Status(StatusArgs),
-    /// Ask a node whether it is ready, so that the next one may go; exit code 3 and the reason while it is not.
+    /// Check whether a node is ready, so that it is safe to restart the next one. If not, print the reason and exit
+    /// with code 3.
     Ready {
-        /// Its metrics.listener.
+        /// The address of the node's metrics.listener.
         #[arg(value_name = "HOST:PORT", default_value = "127.0.0.1:9404")]
         node: Address,
     },
-    /// Measure throughput, latency and the brokers' CPU; `bench compare` beside Apache Kafka.
+    /// Measure throughput, latency and broker CPU use. `bench compare` runs the same benchmark against Apache Kafka.
     Bench(BenchArgs),
-    /// Take nodes away under load, bring them back, and report what it cost and whether every record is there.
+    /// Inject node failures under load, restore the nodes, and report the impact and whether any record was lost.
     Drill(DrillArgs),
-    /// Print every configuration key: what is served, refused and without effect.
+    /// List every configuration key, and whether it is supported, rejected or ignored.
     Keys,
-    /// Print the completion script of a shell.
+    /// Print a shell completion script.
     Completion {
-        /// Which shell.
+        /// The shell to print the script for.
         shell: clap_complete::Shell,
     },
 }

@@ -1,14 +1,16 @@
-//! A broker tells in which of its log directories replicas lie: it has moved them, or its operator has (R3.81).
+//! Handles a broker's report of the log directories that hold its replicas, after the broker or an operator has moved
+//! them (R3.81).
 
 use crate::command::{AssignDirectories, Reply};
 use crate::decision::{Decision, DecisionContext, check_broker_epoch};
 use crate::leaders::broker_changes;
 use crate::refusal::Refusal;
 
-/// Takes the broker's word. What is no replica of its any more is passed over: it will hear of that.
+/// Records the directory assignments that a broker reports. Partitions that no longer have a replica on the broker are
+/// skipped; the broker learns of that from the metadata.
 ///
 /// # Errors
-/// When the broker is not registered under this epoch.
+/// The broker is not registered with this epoch.
 pub fn assign(context: &DecisionContext<'_>, command: &AssignDirectories) -> Result<Decision, Refusal> {
     check_broker_epoch(context.image, command.broker, command.epoch)?;
     Ok(Decision {

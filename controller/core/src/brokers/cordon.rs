@@ -1,4 +1,4 @@
-//! Log directories that a broker wants no new replicas in (R3.83).
+//! Cordoned log directories, in which a broker accepts no new replicas (R3.83).
 
 use metadata::feature::RequiredLevel;
 use metadata::image::{Broker, Image};
@@ -6,7 +6,8 @@ use metadata::record::Record;
 
 use crate::command::Heartbeat;
 
-/// The record of what a heartbeat says, if that is news and the levels allow it. Below them the heartbeat counts all the same.
+/// Returns a record if the heartbeat changes the cordoned directories and the feature levels allow it. At lower levels
+/// the rest of the heartbeat still applies.
 pub(super) fn cordon_record(image: &Image, broker: &Broker, heartbeat: &Heartbeat) -> Option<Record> {
     let mut directories = heartbeat.cordoned_directories.clone()?;
     directories.retain(|id| broker.directories.contains(id));

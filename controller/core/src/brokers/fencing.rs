@@ -1,4 +1,4 @@
-//! Fencing brokers that are not heard any more (R1.30–R1.32). Who that is finds [`crate::liveness`].
+//! Fences unresponsive brokers (R1.30–R1.32). [`crate::liveness`] detects them.
 
 use ids::{BrokerEpoch, BrokerId};
 
@@ -7,11 +7,11 @@ use crate::decision::{Decision, DecisionContext, check_broker_epoch};
 use crate::leaders::broker_changes;
 use crate::refusal::Refusal;
 
-/// A broker that is not heard any more. One that is fenced already, or that came back as another incarnation, is left alone
-/// (R1.31).
+/// Fences an unresponsive broker. A broker that is already fenced, or has come back as a new incarnation, is left
+/// unchanged (R1.31).
 ///
 /// # Errors
-/// When it is not registered under this epoch.
+/// The broker is not registered with this epoch.
 pub fn fence_broker(
     context: &DecisionContext<'_>,
     broker: BrokerId,

@@ -1,6 +1,7 @@
-//! Heartbeats: what a broker's wishes make of its standing (R1.20–R1.29).
+//! Broker heartbeats: the state transitions that a broker requests (R1.20–R1.29).
 //!
-//! Contact times are taken before this runs. Must not fence for silence: that is [`crate::liveness`].
+//! The contact time is recorded before this code runs. Must not fence unresponsive brokers: [`crate::liveness`] detects
+//! those.
 
 use metadata::image::{Broker, Image};
 use metadata::record::Record;
@@ -12,21 +13,20 @@ use crate::leaders::{broker_changes, full_disk};
 use crate::liveness::BrokerLiveness;
 use crate::refusal::Refusal;
 
-/// What a broker is, and what it becomes.
+/// The state of a broker, as the controller sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BrokerControlState {
-    /// Not trusted with anything.
+    /// Not allowed to lead partitions or serve clients.
     Fenced,
-    /// In service.
     Unfenced,
-    /// Leaving in order: it waits until nothing depends on it.
+    /// Shutting down gracefully, and waiting until nothing depends on it.
     ControlledShutdown,
-    /// It may stop; it is fenced.
+    /// Fenced and allowed to exit.
     ShutdownNow,
 }
 
 impl BrokerControlState {
-    /// Why a broker comes to it.
+    /// Returns the reason that is recorded when a broker enters this state.
     fn reason(self) -> &'static str {
         match self {
             Self::Fenced => "the broker requested to be fenced",
@@ -36,10 +36,10 @@ impl BrokerControlState {
     }
 }
 
-/// Decides about a heartbeat.
+/// Handles a heartbeat.
 ///
 /// # Errors
-/// When the broker is not registered under this epoch (R1.21).
+/// The broker is not registered with this epoch (R1.21).
 pub fn heartbeat(
     context: &DecisionContext<'_>,
     liveness: &BrokerLiveness,
@@ -83,8 +83,8 @@ pub fn heartbeat(
     })
 }
 
-/// The shutdown offset is what tells a broker in controlled shutdown from one that must ask again, as after a
-/// failover (R1.33).
+/// Returns the broker's current state. A broker is in controlled shutdown only if it has a shutdown offset; without
+/// one, as after a failover, it must request the shutdown again (R1.33).
 fn current_state(liveness: &BrokerLiveness, command: &Heartbeat, broker: &Broker) -> BrokerControlState {
     if broker.fenced {
         return BrokerControlState::Fenced;
@@ -95,7 +95,7 @@ fn current_state(liveness: &BrokerLiveness, command: &Heartbeat, broker: &Broker
     }
 }
 
-/// The table of R1.24.
+/// Implements the transition table of R1.24.
 fn next_state(
     context: &DecisionContext<'_>,
     liveness: &BrokerLiveness,
@@ -125,7 +125,7 @@ fn next_state(
     }
 }
 
-/// Every other active broker has applied the moves (R1.25).
+/// Returns true if every other active broker has applied the leader changes (R1.25).
 fn leader_moves_applied(image: &Image, liveness: &BrokerLiveness, command: &Heartbeat) -> bool {
     let shutdown_end = liveness.shutdown_end(command.broker, command.epoch);
     shutdown_end.is_some_and(|end| liveness.all_active_have_applied(image, end))
@@ -142,8 +142,8 @@ fn transition_records(
     let (id, epoch) = (command.broker, command.epoch);
     match (current, next) {
         (BrokerControlState::Fenced, BrokerControlState::Unfenced) => {
-            // The unfence comes first: every prefix must have leaders that are active.
-            // A shutdown that a fence cut short is over: whoever comes back wants to serve.
+            // Unfence first, so that every prefix of the records has only active leaders. Unfencing also clears a
+            // controlled shutdown that was interrupted by fencing: the broker is back and wants to serve.
             let was_shutting_down = broker.in_controlled_shutdown;
             let mut records = vec![broker_changes::registration_change(id, epoch, |change| {
                 change.fenced = Some(false);
@@ -171,7 +171,7 @@ fn transition_records(
     }
 }
 
-/// Failed directories are looked at after the transition, on what it leaves (R1.29).
+/// Returns the records for failed directories, computed on the image after the state transition (R1.29).
 fn offline_directory_records(
     context: &DecisionContext<'_>,
     command: &Heartbeat,
@@ -188,7 +188,8 @@ fn offline_directory_records(
     )
 }
 
-/// With every heartbeat while a disk is full: partitions come, and in-sync sets that needed this broker may need it no more.
+/// Returns the ISR changes for full disks. Runs on every heartbeat while a disk is full, because partitions are added
+/// and an ISR that needed this broker may no longer need it.
 fn full_directory_records(
     context: &DecisionContext<'_>,
     liveness: &BrokerLiveness,

@@ -1,6 +1,6 @@
-//! The life of a broker's process: its registration, its heartbeats, its end, and what it is given for itself (R1).
+//! The broker lifecycle: registration, heartbeats, fencing, unregistration and producer ID allocation (R1).
 //!
-//! What its coming and going does to partitions is decided in [`crate::leaders`].
+//! [`crate::leaders`] decides how these events affect partitions.
 
 pub mod assignment;
 mod cordon;

@@ -1,4 +1,4 @@
-//! Blocks of producer ids: given away once, never again, even when the answer is lost (R4.70).
+//! Allocates blocks of producer IDs. A block is never reused, even if the response is lost (R4.70).
 
 use ids::{BrokerEpoch, BrokerId, ProducerId};
 use metadata::record::Record;
@@ -7,13 +7,13 @@ use crate::command::Reply;
 use crate::decision::{Decision, DecisionContext, check_broker_epoch};
 use crate::refusal::Refusal;
 
-/// Ids in one block.
+/// The number of producer IDs in a block.
 pub const BLOCK_SIZE: i32 = 1000;
 
-/// Gives a block away.
+/// Allocates the next block of producer IDs to a broker.
 ///
 /// # Errors
-/// When the broker is not registered under this epoch, or no ids are left.
+/// The broker is not registered with this epoch, or the IDs are exhausted.
 pub fn allocate(
     context: &DecisionContext<'_>,
     broker: BrokerId,

@@ -1,7 +1,7 @@
-//! Broker registration: which process may carry a broker id, and under which epoch (R1.1–R1.9).
+//! Broker registration: decides which process may use a broker ID, and assigns its epoch (R1.1–R1.9).
 //!
-//! A new incarnation starts fenced, and what the old one had is settled in the same result, before the registration:
-//! a controller that dies in between leaves a broker that must try again, never one that is half registered.
+//! A new incarnation starts fenced. The old incarnation's partitions are updated in the same decision, before the
+//! registration record. If the controller fails in between, the broker must retry, but it is never half registered.
 
 use ids::{BrokerEpoch, DirectoryId};
 use metadata::feature::METADATA_VERSION;
@@ -16,7 +16,7 @@ use crate::liveness::{BrokerLiveness, IdOwnership};
 use crate::mutants::{self, Mutant};
 use crate::refusal::Refusal;
 
-/// Registers a broker process, or says why not.
+/// Registers a broker process.
 ///
 /// # Errors
 /// The first row of R1.1 that applies.
@@ -46,9 +46,9 @@ pub fn register(
     })
 }
 
-/// Row 3, with the rulings for quick restarts: an id is held by a live session, unless whoever held it took leave,
-/// was fenced or was shutting down, or its stream broke (or never came, after a failover) and the newcomer brings the
-/// same directories, which no two live processes can share.
+/// Checks row 3 of R1.1, with the exceptions for fast restarts. A live session holds its ID, unless the holder said
+/// goodbye, was fenced or was shutting down. The ID is also free if the holder's stream broke (or never reconnected
+/// after a failover) and the new process has the same directories, which two live processes cannot share.
 fn check_id_available(
     context: &DecisionContext<'_>,
     liveness: &BrokerLiveness,
@@ -83,7 +83,7 @@ fn same_directories(command: &RegisterBroker, existing: &Broker) -> bool {
     sorted(&command.directories) == sorted(&existing.directories)
 }
 
-/// Row 5.
+/// Checks row 5 of R1.1.
 fn validate_directories(image: &Image, command: &RegisterBroker) -> Result<(), Refusal> {
     let invalid = |reason: String| {
         Err(Refusal::InvalidRegistration {
@@ -112,7 +112,7 @@ fn validate_directories(image: &Image, command: &RegisterBroker) -> Result<(), R
     Ok(())
 }
 
-/// Rows 6 to 8.
+/// Checks rows 6 to 8 of R1.1.
 fn validate_features(image: &Image, command: &RegisterBroker) -> Result<(), Refusal> {
     let unsupported = |feature: &str, level: i16, offered: String| {
         Err(Refusal::UnsupportedVersion {
@@ -144,7 +144,7 @@ fn validate_features(image: &Image, command: &RegisterBroker) -> Result<(), Refu
     Ok(())
 }
 
-/// The same process again (R1.5): what it says of itself is replaced, its standing is not.
+/// Re-registers the same incarnation (R1.5). Its reported properties are replaced; its epoch and state are kept.
 fn amend_registration(command: &RegisterBroker, existing: &Broker) -> Decision {
     let record = BrokerRegistered {
         registered_at: Some(existing.registered_at),
@@ -160,7 +160,7 @@ fn amend_registration(command: &RegisterBroker, existing: &Broker) -> Decision {
     }
 }
 
-/// A new process (R1.3, R1.6). Its epoch is the offset at which it was decided.
+/// Registers a new incarnation (R1.3, R1.6). Its epoch is the metadata offset of the decision.
 fn register_new_incarnation(
     context: &DecisionContext<'_>,
     command: &RegisterBroker,
@@ -205,8 +205,8 @@ fn previous_incarnation_records(
     broker_changes::handle_broker_restart(image, settings, command.broker, shutdown, &command.directories)
 }
 
-/// Whether what the registered process left can be trusted (R1.6): it stopped in order, or was stopped before it heard
-/// of its epoch. A registration that was asked for may be decided when whoever asked is gone.
+/// Returns true if the logs of the registered incarnation can be trusted (R1.6): it shut down cleanly, or exited before
+/// it learned its epoch. The second case arises because a registration may be decided after its sender has exited.
 fn had_clean_shutdown(command: &RegisterBroker, existing: &Broker) -> bool {
     command.previous_epoch == Some(existing.epoch)
         || command.unserved_incarnations.contains(&existing.incarnation)

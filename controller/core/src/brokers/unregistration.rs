@@ -1,4 +1,5 @@
-//! The end of a broker id, at an operator's word (R1.40). Partitions that still name it keep it as a replica that is offline.
+//! Unregisters a broker at an operator's request (R1.40). Partitions that still list the broker keep it as an offline
+//! replica.
 
 use ids::BrokerId;
 use metadata::reassignment_keys::CORDONED_LOG_DIRS;
@@ -10,16 +11,16 @@ use crate::decision::{Decision, DecisionContext};
 use crate::leaders::broker_changes;
 use crate::refusal::Refusal;
 
-/// Forgets a broker, whether it runs or not.
+/// Unregisters a broker, even if it is running.
 ///
 /// # Errors
-/// When whoever asks may not alter the cluster, or there is no such broker.
+/// The requester is not authorized to alter the cluster, or the broker is not registered.
 pub fn unregister(context: &DecisionContext<'_>, broker: BrokerId) -> Result<Decision, Refusal> {
     context.authorize_cluster(Operation::Alter)?;
     let current = context.image.brokers.get(&broker);
     let epoch = current.ok_or(Refusal::BrokerNotRegistered(broker))?.epoch;
     let mut records = broker_changes::remove_from_isrs(context.image, context.settings, broker);
-    // Whoever gets the id next is there to take replicas.
+    // Clear the cordon, so that the next broker with this ID accepts replicas.
     if context.image.is_cordoned_dynamically(broker) {
         records.push(Record::ConfigChanged {
             resource: ConfigResource::Broker(broker),

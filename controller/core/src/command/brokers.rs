@@ -1,4 +1,4 @@
-//! What brokers ask for themselves, and what they are told.
+//! Commands that brokers send on their own behalf, and their replies.
 
 use std::collections::BTreeMap;
 
@@ -7,71 +7,63 @@ use metadata::image::LogReport;
 use metadata::record::{Endpoint, LevelRange};
 use metadata::witness_report::WitnessReport;
 
-/// A broker process that wants to take part.
+/// A broker's request to join the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RegisterBroker {
-    /// Its `node.id`.
+    /// The broker's `node.id`.
     pub broker: BrokerId,
-    /// The cluster it believes to be in; `None` when it does not know yet.
+    /// The broker's cluster ID, or `None` if it does not know it yet.
     pub cluster_id: Option<String>,
-    /// The process.
     pub incarnation: IncarnationId,
-    /// Where it can be reached.
     pub endpoints: Vec<Endpoint>,
-    /// What it can run with.
+    /// The feature levels that the broker supports.
     pub features: Vec<(String, LevelRange)>,
     /// `broker.rack`.
     pub rack: Option<String>,
-    /// Its online log directories.
+    /// The broker's online log directories.
     pub directories: Vec<DirectoryId>,
-    /// The epoch in its clean-shutdown mark; `None` after an unclean stop (R1.15).
+    /// The epoch in the broker's clean shutdown marker; `None` after an unclean shutdown (R1.15).
     pub previous_epoch: Option<BrokerEpoch>,
-    /// The processes since that mark that never heard of an epoch, and so have served nothing.
+    /// Incarnations since that marker that never learned an epoch, and so never served requests.
     pub unserved_incarnations: Vec<IncarnationId>,
 }
 
-/// A broker's life sign.
+/// A broker heartbeat.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Heartbeat {
     pub broker: BrokerId,
-    /// Of which incarnation.
     pub epoch: BrokerEpoch,
-    /// Every record below is applied; `None` before the first (R1.11).
+    /// The broker has applied every record below this offset; `None` before the first record (R1.11).
     pub applied_end: Option<MetadataOffset>,
-    /// It wants to be fenced, or stay so.
+    /// The broker wants to be fenced, or to stay fenced.
     pub want_fence: bool,
-    /// It wants to shut down in order.
+    /// The broker requests a controlled shutdown.
     pub want_shutdown: bool,
-    /// Directories that failed.
     pub offline_directories: Vec<DirectoryId>,
-    /// Directories whose disks have no room at present.
+    /// Directories whose disks are currently full.
     pub full_directories: Vec<DirectoryId>,
-    /// Directories that are to get no new replicas; `None` while it does not know its configuration (R1.14).
+    /// Directories that must get no new replicas; `None` until the broker knows its configuration (R1.14).
     pub cordoned_directories: Option<Vec<DirectoryId>>,
-    /// Its logs that an unclean election may come to weigh.
+    /// The end positions of logs that an unclean election may need to compare.
     pub log_reports: Vec<(PartitionId, LogReport)>,
-    /// What it sees of the brokers that it watches.
+    /// The broker's observations of the brokers that it monitors.
     pub witness_reports: Vec<WitnessReport>,
 }
 
-/// A broker's standing after a heartbeat (R1.23).
+/// The broker's state after a heartbeat (R1.23).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(alias = "BrokerHeartbeatReply")]
 pub struct HeartbeatReply {
-    /// It has applied its own registration.
+    /// The broker has applied its own registration record.
     pub is_caught_up: bool,
-    /// It is fenced.
     pub is_fenced: bool,
-    /// It may stop now.
     pub should_shut_down: bool,
 }
 
-/// In which of its log directories replicas of a broker lie.
+/// A broker's report of the log directories that hold its replicas.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AssignDirectories {
     pub broker: BrokerId,
-    /// Of which incarnation.
     pub epoch: BrokerEpoch,
-    /// Where each lies.
     pub replicas: BTreeMap<PartitionId, DirectoryId>,
 }

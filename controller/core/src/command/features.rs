@@ -1,35 +1,35 @@
-//! What can be asked about feature levels.
+//! Commands that change feature levels.
 
 use metadata::feature_update::ControllerFeatures;
 
-/// Levels to be finalised: all of them, or none (R4.80).
+/// A request to finalise feature levels, all or none (R4.80).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateFeatures {
-    /// Of several for one feature the last counts (R4.85).
+    /// If a feature appears more than once, the last update wins (R4.85).
     pub updates: Vec<FeatureUpdate>,
-    /// Check everything, write nothing (R4.86).
+    /// Validate the request without applying it (R4.86).
     pub validate_only: bool,
-    /// What the controllers run. They stand in no record, so whoever hands the command in has asked them.
+    /// The levels that the controllers support. They are not in the metadata, so the submitter of the command collects
+    /// them.
     pub controllers: ControllerFeatures,
 }
 
-/// The wish for one feature.
+/// The requested level of one feature.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeatureUpdate {
     pub name: String,
-    /// 0 is off.
+    /// Level 0 disables the feature.
     pub level: i16,
-    /// `None` is a number that Kafka has not given out.
+    /// `None` if the request has an upgrade type that Kafka does not define.
     pub kind: Option<UpgradeType>,
 }
 
-/// Which way whoever asks believes that it goes.
+/// The direction of a feature update, as the requester declares it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UpgradeType {
-    /// Up.
     Upgrade,
-    /// Down, if nothing is lost.
+    /// A downgrade that must not lose metadata.
     SafeDowngrade,
-    /// Down, giving up what the lower level cannot say.
+    /// A downgrade that discards metadata that the lower level cannot represent.
     UnsafeDowngrade,
 }

@@ -1,4 +1,4 @@
-//! What can be asked about leaders and in-sync sets, and what became of it.
+//! Commands that change leaders and ISRs, and their results.
 
 use ids::{BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, PartitionId};
 use metadata::image::LogEndPosition;
@@ -6,124 +6,108 @@ use metadata::record::LeaderRecovery;
 
 use crate::refusal::{PartitionName, Refusal};
 
-/// Wishes of one leader.
+/// The ISR changes that one leader requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterPartition {
     /// The leader.
     pub broker: BrokerId,
-    /// Its incarnation.
+    /// The leader's broker epoch.
     pub epoch: BrokerEpoch,
-    /// One wish per partition.
     pub partitions: Vec<AlterPartitionEntry>,
 }
 
-/// A leader's wish for one in-sync set.
+/// A leader's proposed ISR for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterPartitionEntry {
-    /// Which partition.
     pub partition: PartitionId,
-    /// The leadership that it was made in.
+    /// The leader epoch that the proposal is based on.
     pub leader_epoch: LeaderEpoch,
-    /// The state that it was made on.
+    /// The partition epoch that the proposal is based on.
     pub partition_epoch: PartitionEpoch,
-    /// The in-sync set from now on.
+    /// The proposed ISR.
     pub isr: Vec<IsrMember>,
-    /// Whether the leader has recovered from an unclean election.
+    /// The leader's recovery state after an unclean election.
     pub recovery: LeaderRecovery,
 }
 
-/// A member of a proposed in-sync set.
+/// A member of a proposed ISR.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IsrMember {
-    /// Which broker.
     pub broker: BrokerId,
-    /// The incarnation that fetched; `None` skips the check.
+    /// The broker epoch that the follower fetched with; `None` skips the check.
     pub epoch: Option<BrokerEpoch>,
 }
 
-/// What became of a leader's wish.
+/// The result of one proposed ISR change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionOutcome {
-    /// Which partition.
     pub partition: PartitionId,
-    /// The state after the change, or why it stays as it was.
     pub result: Result<LeaderAndIsr, Refusal>,
 }
 
-/// A partition as its leader must know it (R3.53).
+/// The partition state that is returned to its leader (R3.53).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaderAndIsr {
-    /// Who leads.
     pub leader: Option<BrokerId>,
-    /// In which leadership.
     pub leader_epoch: LeaderEpoch,
-    /// Who is in sync.
     pub isr: Vec<BrokerId>,
-    /// Whether the leader is recovering.
     pub recovery: LeaderRecovery,
-    /// Which state this is.
     pub epoch: PartitionEpoch,
 }
 
-/// Elections that somebody asked for.
+/// A request for leader elections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ElectLeaders {
-    /// Which leader is to be found.
     pub kind: ElectionType,
-    /// For which partitions, by topic name and index; `None` is for all.
+    /// The partitions, by topic name and index; `None` means all partitions.
     pub partitions: Option<Vec<(String, i32)>>,
-    /// Zero or less is refused (R0.4).
+    /// A timeout of zero or less is rejected (R0.4).
     pub timeout_ms: i32,
 }
 
-/// Which leader an election is to find.
+/// The type of a requested leader election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ElectionType {
-    /// The preferred replica.
+    /// Elects the preferred replica.
     Preferred,
-    /// Any live replica, at the price of lost records, where there is no leader.
+    /// Elects any live replica of a leaderless partition, even if records are lost.
     Unclean,
 }
 
-/// What became of one election.
+/// The result of one election.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ElectionOutcome {
-    /// The topic, as given.
     pub topic: String,
-    /// The partition, as given.
     pub partition: i32,
-    /// Why there is no other leader.
     pub refusal: Option<Refusal>,
 }
 
-/// What is known of the logs of a partition at an unclean election.
+/// The known state of a partition's replicas in an unclean election.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UncleanElection {
     pub id: PartitionId,
-    /// Its name.
     pub name: PartitionName,
-    /// In their order.
+    /// The candidates, in replica order.
     pub replicas: Vec<Candidate>,
-    /// Who leads, or would; `None` where nobody can.
+    /// The elected or previewed leader; `None` if no replica can lead.
     pub chosen: Option<BrokerId>,
 }
 
-/// One replica at an unclean election.
+/// One replica in an unclean election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Candidate {
     pub broker: BrokerId,
-    /// Its broker is active, and its directory works.
+    /// The broker is active and the replica's directory is online.
     pub can_lead: bool,
-    /// It is in sync or eligible.
     pub is_in_isr_or_elr: bool,
-    /// Where its log ends; `None` where it has not said it.
+    /// `None` if the broker has not reported its log end.
     pub log_end: Option<LogEndPosition>,
-    /// What it knew to be committed.
     pub high_watermark: Option<i64>,
 }
 
 impl UncleanElection {
-    /// How many records are known to be committed beyond the chosen log; there may be more. `None` where that has not said its end.
+    /// Returns a lower bound on the committed records beyond the end of the chosen log, or `None` if the chosen replica
+    /// has not reported its log end.
     #[must_use]
     pub fn records_lost(&self) -> Option<i64> {
         let committed = self.replicas.iter().filter_map(|it| it.high_watermark).max()?;

@@ -1,7 +1,7 @@
-//! What the controller can be asked, and what it answers. Commands are imperative; entropy comes inside them.
+//! The commands that the controller accepts, and its replies. Commands have imperative names and carry any entropy that
+//! they need.
 //!
-//! Holds the shapes only, those of each subject in a file of its own: what is made of them stands in the subject's
-//! folder.
+//! This module has only the types, one file per subject. The logic is in each subject's folder.
 
 mod brokers;
 mod configs;
@@ -32,127 +32,116 @@ pub use topics::{
     DeleteTopicResult, DeleteTopics, NewPartitions, NewTopic, ReplicaAssignment, TopicRef,
 };
 
-/// Something to be decided.
+/// A command for the controller to decide.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
-    /// Make a broker process part of the cluster, fenced (R1.1).
+    /// Registers a broker process, initially fenced (R1.1).
     RegisterBroker(RegisterBroker),
-    /// Take note of a broker's life sign and of what it wants (R1.20).
+    /// Handles a heartbeat and the state change that it requests (R1.20).
     Heartbeat(Heartbeat),
-    /// Fence a broker that was silent for a session timeout (R1.30).
+    /// Fences a broker whose session timed out (R1.30).
     SessionExpired {
         broker: BrokerId,
-        /// Its incarnation when it was last heard.
+        /// The broker's epoch at its last contact.
         epoch: BrokerEpoch,
     },
-    /// Fence a broker whose session stream broke and did not come back in time.
+    /// Fences a broker whose session stream broke and did not reconnect in time.
     StreamBroken {
         broker: BrokerId,
-        /// Its incarnation when it was last heard.
+        /// The broker's epoch at its last contact.
         epoch: BrokerEpoch,
     },
-    /// Fence a broker that other brokers miss as well.
+    /// Fences a broker that witnesses also report as failed.
     WitnessedFailure {
         broker: BrokerId,
-        /// Its incarnation when it was last heard.
+        /// The broker's epoch at its last contact.
         epoch: BrokerEpoch,
     },
-    /// Fence a broker that took leave without being let go.
+    /// Fences a broker that closed its session without an approved shutdown.
     SessionClosed {
         broker: BrokerId,
-        /// Its incarnation when it took leave.
+        /// The broker's epoch when it closed the session.
         epoch: BrokerEpoch,
     },
-    /// Create topics (R2.1).
+    /// Creates topics (R2.1).
     CreateTopics(CreateTopics),
-    /// Delete topics (R2.40).
+    /// Deletes topics (R2.40).
     DeleteTopics(DeleteTopics),
-    /// Change in-sync sets as their leaders wish (R3.50).
+    /// Applies the ISR changes that a leader requests (R3.50).
     AlterPartition(AlterPartition),
-    /// Give a block of producer ids away (R4.70).
-    AllocateProducerIds {
-        broker: BrokerId,
-        /// To which incarnation.
-        epoch: BrokerEpoch,
-    },
-    /// Take note of where replicas lie (R3.81).
+    /// Allocates a block of producer IDs (R4.70).
+    AllocateProducerIds { broker: BrokerId, epoch: BrokerEpoch },
+    /// Records the log directories of replicas (R3.81).
     AssignDirectories(AssignDirectories),
-    /// Give leadership back to preferred replicas (R3.72).
+    /// Moves leadership back to preferred replicas (R3.72).
     ElectPreferredLeaders,
-    /// Give topics more partitions (R2.30).
+    /// Adds partitions to topics (R2.30).
     CreatePartitions(CreatePartitions),
-    /// Change configurations (R4.10).
+    /// Changes configurations (R4.10).
     AlterConfigs(AlterConfigs),
-    /// Elect leaders because somebody asked for it (R3.70).
+    /// Runs the leader elections that a client requested (R3.70).
     ElectLeaders(ElectLeaders),
-    /// Add rules (R4.51).
+    /// Creates ACLs (R4.51).
     CreateAcls(CreateAcls),
-    /// Remove rules (R4.52).
+    /// Deletes ACLs (R4.52).
     DeleteAcls(DeleteAcls),
-    /// Change quotas (R4.30).
+    /// Changes quotas (R4.30).
     AlterClientQuotas(AlterClientQuotas),
-    /// Change what users log in with (R4.40).
+    /// Changes SCRAM credentials (R4.40).
     AlterUserScramCredentials(AlterUserScramCredentials),
-    /// Give partitions other replicas, or cancel that (R3.60).
+    /// Starts or cancels partition reassignments (R3.60).
     AlterPartitionReassignments(AlterPartitionReassignments),
-    /// Forget a broker (R1.40).
+    /// Unregisters a broker (R1.40).
     UnregisterBroker(BrokerId),
-    /// Finalise feature levels (R4.80).
+    /// Finalises feature levels (R4.80).
     UpdateFeatures(UpdateFeatures),
-    /// Give partitions the leader with the best log, where an unclean election is allowed.
+    /// Elects the replica with the best log, for partitions that allow an unclean election.
     ElectUncleanLeaders(Vec<PartitionId>),
-    /// Say whom an unclean election would choose, and at which price.
+    /// Reports which replica an unclean election would choose, and how many records it would lose.
     PreviewElection(PartitionName),
 }
 
-/// What was decided, for whoever asked.
+/// The reply to a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reply {
-    /// The broker is registered.
     Registered {
-        /// Under this epoch.
         epoch: BrokerEpoch,
     },
-    /// The broker's standing.
     Heartbeat(HeartbeatReply),
-    /// One result per topic name, in the order in which names first came up.
+    /// One result per topic name, in order of first appearance.
     TopicsCreated(Vec<CreateTopicResult>),
     /// One result per topic.
     TopicsDeleted(Vec<DeleteTopicResult>),
     /// One result per partition, in the order of the request.
     PartitionsAltered(Vec<PartitionOutcome>),
-    /// A block of producer ids.
     ProducerIds {
-        /// The first.
         first: ProducerId,
         count: i32,
     },
-    /// One result per topic name, in the order in which names first came up.
+    /// One result per topic name, in order of first appearance.
     PartitionsCreated(Vec<CreatePartitionsOutcome>),
-    /// Why not, per resource, in the order of the request.
+    /// The error, if any, for each resource, in request order.
     ConfigsAltered(Vec<Option<Refusal>>),
-    /// One result per partition, in the order of the request; of an election for all only those that were elected or
-    /// could not be (R3.71).
+    /// One result per partition, in request order. An election for all partitions lists only those that were elected or
+    /// failed (R3.71).
     LeadersElected(Vec<ElectionOutcome>),
-    /// What was decided, and that he is to ask nothing more for a while: he has changed more than his quota allows (R2.52).
+    /// A reply with a throttle time, because the client exceeded its mutation quota (R2.52).
     Throttled {
-        /// For so long.
         throttle_ms: i32,
-        /// What was decided.
         reply: Box<Reply>,
     },
-    /// Why not, per rule, in the order of the request.
+    /// The error, if any, for each ACL, in request order.
     AclsCreated(Vec<Option<Refusal>>),
     /// One result per filter, in the order of the request.
     AclsDeleted(Vec<AclDeletion>),
-    /// One result per entity, in the order in which they first came up.
+    /// One result per entity, in order of first appearance.
     QuotasAltered(Vec<QuotaOutcome>),
-    /// One result per user, in the order in which they first came up.
+    /// One result per user, in order of first appearance.
     ScramCredentialsAltered(Vec<ScramOutcome>),
-    /// Why not, per partition, in the order of the request.
+    /// The error, if any, for each partition, in request order.
     Reassigned(Vec<Option<Refusal>>),
-    /// What an unclean election would do.
+    /// The outcome that an unclean election would have.
     ElectionPreviewed(UncleanElection),
-    /// Nothing to say.
+    /// Success, with no data.
     Done,
 }

@@ -1,24 +1,22 @@
-//! What can be asked about the replicas of partitions that exist.
+//! Commands that reassign the replicas of existing partitions.
 
 use ids::BrokerId;
 
-/// Other replicas for some partitions.
+/// A request to start or cancel reassignments.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterPartitionReassignments {
-    /// Each is judged by itself.
+    /// Each entry succeeds or fails independently.
     pub partitions: Vec<Reassignment>,
-    /// A target of another size is refused.
+    /// Rejects a target that would change the replication factor.
     pub keep_replication_factor: bool,
-    /// Zero or less is refused (R0.4).
+    /// A timeout of zero or less is rejected (R0.4).
     pub timeout_ms: i32,
 }
 
-/// Other replicas for one partition.
+/// The target replicas of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reassignment {
-    /// The topic, as given.
     pub topic: String,
-    /// The partition, as given.
     pub partition: i32,
     /// The preferred leader first; `None` cancels the reassignment in progress.
     pub target: Option<Vec<BrokerId>>,

@@ -1,106 +1,95 @@
-//! What can be asked about rules, quotas and credentials.
+//! Commands that change ACLs, quotas and credentials.
 
 use metadata::security::{Acl, AclFilter, Rate, ScramCredential};
 
 use crate::refusal::Refusal;
 
-/// Rules to be added, each for itself, all in one batch (R4.51).
+/// A request to create ACLs. Each succeeds or fails independently, and all go into one batch (R4.51).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateAcls {
-    /// As they were given.
     pub acls: Vec<RawAcl>,
 }
 
-/// A rule as somebody gave it: with Kafka's numbers, which may mean nothing.
+/// An unvalidated ACL with Kafka's numeric codes, which may be unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RawAcl {
-    /// What kind of resource.
     pub resource_type: i8,
-    /// How it is named.
     pub pattern_type: i8,
-    /// Its name.
     pub name: String,
-    /// Whom it is about.
     pub principal: String,
-    /// From where.
     pub host: String,
     pub operation: i8,
-    /// Whether he may.
     pub permission: i8,
 }
 
-/// Rules to be removed, all of them or none (R4.52).
+/// A request to delete ACLs, all or none (R4.52).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteAcls {
-    /// Which; `None` where a number of the filter means nothing.
+    /// An entry is `None` if the filter has an unknown code.
     pub filters: Vec<Option<AclFilter>>,
 }
 
-/// The rules that one filter found, or why it found none.
+/// The ACLs that one filter matched, or its error.
 pub type AclDeletion = Result<Vec<Acl>, Refusal>;
 
-/// Quotas to be changed, each entity for itself, all in one batch (R4.32).
+/// A request to change quotas. Each entity succeeds or fails independently, and all go into one batch (R4.32).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterClientQuotas {
-    /// What is to change.
     pub entries: Vec<QuotaAlteration>,
-    /// Check everything, write nothing.
+    /// Validate the request without applying it.
     pub validate_only: bool,
 }
 
-/// Whom a quota is for, as somebody gave it: kinds of names, each with a name or for whoever has none.
+/// An unvalidated quota entity: pairs of entity type and name. A name of `None` is the default entity.
 pub type RawQuotaEntity = Vec<(String, Option<String>)>;
 
-/// What is to change about the quotas of one entity.
+/// The quota changes for one entity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "ClientQuotaAlteration")]
 pub struct QuotaAlteration {
-    /// Whose quotas.
     pub entity: RawQuotaEntity,
-    /// What becomes of each key.
+    /// The operation for each quota key.
     pub ops: Vec<(String, QuotaOp)>,
 }
 
-/// What becomes of a limit.
+/// An operation on one quota.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum QuotaOp {
-    /// There is none any more.
     Remove,
-    /// It is this.
     Set(Rate),
-    /// This was given, which limits nothing.
+    /// The request had this value, which is not a valid quota.
     Invalid(String),
 }
 
-/// What became of the quotas of one entity.
+/// The result of the quota changes for one entity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuotaOutcome {
-    /// Whose; a kind that was given twice has its last name.
+    /// If the request had an entity type twice, this has its last name.
     pub entity: RawQuotaEntity,
     pub refusal: Option<Refusal>,
 }
 
-/// Credentials to be changed, those of each user for themselves, all in one batch (R4.40).
+/// A request to change SCRAM credentials. Each user succeeds or fails independently, and all go into one batch (R4.40).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterUserScramCredentials {
-    /// Users, and Kafka's numbers of mechanisms.
+    /// Pairs of user name and Kafka mechanism code.
     pub deletions: Vec<(String, i8)>,
-    /// New credentials, and such that replace others.
+    /// Credentials to create or replace.
     pub upsertions: Vec<ScramUpsertion>,
 }
 
-/// A new credential.
+/// A credential to create or replace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "UserScramCredentialUpsertion")]
 pub struct ScramUpsertion {
     pub user: String,
-    /// Kafka's number.
+    /// Kafka's mechanism code.
     pub mechanism: i8,
-    /// Made from his password before it came here.
+    /// Already derived from the password.
     pub credential: ScramCredential,
 }
 
-/// What became of the credentials of one user.
+/// The result of the credential change for one user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScramOutcome {
     pub user: String,

@@ -1,128 +1,114 @@
-//! What can be asked about topics, and what became of each.
+//! Commands that create, delete and grow topics, and their results.
 
 use ids::{BrokerId, TopicId};
 
 use crate::refusal::Refusal;
 
-/// Topics to be created: each for itself, all in one batch.
+/// A request to create topics. Each succeeds or fails independently, and all go into one batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateTopics {
-    /// The topics.
     pub topics: Vec<NewTopic>,
-    /// Check everything, write nothing (R2.9).
+    /// Validate the request without applying it (R2.9).
     pub validate_only: bool,
-    /// Zero or less is refused (R0.4).
+    /// A timeout of zero or less is rejected (R0.4).
     pub timeout_ms: i32,
-    /// What is beyond the quota is refused, instead of carried out and paid for later (R2.51).
+    /// Reject changes beyond the mutation quota, instead of applying them and throttling afterwards (R2.51).
     pub strict_quota: bool,
-    /// Random bits, from which topic ids and placements are drawn.
+    /// The seed for topic IDs and replica placement.
     pub entropy: u128,
 }
 
-/// One topic to be created.
+/// One topic to create.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewTopic {
-    /// Its name, as given.
     pub name: String,
-    /// How many partitions; `None` is `num.partitions`.
+    /// `None` means `num.partitions`.
     pub partitions: Option<i32>,
-    /// How many replicas; `None` is `default.replication.factor`.
+    /// `None` means `default.replication.factor`.
     pub replication_factor: Option<i32>,
-    /// Replicas by hand; goes with neither of the two above.
+    /// A manual assignment. It cannot be combined with `partitions` or `replication_factor`.
     pub assignments: Vec<ReplicaAssignment>,
-    /// Configuration as given; a key given twice has its last value.
+    /// Unvalidated overrides. If a key appears twice, the last value wins.
     pub configs: Vec<(String, Option<String>)>,
 }
 
-/// The replicas of one partition, by hand.
+/// The manual replica assignment of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaAssignment {
-    /// Which partition, as given.
     pub partition: i32,
-    /// Its replicas, preferred leader first.
+    /// The preferred leader comes first.
     pub replicas: Vec<BrokerId>,
 }
 
-/// What became of one topic to be created.
+/// The result for one topic of a create request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateTopicResult {
-    /// The name, as given.
     pub name: String,
-    /// What was made, or why not.
     pub result: Result<CreatedTopic, Refusal>,
 }
 
 /// A topic that was created, or with `validate_only` would have been.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CreatedTopic {
-    /// Its identity.
     pub topic: TopicId,
-    /// How many partitions.
     pub partitions: i32,
-    /// How many replicas of each.
     pub replication_factor: i32,
 }
 
-/// Topics to be deleted.
+/// A request to delete topics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteTopics {
-    /// The topics.
     pub topics: Vec<TopicRef>,
-    /// Zero or less is refused (R0.4).
+    /// A timeout of zero or less is rejected (R0.4).
     pub timeout_ms: i32,
-    /// What is beyond the quota is refused, instead of carried out and paid for later (R2.51).
+    /// Reject changes beyond the mutation quota, instead of applying them and throttling afterwards (R2.51).
     pub strict_quota: bool,
 }
 
 /// A topic by name or by id.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TopicRef {
-    /// By name.
     Name(String),
-    /// By id.
     Id(TopicId),
 }
 
-/// What became of one topic to be deleted.
+/// The result for one topic of a delete request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteTopicResult {
-    /// Its name, if it was given or found.
+    /// The name, if the request had it or the topic was found.
     pub name: Option<String>,
-    /// Its id, if it was given or found.
+    /// The ID, if the request had it or the topic was found.
     pub topic: Option<TopicId>,
     pub refusal: Option<Refusal>,
 }
 
-/// More partitions for topics: each for itself, all in one batch.
+/// A request to add partitions. Each topic succeeds or fails independently, and all go into one batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreatePartitions {
-    /// The topics.
     pub topics: Vec<NewPartitions>,
-    /// Check everything, write nothing.
+    /// Validate the request without applying it.
     pub validate_only: bool,
-    /// Zero or less is refused (R0.4).
+    /// A timeout of zero or less is rejected (R0.4).
     pub timeout_ms: i32,
-    /// What is beyond the quota is refused, instead of carried out and paid for later (R2.51).
+    /// Reject changes beyond the mutation quota, instead of applying them and throttling afterwards (R2.51).
     pub strict_quota: bool,
-    /// Random bits, from which placements are drawn.
+    /// The seed for replica placement.
     pub entropy: u128,
 }
 
-/// One topic that is to have more partitions.
+/// The new partition count of one topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewPartitions {
-    /// Its name, as given.
     pub name: String,
-    /// How many it is to have, those that it has included.
+    /// The total count, including existing partitions.
     pub count: i32,
-    /// The replicas of each new partition, by hand; an empty list is by hand as well (R2.30).
+    /// A manual assignment for each new partition. An empty list also counts as manual (R2.30).
     pub assignments: Option<Vec<Vec<BrokerId>>>,
 }
 
-/// What became of one topic that was to have more partitions.
+/// The result for one topic of a request to add partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreatePartitionsOutcome {
-    /// The name, as given.
     pub name: String,
     pub refusal: Option<Refusal>,
 }

@@ -1,5 +1,5 @@
-//! Configurations, as operators wish them (R4.10–R4.17), and what follows from a change at once: eligible replicas that
-//! are not trusted under another minimum (R3.34–R3.36), and elections that have become allowed.
+//! Applies configuration changes (R4.10–R4.17) and their immediate effects: clearing the ELR when `min.insync.replicas`
+//! changes (R3.34–R3.36), and running elections that have become allowed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::features::gate;
 use crate::leaders::broker_changes;
 use crate::refusal::Refusal;
 
-/// Longest value, in bytes (R4.13).
+/// The maximum length of a value, in bytes (R4.13).
 const VALUE_BYTES_MAX: usize = 32_767;
 
 type Overrides = BTreeMap<String, String>;
@@ -29,7 +29,7 @@ type Overrides = BTreeMap<String, String>;
 /// Changes configurations.
 ///
 /// # Errors
-/// When what is asked together is more than one request may write. Refusals of single resources are in the reply.
+/// The request as a whole exceeds what one request may write. Errors for single resources are in the reply.
 pub fn alter(context: &DecisionContext<'_>, command: &AlterConfigs) -> Result<Decision, Refusal> {
     let duplicates = duplicate_resources(&command.resources);
     let mut records = Vec::new();
@@ -65,7 +65,7 @@ fn duplicate_resources(resources: &[ConfigAlteration]) -> BTreeSet<&ConfigResour
     all.filter(|resource| !seen.insert(*resource)).collect()
 }
 
-/// Whether it may be, the checks in the order of R4.14, then what differs.
+/// Authorizes the change, validates it in the order of R4.14, and returns records for the keys that differ.
 fn alter_one(context: &DecisionContext<'_>, alteration: &ConfigAlteration) -> Result<Vec<Record>, Refusal> {
     let resource = &alteration.resource;
     authorize(context, resource)?;
@@ -100,7 +100,7 @@ fn alter_one(context: &DecisionContext<'_>, alteration: &ConfigAlteration) -> Re
     Ok(records)
 }
 
-/// R4.1.
+/// Checks that the requester may alter the resource's configuration (R4.1).
 fn authorize(context: &DecisionContext<'_>, resource: &ConfigResource) -> Result<(), Refusal> {
     let operation = Operation::AlterConfigs;
     match resource {
@@ -118,7 +118,7 @@ fn authorize(context: &DecisionContext<'_>, resource: &ConfigResource) -> Result
     }
 }
 
-/// The overrides that the wish leads to.
+/// Returns the overrides after the change.
 fn apply_change(
     resource: &ConfigResource,
     before: &Overrides,
@@ -139,7 +139,7 @@ fn apply_change(
             }
             ConfigOperation::Append(items) => {
                 let mut list = current_list(resource, before, key)?;
-                // A set: the text may have ten thousand items, and a request a thousand of such texts.
+                // Use a set: a value may have ten thousand items, and a request a thousand such values.
                 let mut current: BTreeSet<String> = list.iter().cloned().collect();
                 list.extend(
                     split_list(items)
@@ -159,7 +159,7 @@ fn apply_change(
     Ok(after)
 }
 
-/// The list that a key has for this resource, else its default. Only lists of topics and brokers can be added to.
+/// Returns the resource's list for a key, or the default list. Only topic and broker lists can be appended to.
 fn current_list(resource: &ConfigResource, before: &Overrides, key: &str) -> Result<Vec<String>, Refusal> {
     let scope = match resource {
         ConfigResource::Topic(_) => Some(Scope::Topic),
@@ -187,7 +187,8 @@ fn split_list(items: &str) -> Vec<String> {
     items.split(',').map(|item| item.trim().to_owned()).collect()
 }
 
-/// R3.36: with eligible replicas one minimum holds for all brokers, and it is always written down.
+/// Enforces R3.36: with ELR enabled, all brokers share one `min.insync.replicas`, which is always stored in the
+/// metadata.
 fn validate_min_isr_change(
     image: &Image,
     resource: &ConfigResource,
@@ -214,7 +215,7 @@ fn validate_min_isr_change(
     )))
 }
 
-/// R4.16.
+/// Checks that the feature levels allow a change to the cordoned directories (R4.16).
 fn validate_cordon_change(
     image: &Image,
     resource: &ConfigResource,
@@ -253,7 +254,7 @@ fn validate_configs(
                 .map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))
         }
         ConfigResource::Broker(_) | ConfigResource::ClusterDefault => {
-            // What is there already was valid when it came; only what is given now is looked at.
+            // Existing overrides were valid when they were set, so validate only the keys in this request.
             let given: Vec<&String> = match change {
                 ConfigChange::Replace(pairs) => pairs.iter().map(|(key, _)| key).collect(),
                 ConfigChange::Incremental(operations) => operations.iter().map(|(key, _)| key).collect(),
@@ -273,7 +274,7 @@ fn validate_configs(
     }
 }
 
-/// R4.1.
+/// Checks that the topic or broker exists (R4.1).
 fn check_resource_exists(context: &DecisionContext<'_>, resource: &ConfigResource) -> Result<(), Refusal> {
     match resource {
         ConfigResource::Topic(name) if context.image.topic_by_name(name).is_none() => {
@@ -289,7 +290,8 @@ fn check_resource_exists(context: &DecisionContext<'_>, resource: &ConfigResourc
     }
 }
 
-/// R3.34: what was eligible under one minimum need not hold everything that is committed under another.
+/// Returns a record that clears the ELR. A replica that was eligible under one `min.insync.replicas` may lack records
+/// committed under another (R3.34).
 fn clear_elr_record(image: &Image, resource: &ConfigResource) -> Option<Record> {
     if !is_elr_enabled(image) {
         return None;
@@ -302,7 +304,7 @@ fn clear_elr_record(image: &Image, resource: &ConfigResource) -> Option<Record> 
     Some(Record::EligibleReplicasCleared { topic })
 }
 
-/// Partitions without a leader for which an election has become allowed, be it an unclean one.
+/// Returns elections, possibly unclean, for leaderless partitions that the new configuration allows.
 fn election_records(context: &DecisionContext<'_>, records: &[Record]) -> Vec<Record> {
     let allows = |record: &Record| matches!(record, Record::ConfigChanged { key, .. } if key == UNCLEAN_LEADER_ELECTION_ENABLE);
     if !records.iter().any(allows) {

@@ -1,5 +1,5 @@
-//! Configurations of topics and brokers, as operators change them (R4.10–R4.17), and what follows from that at once.
+//! Dynamic topic and broker configuration (R4.10–R4.17), and the immediate effects of a change.
 //!
-//! What a key means for elections is said in [`crate::rules`]; which keys there are, in the `metadata` package.
+//! [`crate::election_config`] interprets the keys that affect elections. The `metadata` crate defines all keys.
 
 pub mod alter_configs;

@@ -1,4 +1,4 @@
-//! What the log says: entries applied, proposals that came to be or to nothing, answers that are certain now.
+//! Handles events from the log: applied entries, committed or rejected proposals, and the replies that they release.
 
 use std::sync::Arc;
 
@@ -78,9 +78,8 @@ impl Driver {
         })
     }
 
-    /// Finds the proposal that this entry is. One that is not the oldest without an outcome, one that was skipped, and
-    /// a batch that this node did not propose in its own term all say the same: `decided` is not what the log will
-    /// agree on.
+    /// Matches an applied entry to its proposal. `decided` has diverged from the log if the proposal is not the oldest
+    /// pending one, if it was skipped, or if this node did not propose a batch of its own term.
     fn resolve_proposal(
         &mut self,
         term: Term,
@@ -89,7 +88,7 @@ impl Driver {
         effects: &mut Vec<Effect>,
     ) {
         if !self.role.is_leader_in(term) {
-            // Nothing is on its way here that `decided` would have to remember.
+            // With no proposal in flight, `decided` can follow `committed`.
             if self.pending.is_empty() {
                 self.decided = self.committed.as_ref().clone();
             }
@@ -128,7 +127,7 @@ impl Driver {
         }
     }
 
-    /// The quorum did not take a proposal. Those after it were decided on it and will be skipped.
+    /// Handles a proposal that the quorum rejected. Later proposals depend on it and will be skipped.
     pub(super) fn on_proposal_rejected(
         &mut self,
         term: Term,
@@ -136,7 +135,7 @@ impl Driver {
         effects: &mut Vec<Effect>,
     ) {
         if !self.role.is_leader_in(term) {
-            // Nothing is on its way here that `decided` would have to remember.
+            // With no proposal in flight, `decided` can follow `committed`.
             if self.pending.is_empty() {
                 self.decided = self.committed.as_ref().clone();
             }
@@ -165,7 +164,7 @@ impl Driver {
         self.fail_deferred_past(base_offset, effects);
     }
 
-    /// What these have read includes a batch that never came to be.
+    /// Fails the deferred replies that depend on a batch that was never committed.
     fn fail_deferred_past(&mut self, base_offset: MetadataOffset, effects: &mut Vec<Effect>) {
         let first_invalid = self
             .deferred_replies
@@ -179,7 +178,8 @@ impl Driver {
         }
     }
 
-    /// Both images say the same once nothing is on its way: they become one, so that what changed is held once.
+    /// Makes `decided` share `committed` once no proposal is in flight and both are equal, so that changes are held in
+    /// memory only once.
     fn share_committed_image(&mut self) {
         if self.pending.is_empty() && self.role.stage() == Some(Stage::Active) {
             assert!(
@@ -210,7 +210,7 @@ impl Driver {
         image: Image,
         effects: &mut Vec<Effect>,
     ) {
-        // A leader is never sent a snapshot: it holds everything that was ever agreed on.
+        // A leader never receives a snapshot, because it has every committed entry.
         self.on_leadership_lost(effects);
         self.quarantine = None;
         self.retry_cache.clear();

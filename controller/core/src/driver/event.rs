@@ -1,4 +1,4 @@
-//! What the driver is told, and what it wants done. The shell carries bytes and clocks; the rules are the driver's.
+//! The driver's input events and output effects. The shell provides I/O and clocks; the driver has the logic.
 
 use std::sync::Arc;
 
@@ -15,138 +15,117 @@ use crate::liveness::{ExpiredSession, StreamEnd, StreamId};
 use crate::refusal::Refusal;
 use crate::requester::Requester;
 
-/// Names a command between the shell and the driver, so that its reply finds the way back.
+/// Identifies a command between the shell and the driver, so that its reply can be routed back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CommandId(pub u64);
 
-/// How far the replicated log got: only compared, never shown.
+/// A position in the replicated log. It is only compared, never shown to users.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogPosition(pub u64);
 
-/// Something that happened.
+/// An input to the driver.
 #[derive(Clone, Debug)]
 #[allow(
     clippy::large_enum_variant,
     reason = "the large variant is the most frequent, and events are not stored"
 )]
 pub enum Event {
-    /// This node leads `term`. Its log reached up to `log_end` when it took the leadership, the blank entry of the
-    /// term included if it was there already.
-    BecameLeader {
-        /// The term.
-        term: Term,
-        /// The last position in the log then.
-        log_end: LogPosition,
-    },
-    /// A quorum acknowledged this leader of `term` at a moment of this node's clock. A sole voter reports itself.
+    /// This node became the leader of `term`. Its log then ended at `log_end`, including the term's blank entry if that
+    /// was already appended.
+    BecameLeader { term: Term, log_end: LogPosition },
+    /// A majority acknowledged this node as the leader of `term`, at a time on this node's clock. A sole voter
+    /// acknowledges itself.
     QuorumAcknowledged {
-        /// The term.
         term: Term,
-        /// When the acknowledged message was sent, at the latest.
+        /// The latest time at which the acknowledged message can have been sent.
         at: Moment,
     },
-    /// This node leads no more. Also sent when another term begins.
+    /// This node is no longer the leader. Also sent when a new term begins.
     LeadershipLost,
-    /// An entry of the log was committed. Every entry is told, in order, on every node.
+    /// A log entry was committed. Every node gets every entry, in order.
     Applied {
-        /// Its position.
         position: LogPosition,
-        /// Its term.
         term: Term,
-        /// What it carries.
         entry: Entry,
     },
-    /// A snapshot took the place of everything below `position`.
+    /// A snapshot replaced the log up to `position`.
     SnapshotInstalled {
-        /// The last position that it contains.
+        /// The last position that the snapshot covers.
         position: LogPosition,
-        /// The image in it.
         image: Box<Image>,
     },
-    /// The quorum did not take a proposal, and never will.
+    /// The quorum rejected a proposal, and will never commit it.
     ProposalRejected {
-        /// The term it was bound to.
+        /// The term that the proposal was bound to.
         term: Term,
-        /// Where its batch begins.
         base_offset: MetadataOffset,
     },
-    /// Somebody asks.
+    /// A command arrived.
     Command {
-        /// For the reply.
         id: CommandId,
-        /// When it reached this process, stamped before any queue (R1.20).
+        /// The time at which the command reached this process, taken before any queue (R1.20).
         arrived: Moment,
-        /// The session stream it came on, for registrations and heartbeats.
+        /// The session stream that carried a registration or heartbeat.
         stream: Option<StreamId>,
-        /// Who asks. The wall time is set by the driver.
+        /// The origin of the command. The driver sets the wall time.
         provenance: Provenance,
-        /// For whom a broker asks; `None` where a node asks for itself.
+        /// The client for which a broker forwards the command; `None` if a node sends it on its own behalf.
         requester: Option<Requester>,
-        /// What is asked.
         command: Box<Command>,
     },
     /// A broker's session stream ended.
     StreamClosed { stream: StreamId, end: StreamEnd },
-    /// Time passed. Due every [`TICK_INTERVAL_MS`] after everything else that was waiting.
+    /// A timer tick. Due every [`TICK_INTERVAL_MS`], after all events that were already waiting.
     Tick,
 }
 
-/// How often the driver wants [`Event::Tick`], in milliseconds.
+/// The interval of [`Event::Tick`], in milliseconds.
 pub const TICK_INTERVAL_MS: u64 = 50;
 
-/// What an entry of the log carries.
+/// The payload of a log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Entry {
-    /// Nothing of ours: a blank or a membership change.
+    /// No metadata: a blank entry or a membership change.
     Blank,
     /// An encoded batch.
     Batch(Bytes),
 }
 
-/// Something to be done, in the order given.
+/// An action for the shell. Effects must be applied in order.
 #[derive(Clone, Debug)]
 pub enum Effect {
-    /// Append this batch to the log, only as leader of `term`. Whatever becomes of it must come back exactly once: as
-    /// [`Event::Applied`], or as [`Event::ProposalRejected`] when it certainly never will, or with [`Event::LeadershipLost`].
+    /// Appends the batch to the log, but only as the leader of `term`. The shell must report the outcome exactly once:
+    /// as [`Event::Applied`], as [`Event::ProposalRejected`] if the batch can never commit, or through
+    /// [`Event::LeadershipLost`].
     Propose {
-        /// The term to be bound to.
         term: Term,
-        /// Where the batch begins.
         base_offset: MetadataOffset,
         /// The encoded batch, for [`Entry::Batch`].
         batch: Bytes,
     },
-    /// Answer a command.
+    /// Replies to a command.
     Reply {
         id: CommandId,
         result: Result<Reply, Refusal>,
-        /// An image whose `next_offset` is at least this shows the result.
+        /// The result is visible in any image whose `next_offset` is at least this offset.
         visible_at: MetadataOffset,
     },
-    /// The committed state moved: hand it to whoever follows. Comes for every applied entry.
+    /// Publishes the committed state to followers. Emitted for every applied entry.
     Publish(Publication),
-    /// This node is the active controller from now on.
-    Activated {
-        /// The term.
-        term: Term,
-    },
-    /// This node is not active any more: end session streams with the word where to go.
+    /// This node became the active controller.
+    Activated { term: Term },
+    /// This node is no longer active. The shell closes the session streams and redirects the brokers.
     Deactivated {
-        /// The term that it was active in.
+        /// The term in which the node was active.
         term: Term,
     },
-    /// A broker was fenced because it is not heard any more; for the log.
+    /// An unresponsive broker was fenced. The shell logs it.
     BrokerFenced(ExpiredSession),
-    /// An unclean election was committed: count and log what it gave up.
+    /// An unclean election was committed. The shell counts and logs the lost records.
     UncleanElectionCommitted(UncleanElection),
-    /// A decision failed and its command was refused: count it and log it, it is a defect.
-    DecisionFailed {
-        /// What was asked.
-        command: Box<Command>,
-        /// What went wrong.
-        message: String,
-    },
-    /// The log cannot be replayed further: serve reads at the last good offset and call for help.
+    /// A decision failed and its command was rejected. This is a bug, which the shell counts and logs.
+    DecisionFailed { command: Box<Command>, message: String },
+    /// The log cannot be replayed any further. The shell serves reads at the last good offset and alerts the operator.
     Quarantined(Quarantine),
 }
 
@@ -155,32 +134,30 @@ pub enum Effect {
 pub struct Publication {
     /// The last position applied.
     pub position: LogPosition,
-    /// The image there.
     pub image: Arc<Image>,
-    /// What the entry brought, if it brought anything.
+    /// The entry's batch, if it has one.
     pub batch: Option<PublishedBatch>,
 }
 
 /// A batch that was committed.
 #[derive(Clone, Debug)]
 pub struct PublishedBatch {
-    /// Its bytes, as in the log.
+    /// The encoded batch, as stored in the log.
     pub bytes: Bytes,
-    /// What they say.
     pub batch: Arc<MetadataBatch>,
-    /// Applied or, on every node alike, skipped.
+    /// Applied or skipped. The outcome is the same on every node.
     pub outcome: ReplayOutcome,
-    /// What it changed; empty when it was skipped.
+    /// The changes that the batch made; empty if it was skipped.
     pub delta: Arc<Delta>,
 }
 
-/// Why a node cannot replay further.
+/// The reason why a node cannot replay the log any further.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Quarantine {
     /// A record contradicts the state.
     #[error(transparent)]
     Replay(#[from] ReplayError),
-    /// The bytes are damaged, or of a newer release.
+    /// The batch is corrupt, or was written by a newer release.
     #[error("cannot decode the batch at position {position:?}: {error}")]
     Decode {
         position: LogPosition,

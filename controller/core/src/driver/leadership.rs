@@ -1,5 +1,4 @@
-//! What the driver does when a leadership comes, becomes good for decisions, or goes. When it is good is said in
-//! [`super::role`].
+//! Handles gaining, activating and losing leadership. [`super::role`] defines when a leader is active.
 
 use ids::{Moment, Term};
 
@@ -26,7 +25,8 @@ impl Driver {
         self.role = Role::new_leader(term, log_end, self.applied_term == Some(term), now);
     }
 
-    /// Leads no more: what was proposed may still come to be, so whoever waits must ask elsewhere (R0.6).
+    /// Becomes a follower. Pending proposals may still commit, so waiting callers must retry on another controller
+    /// (R0.6).
     pub(super) fn on_leadership_lost(&mut self, effects: &mut Vec<Effect>) {
         self.step_down(effects);
         self.pending.clear();
@@ -34,7 +34,7 @@ impl Driver {
         self.role = Role::Follower;
     }
 
-    /// Sessions end and nothing is answered any more; proposals still await their outcome.
+    /// Drops all sessions and fails all waiting commands. Proposals stay pending until their outcome is known.
     fn step_down(&mut self, effects: &mut Vec<Effect>) {
         let replies = self
             .pending
@@ -54,7 +54,8 @@ impl Driver {
         }
     }
 
-    /// A lease that is lapsed for longer than an election takes: another controller may be active by now.
+    /// Steps down if the lease has been expired for longer than an election takes, because another controller may be
+    /// active by now.
     pub(super) fn demote_if_lease_expired(&mut self, now: Moment, effects: &mut Vec<Effect>) {
         let timeout = self.settings.quorum_lease + self.settings.demotion_timeout;
         if self.role.has_lost_quorum(now, timeout) {
@@ -63,7 +64,7 @@ impl Driver {
         }
     }
 
-    /// Becomes active when everything is there that it takes.
+    /// Becomes the active controller if all preconditions are met.
     pub(super) fn maybe_activate(&mut self, now: Now, effects: &mut Vec<Effect>) {
         if !self.pending.is_empty() {
             return;
@@ -81,7 +82,7 @@ impl Driver {
         effects.push(Effect::Activated { term });
     }
 
-    /// Once every proposal has its outcome, the committed state is the only one, and decisions go on from there.
+    /// Resumes deciding from the committed image once every proposal has an outcome.
     pub(super) fn maybe_finish_draining(&mut self, now: Moment) {
         if !self.pending.is_empty() || self.role.stage() != Some(Stage::Draining) {
             return;

@@ -1,15 +1,16 @@
-//! The machine around the decisions: who is active, what is proposed, when an answer is certain.
+//! The state machine around the decisions: it tracks whether this node is active, proposes batches, and replies once
+//! results are committed.
 //!
 //! ```text
 //!  commands ──► decide on `decided` ──► Propose ──► the log ──► Applied ──► `committed` ──► Publish
 //!                     ▲     │ records replayed at once             │
-//!                     │     └─ reply parked ◄── its batch applied ─┘
-//!                     └── := committed, whenever a proposal came to nothing
+//!                     │     └─ reply held ◄──── its batch applied ─┘
+//!                     └── := committed, whenever a proposal fails
 //! ```
 //!
-//! Two images share structure: `decided` holds everything proposed, `committed` what the log has agreed on. A batch is
-//! never proposed twice; only a command may be decided again, by whoever asked. Must not touch a clock, a socket or
-//! the quorum: it is told events and returns effects.
+//! Two images share structure: `decided` includes every proposal, and `committed` only what the log has committed. A
+//! batch is never proposed twice; only the caller can have a command decided again, by retrying. Must not touch a
+//! clock, a socket or the quorum: the driver receives events and returns effects.
 
 mod commit;
 pub mod event;
@@ -44,55 +45,52 @@ use pending_elections::PendingElections;
 use retries::RetryCache;
 use role::{Role, Stage};
 
-/// Commands that wait while nothing can be decided; more are turned away.
+/// The maximum number of commands that wait while the driver cannot decide. Further commands are rejected.
 const QUEUED_MAX: usize = 4096;
 
-/// Proposals without an outcome; while there are so many, commands wait.
+/// The maximum number of proposals in flight. At the limit, commands wait.
 const PENDING_MAX: usize = 1024;
 
-/// A tick this much later than due means that the driver did not run, and could not hear anybody.
+/// A tick that is this late means that the driver was paused and could not receive heartbeats.
 const LAG_MIN: Duration = Duration::from_millis(100);
 
-/// A proposal that waits longer keeps heartbeats from being answered, and so brokers from sending the next.
+/// A commit slower than this delays heartbeat replies, which keeps brokers from sending their next heartbeat.
 const COMMIT_LATENCY_THRESHOLD: Duration = Duration::from_millis(250);
 
-/// The rules of one controller, leading or not. Feed it with [`Driver::step`].
+/// The state machine of one controller, leader or follower. [`Driver::step`] feeds it events.
 #[derive(Debug)]
 #[doc(alias = "QuorumController")]
 pub struct Driver {
     settings: Settings,
     role: Role,
-    /// What the log has agreed on.
     committed: Arc<Image>,
     /// The last log position in `committed`.
     position: LogPosition,
-    /// Term of the last entry applied. The blank of a term may be applied before the leadership is told.
+    /// The term of the last applied entry. A term's blank entry may be applied before the leadership event arrives.
     applied_term: Option<Term>,
-    /// `committed` and everything proposed on top; equal to it on a follower.
+    /// `committed` plus all pending proposals. Equal to `committed` on a follower.
     decided: Image,
     liveness: BrokerLiveness,
-    /// What clients owe for what they have changed.
     mutation_accounts: MutationAccounts,
-    /// Proposals without an outcome, in the order they were made.
+    /// Proposals in flight, oldest first.
     pending: VecDeque<Proposal>,
-    /// Answers without records of their own, that wait for what they have read to be committed.
+    /// Replies without records of their own, held until the state that they read is committed.
     deferred_replies: VecDeque<DeferredReply>,
-    /// Commands that wait until something can be decided again.
+    /// Commands that wait until the driver can decide again.
     queued: VecDeque<CommandRequest>,
-    /// Requests that may come again.
     retry_cache: RetryCache,
     pending_elections: PendingElections,
-    /// Commands that wait for an inquiry.
+    /// Commands that wait for brokers to report their log ends.
     awaiting_log_reports: Vec<CommandRequest>,
     last_proposal: Moment,
-    /// When leadership went back to preferred replicas last, or the wait for that began.
+    /// The time of the last preferred leader election, or of activation.
     last_preferred_election: Moment,
     last_tick: Option<Moment>,
-    /// Set once the log could not be replayed; nothing is applied or decided any more.
+    /// Set when the log cannot be replayed. Nothing is applied or decided after that.
     quarantine: Option<String>,
 }
 
-/// A batch on its way into the log.
+/// A proposed batch that has no outcome yet.
 #[derive(Debug)]
 struct Proposal {
     proposed_at: Moment,
@@ -100,22 +98,22 @@ struct Proposal {
     end: MetadataOffset,
     bytes: Bytes,
     reply: Option<(CommandId, Reply)>,
-    /// The request that it carries out.
+    /// The request that produced the batch.
     request: Option<InFlightRequest>,
-    /// Told when it is committed.
+    /// Reported when the batch commits.
     unclean_elections: Vec<UncleanElection>,
 }
 
-/// A request whose batch is on its way.
+/// A request whose batch is in flight.
 #[derive(Clone, Debug)]
 struct InFlightRequest {
     request_id: String,
-    /// On which it was decided.
+    /// The image that the request was decided on.
     before: Image,
     partitions_changed: u32,
 }
 
-/// An answer that waits for `until` to be committed.
+/// A reply that is held until the log is committed up to `until`.
 #[derive(Debug)]
 struct DeferredReply {
     until: MetadataOffset,
@@ -123,7 +121,7 @@ struct DeferredReply {
     result: Result<Reply, Refusal>,
 }
 
-/// A command with everything that came with it.
+/// A command with its origin and arrival time.
 #[derive(Debug)]
 struct CommandRequest {
     id: CommandId,
@@ -135,7 +133,7 @@ struct CommandRequest {
 }
 
 impl Driver {
-    /// A driver over the image that the node restored, up to a position of its log.
+    /// Creates a driver from the image that the node restored up to `position`.
     #[must_use]
     pub fn new(settings: Settings, image: Image, position: LogPosition) -> Self {
         Self {
@@ -160,7 +158,7 @@ impl Driver {
         }
     }
 
-    /// Takes note of one event and returns what is to be done about it, in order.
+    /// Handles one event and returns the effects to apply, in order.
     #[must_use]
     pub fn step(&mut self, now: Now, event: Event) -> Vec<Effect> {
         let mut effects = Vec::new();
@@ -207,32 +205,32 @@ impl Driver {
         effects
     }
 
-    /// The committed image.
+    /// Returns the committed image.
     #[must_use]
     pub fn committed(&self) -> &Arc<Image> {
         &self.committed
     }
 
-    /// The term in which this node is the active controller, if it is.
+    /// Returns the term in which this node is the active controller, if it is active.
     #[must_use]
     pub fn active_term(&self) -> Option<Term> {
         self.role.active_term()
     }
 
-    /// Who was heard when, as the active controller knows it.
+    /// Returns the active controller's broker liveness state.
     #[must_use]
     pub fn liveness(&self) -> &BrokerLiveness {
         &self.liveness
     }
 
-    /// Brokers in service against which something speaks, if not enough yet to fence them.
+    /// Returns the unfenced brokers that show signs of failure, but not enough to fence them.
     #[must_use]
     pub fn suspected_brokers(&self, now: Moment) -> Vec<BrokerId> {
         self.liveness
             .suspected_brokers(&self.decided, &self.settings, now)
     }
 
-    /// Why nothing is applied any more, if so.
+    /// Returns the reason why replay stopped, if it did.
     #[must_use]
     pub fn quarantine(&self) -> Option<&str> {
         self.quarantine.as_deref()
@@ -263,14 +261,14 @@ impl Driver {
         }
     }
 
-    /// Does what has become possible: settles, activates, takes up what was held.
+    /// Makes all possible progress: finishes draining, activates, and decides queued commands.
     fn advance(&mut self, now: Now, effects: &mut Vec<Effect>) {
         if self.quarantine.is_some() {
             return;
         }
         self.maybe_finish_draining(now.at);
         self.maybe_activate(now, effects);
-        // Nothing can be decided before the first records, and they may be refused like any others.
+        // Nothing can be decided before the bootstrap records, and their proposal may be rejected like any other.
         if self.can_decide(now) && self.decided.is_empty() {
             self.propose_bootstrap(now, effects);
         }
@@ -303,7 +301,8 @@ impl Driver {
         }
     }
 
-    /// Time in which this controller did not listen, or did not answer, says nothing about brokers.
+    /// Discounts time in which this controller was paused or slow to reply, because it is no evidence of broker
+    /// failure.
     fn account_for_own_delay(&mut self, now: Moment) {
         let elapsed = self
             .last_tick

@@ -1,5 +1,5 @@
-//! Unclean elections wait until their candidates have said where their logs end, but not for ever. It is soft state: after a
-//! failover the brokers say it again.
+//! Delays an unclean election until its candidates have reported their log ends, up to a timeout. This is soft state:
+//! brokers report again after a failover.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,20 +13,20 @@ use crate::liveness::LogReports;
 use crate::refusal::PartitionName;
 use crate::settings::Settings;
 
-/// A candidate that is silent for so long, as one of an older release is, is passed over. Less than a broker waits for an answer.
+/// A candidate that does not report within this time, such as a broker of an older release, is skipped. Shorter than a
+/// broker's request timeout.
 const LOG_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Who waits for whom.
+/// The partitions that wait for log reports before an unclean election.
 #[derive(Debug, Default)]
 pub(super) struct PendingElections {
-    /// Something was decided after which other partitions may wait.
+    /// Set after a decision that may have changed the set of waiting partitions.
     pub is_stale: bool,
-    /// Since when each does.
     waiting_since: BTreeMap<PartitionId, Moment>,
 }
 
 impl PendingElections {
-    /// The partitions that are to have their election now.
+    /// Removes and returns the partitions that are ready for their election.
     pub fn take_ready(
         &mut self,
         image: &Image,
@@ -54,7 +54,7 @@ impl PendingElections {
     }
 }
 
-/// Whether a command is better decided when more has been said.
+/// Returns true if the command should wait for more log reports.
 pub(super) fn must_wait(
     command: &Command,
     waited: Duration,

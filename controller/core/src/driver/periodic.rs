@@ -1,4 +1,4 @@
-//! What the controller does without being asked.
+//! The work that the controller starts by itself.
 
 use metadata::batch::Provenance;
 use metadata::feature::bootstrap_records;
@@ -13,7 +13,7 @@ use crate::liveness::FenceCause;
 use crate::mutation_quota::MutationQuota;
 use crate::time::Now;
 
-/// The actor of what the controller decides by itself.
+/// The actor recorded for decisions that the controller starts by itself.
 const CONTROLLER_ACTOR: &str = "controller";
 
 impl Driver {
@@ -25,7 +25,7 @@ impl Driver {
         }
     }
 
-    /// Proposes what nobody asked for.
+    /// Proposes records that belong to no command.
     fn propose_internal(&mut self, now: Now, records: Vec<Record>, effects: &mut Vec<Effect>) {
         let decision = Decision {
             records,
@@ -44,8 +44,8 @@ impl Driver {
         self.propose_internal(now, records, effects);
     }
 
-    /// Writes the credentials that the configuration begins a cluster with. It happens once: a user that was deleted since does
-    /// not come back, and one who has a credential by now keeps it.
+    /// Writes the configured initial credentials, once per cluster. A user that was deleted since does not come back,
+    /// and a user that already has a credential keeps it.
     pub(super) fn propose_initial_credentials(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let current = &self.decided.security.scram;
         let configured = self.settings.initial_credentials.iter();
@@ -59,7 +59,7 @@ impl Driver {
         self.propose_internal(now, records, effects);
     }
 
-    /// Decides a command of its own and proposes what comes of it: how many records, or nothing where it failed.
+    /// Decides an internal command and proposes its records. Returns the record count, or `None` on failure.
     fn run_internal_command(
         &mut self,
         now: Now,
@@ -83,8 +83,8 @@ impl Driver {
             .ok()
     }
 
-    /// Gives leadership back to preferred replicas when it is time for that, and goes on at the next tick when there was
-    /// more to do than one run may (R3.72).
+    /// Runs the periodic preferred leader election. If one run reaches its limit, the election continues at the next
+    /// tick (R3.72).
     pub(super) fn elect_preferred_leaders(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let is_due = |interval| now.at.since(self.last_preferred_election) >= interval;
         if self.settings.leader_imbalance_check_interval.is_some_and(is_due)
@@ -95,7 +95,7 @@ impl Driver {
         }
     }
 
-    /// Fences every broker that is not heard any more, each on what fencing the ones before has left.
+    /// Fences every unresponsive broker. Each decision sees the result of the previous ones.
     pub(super) fn fence_expired_brokers(&mut self, now: Now, effects: &mut Vec<Effect>) {
         for expired in self.liveness.find_expired(&self.decided, &self.settings, now.at) {
             let (broker, epoch) = (expired.broker, expired.epoch);
@@ -114,8 +114,8 @@ impl Driver {
         }
     }
 
-    /// Holds the unclean elections whose candidates have spoken, or had their time (R3.73), and looks again at commands that wait
-    /// for the same.
+    /// Runs the unclean elections whose candidates have reported or timed out (R3.73), and retries the commands that
+    /// wait for log reports.
     pub(super) fn elect_unclean_leaders(&mut self, now: Now, effects: &mut Vec<Effect>) {
         for request in std::mem::take(&mut self.awaiting_log_reports) {
             self.decide(now, request, effects);

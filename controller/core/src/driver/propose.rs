@@ -1,4 +1,5 @@
-//! From commands to proposals: decided on everything proposed so far, replayed at once, sent in order.
+//! Turns commands into proposals. Each is decided on all earlier proposals, replayed immediately, and proposed in
+//! order.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -21,11 +22,11 @@ use crate::refusal::Refusal;
 use crate::requester::Requester;
 use crate::time::Now;
 
-/// So many unclean elections are told beside a batch.
+/// The maximum number of unclean elections described in a batch's reason.
 const REPORTED_ELECTIONS_MAX: usize = 3;
 
 impl Driver {
-    /// Decides a command and proposes what comes of it.
+    /// Decides a command and proposes its records.
     pub(super) fn decide(&mut self, now: Now, request: CommandRequest, effects: &mut Vec<Effect>) {
         self.observe_heartbeat(&request);
         if self.reply_to_retry(now, &request, effects) {
@@ -77,7 +78,8 @@ impl Driver {
         }
     }
 
-    /// Answers a request that is in the log, or on its way there, as it was answered the first time; false for any other.
+    /// Replies with the original result to a retry of a committed or in-flight request. Returns false if the request is
+    /// not a retry.
     fn reply_to_retry(&mut self, now: Now, requested: &CommandRequest, effects: &mut Vec<Effect>) -> bool {
         let name = requested.provenance.request_id.as_str();
         if name.is_empty() || !is_atomic(&requested.command) {
@@ -105,7 +107,7 @@ impl Driver {
         true
     }
 
-    /// Life signs count on arrival, whatever is decided about them (R1.20).
+    /// Records a heartbeat as contact at its arrival time, whatever the decision is (R1.20).
     fn observe_heartbeat(&mut self, request: &CommandRequest) {
         let Command::Heartbeat(heartbeat) = request.command.as_ref() else {
             return;
@@ -126,7 +128,7 @@ impl Driver {
         }
     }
 
-    /// A stream on which a broker registered is that broker's from then on.
+    /// Binds the stream to the broker that registered on it.
     fn bind_stream(&mut self, request: &CommandRequest, decision: &Decision) {
         let Command::RegisterBroker(command) = request.command.as_ref() else {
             return;
@@ -137,7 +139,7 @@ impl Driver {
         }
     }
 
-    /// What whoever asks may still change.
+    /// Returns the requester's remaining mutation quota.
     fn mutation_quota(&self, now: Now, requester: Option<&Requester>) -> MutationQuota {
         let quotas = &self.decided.security.quotas;
         let window = self.settings.mutation_window;
@@ -153,8 +155,7 @@ impl Driver {
         }
     }
 
-    /// A decision that panics has changed nothing, since deciding only reads: it is refused, and nothing else is
-    /// harmed.
+    /// Decides a command and catches panics. Deciding has no side effects, so a panic only fails that command.
     pub(super) fn decide_safely(
         &self,
         image: &Image,
@@ -186,7 +187,8 @@ impl Driver {
         Refusal::DecisionFailed(message)
     }
 
-    /// An answer that wrote nothing may have read what is not committed yet: it waits for that (R0.2).
+    /// Replies once all earlier proposals are committed, because a reply without records may be based on uncommitted
+    /// state (R0.2).
     fn reply_when_committed(
         &mut self,
         id: CommandId,
@@ -202,7 +204,7 @@ impl Driver {
         }
     }
 
-    /// Proposes a decision: nothing is kept of it when it cannot be.
+    /// Proposes a decision's records. On error, no state is changed.
     pub(super) fn propose(
         &mut self,
         now: Now,
@@ -269,7 +271,7 @@ impl Driver {
         Ok(())
     }
 
-    /// What a decision means for soft state.
+    /// Applies a decision's effects to the soft state.
     fn update_soft_state(&mut self, now: Now, decision: &Decision) {
         if let Some((broker, epoch)) = decision.shutting_down {
             self.liveness
@@ -277,7 +279,8 @@ impl Driver {
         }
         for record in &decision.records {
             match record {
-                // A process that is fenced or replaced holds its id no longer; a live one is heard again.
+                // A fenced or replaced process no longer holds its ID. A live one gets a new session with its next
+                // heartbeat.
                 Record::BrokerRegistrationChanged(change) if change.fenced == Some(true) => {
                     self.liveness.remove_session(change.broker);
                 }
@@ -295,7 +298,7 @@ impl Driver {
     }
 }
 
-/// Who asked, and all that is known of why.
+/// Returns the provenance with all known reasons added.
 fn with_reasons(provenance: &Provenance, decision: &Decision, unclean: &[UncleanElection]) -> Provenance {
     let mut reasons = vec![provenance.reason.clone(), decision.reason.clone()];
     reasons.extend(
@@ -315,7 +318,7 @@ fn with_reasons(provenance: &Provenance, decision: &Decision, unclean: &[Unclean
     }
 }
 
-/// What a computation gives, or the words that it panicked with.
+/// Returns the result of `compute`, or its panic message.
 fn catch_panic<T>(compute: impl FnOnce() -> T) -> Result<T, String> {
     catch_unwind(AssertUnwindSafe(compute)).map_err(|panic| {
         let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
@@ -324,7 +327,7 @@ fn catch_panic<T>(compute: impl FnOnce() -> T) -> Result<T, String> {
     })
 }
 
-/// The batches of a decision, each replayed on `after` as it is made.
+/// Splits a decision into batches, and replays each on `after`.
 fn build_batches(
     template: &MetadataBatch,
     decision: &Decision,
@@ -336,7 +339,7 @@ fn build_batches(
         let (batch, bytes) = next_batch(template, rest, after, decision.atomicity)?;
         rest = &rest[batch.records.len()..];
         after.replay_all(&batch.records).map_err(|error| {
-            // What does not replay here would stop every node: it must never come into the log.
+            // A record that fails to replay here would stop every node, so it must never reach the log.
             Refusal::DecisionFailed(error.to_string())
         })?;
         created.push((batch, bytes));
@@ -344,7 +347,7 @@ fn build_batches(
     Ok(created)
 }
 
-/// As many of the records as fit into one batch, which must be all of them when they stand or fall together.
+/// Builds a batch from as many records as fit. For an atomic decision, all must fit.
 fn next_batch(
     template: &MetadataBatch,
     records: &[Record],
@@ -374,7 +377,7 @@ fn next_batch(
     }
 }
 
-/// What stands or falls together cannot be cut.
+/// Fails if the decision is atomic and so cannot be split.
 fn check_splittable(records: &[Record], atomicity: Atomicity) -> Result<(), Refusal> {
     match atomicity {
         Atomicity::Atomic => Err(too_large(records)),

@@ -1,4 +1,4 @@
-//! Stories that the simulator told first, each the shortest one.
+//! Minimal regression tests for bugs that the simulator found.
 
 use std::sync::Arc;
 
@@ -42,8 +42,8 @@ fn proposals(effects: &[Effect]) -> Vec<MetadataOffset> {
     effects.iter().filter_map(base).collect()
 }
 
-/// A first active controller whose first records are refused proposes them again; else every broker that registers
-/// meanwhile would be told that the cluster runs no version it knows.
+/// If the bootstrap records were not proposed again, every broker that registered would be rejected for not supporting
+/// the cluster's metadata version.
 #[test]
 fn rejected_bootstrap_records_are_proposed_again() {
     let mut driver = Driver::new(settings(), Image::default(), LogPosition(0));

@@ -1,14 +1,15 @@
-//! Requests that come again: whoever forwards a command sends it once more when the answer is late or its controller has
-//! gone, and must be told what became of the first attempt, not what the same command would do on top of it.
+//! Detects retried requests. A broker forwards a command again if the reply is late or the controller has failed. It
+//! must then get the result of the first attempt, not the result of running the command twice.
 //!
 //! ```text
-//!  log:  … │ batch of request r │ …          r again: decided on the image before its batch, for the reply alone
+//!  log:  … │ batch of request r │ …          retry of r: decided on the image before its batch, only for the reply
 //!          ▲
 //!          before(r)
 //! ```
 //!
-//! Images share structure, so those kept here cost what has changed since: a request is forgotten when that is much, or
-//! when nobody can ask for it any more. The name stands in the log, so a controller that takes over knows it as well.
+//! Images share structure, so a cached image costs only the changes made since. An entry is evicted when those grow
+//! large, or when it is too old to be retried. The request ID is stored in the log, so a new active controller
+//! recognizes retries too.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,19 +21,19 @@ use metadata::image::Image;
 use crate::command::{Command, ElectLeaders};
 use ids::Moment;
 
-/// Requests that are known again; clients retry within seconds.
+/// The maximum number of cached requests. Clients retry within seconds.
 const ENTRIES_MAX: usize = 256;
-/// What may have changed, in partitions and the like, since the oldest that is known; each takes some 300 bytes. The
-/// newest is always known.
+/// The maximum number of changed items, such as partitions, since the oldest cached request. Each takes about 300
+/// bytes. The newest request is always kept.
 const CHANGES_MAX: usize = 20_000;
-/// No request takes longer to come again.
+/// No retry arrives later than this.
 const RETENTION: Duration = Duration::from_secs(180);
 
-/// What was there before each request that came into the log lately.
+/// The image before each recently committed request.
 #[derive(Debug, Default)]
 pub(super) struct RetryCache {
     entries: VecDeque<CachedRequest>,
-    /// Of all that are known, together.
+    /// The total over all entries.
     changes: usize,
 }
 
@@ -40,20 +41,21 @@ pub(super) struct RetryCache {
 struct CachedRequest {
     request_id: String,
     before: Arc<Image>,
-    /// How many partitions it created and deleted.
+    /// The number of partitions that the request created or deleted.
     partitions_changed: u32,
     changes: usize,
-    /// When it was seen first by the clock.
+    /// The time of the first tick after the request was cached.
     first_seen: Option<Moment>,
 }
 
 impl RetryCache {
-    /// A batch of this request was applied to `before`, and changed this. Of several the first counts.
+    /// Records that a batch of this request was applied to `before`. If a request has several batches, the first image
+    /// is kept.
     pub fn record(&mut self, request_id: &str, before: &Arc<Image>, delta: &Delta, partitions_changed: u32) {
         let changes = 1 + count_changes(before, delta);
         self.changes += changes;
         if request_id.is_empty() || self.lookup(request_id).is_some() {
-            // It changed what those before it have to keep.
+            // The batch still adds to the memory that older entries retain.
             match self.entries.back_mut() {
                 Some(last) => last.changes += changes,
                 None => self.changes = 0,
@@ -72,7 +74,7 @@ impl RetryCache {
         }
     }
 
-    /// Time has come this far.
+    /// Timestamps new entries and evicts expired ones.
     pub fn tick(&mut self, now: Moment) {
         let unseen = self.entries.iter_mut().rev();
         unseen
@@ -91,7 +93,8 @@ impl RetryCache {
         }
     }
 
-    /// The image on which this request was decided, and how many partitions it changed, if it came into the log lately.
+    /// Returns the image that a recently committed request was decided on, and the number of partitions that it
+    /// changed.
     pub fn lookup(&self, request_id: &str) -> Option<(&Arc<Image>, u32)> {
         let mut newest_first = self.entries.iter().rev();
         newest_first
@@ -99,13 +102,13 @@ impl RetryCache {
             .map(|done| (&done.before, done.partitions_changed))
     }
 
-    /// What was known belongs to another log.
+    /// Drops all entries, because a snapshot replaced the log.
     pub fn clear(&mut self) {
         *self = Self::default();
     }
 }
 
-/// How many parts of an image are held twice because of a change.
+/// Returns the number of image items that a change causes to be held twice.
 fn count_changes(before: &Image, delta: &Delta) -> usize {
     let deleted = delta.topics_deleted.values();
     let deleted: usize = deleted.map(|topic| 1 + topic.partitions.len()).sum();
@@ -119,8 +122,8 @@ fn count_changes(before: &Image, delta: &Delta) -> usize {
         + delta.brokers.len()
 }
 
-/// Whether a command is in the log whole as soon as one of its batches is. One that may be cut short is decided again
-/// instead.
+/// Returns true if one committed batch implies that the whole command is committed. A retry of any other command is
+/// decided again.
 pub(super) fn is_atomic(command: &Command) -> bool {
     !matches!(
         command,
@@ -139,7 +142,7 @@ mod tests {
 
     use super::*;
 
-    /// A change of so many topics, which are gone afterwards.
+    /// Returns a delta that deletes this many topics.
     fn deletion(topics: u128) -> Delta {
         let image = Image::default();
         let mut delta = Delta::between(&image, &image);

@@ -1,10 +1,10 @@
-//! When a node is the active controller: leader of a term, with everything applied that was in the log when it took
-//! the leadership, and its quorum lease valid. Keyed on the term, never on a boolean.
+//! Tracks when this node is the active controller: it leads a term, has applied everything that was in the log when it
+//! was elected, and has a valid quorum lease. The state is keyed on the term, never on a boolean.
 //!
 //! ```text
-//!  Follower ── Led(T) ──► Waiting ──┐                                          ┌──► Settling ─┐
-//!     ▲                             ├─ reached, lease valid, nothing pending ─► Active ◄──────┘
-//!     └── Lost, from anywhere   Lapsed ◄── no lease for an election timeout ────┘   all settled
+//!  Follower ── BecameLeader ──► Waiting ──┐                                            ┌──► Draining ─┐
+//!     ▲                                   ├─ caught up, lease valid, nothing pending ─► Active ◄──────┘
+//!     └── LeadershipLost     LeaseExpired ◄── no lease for an election timeout ────────┘   all resolved
 //! ```
 
 use std::time::Duration;
@@ -14,7 +14,7 @@ use ids::{Moment, Term};
 use super::event::LogPosition;
 use crate::mutants::{self, Mutant};
 
-/// What this node is in the quorum.
+/// This node's role in the quorum.
 #[derive(Debug)]
 pub(super) enum Role {
     Follower,
@@ -25,30 +25,30 @@ pub(super) enum Role {
 #[derive(Debug)]
 pub(super) struct Leadership {
     term: Term,
-    /// Everything up to here was in the log when the leadership was taken.
+    /// The end of the log when this node was elected.
     log_end: LogPosition,
-    /// An entry of this term was applied: its blank, and so everything before it.
+    /// True once an entry of this term is applied, which implies that all earlier entries are.
     blank_applied: bool,
-    /// The lease counts from here.
+    /// The start of the current lease.
     acknowledged_at: Option<Moment>,
     since: Moment,
     stage: Stage,
 }
 
-/// How far a leader is.
+/// The activation stage of a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
     /// Not active yet.
     Waiting,
-    /// Not active any more, or not soon: somebody else may be.
+    /// Not active, and not expected to be soon. Another controller may be active.
     LeaseExpired,
     Active,
-    /// Active, but nothing is decided until every proposal has its outcome.
+    /// Active, but not deciding until every pending proposal has an outcome.
     Draining,
 }
 
 impl Role {
-    /// The leadership of a term begins, with a log up to `log_end`.
+    /// Creates the role of a newly elected leader whose log ends at `log_end`.
     pub(super) fn new_leader(term: Term, log_end: LogPosition, blank_applied: bool, since: Moment) -> Self {
         Self::Leader(Leadership {
             term,
@@ -92,7 +92,7 @@ impl Role {
         }
     }
 
-    /// Whether a decision made now would be made by the only active controller.
+    /// Returns true if this node is certain to be the only active controller at `now`.
     pub(super) fn can_decide(&self, now: Moment, lease: Duration) -> bool {
         match self {
             Self::Leader(leadership) => {
@@ -102,13 +102,13 @@ impl Role {
         }
     }
 
-    /// Whether waiting is better than asking elsewhere.
+    /// Returns true if a command should wait here instead of being redirected.
     pub(super) fn may_decide_soon(&self) -> bool {
         matches!(self, Self::Leader(leadership) if leadership.stage != Stage::LeaseExpired)
     }
 
-    /// Becomes active if everything is applied that was in the log when the leadership was taken, and the lease is valid.
-    /// The term, if that came of it.
+    /// Activates the leader if it has applied everything that was in the log at its election and its lease is valid.
+    /// Returns the term if it became active.
     pub(super) fn activate(&mut self, applied: LogPosition, now: Moment, lease: Duration) -> Option<Term> {
         let Self::Leader(leadership) = self else {
             return None;
@@ -122,7 +122,8 @@ impl Role {
         Some(leadership.term)
     }
 
-    /// Whether a leader that could still decide has heard no quorum for longer than `patience`.
+    /// Returns true if a leader has had no majority acknowledgement for longer than `timeout`, and is not yet marked
+    /// expired.
     pub(super) fn has_lost_quorum(&self, now: Moment, timeout: Duration) -> bool {
         match self {
             Self::Leader(leadership) if leadership.stage != Stage::LeaseExpired => {
@@ -132,7 +133,7 @@ impl Role {
         }
     }
 
-    /// Somebody else may be active from now on.
+    /// Marks the lease as expired. Another controller may be active from now on.
     pub(super) fn expire_lease(&mut self) {
         if let Self::Leader(leadership) = self {
             leadership.stage = Stage::LeaseExpired;
@@ -147,7 +148,7 @@ impl Role {
         }
     }
 
-    /// Every proposal has its outcome.
+    /// Returns to `Active` once every proposal has an outcome.
     pub(super) fn finish_draining(&mut self) {
         if let Self::Leader(leadership) = self {
             leadership.stage = Stage::Active;

@@ -1,4 +1,4 @@
-//! No record is written below its level.
+//! Prevents writing a record that the finalised feature levels do not allow.
 
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
@@ -7,10 +7,10 @@ use metadata::record::Record;
 use crate::mutants::{self, Mutant};
 use crate::refusal::Refusal;
 
-/// Whether a cluster has these levels.
+/// Checks that the cluster has these feature levels.
 ///
 /// # Errors
-/// The first that it has not.
+/// The first level that is not met.
 pub fn require_levels(image: &Image, required_levels: &[RequiredLevel]) -> Result<(), Refusal> {
     match required_levels.iter().find(|required| !required.is_met(image)) {
         None => Ok(()),
@@ -21,7 +21,7 @@ pub fn require_levels(image: &Image, required_levels: &[RequiredLevel]) -> Resul
     }
 }
 
-/// Whether every node that a cluster admits can read these records.
+/// Checks that every node that the cluster admits can read these records.
 ///
 /// # Errors
 /// As [`require_levels`].

@@ -1,4 +1,4 @@
-//! Feature levels: how they change, and that nothing is written which the finalised ones do not allow.
+//! Feature levels: updates them, and blocks records that the finalised levels do not allow.
 
 pub mod gate;
 pub mod update_features;

@@ -1,4 +1,4 @@
-//! Levels are finalised, as `kafka-features` asks for it (R4.80–R4.86).
+//! Finalises feature levels, as requested by `kafka-features` (R4.80–R4.86).
 
 use std::collections::BTreeMap;
 
@@ -13,13 +13,13 @@ use crate::decision::{Decision, DecisionContext};
 use crate::mutants::{self, Mutant};
 use crate::refusal::Refusal;
 
-/// So many nodes are named in a refusal.
+/// The maximum number of nodes listed in an error.
 const LISTED_NODES_MAX: usize = 10;
 
-/// Finalises levels.
+/// Finalises feature levels.
 ///
 /// # Errors
-/// When whoever asks may not alter the cluster, or one of them cannot be.
+/// The requester is not authorized to alter the cluster, or one of the updates is invalid.
 pub fn update(context: &DecisionContext<'_>, command: &UpdateFeatures) -> Result<Decision, Refusal> {
     context.authorize_cluster(Operation::Alter)?;
     let by_name: BTreeMap<&str, &FeatureUpdate> =
@@ -72,8 +72,9 @@ fn update_supported(
     Ok(records)
 }
 
-/// `kafka-features --release-version` names every feature of Kafka beside `metadata.version`, and must not fail for those that
-/// stay off here. Whoever asks for one of them by itself is told. Voters change without `kraft.version` (R4.84).
+/// Validates an update of a Kafka feature that Millrace does not implement. `kafka-features --release-version` lists
+/// every Kafka feature along with `metadata.version`, and must not fail on those that stay disabled here. A request to
+/// enable one of them alone is rejected. Voter changes do not need `kraft.version` (R4.84).
 fn check_unsupported(update: &FeatureUpdate, is_release: bool) -> Result<(), String> {
     let Some(levels) = feature::unsupported_range(&update.name) else {
         return feature::parse_level(&update.name, "").map(drop);
@@ -88,7 +89,7 @@ fn check_unsupported(update: &FeatureUpdate, is_release: bool) -> Result<(), Str
     }
 }
 
-/// The same level is reached with any type (R4.81).
+/// Checks that the upgrade type matches the direction. Any type is valid for the current level (R4.81).
 fn validate_upgrade_type(update: &FeatureUpdate, current: i16) -> Result<UpgradeType, String> {
     let current_name = format_level(&update.name, current);
     match update.kind.ok_or("unknown upgrade type")? {
@@ -102,7 +103,7 @@ fn validate_upgrade_type(update: &FeatureUpdate, current: i16) -> Result<Upgrade
     }
 }
 
-/// What is given up on the way to a lower level (R4.82, R4.83).
+/// Returns the records that discard what the lower level cannot represent (R4.82, R4.83).
 fn downgrade_records(
     image: &Image,
     name: &str,

@@ -1,8 +1,7 @@
-//! The committed metadata for those who follow it: the newest image, the last batches that led there, and what each
-//! follower is given next.
+//! Serves committed metadata to followers: the newest image, the most recent batches, and each follower's position.
 //!
-//! A follower is given the batches behind its position, or, where they are not held any more or it comes from another
-//! lineage, the image. It is never given an older state than it has. Must not: know how a batch is carried.
+//! A follower gets the batches after its position. It gets the whole image if those are no longer retained or its
+//! lineage differs. It never gets an older state than it has. Must not: know how a batch is transported.
 
 #[cfg(test)]
 mod tests;
@@ -14,26 +13,27 @@ use metadata::feature_update::is_downgrade;
 use metadata::image::Image;
 use metadata::snapshot::SnapshotHeader;
 
-/// How much a feed holds, and hands out.
+/// The size limits of a feed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FeedLimits {
-    /// Batches are held up to this size together, so that a follower that was away for a moment needs no snapshot. The
-    /// newest one is always held.
+    /// The total size of the retained batches, which spare a briefly disconnected follower a snapshot. The newest batch
+    /// is always retained.
     pub tail_bytes_max: usize,
-    /// What one look hands out, so that a follower far behind does not hold everything at once; at least one batch.
+    /// The maximum size of one read, so that a lagging follower does not buffer everything at once. A read returns at
+    /// least one batch.
     pub read_bytes_max: usize,
 }
 
-/// What follows a position.
+/// The result of reading after a position.
 #[derive(Clone, Debug)]
 pub enum FeedRead<B> {
-    /// Nothing: it is the newest one, or newer than this node knows yet.
+    /// The position is current, or ahead of this node.
     Nothing,
-    /// These batches, in order, and the position behind them.
+    /// The next batches, in order, and the position after them.
     Batches(Vec<B>, SnapshotHeader),
-    /// The whole image: the batches behind the position are not held any more.
+    /// The whole image, because the batches after the position are no longer retained.
     Snapshot(Arc<Image>),
-    /// The whole image: what the follower holds was never committed here.
+    /// The whole image, because the follower has state that was never committed here.
     Diverged(Arc<Image>),
 }
 
@@ -48,7 +48,7 @@ struct RetainedBatch<B> {
 #[derive(Debug)]
 pub struct Feed<B> {
     image: Arc<Image>,
-    /// Where the first kept batch begins.
+    /// The start of the first retained batch.
     start: SnapshotHeader,
     retained: VecDeque<RetainedBatch<B>>,
     size_bytes: usize,
@@ -56,7 +56,7 @@ pub struct Feed<B> {
 }
 
 impl<B: Clone> Feed<B> {
-    /// Begins with the image of the newest snapshot, or an empty one.
+    /// Creates a feed from the image of the newest snapshot, or from an empty image.
     #[must_use]
     pub fn new(image: Arc<Image>, limits: FeedLimits) -> Self {
         Self {
@@ -68,13 +68,13 @@ impl<B: Clone> Feed<B> {
         }
     }
 
-    /// The newest committed image.
+    /// Returns the newest committed image.
     #[must_use]
     pub fn image(&self) -> &Arc<Image> {
         &self.image
     }
 
-    /// A batch of this size was applied and led to `image`. Nothing from before a downgrade is handed on.
+    /// Adds an applied batch and the resulting image. A downgrade drops all retained batches.
     pub fn push(&mut self, batch: B, size_bytes: usize, image: Arc<Image>) {
         let end = image.snapshot_header();
         assert!(
@@ -100,12 +100,12 @@ impl<B: Clone> Feed<B> {
         }
     }
 
-    /// The state was replaced by a snapshot.
+    /// Resets the feed to the image of a snapshot.
     pub fn replace(&mut self, image: Arc<Image>) {
         *self = Self::new(image, self.limits);
     }
 
-    /// What follows a position.
+    /// Returns the metadata after a position.
     #[must_use]
     pub fn read_after(&self, position: SnapshotHeader) -> FeedRead<B> {
         if self.image.next_offset < position.next_offset {
@@ -145,7 +145,7 @@ impl<B: Clone> Feed<B> {
     }
 }
 
-/// What a follower is to be sent.
+/// The next item to send to a follower.
 #[derive(Clone, Debug)]
 pub enum FeedItem<B> {
     /// Nothing for now.
@@ -154,21 +154,21 @@ pub enum FeedItem<B> {
     Batches(Vec<B>),
     /// The whole image.
     Snapshot(Arc<Image>),
-    /// Nothing ever again on this stream: its lineage differs, which was found out only after this node caught up, and
-    /// only the first word of a stream may say so.
+    /// The stream must end. Its lineage differs, but this node detected that only after catching up, and only the first
+    /// message of a stream can report it.
     Resubscribe,
 }
 
-/// One stream that follows: where its follower stands, as far as it was given something.
+/// One follower's stream, with the position up to which it has been served.
 #[derive(Clone, Debug)]
 pub struct Subscription {
     position: SnapshotHeader,
-    /// It was told that its lineage differs, and waits for the image.
+    /// The follower was notified that its lineage differs, and is waiting for the image.
     divergence_reported: bool,
 }
 
 impl Subscription {
-    /// A stream of a follower that stands at `position`.
+    /// Creates a subscription for a follower at `position`.
     #[must_use]
     pub fn new<B: Clone>(feed: &Feed<B>, position: SnapshotHeader) -> Self {
         let divergence_reported = matches!(feed.read_after(position), FeedRead::Diverged(_));
@@ -178,19 +178,19 @@ impl Subscription {
         }
     }
 
-    /// What the first word of the stream says: whether the follower's lineage is another one.
+    /// Returns true if the follower's lineage differs. The first message of the stream reports this.
     #[must_use]
     pub fn lineage_differs(&self) -> bool {
         self.divergence_reported
     }
 
-    /// Where the follower stands once it has taken in everything that was given.
+    /// Returns the follower's position once it has applied everything that was sent.
     #[must_use]
     pub fn position(&self) -> SnapshotHeader {
         self.position
     }
 
-    /// What to send now; to be asked again until there is nothing.
+    /// Returns the next item to send. Call it repeatedly until it returns `Nothing`.
     #[must_use]
     pub fn next_item<B: Clone>(&mut self, feed: &Feed<B>) -> FeedItem<B> {
         match feed.read_after(self.position) {

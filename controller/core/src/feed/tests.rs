@@ -1,4 +1,4 @@
-//! What followers are given, event by event.
+//! Tests of what the feed serves to followers.
 
 use ids::{MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
@@ -11,7 +11,8 @@ const LIMITS: FeedLimits = FeedLimits {
     read_bytes_max: 20,
 };
 
-/// Three batches of two records and ten bytes each: terms 1, 1 and 4. A batch is called by the offset behind it.
+/// Returns a feed of three batches, each of two records and ten bytes, in terms 1, 1 and 4. A batch is identified by
+/// its end offset.
 fn feed() -> Feed<i64> {
     let mut feed = Feed::new(Arc::default(), LIMITS);
     for term in [1, 1, 4] {

@@ -1,4 +1,4 @@
-//! In-sync sets, as their leaders wish them (R3.50–R3.58).
+//! Applies the ISR changes that partition leaders request (R3.50–R3.58).
 
 use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, Partition};
@@ -13,10 +13,10 @@ use crate::liveness::BrokerLiveness;
 use crate::mutants::{self, Mutant};
 use crate::refusal::{PartitionName, Refusal};
 
-/// Decides about each wish by itself.
+/// Decides each proposed ISR change independently.
 ///
 /// # Errors
-/// When the sender is not registered under this epoch (R3.50).
+/// The sender is not registered with this epoch (R3.50).
 pub fn alter(
     context: &DecisionContext<'_>,
     liveness: &BrokerLiveness,
@@ -24,7 +24,7 @@ pub fn alter(
 ) -> Result<Decision, Refusal> {
     check_broker_epoch(context.image, command.broker, command.epoch)?;
     let mut config = ElectionConfigCache::new(context.image, context.settings);
-    // A partition named twice is judged on what its first wish made of it.
+    // A partition that appears twice is validated against the result of its first entry.
     let mut after = context.image.clone();
     let mut records = Vec::new();
     let mut outcomes = Vec::new();
@@ -94,7 +94,7 @@ fn describe_changes(image: &Image, records: &[Record]) -> &'static str {
     }
 }
 
-/// R3.53, and R3.54: when the change moved the leadership, its old holder must not go on.
+/// Returns the new partition state (R3.53), or an error that stops the sender if the change moved leadership (R3.54).
 fn leader_and_isr(after: &Image, sender: BrokerId, id: PartitionId) -> Result<LeaderAndIsr, Refusal> {
     let partition = after.partition(id).expect("the partition was validated earlier");
     match partition.leader {
@@ -112,7 +112,7 @@ fn leader_and_isr(after: &Image, sender: BrokerId, id: PartitionId) -> Result<Le
     }
 }
 
-/// The rows of R3.51, in order.
+/// Checks the rows of R3.51, in order.
 fn validate_proposal<'a>(
     image: &'a Image,
     sender: BrokerId,
@@ -162,7 +162,7 @@ fn validate_proposal<'a>(
     Ok(current)
 }
 
-/// Rows 7 and 8.
+/// Checks rows 7 and 8 of R3.51.
 fn validate_isr_members(
     current: &Partition,
     sender: BrokerId,
@@ -185,7 +185,7 @@ fn validate_isr_members(
     Ok(())
 }
 
-/// Rows 9 and 10.
+/// Checks rows 9 and 10 of R3.51.
 fn validate_recovery_state(current: &Partition, proposal: &AlterPartitionEntry) -> Result<(), Refusal> {
     let id = proposal.partition;
     if proposal.recovery == LeaderRecovery::Recovered {
@@ -203,7 +203,8 @@ fn validate_recovery_state(current: &Partition, proposal: &AlterPartitionEntry) 
     Ok(())
 }
 
-/// Row 11, and beyond Kafka: a replica whose directory failed holds nothing that an in-sync set could count on.
+/// Checks row 11 of R3.51. Unlike Kafka, it also rejects a replica whose directory has failed, because that replica has
+/// no usable data.
 fn validate_isr_eligibility(
     image: &Image,
     current: &Partition,

@@ -1,6 +1,6 @@
-//! What a broker's coming and going does to its partitions (R1.6, R1.32, R3.80).
+//! Computes the partition changes for a broker that joins or leaves (R1.6, R1.32, R3.80).
 //!
-//! Only partition changes: whoever calls adds the registration's own record, before or after.
+//! Only partition records are produced. The caller adds the registration record before or after them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::election_config::ElectionConfigCache;
 use crate::mutants::{self, Mutant};
 use crate::settings::Settings;
 
-/// A broker leaves in order, or is not heard any more: out of every in-sync set, leaderships elsewhere.
+/// Removes a broker from every ISR and moves its leaderships, for a controlled shutdown or fencing.
 #[must_use]
 pub fn remove_from_isrs(image: &Image, settings: &Settings, broker: BrokerId) -> Vec<Record> {
     let overrides = BrokerOverrides {
@@ -24,22 +24,22 @@ pub fn remove_from_isrs(image: &Image, settings: &Settings, broker: BrokerId) ->
     partition_changes(image, settings, overrides, image.lookup().with_isr_member(broker))
 }
 
-/// How the former process of a broker ended.
+/// The way a broker's previous process exited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ShutdownKind {
-    /// In order: what it had counts.
+    /// Its logs are trusted.
     Clean,
-    /// Not in order: what it had is not trusted.
+    /// Its logs are not trusted.
     Unclean,
 }
 
-/// A new process takes the place of a broker's former one: it is in no in-sync set, and after an unclean stop in no
-/// eligible set either (R1.6).
+/// Handles a new incarnation of a broker: removes it from every ISR and, after an unclean shutdown, from every ELR
+/// (R1.6).
 ///
-/// A replica in a directory that the new process does not have gets another one, that with the fewest (R3.80), or it
-/// would join in-sync sets and could never lead (R3.12). It begins empty there, so however orderly the stop was, it is
-/// not eligible. So does one that was placed while the broker had no directory left. One that is `UNASSIGNED` stays so:
-/// nobody here knows where it lies.
+/// A replica whose directory the new process does not have moves to the directory with the fewest replicas (R3.80).
+/// Otherwise it would join the ISR but could never lead (R3.12). It starts empty there, so it leaves the ELR even after
+/// a clean shutdown. The same applies to a replica that was placed while the broker had no directory. An `UNASSIGNED`
+/// replica stays unassigned, because its directory is unknown.
 #[must_use]
 pub fn handle_broker_restart(
     image: &Image,
@@ -81,7 +81,7 @@ pub fn handle_broker_restart(
     })
 }
 
-/// A broker becomes active: it may lead what has no leader.
+/// Elects leaders for the leaderless partitions that a newly unfenced broker can lead.
 #[must_use]
 pub fn handle_broker_unfenced(image: &Image, settings: &Settings, broker: BrokerId) -> Vec<Record> {
     let overrides = BrokerOverrides {
@@ -91,7 +91,7 @@ pub fn handle_broker_unfenced(image: &Image, settings: &Settings, broker: Broker
     partition_changes(image, settings, overrides, image.lookup().leaderless())
 }
 
-/// The rules have changed: what has no leader may get one.
+/// Elects leaders for leaderless partitions after a configuration change.
 #[must_use]
 pub fn elect_leaderless(image: &Image, settings: &Settings) -> Vec<Record> {
     partition_changes(
@@ -102,8 +102,8 @@ pub fn elect_leaderless(image: &Image, settings: &Settings) -> Vec<Record> {
     )
 }
 
-/// Fencing: partitions first, the fence last. A long list is split over several batches, and every prefix must be a
-/// state that the cluster can live in (R1.32).
+/// Returns the records that fence a broker: partition changes first, the fence last. A long list is split into several
+/// batches, and every prefix must be a valid cluster state (R1.32).
 #[must_use]
 pub fn handle_broker_fenced(
     image: &Image,
@@ -120,8 +120,8 @@ pub fn handle_broker_fenced(
     records
 }
 
-/// Directories of a broker went offline: the registration forgets them, and their partitions lose the broker
-/// (R3.82).
+/// Removes failed directories from the broker's registration, and removes the broker from the ISRs of the partitions in
+/// them (R3.82).
 #[must_use]
 pub fn handle_directories_offline(
     image: &Image,
@@ -159,8 +159,8 @@ pub fn handle_directories_offline(
     records
 }
 
-/// Replicas of a broker lie in other directories than was known. Where that one has failed meanwhile, they are lost with it
-/// (R3.81).
+/// Moves replicas to the directories that the broker reports. A replica whose new directory has already failed goes
+/// offline (R3.81).
 #[must_use]
 pub fn handle_directory_assignments(
     image: &Image,
@@ -187,7 +187,7 @@ pub fn handle_directory_assignments(
     records.collect()
 }
 
-/// A record that changes a registration in place.
+/// Returns a record that updates a registration in place.
 #[must_use]
 pub fn registration_change(
     broker: BrokerId,

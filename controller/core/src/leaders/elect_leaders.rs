@@ -1,4 +1,4 @@
-//! Elections that somebody asked for (R3.70, R3.71, R3.74).
+//! Leader elections that a client requests (R3.70, R3.71, R3.74).
 
 use metadata::explain::{self, EventIndex};
 use metadata::image::Image;
@@ -14,10 +14,11 @@ use crate::liveness::LogReports;
 use crate::refusal::{PartitionName, Refusal};
 use crate::time::check_timeout;
 
-/// Elects.
+/// Runs the requested elections.
 ///
 /// # Errors
-/// When whoever asks may not alter the cluster, or the time was over before it began (R0.4). Refusals of single partitions are in the reply.
+/// The requester is not authorized to alter the cluster, or the timeout has already expired (R0.4). Errors for single
+/// partitions are in the reply.
 pub fn elect(
     context: &DecisionContext<'_>,
     log_reports: &LogReports,
@@ -51,7 +52,7 @@ pub fn elect(
     };
     match &command.partitions {
         Some(partitions) => {
-            // One that is named twice is elected twice, as in Kafka.
+            // As in Kafka, a partition that appears twice is elected twice.
             outcomes.extend(
                 partitions
                     .iter()
@@ -110,7 +111,7 @@ fn elect_one(
                 .ok_or_else(|| Refusal::PreferredLeaderNotAvailable(explanation()))
         }
         ElectionType::Unclean if partition.leader.is_none() => {
-            // Whoever asks takes the loss upon himself: the topic's configuration is not asked.
+            // The requester accepts the data loss, so the topic's configuration is ignored.
             let unclean = UncleanPolicy::Allowed;
             let elected = unclean_election::elect_partition(
                 image,

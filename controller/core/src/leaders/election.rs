@@ -1,6 +1,6 @@
-//! One change to one partition: who stays in sync, who is eligible, who leads (R3.10–R3.17, R3.30–R3.32, R3.62).
+//! Computes one change to a partition's ISR, ELR and leader (R3.10–R3.17, R3.30–R3.32, R3.62).
 //!
-//! Every change of a partition is computed here, whatever caused it. Must not know why a broker comes or goes.
+//! Every partition change is computed here, whatever its cause. Must not know why a broker joins or leaves.
 
 use ids::{BrokerId, DirectoryId, PartitionId};
 use metadata::image::{Image, Partition};
@@ -9,27 +9,27 @@ use metadata::record::{LeaderChange, LeaderRecovery, PartitionChanged};
 use crate::election_config::{ElectionConfig, UncleanPolicy};
 use crate::mutants::{self, Mutant};
 
-/// Which leader is looked for.
+/// The kind of leader to elect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Election {
-    /// Any, the present one first.
+    /// Any valid leader, preferring the current one.
     Any,
-    /// The preferred replica, if it can.
+    /// The preferred replica, if it can lead.
     Preferred,
 }
 
-/// Brokers that an operation sees differently than the image does.
+/// Broker states that an operation assumes instead of those in the image.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct BrokerOverrides {
-    /// Counts as active, although it is still fenced.
+    /// Treated as active, although it is still fenced.
     pub unfencing: Option<BrokerId>,
-    /// Counts as gone, although it is still active.
+    /// Treated as gone, although it is still active.
     pub leaving: Option<BrokerId>,
-    /// Restarted without a clean stop: what it had is not trusted.
+    /// Restarted after an unclean shutdown, so its logs are not trusted.
     pub unclean_shutdown: Option<BrokerId>,
 }
 
-/// A partition on its way into another state.
+/// Builds the record for one partition change.
 #[derive(Clone, Debug)]
 pub struct PartitionChangeBuilder<'a> {
     id: PartitionId,
@@ -39,7 +39,7 @@ pub struct PartitionChangeBuilder<'a> {
     elr_enabled: bool,
     election: Election,
     overrides: BrokerOverrides,
-    /// The best log first; `None` while nobody was asked.
+    /// The candidates of an unclean election, best log first; `None` if the logs were not compared.
     ranking: Option<Vec<BrokerId>>,
     replicas: Vec<BrokerId>,
     /// Replicas that get a directory with this change.
@@ -52,18 +52,18 @@ pub struct PartitionChangeBuilder<'a> {
     recovery: LeaderRecovery,
 }
 
-/// Who was found.
+/// The result of an election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ElectionResult {
-    /// With all committed data.
+    /// The leader has all committed records.
     Clean(BrokerId),
-    /// Perhaps without.
+    /// The leader may lack committed records.
     Unclean(BrokerId),
     NoLeader,
 }
 
 impl<'a> PartitionChangeBuilder<'a> {
-    /// A change of nothing yet.
+    /// Creates a builder with no changes.
     #[must_use]
     pub fn new(id: PartitionId, before: &'a Partition, image: &'a Image, config: ElectionConfig) -> Self {
         Self {
@@ -86,7 +86,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         }
     }
 
-    /// Sees brokers as the operation does; those that go are taken out of the in-sync set.
+    /// Applies the overrides, and removes leaving brokers from the ISR.
     #[must_use]
     pub fn with_overrides(mut self, overrides: BrokerOverrides) -> Self {
         self.overrides = overrides;
@@ -95,21 +95,22 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
-    /// A replica lies in another directory, with all that it has.
+    /// Moves a replica, with its data, to another directory.
     #[must_use]
     pub fn with_directory(mut self, broker: BrokerId, directory: DirectoryId) -> Self {
         self.new_directories.push((broker, directory));
         self
     }
 
-    /// A replica begins empty in another directory.
+    /// Moves a replica to another directory, where it starts empty.
     #[must_use]
     pub fn with_empty_directory(mut self, broker: BrokerId, directory: DirectoryId) -> Self {
         self.emptied = Some(broker);
         self.with_directory(broker, directory)
     }
 
-    /// A reassignment begins, or gets another target (R3.61). `place` chooses the directory of a new replica.
+    /// Starts a reassignment or changes its target (R3.61). `assign_directory` chooses the directory of each new
+    /// replica.
     #[must_use]
     pub fn with_target_replicas(
         mut self,
@@ -124,7 +125,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             .collect();
         new.sort_unstable();
         self.new_directories = new.iter().map(|id| (*id, assign_directory(*id))).collect();
-        // The same wish once more must not make replicas of those that are still being copied.
+        // Repeating the same request must not promote replicas that are still being copied.
         self.adding_replicas
             .retain(|id| new.is_empty() && target.contains(id));
         self.adding_replicas.extend(new);
@@ -138,7 +139,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
-    /// A reassignment is cancelled (R3.64).
+    /// Cancels the reassignment (R3.64).
     #[must_use]
     pub fn cancel_reassignment(mut self) -> Self {
         let adding_replicas = std::mem::take(&mut self.adding_replicas);
@@ -148,36 +149,36 @@ impl<'a> PartitionChangeBuilder<'a> {
         self
     }
 
-    /// The in-sync set that is wished for.
+    /// Sets the proposed ISR.
     #[must_use]
     pub fn with_isr(mut self, isr: Vec<BrokerId>) -> Self {
         self.isr = isr;
         self
     }
 
-    /// What the leader says of its recovery.
+    /// Sets the recovery state that the leader reports.
     #[must_use]
     pub fn with_recovery(mut self, recovery: LeaderRecovery) -> Self {
         self.recovery = recovery;
         self
     }
 
-    /// Looks for another kind of leader.
+    /// Sets the kind of leader to elect.
     #[must_use]
     pub fn with_election(mut self, election: Election) -> Self {
         self.election = election;
         self
     }
 
-    /// In which order an unclean election is to try the replicas. Without that it waits for [`super::best_log`], unless there is
-    /// nothing to weigh.
+    /// Sets the order in which an unclean election tries the replicas. Without a ranking, the election is left to
+    /// [`super::unclean_election`], unless there are no logs to compare.
     #[must_use]
     pub fn ranking(mut self, ranking: Vec<BrokerId>) -> Self {
         self.ranking = Some(ranking);
         self
     }
 
-    /// The record that makes the change; nothing when nothing changes.
+    /// Returns the change record, or `None` if nothing changes.
     #[must_use]
     pub fn build(mut self) -> Option<PartitionChanged> {
         self.maybe_complete_reassignment();
@@ -190,17 +191,16 @@ impl<'a> PartitionChangeBuilder<'a> {
         let mut record = PartitionChanged::new(self.id);
         self.apply_election(elected);
         if leader != self.before.leader || self.removes_replica() {
-            // A leader of fewer replicas gets a new epoch even when it stays, so that the dropped one is fenced off
-            // (R3.3).
+            // Removing a replica bumps the leader epoch even if the leader stays, to fence the removed replica (R3.3).
             record.leader = Some(leader.map_or(LeaderChange::Nobody, LeaderChange::To));
         }
-        // Where none is in sync, they are all that tells who has the data, also after the feature was turned off (R3.38).
+        // With an empty ISR, only the ELR shows which replicas have the data, even after the feature is disabled
+        // (R3.38).
         if !self.elr_enabled && (leader.is_some() || !self.before.isr.is_empty()) {
             self.elr.clear();
         }
         record.elr = (self.elr != self.before.elr).then(|| self.elr.clone());
-        // Without eligible replicas the last in-sync one stays listed: dropping it would forget who has the data
-        // (R3.17).
+        // Without ELR, the last ISR member stays listed, because it identifies the replica that has the data (R3.17).
         let may_be_written = !self.isr.is_empty() || self.elr_enabled;
         if may_be_written && self.isr != self.before.isr {
             record.isr = Some(self.isr.clone());
@@ -211,7 +211,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         (!record.is_empty()).then_some(record)
     }
 
-    /// R3.62: a reassignment ends when those that stay are in sync, so far as that matters.
+    /// Completes a reassignment once the required target replicas are in the ISR (R3.62).
     fn maybe_complete_reassignment(&mut self) {
         if self.adding_replicas.is_empty() && self.removing_replicas.is_empty() {
             return;
@@ -238,7 +238,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.removing_replicas.clear();
     }
 
-    /// R3.30, held within the replicas.
+    /// Recomputes the ELR as a subset of the replicas (R3.30).
     fn recompute_elr(&mut self) {
         if !self.elr_enabled {
             return;
@@ -256,7 +256,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             .collect();
     }
 
-    /// Whether more may be committed than the eligible replicas hold.
+    /// Returns true if the ISR is large enough to commit records that ELR members lack.
     fn has_min_isr(&self) -> bool {
         self.isr.len()
             >= self
@@ -265,7 +265,7 @@ impl<'a> PartitionChangeBuilder<'a> {
                 .min(self.replicas.len() - self.adding_replicas.len())
     }
 
-    /// R3.11, R3.12.
+    /// Returns true if the broker is active and its replica is online (R3.11, R3.12).
     fn is_acceptable_leader(&self, id: BrokerId) -> bool {
         let BrokerOverrides {
             unfencing,
@@ -292,7 +292,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         trusted && self.is_acceptable_leader(id)
     }
 
-    /// R3.13–R3.15 and the table above them.
+    /// Chooses the leader according to R3.13–R3.15 and the table above them.
     fn elect_leader(&self) -> ElectionResult {
         let current = self.before.leader.filter(|id| self.is_valid_leader(*id));
         let preferred = self
@@ -336,13 +336,13 @@ impl<'a> PartitionChangeBuilder<'a> {
         known.filter(|id| self.replicas.contains(id) && self.is_acceptable_leader(*id))
     }
 
-    /// What an election means for the in-sync and eligible sets.
+    /// Updates the ISR and ELR for the election result.
     fn apply_election(&mut self, elected: ElectionResult) {
         match elected {
             ElectionResult::Clean(leader) if !self.isr.contains(&leader) => {
                 self.isr = vec![leader];
                 self.elr.retain(|id| *id != leader);
-                // The minimum may be lower than it was when they became eligible.
+                // `min.insync.replicas` may have been lowered since the replicas entered the ELR.
                 if self.has_min_isr() {
                     self.elr.clear();
                 }
@@ -360,8 +360,8 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.before.replicas.iter().any(|id| !self.replicas.contains(id))
     }
 
-    /// R3.16; `None` is "as before". One that lost everything is no last known leader while another replica may
-    /// have something: to elect it would empty that one as well.
+    /// Returns the change to the last known leader (R3.16), or `None` to keep it. A replica that lost its data is not
+    /// the last known leader while another replica may have data, because electing it would truncate that replica too.
     fn last_known_leader(&self, leader: Option<BrokerId>) -> Option<Option<BrokerId>> {
         let before = self.before.last_known_leader;
         let is_empty = |id: BrokerId| self.emptied == Some(id) && self.replicas.len() > 1;

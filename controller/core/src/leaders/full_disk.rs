@@ -1,8 +1,8 @@
-//! Replicas whose disks are full: they leave the in-sync sets that can do without them, and do not come back before there is
-//! room. Whoever waits for all in-sync replicas would wait for them.
+//! Removes replicas on full disks from the ISRs that do not need them, and keeps them out until space is free.
+//! Otherwise `acks=all` producers would wait for them.
 //!
-//! Where too few others are in sync, everything stays as it is: a full disk serves reads. Must not write down who is full;
-//! [`crate::liveness`] knows it.
+//! If too few other replicas are in the ISR, nothing changes, because a full disk still serves reads. Must not store in
+//! the metadata which disks are full; [`crate::liveness`] tracks that.
 
 use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, Partition};
@@ -13,7 +13,7 @@ use crate::election_config::{ElectionConfig, ElectionConfigCache};
 use crate::liveness::BrokerLiveness;
 use crate::settings::Settings;
 
-/// Takes a broker out of the in-sync sets that can do without its full disks; others lead there.
+/// Removes a broker's replicas on full disks from the ISRs that do not need them, and moves their leadership.
 #[must_use]
 pub fn remove_from_isrs(
     image: &Image,
@@ -44,7 +44,7 @@ pub fn remove_from_isrs(
         .collect()
 }
 
-/// Whether a replica has no room, and enough of `in_sync` have.
+/// Returns true if the replica's disk is full and enough other members of `isr` can write.
 pub(super) fn should_leave_isr(
     image: &Image,
     liveness: &BrokerLiveness,
@@ -71,6 +71,6 @@ fn is_full(image: &Image, liveness: &BrokerLiveness, partition: &Partition, id: 
         return false;
     }
     let is_in_directory = partition.directory_on(id).is_some_and(|it| full.contains(&it));
-    // Nobody here may know where it lies.
+    // The replica's directory may be unknown.
     is_in_directory || broker.directories.iter().all(|it| full.contains(it))
 }

@@ -1,7 +1,7 @@
-//! Who leads a partition, who is in sync with it, and who may lead it next (R3).
+//! Partition leaders, ISRs and ELRs (R3).
 //!
-//! Every change of a partition is computed in [`election`]; the other files say which partitions an event looks at. What
-//! a broker itself may do is decided in [`crate::brokers`].
+//! [`election`] computes every partition change; the other modules select the partitions that an event affects.
+//! [`crate::brokers`] decides the state of the brokers themselves.
 
 pub mod alter_partition;
 pub mod broker_changes;

@@ -1,4 +1,4 @@
-//! Leadership goes back to preferred replicas (R3.72).
+//! Moves leadership back to preferred replicas (R3.72).
 
 use ids::PartitionId;
 use metadata::image::Image;
@@ -10,10 +10,10 @@ use crate::decision::{Decision, DecisionContext};
 use crate::election_config::ElectionConfigCache;
 use crate::settings::Settings;
 
-/// Leaders elected by one command.
+/// The maximum number of elections per command.
 pub(crate) const ELECTIONS_MAX: usize = 1000;
 
-/// Elects them where another replica leads, at most [`ELECTIONS_MAX`].
+/// Elects the preferred replica where another replica leads, for at most [`ELECTIONS_MAX`] partitions.
 #[must_use]
 pub fn elect(context: &DecisionContext<'_>) -> Decision {
     Decision {

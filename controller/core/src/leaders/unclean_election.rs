@@ -1,6 +1,6 @@
-//! Unclean elections: of the replicas that can lead, the one with the best log does.
+//! Unclean elections: of the replicas that can lead, the one with the best log wins.
 //!
-//! Brokers say where their logs end as long as a partition has no leader. Must not: wait for them; the driver does.
+//! Brokers report their log ends while a partition has no leader. Must not: wait for the reports; the driver does.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ use crate::mutants::{self, Mutant};
 use crate::refusal::{PartitionName, Refusal};
 use crate::settings::Settings;
 
-/// The partitions that wait for an unclean election, and may have one.
+/// Returns the leaderless partitions for which an unclean election is allowed and possible.
 #[must_use]
 pub fn partitions_awaiting_election(image: &Image, settings: &Settings) -> Vec<PartitionId> {
     let mut config = ElectionConfigCache::new(image, settings);
@@ -38,7 +38,7 @@ pub fn partitions_awaiting_election(image: &Image, settings: &Settings) -> Vec<P
         .collect()
 }
 
-/// Whether a partition has no leader, and a replica that could lead it has not said where its log ends.
+/// Returns true if the partition is leaderless and a replica that could lead has not reported its log end.
 #[must_use]
 pub fn is_awaiting_reports(image: &Image, log_reports: &LogReports, id: PartitionId) -> bool {
     let state = image.partition(id).filter(|state| state.leader.is_none());
@@ -47,7 +47,7 @@ pub fn is_awaiting_reports(image: &Image, log_reports: &LogReports, id: Partitio
     })
 }
 
-/// Elects with what has been said.
+/// Runs unclean elections with the log reports received so far.
 #[must_use]
 pub fn elect(
     context: &DecisionContext<'_>,
@@ -69,10 +69,10 @@ pub fn elect(
     }
 }
 
-/// Says what [`super::elect_leaders`] would do with a partition.
+/// Returns what [`super::elect_leaders`] would do with a partition.
 ///
 /// # Errors
-/// When there is no such partition, or it has a leader.
+/// The partition does not exist, or has a leader.
 pub fn preview(
     context: &DecisionContext<'_>,
     log_reports: &LogReports,
@@ -93,7 +93,7 @@ pub fn preview(
     ))))
 }
 
-/// The change that gives a partition a leader, if the rules allow one.
+/// Returns the change that gives the partition a leader, if the configuration allows one.
 pub(super) fn elect_partition(
     image: &Image,
     log_reports: &LogReports,
@@ -112,7 +112,7 @@ pub(super) fn elect_partition(
         .filter(|record| matches!(record.leader, Some(LeaderChange::To(_))))
 }
 
-/// The unclean elections among records that were decided on `image`.
+/// Returns the unclean elections among records that were decided on `image`.
 #[must_use]
 pub fn unclean_elections_in(
     image: &Image,
@@ -151,7 +151,8 @@ fn candidates<'a>(
     state.replicas.iter().map(move |&broker| {
         let is_active = image.brokers.get(&broker).is_some_and(|it| it.is_active());
         let can_lead = is_active && image.is_replica_online(state, broker);
-        // What a candidate said while somebody led may have been cut off or overtaken since. Of the others it is the last word.
+        // A candidate's report from an earlier leader epoch may be outdated by truncation or new records. For a replica
+        // that cannot lead, it is the last available.
         let oldest = state.leader_epoch.0 - i32::from(!can_lead);
         let report = log_reports
             .get(image, broker, id)
@@ -166,7 +167,8 @@ fn candidates<'a>(
     })
 }
 
-/// Those that can lead, the best first; equals in the order of the replicas, and the silent ones last.
+/// Returns the replicas that can lead, best log first. Ties keep the replica order, and replicas without a report come
+/// last.
 fn rank_candidates(
     image: &Image,
     log_reports: &LogReports,
@@ -194,8 +196,9 @@ fn rank_candidates(
     ranked.into_iter().map(|it| it.broker).collect()
 }
 
-/// Whether the last known leader has lost what another replica still has. A later epoch alone does not say so: a leader may commit
-/// old records without writing one of its own, while a replica keeps what was never committed of an epoch between.
+/// Returns true if the last known leader has lost records that another replica still has. A later epoch alone does not
+/// prove that: a leader may commit old records without writing any of its own, while a replica keeps uncommitted
+/// records of an epoch in between.
 fn log_is_ahead(state: &Partition, other: LogEndPosition, own: LogEndPosition) -> bool {
     let is_of_last_leadership = other
         .last_epoch

@@ -1,7 +1,8 @@
-//! When a broken session stream is enough to fence a broker, long before its session timeout.
+//! Decides when a broken session stream is enough to fence a broker, long before its session timeout.
 //!
-//! A stream that the peer closed without a goodbye most often means a process that died. It is taken for that only
-//! where nothing speaks against it; in doubt [`super::witnesses`] must agree, or the full session timeout counts.
+//! A stream that closes without a goodbye usually means that the process died. The controller assumes so only if there
+//! is no contrary evidence. Otherwise [`super::witnesses`] must confirm the failure, or the full session timeout
+//! applies.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -13,16 +14,16 @@ use super::session::{BrokerSession, StreamState};
 use crate::election_config::ElectionConfigCache;
 use crate::settings::Settings;
 
-/// Breaks so close together that the cause is likely one, and not in the brokers.
+/// Disconnects within this window probably have a common cause outside the brokers.
 const CORRELATION_WINDOW: Duration = Duration::from_secs(2);
 
-/// How long a broker that was fenced this way is watched.
+/// The time for which a fencing after a disconnect is remembered.
 const FENCING_HISTORY: Duration = Duration::from_secs(600);
 
-/// Fenced this often in [`FENCING_HISTORY`], a broker has shown that its breaks mean little.
+/// After this many fencings within [`FENCING_HISTORY`], a broker's disconnects are no longer evidence of a crash.
 const FENCED_MAX: usize = 2;
 
-/// What is remembered of broken streams.
+/// The recent history of broken streams.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DisconnectTracker {
     recent: BTreeMap<BrokerId, RecentEvents>,
@@ -53,7 +54,7 @@ impl DisconnectTracker {
         }
     }
 
-    /// Whether nothing speaks against fencing a broker whose stream broke, now that the grace time is over.
+    /// Returns true if a broker whose stream broke can be fenced now that the grace period is over.
     pub(super) fn should_fence(
         &self,
         broker: BrokerId,
@@ -81,7 +82,7 @@ impl DisconnectTracker {
             && keeps_min_isr_without(broker, image, settings)
     }
 
-    /// More than one broker, and more than a tenth of them, broke around this moment.
+    /// Returns true if more than one broker, and more than a tenth of all brokers, disconnected around this time.
     fn is_correlated(&self, at: Moment, image: &Image) -> bool {
         let from = Moment::from_start(at.since_start().saturating_sub(CORRELATION_WINDOW));
         let broke = self.recent.values().filter(|recent| recent.count_since(from) > 0);
@@ -89,7 +90,7 @@ impl DisconnectTracker {
     }
 }
 
-/// No partition would fall below its minimum, or lose its last in-sync replica.
+/// Returns true if removing the broker leaves every ISR non-empty and at `min.insync.replicas` or above.
 fn keeps_min_isr_without(broker: BrokerId, image: &Image, settings: &Settings) -> bool {
     let mut config = ElectionConfigCache::new(image, settings);
     image.lookup().with_isr_member(broker).all(|id| {
@@ -104,7 +105,7 @@ fn keeps_min_isr_without(broker: BrokerId, image: &Image, settings: &Settings) -
     })
 }
 
-/// Moments of one kind, none older than a horizon.
+/// Timestamps of one kind of event, pruned to a horizon.
 #[derive(Clone, Debug, Default)]
 struct RecentEvents(VecDeque<Moment>);
 

@@ -1,7 +1,7 @@
-//! Who was heard when: the soft state of the active controller. It is never in the log; a failover starts it afresh.
+//! Broker liveness: the active controller's soft state. It is never stored in the log, and a failover resets it.
 //!
-//! Must not write anything: what it finds lapsed becomes a command like any other. Whoever needs to know who is alive, asks
-//! here; what a broker may do is decided in [`crate::brokers`].
+//! Must not write records: an expired session becomes an ordinary command. This module reports which brokers are alive;
+//! [`crate::brokers`] decides their state.
 
 mod disconnect_grace;
 mod log_reports;
@@ -30,24 +30,23 @@ pub struct BrokerLiveness {
     sessions: BTreeMap<BrokerId, BrokerSession>,
     streams: BTreeMap<StreamId, (BrokerId, BrokerEpoch)>,
     disconnects: DisconnectTracker,
-    /// Where logs end.
     pub log_reports: LogReports,
 }
 
-/// Whether somebody holds a broker id.
+/// The state of the session that holds a broker ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IdOwnership {
-    /// No live session, or its holder took leave.
+    /// There is no live session, or the broker said goodbye.
     Free,
-    /// The session is not over, yet its stream broke, or it never came to this controller and had the time to.
+    /// The session has not expired, but its stream broke or did not reconnect to this controller in time.
     StreamBroken,
-    /// A live process holds it.
+    /// A live process holds the ID.
     Live,
 }
 
 impl BrokerLiveness {
-    /// The state of a controller that just became active: every unfenced broker has a full fresh session, nobody has
-    /// reported anything (R1.33).
+    /// Creates the state of a newly active controller: every unfenced broker gets a fresh session, and there are no
+    /// reports (R1.33).
     #[must_use]
     pub fn on_activation(image: &Image, now: Moment) -> Self {
         let mut liveness = Self::default();
@@ -55,7 +54,7 @@ impl BrokerLiveness {
         liveness
     }
 
-    /// Gives every unfenced broker a session that has none under its epoch, so that none can go silent unseen.
+    /// Creates a session for every unfenced broker that has none for its epoch, so that no failure goes undetected.
     pub fn ensure_sessions(&mut self, image: &Image, now: Moment) {
         for (id, broker) in image.brokers.iter().filter(|(_, broker)| !broker.fenced) {
             if self.session(*id, broker.epoch).is_none() {
@@ -68,7 +67,7 @@ impl BrokerLiveness {
         }
     }
 
-    /// A heartbeat arrived.
+    /// Records the arrival of a heartbeat.
     pub fn record_heartbeat(
         &mut self,
         broker: BrokerId,
@@ -97,7 +96,7 @@ impl BrokerLiveness {
         }
     }
 
-    /// What a heartbeat says of the disks of its broker, and of other brokers.
+    /// Records a heartbeat's full directories and witness reports.
     pub fn record_reports(&mut self, heartbeat: &Heartbeat) {
         let session = self.sessions.get_mut(&heartbeat.broker);
         if let Some(session) = session.filter(|it| it.epoch == heartbeat.epoch) {
@@ -106,15 +105,15 @@ impl BrokerLiveness {
         }
     }
 
-    /// The log directories of this incarnation that have no room, as it said last.
+    /// Returns the directories that this incarnation last reported as full.
     #[must_use]
     pub fn full_directories(&self, broker: BrokerId, epoch: BrokerEpoch) -> &[DirectoryId] {
         self.session(broker, epoch)
             .map_or(&[], |session| session.full_directories.as_slice())
     }
 
-    /// Something of this incarnation came on a stream. The newest stream counts: brokers open the next one before
-    /// they close the last.
+    /// Binds a stream to the incarnation that sent a message on it. The newest stream wins, because a broker opens the
+    /// next stream before it closes the previous one.
     pub fn bind_stream(&mut self, stream: StreamId, broker: BrokerId, epoch: BrokerEpoch, arrived: Moment) {
         self.streams.insert(stream, (broker, epoch));
         let Some(session) = self.sessions.get_mut(&broker).filter(|it| it.epoch == epoch) else {
@@ -130,7 +129,7 @@ impl BrokerLiveness {
         }
     }
 
-    /// A stream ended.
+    /// Records the end of a stream.
     pub fn stream_closed(&mut self, stream: StreamId, end: StreamEnd, now: Moment) {
         let Some((broker, epoch)) = self.streams.remove(&stream) else {
             return;
@@ -157,11 +156,11 @@ impl BrokerLiveness {
         };
     }
 
-    /// Whether a live process holds this id under this epoch.
+    /// Returns whether a live process holds this ID with this epoch.
     ///
-    /// A controller that has just become active knows no stream of anybody. A live broker has the grace time of a
-    /// broken stream to come back to it; one that is not heard by then is in no better place than one whose stream
-    /// broke here. Without the grace a second process could take the id of one that is on its way.
+    /// A newly active controller has no streams. A live broker has the disconnect grace period to reconnect; after that
+    /// it is treated as if its stream had broken. Without the grace period, a second process could take the ID of a
+    /// broker that is reconnecting.
     #[must_use]
     pub fn id_ownership(
         &self,
@@ -188,28 +187,28 @@ impl BrokerLiveness {
         }
     }
 
-    /// The broker enters controlled shutdown with the batch that ends at `end`; the first one counts.
+    /// Records that the broker entered controlled shutdown in the batch that ends at `end`. The first offset is kept.
     pub fn enter_shutdown(&mut self, broker: BrokerId, epoch: BrokerEpoch, end: MetadataOffset) {
         if let Some(session) = self.sessions.get_mut(&broker).filter(|it| it.epoch == epoch) {
             session.shutdown_end = session.shutdown_end.or(Some(end));
         }
     }
 
-    /// Forgets shutdowns that began with batches that never came to be.
+    /// Clears controlled shutdowns whose batches were never committed.
     pub fn clear_shutdowns_past(&mut self, committed_end: MetadataOffset) {
         for session in self.sessions.values_mut() {
             session.shutdown_end = session.shutdown_end.filter(|end| *end <= committed_end);
         }
     }
 
-    /// Where the controlled shutdown of this incarnation began, if it did.
+    /// Returns the offset at which this incarnation entered controlled shutdown, if it did.
     #[must_use]
     pub fn shutdown_end(&self, broker: BrokerId, epoch: BrokerEpoch) -> Option<MetadataOffset> {
         self.session(broker, epoch)?.shutdown_end
     }
 
-    /// Whether every active broker has applied everything below `end`. One that has reported nothing yet has not
-    /// (R1.25, R1.33).
+    /// Returns true if every active broker has applied all records below `end`. A broker that has not reported yet
+    /// counts as behind (R1.25, R1.33).
     #[must_use]
     pub fn all_active_have_applied(&self, image: &Image, end: MetadataOffset) -> bool {
         image
@@ -224,12 +223,12 @@ impl BrokerLiveness {
             })
     }
 
-    /// The session is over: the broker was fenced, replaced or removed.
+    /// Removes the session of a broker that was fenced, replaced or unregistered.
     pub fn remove_session(&mut self, broker: BrokerId) {
         self.sessions.remove(&broker);
     }
 
-    /// The driver did not run for a while. What it could not hear in that time does not count as silence.
+    /// Extends all sessions after the driver was paused, because it could not receive heartbeats during that time.
     pub fn driver_lagged(&mut self, lag: Duration, now: Moment) {
         self.disconnects.driver_lagged(now);
         for session in self.sessions.values_mut() {
@@ -237,14 +236,14 @@ impl BrokerLiveness {
         }
     }
 
-    /// The controller kept answers waiting for a while, and a broker asks one question at a time.
+    /// Discounts time in which the controller delayed its replies, because a broker has only one heartbeat in flight.
     pub fn excuse_delay(&mut self, time: Duration) {
         for session in self.sessions.values_mut() {
             session.excused_delay += time;
         }
     }
 
-    /// Brokers in service against which something speaks, if not enough yet.
+    /// Returns the unfenced brokers that show signs of failure, but not enough to fence them.
     #[must_use]
     pub fn suspected_brokers(&self, image: &Image, settings: &Settings, now: Moment) -> Vec<BrokerId> {
         let reports = WitnessReports::collect(&self.sessions, image, settings, now);
@@ -262,7 +261,7 @@ impl BrokerLiveness {
         suspected.map(|(id, _)| *id).collect()
     }
 
-    /// Brokers that must be fenced now, the most silent first; brokers that are fenced already only lose their
+    /// Returns the brokers to fence now, longest unresponsive first. Brokers that are already fenced only lose their
     /// session (R1.30, R1.31).
     pub fn find_expired(&mut self, image: &Image, settings: &Settings, now: Moment) -> Vec<ExpiredSession> {
         self.disconnects.prune(now);
@@ -275,7 +274,7 @@ impl BrokerLiveness {
         let reports = WitnessReports::collect(&self.sessions, image, settings, now);
         expired_sessions.extend(self.expired_disconnects(&reports, image, settings, now));
         expired_sessions.extend(self.closed_sessions(settings, now));
-        // One at a time: what its fence costs is judged on what the one before has left.
+        // Fence one at a time, so that each is evaluated on the result of the previous fencing.
         if expired_sessions.is_empty() {
             expired_sessions.extend(reports.next_to_fence(&mut self.sessions, image, settings, now));
         }
@@ -321,8 +320,8 @@ impl BrokerLiveness {
         expired_sessions
     }
 
-    /// A broker that was let go is fenced when it takes leave. One that was not will not be heard again either: its
-    /// disks failed, its controlled shutdown took too long.
+    /// Returns the brokers that said goodbye. One with an approved shutdown is already fenced. Any other is gone too,
+    /// for example because its disks failed or its controlled shutdown timed out.
     fn closed_sessions(&self, settings: &Settings, now: Moment) -> Vec<ExpiredSession> {
         let live = |session: &BrokerSession| now.since(session.last_contact) <= settings.session_timeout;
         self.sessions

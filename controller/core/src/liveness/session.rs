@@ -1,4 +1,4 @@
-//! One session of a broker: when it was heard, how its stream stands, and how it ends.
+//! A broker session: its last contact, its stream state and the ways it can end.
 
 use std::time::Duration;
 
@@ -6,38 +6,38 @@ use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment};
 use metadata::image::Image;
 use metadata::witness_report::WitnessReport;
 
-/// Names one session stream of a broker with this process.
+/// Identifies a broker's session stream within this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StreamId(pub u64);
 
-/// How a session stream ended.
+/// The way a session stream ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StreamEnd {
-    /// The broker took leave: its process stops.
+    /// The broker announced that it is exiting.
     Goodbye,
-    /// The other side vanished.
+    /// The connection was lost.
     Broken,
-    /// This side closed it.
+    /// This controller closed the stream.
     ClosedLocally,
 }
 
-/// Why a broker that is not heard any more was fenced.
+/// The reason why an unresponsive broker was fenced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FenceCause {
-    /// A session timeout passed.
+    /// The session timed out.
     SessionLapsed,
-    /// Its stream broke, and it did not come back in the grace time.
+    /// The stream broke and did not reconnect within the grace period.
     StreamBroken,
-    /// It took leave without being let go.
+    /// The broker said goodbye without an approved shutdown.
     TookLeave,
-    /// It has no stream, and witnesses find its port closed.
+    /// The broker has no stream, and witnesses report that its port is closed.
     ClosedPort,
-    /// Neither witnesses nor the controller hear it.
+    /// The broker responds neither to witnesses nor to the controller.
     Silence,
 }
 
 impl FenceCause {
-    /// All of them.
+    /// All causes.
     pub const ALL: [Self; 5] = [
         Self::SessionLapsed,
         Self::StreamBroken,
@@ -46,7 +46,7 @@ impl FenceCause {
         Self::Silence,
     ];
 
-    /// As the label of a metric.
+    /// Returns the metric label value.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -63,18 +63,15 @@ impl FenceCause {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExpiredSession {
     pub broker: BrokerId,
-    /// Its incarnation.
     pub epoch: BrokerEpoch,
-    /// How long it was silent.
     pub unresponsive_for: Duration,
-    /// Why it is given up.
     pub cause: FenceCause,
-    /// On whose word, if on that of other brokers.
+    /// The brokers whose reports led to the fencing, if any.
     pub witnesses: Vec<BrokerId>,
 }
 
 impl ExpiredSession {
-    /// Why, for people.
+    /// Returns a human-readable reason for the fencing.
     #[must_use]
     pub fn evidence(&self) -> String {
         let witnesses: Vec<String> = self.witnesses.iter().map(ToString::to_string).collect();
@@ -99,47 +96,47 @@ impl ExpiredSession {
     }
 }
 
-/// What is known of one incarnation.
+/// The session state of one broker incarnation.
 #[derive(Clone, Debug)]
 pub(super) struct BrokerSession {
     pub(super) epoch: BrokerEpoch,
     pub(super) last_contact: Moment,
-    /// Every record below is applied there (R1.11).
+    /// The broker has applied every record below this offset (R1.11).
     pub(super) applied_end: Option<MetadataOffset>,
-    /// Set while it shuts down: the end of the batch that began it (R1.25).
+    /// During a controlled shutdown, the end offset of the batch that started it (R1.25).
     pub(super) shutdown_end: Option<MetadataOffset>,
     pub(super) stream_state: StreamState,
-    /// Its log directories that have no room, as it said last.
+    /// The directories that the broker last reported as full.
     pub(super) full_directories: Vec<DirectoryId>,
-    /// What it sees of other brokers, as it said last.
+    /// The broker's latest observations of other brokers.
     pub(super) witness_reports: Vec<WitnessReport>,
-    /// For so long since the last contact the controller kept answers waiting.
+    /// The time since the last contact during which the controller delayed its replies.
     pub(super) excused_delay: Duration,
-    /// Witnesses are not listened to until it is heard again: fencing it early could lose records.
+    /// Witness reports are ignored until the next heartbeat, because fencing the broker early could lose records.
     pub(super) ignores_witnesses: bool,
 }
 
-/// The session stream.
+/// The state of a session's stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StreamState {
-    /// The session is older than this node's part in it, and nothing of it was heard here yet.
+    /// The session predates this controller's activation, and the broker has not contacted it yet.
     AwaitingReconnect,
-    /// None was seen, or nothing follows from it any more: only contacts count.
+    /// There is no stream to draw conclusions from, so only heartbeats count.
     Unknown,
     Open {
         stream: StreamId,
         since: Moment,
     },
-    /// The peer vanished.
+    /// The connection was lost.
     Broken {
         at: Moment,
         opened: Moment,
     },
-    /// Nothing follows from the break alone.
+    /// The grace period is over, and the disconnect alone was not enough to fence the broker.
     BrokenPastGrace {
         at: Moment,
     },
-    /// The broker took leave.
+    /// The broker announced that it is exiting.
     Goodbye,
 }
 
@@ -158,7 +155,7 @@ impl BrokerSession {
         }
     }
 
-    /// Whether it is the session of the registered process of a broker that is not fenced.
+    /// Returns true if this is the session of the broker's registered, unfenced incarnation.
     pub(super) fn is_unfenced(&self, broker: BrokerId, image: &Image) -> bool {
         let registration = image.brokers.get(&broker);
         registration.is_some_and(|it| it.epoch == self.epoch && !it.fenced)

@@ -1,11 +1,12 @@
-//! When what other brokers see of one is enough to fence it, long before its session timeout.
+//! Decides when reports from other brokers are enough to fence a broker, long before its session timeout.
 //!
-//! The controller alone cannot tell a lost host from a lost link, nor from its own trouble. So all of this must hold:
+//! The controller alone cannot distinguish a failed host from a failed link or from a fault of its own. So all of these
+//! must be true:
 //!
-//! - two witnesses get no answer from it, and no witness that is itself beyond doubt still gets one;
-//! - the controller misses it as well, by time in which it was listening;
-//! - fewer than half of the brokers are missed, or the trouble may be on this side;
-//! - no unclean election follows from the fence.
+//! - two witnesses get no response from the broker, and no healthy witness still gets one;
+//! - the controller has also lost contact, counting only time in which it could receive heartbeats;
+//! - fewer than half of the brokers are suspected, since otherwise the fault may be on the controller's side;
+//! - fencing the broker causes no unclean election.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,20 +20,20 @@ use crate::election_config::{ElectionConfigCache, UncleanPolicy};
 use crate::mutants::{self, Mutant};
 use crate::settings::Settings;
 
-/// A link has two ends, and one of them may be the witness's.
+/// One witness is not enough, because the fault may be at the witness's end of the link.
 const WITNESSES_MIN: usize = 2;
 
-/// So much later than its interval a heartbeat is still on time.
+/// A heartbeat that is at most this late still counts as on time.
 const HEARTBEAT_LATE_MAX: Duration = Duration::from_millis(300);
 
-/// A new controller waits so long for one that has not come. Its witnesses have found the way by then.
+/// The time that a new active controller waits for a broker to reconnect. The witnesses have reconnected by then.
 const RECONNECT_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// What the brokers in service say of each other now.
+/// The current reports of unfenced brokers about each other.
 #[derive(Debug, Default)]
 pub(super) struct WitnessReports(BTreeMap<BrokerId, BrokerReports>);
 
-/// What is said of one broker, and by whom.
+/// The reports about one broker, by witness.
 #[derive(Debug, Default)]
 struct BrokerReports {
     suspicions: Vec<(BrokerId, Suspicion)>,
@@ -55,7 +56,8 @@ impl WitnessReports {
             session.is_some_and(|it| it.epoch == epoch && it.is_unfenced(id, image))
         };
         for (witness, session) in sessions.iter().filter(|(id, it)| it.is_unfenced(**id, image)) {
-            // A doubt may be over unseen; that somebody answers holds until it is taken back.
+            // A suspicion may be outdated, so it must be fresh. A report of reachability is valid until it is
+            // withdrawn.
             let is_fresh =
                 now.since(session.last_contact) <= settings.heartbeat_interval + HEARTBEAT_LATE_MAX;
             for report in session
@@ -74,14 +76,15 @@ impl WitnessReports {
         reports
     }
 
-    /// Whether anybody gets no answer from it.
+    /// Returns true if any witness gets no response from the broker.
     pub(super) fn is_suspected(&self, broker: BrokerId) -> bool {
         self.0
             .get(&broker)
             .is_some_and(|broker_reports| !broker_reports.suspicions.is_empty())
     }
 
-    /// Whether somebody gets answers from it. The last word of one that is gone itself does not count.
+    /// Returns true if a witness gets responses from the broker. Reports from a witness that has itself failed are
+    /// ignored.
     fn is_reachable(&self, broker: BrokerId) -> bool {
         let is_reachable = |broker_reports: &BrokerReports| {
             broker_reports
@@ -92,7 +95,7 @@ impl WitnessReports {
         self.0.get(&broker).is_some_and(is_reachable) && !mutants::is_selected(Mutant::FencesOnOneWitness)
     }
 
-    /// Whether what others see does not look like a process that was killed.
+    /// Returns true if the witness reports are inconsistent with a killed process.
     pub(super) fn contradicts_crash(&self, broker: BrokerId) -> bool {
         let is_silent = |broker_reports: &BrokerReports| {
             broker_reports
@@ -109,7 +112,7 @@ impl WitnessReports {
             .is_some_and(|broker_reports| broker_reports.suspicions.len() >= witnesses_needed())
     }
 
-    /// A broker against which the evidence is enough.
+    /// Returns a broker for which there is enough evidence of failure.
     pub(super) fn next_to_fence(
         &self,
         sessions: &mut BTreeMap<BrokerId, BrokerSession>,
@@ -141,7 +144,8 @@ impl WitnessReports {
 }
 
 impl BrokerReports {
-    /// What the doubts add up to with what the controller knows itself, and whose they are.
+    /// Combines the suspicions with the controller's own view. Returns the cause and the witnesses if the broker should
+    /// be fenced.
     fn evaluate(
         &self,
         session: &BrokerSession,
@@ -186,7 +190,7 @@ fn witnesses_needed() -> usize {
     }
 }
 
-/// It is the last in-sync replica of a partition that would go on with a log that may lack records.
+/// Returns true if the broker is the last ISR member of a partition that allows unclean elections.
 fn causes_unclean_election(broker: BrokerId, image: &Image, settings: &Settings) -> bool {
     let mut config = ElectionConfigCache::new(image, settings);
     image.lookup().with_isr_member(broker).any(|id| {

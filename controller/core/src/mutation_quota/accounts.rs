@@ -1,4 +1,4 @@
-//! Who owes how much, for having changed the metadata.
+//! Tracks each client's debt for metadata mutations.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,24 +9,23 @@ use super::{MutationQuota, RateLimit};
 use crate::requester::Requester;
 use ids::Moment;
 
-/// Debts that are kept. Clients choose what they call themselves, so there could be any number.
+/// The maximum number of accounts. Clients choose their own IDs, so the number is otherwise unbounded.
 const ACCOUNTS_MAX: usize = 10_000;
 
-/// What clients owe; who is not in it owes nothing.
+/// The mutation debts of clients. A client without an account has no debt.
 #[derive(Clone, Debug, Default)]
 #[doc(alias = "ControllerMutationQuotaManager")]
 pub struct MutationAccounts(BTreeMap<QuotaEntity, MutationAccount>);
 
 #[derive(Clone, Copy, Debug)]
 struct MutationAccount {
-    /// What a partition cost. Under another limit one begins anew: the old debt could take for ever to pay.
+    /// The cost when the debt was incurred. A new rate resets the debt, which could otherwise take forever to repay.
     cost_per_partition: Duration,
-    /// Time has paid for it then.
     repaid_at: Moment,
 }
 
 impl MutationAccounts {
-    /// What a client may change now. Nodes that ask for themselves have no quota.
+    /// Returns a client's current quota. Nodes that act on their own behalf have no limit.
     #[must_use]
     pub fn quota_for(
         &self,
@@ -44,7 +43,7 @@ impl MutationAccounts {
         MutationQuota { limit, granted: None }
     }
 
-    /// He has changed so many partitions.
+    /// Charges the requester for the partitions that it created or deleted.
     pub fn charge(&mut self, quotas: &Quotas, requester: &Requester, partitions: u32, now: Moment) {
         let Some((entity, cost_per_partition)) = find_limit(quotas, requester).filter(|_| 0 < partitions)
         else {
@@ -58,7 +57,7 @@ impl MutationAccounts {
             self.0.retain(|_, account| now < account.repaid_at);
         }
         if ACCOUNTS_MAX <= self.0.len() && !self.0.contains_key(&entity) {
-            // Whoever is first to have paid is let off.
+            // Evict the account that would be repaid first.
             let soonest = self.0.iter().min_by_key(|(_, account)| account.repaid_at);
             if let Some(soonest) = soonest.map(|(entity, _)| entity.clone()) {
                 self.0.remove(&soonest);
@@ -82,7 +81,7 @@ impl MutationAccounts {
     }
 }
 
-/// Who shares the limit that holds for a client, and what it makes a partition cost.
+/// Returns the entity that shares the client's quota, and the cost of one partition.
 fn find_limit(quotas: &Quotas, requester: &Requester) -> Option<(QuotaEntity, Duration)> {
     let (user, client_id) = (&requester.principal.name, &requester.client_id);
     let (entity, rate) = quotas.for_client(QuotaKey::ControllerMutationRate, user, client_id)?;
@@ -90,7 +89,7 @@ fn find_limit(quotas: &Quotas, requester: &Requester) -> Option<(QuotaEntity, Du
         EntityName::Named(user.clone()),
         EntityName::Named(client_id.clone()),
     );
-    // A limit for whoever has none of his own is one for each of them.
+    // A default quota applies to each client separately.
     let shared_entity = match entity {
         QuotaEntity::UserClient(..) => QuotaEntity::UserClient(user, client),
         QuotaEntity::User(_) => QuotaEntity::User(user),
@@ -100,7 +99,7 @@ fn find_limit(quotas: &Quotas, requester: &Requester) -> Option<(QuotaEntity, Du
     Some((shared_entity, partition_cost(rate)))
 }
 
-/// Whole nanoseconds from here on: nothing is decided on fractions.
+/// Converts a rate to whole nanoseconds per partition, so that no decision depends on floating point.
 fn partition_cost(rate: Rate) -> Duration {
     Duration::try_from_secs_f64(rate.get().recip()).unwrap_or(Duration::MAX)
 }

@@ -1,13 +1,14 @@
-//! How much of the metadata a client may change: `controller_mutation_rate` (R2.50 to R2.52, Q-4).
+//! The quota on metadata mutations, `controller_mutation_rate` (R2.50 to R2.52, Q-4).
 //!
 //! ```text
-//!  Debts ── before a command ──► Allowance ── each topic that it creates, grows or deletes ──► Budget ──► Debts
+//!  MutationAccounts ── before a command ──► MutationQuota ── per topic ──► QuotaUsage ──► MutationAccounts
 //! ```
 //!
-//! A partition that is created or deleted costs time, a second divided by the rate, and time that passes pays for it. Whoever
-//! owes more than a window is refused, or told to wait: a token bucket, told by when it will be full again.
+//! Creating or deleting a partition adds 1/rate seconds of debt, and elapsed time repays it. A client whose debt
+//! exceeds the window is rejected or throttled. This is a token bucket, represented by the time at which it is full
+//! again.
 //!
-//! Must not: know the quotas of brokers, or write anything. A new active controller begins with nobody owing anything.
+//! Must not: know the brokers' quotas, or write records. A new active controller starts with no debts.
 
 mod accounts;
 
@@ -20,28 +21,27 @@ use crate::refusal::Refusal;
 
 pub use accounts::MutationAccounts;
 
-/// What one client may still change when his command is looked at.
+/// A client's remaining quota when its command is decided.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "ControllerMutationQuota")]
 pub struct MutationQuota {
-    /// `None` where he has no quota.
+    /// `None` if the client has no quota.
     limit: Option<RateLimit>,
-    /// Where his command came before: so many partitions the log has of it. Taken in the same order, the same are refused.
+    /// For a retry, the number of partitions that the first attempt changed. Acquiring in the same order rejects the
+    /// same topics.
     granted: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct RateLimit {
-    /// What a partition costs.
     cost_per_partition: Duration,
-    /// What he owes already.
     debt: Duration,
-    /// What he may owe.
+    /// The maximum debt.
     window: Duration,
 }
 
 impl MutationQuota {
-    /// The same for a command that came before, and changed so many partitions.
+    /// Returns the quota for a retry of a command that changed `granted` partitions.
     #[must_use]
     pub fn for_retry(self, granted: u32) -> MutationQuota {
         MutationQuota {
@@ -50,7 +50,8 @@ impl MutationQuota {
         }
     }
 
-    /// Begins with a command. A strict one is refused what is too much, any other is paid for later.
+    /// Starts tracking a command. In strict mode the excess is rejected; otherwise it is applied and the client is
+    /// throttled.
     #[must_use]
     pub fn start(self, is_strict: bool) -> QuotaUsage {
         QuotaUsage {
@@ -62,7 +63,7 @@ impl MutationQuota {
     }
 }
 
-/// What a command has taken of an allowance.
+/// The quota that one command has used.
 #[derive(Clone, Copy, Debug)]
 pub struct QuotaUsage {
     quota: MutationQuota,
@@ -72,7 +73,7 @@ pub struct QuotaUsage {
 }
 
 impl QuotaUsage {
-    /// Takes what a topic costs, all or nothing. The last that is granted may cost more than is left.
+    /// Acquires the quota for one topic, all or nothing. The last granted topic may overdraw the quota.
     ///
     /// # Errors
     /// [`Refusal::ThrottlingQuotaExceeded`].
@@ -89,13 +90,13 @@ impl QuotaUsage {
         Ok(())
     }
 
-    /// How many partitions it took.
+    /// Returns the number of partitions acquired.
     #[must_use]
     pub fn partitions(&self) -> u32 {
         self.partitions
     }
 
-    /// For so long the client is to ask nothing more; 0 where nothing was too much.
+    /// Returns the client's throttle time, or 0 if the quota was not exceeded.
     #[must_use]
     pub fn throttle_ms(&self) -> i32 {
         let Some(limit) = self.quota.limit.filter(|_| self.is_exceeded) else {
@@ -115,7 +116,7 @@ impl QuotaUsage {
 
     fn debt(&self, limit: RateLimit) -> Duration {
         let taken = match self.quota.granted {
-            // It is among what he owes.
+            // The first attempt was already charged.
             Some(_) => Duration::ZERO,
             None => limit.cost_per_partition.saturating_mul(self.partitions),
         };
@@ -123,7 +124,7 @@ impl QuotaUsage {
     }
 }
 
-/// How many partitions these records create and delete.
+/// Returns the number of partitions that these records create or delete.
 #[must_use]
 pub fn partitions_changed(before: &Image, records: &[Record]) -> u32 {
     let counts = records.iter().map(|record| match record {

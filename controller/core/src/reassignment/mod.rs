@@ -1,6 +1,7 @@
-//! Other replicas for partitions that exist: begun and cancelled here (R3.60, R3.61, R3.63, R3.64).
+//! Starts and cancels partition reassignments (R3.60, R3.61, R3.63, R3.64).
 //!
-//! Must not: end one. Whichever change finds the new replicas in sync does, in [`crate::leaders::for_topic`].
+//! Must not: complete a reassignment. [`crate::leaders::election`] does that in the change that brings the new replicas
+//! into the ISR.
 
 use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::{Image, Partition};
@@ -18,11 +19,11 @@ use crate::refusal::{PartitionName, Refusal};
 use crate::time::check_timeout;
 use crate::topics::replicas::invalid_replicas_reason;
 
-/// Begins and cancels reassignments.
+/// Starts and cancels reassignments.
 ///
 /// # Errors
-/// When whoever asks may not alter the cluster, or the time was over before it began (R0.4). Refusals of single partitions are
-/// in the reply.
+/// The requester is not authorized to alter the cluster, or the timeout has already expired (R0.4). Errors for single
+/// partitions are in the reply.
 pub fn alter(
     context: &DecisionContext<'_>,
     command: &AlterPartitionReassignments,
@@ -48,7 +49,8 @@ pub fn alter(
 }
 
 struct ReassignmentPlanner<'a> {
-    /// A partition named twice is judged on what its first wish made of it.
+    /// The image with the changes so far. A partition that appears twice is validated against the result of its first
+    /// entry.
     after: Image,
     rules: ElectionConfigCache<'a>,
     directories: DirectoryAssigner<'a>,
@@ -80,7 +82,7 @@ impl ReassignmentPlanner<'_> {
             None => cancel(id, current, &self.after, config)?,
             Some(target) => {
                 self.validate_target(current, target)?;
-                // An empty replica must not be elected for having been named.
+                // An empty replica must not be elected just because it was added.
                 let unclean = UncleanPolicy::Forbidden;
                 PartitionChangeBuilder::new(id, current, &self.after, ElectionConfig { unclean, ..config })
                     .with_target_replicas(target, |broker| self.directories.assign(broker))
@@ -117,7 +119,7 @@ fn cancel(
     image: &Image,
     config: ElectionConfig,
 ) -> Result<Option<PartitionChanged>, Refusal> {
-    // Those that would stay are followers still, and have said nothing of their logs.
+    // The remaining replicas are still followers and have sent no log reports.
     let change = PartitionChangeBuilder::new(id, current, image, config).ranking(current.replicas.clone());
     let changed = change.cancel_reassignment().build();
     let elects = matches!(

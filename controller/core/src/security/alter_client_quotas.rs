@@ -1,4 +1,4 @@
-//! Quotas of users, client ids and addresses (R4.30 to R4.32).
+//! Quotas for users, client IDs and IP addresses (R4.30 to R4.32).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,16 +9,16 @@ use crate::command::{AlterClientQuotas, QuotaOp, QuotaOutcome, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::refusal::Refusal;
 
-/// So far a limit may be from a whole number and still be taken for it.
+/// A value this close to an integer counts as that integer.
 const INTEGER_TOLERANCE: f64 = 1e-6;
 
-/// An entity as it was given, by the kind of part.
+/// An unvalidated entity: the name for each entity type.
 type EntityParts = BTreeMap<String, Option<String>>;
 
 /// Changes quotas.
 ///
 /// # Errors
-/// When whoever asks may not. Refusals of single entities are in the reply.
+/// The requester is not authorized. Errors for single entities are in the reply.
 pub fn alter(context: &DecisionContext<'_>, command: &AlterClientQuotas) -> Result<Decision, Refusal> {
     context.authorize_cluster(Operation::AlterConfigs)?;
     let mut records = Vec::new();
@@ -26,7 +26,7 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterClientQuotas) -> Resu
     let mut index_by_entity: BTreeMap<EntityParts, usize> = BTreeMap::new();
     for entry in &command.entries {
         let parts: EntityParts = entry.entity.iter().cloned().collect();
-        // As Kafka has it: what was asked first is done, and the answer tells of the second.
+        // As in Kafka, the first entry is applied and the reply reports the duplicate.
         if let Some(index) = index_by_entity.get(&parts) {
             let reason = "the entity appears more than once in the request; only its first entry is applied";
             outcomes[*index].refusal = Some(Refusal::InvalidRequest(reason.to_owned()));
@@ -48,7 +48,7 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterClientQuotas) -> Resu
     })
 }
 
-/// The records of one entity: only for what becomes different.
+/// Returns records for the quotas of one entity that change.
 fn records_for_entity(
     context: &DecisionContext<'_>,
     parts: &EntityParts,
@@ -74,7 +74,7 @@ fn records_for_entity(
                 return Err(Refusal::InvalidRequest(reason));
             }
         };
-        // What nobody can have set can be removed all the same.
+        // Removing an unknown key is not an error.
         let Some(key) = key else { continue };
         if current.and_then(|current| current.get(&key)).copied() != rate {
             records.push(Record::QuotaSet {
@@ -124,7 +124,7 @@ fn parse_entity(parts: &EntityParts) -> Result<QuotaEntity, Refusal> {
     })
 }
 
-/// The limit, where the entity can have it (R4.31).
+/// Checks that the key and value are valid for the entity (R4.31).
 fn validate_quota_value(
     entity: &QuotaEntity,
     name: &str,

@@ -1,4 +1,4 @@
-//! What users log in with by SCRAM (R4.40, R4.41).
+//! Changes users' SCRAM credentials (R4.40, R4.41).
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -10,10 +10,10 @@ use crate::command::{AlterUserScramCredentials, Reply, ScramOutcome, ScramUpsert
 use crate::decision::{Decision, DecisionContext};
 use crate::refusal::Refusal;
 
-/// Changes credentials: one of each user in a request.
+/// Changes SCRAM credentials, at most one per user in a request.
 ///
 /// # Errors
-/// When whoever asks may not. Refusals of single users are in the reply.
+/// The requester is not authorized. Errors for single users are in the reply.
 pub fn alter(
     context: &DecisionContext<'_>,
     command: &AlterUserScramCredentials,
@@ -48,7 +48,7 @@ pub fn alter(
     })
 }
 
-/// What comes of each user.
+/// The result for each user.
 #[derive(Default)]
 struct UserResults<'a> {
     order: Vec<&'a str>,
@@ -56,7 +56,7 @@ struct UserResults<'a> {
 }
 
 impl<'a> UserResults<'a> {
-    /// The first refusal of a user stays; whoever comes again without one is refused for that.
+    /// Validates one entry. A user's first error is kept; otherwise a second entry for the user fails as a duplicate.
     fn validate(&mut self, user: &'a str, validate: impl FnOnce() -> Result<Record, Refusal>) {
         match self.results.entry(user) {
             Entry::Vacant(vacant) => {
@@ -96,7 +96,7 @@ fn validate_upsertion(upsertion: &ScramUpsertion) -> Result<Record, Refusal> {
             credential.iterations
         )));
     }
-    // With keys of another length nobody could ever log in.
+    // Authentication could never succeed with keys of another length.
     let has_valid_length = |key: &[u8]| key.len() == mechanism.key_bytes();
     if !has_valid_length(&credential.stored_key) || !has_valid_length(&credential.server_key) {
         return Err(Refusal::UnacceptableCredential(
@@ -110,7 +110,7 @@ fn validate_upsertion(upsertion: &ScramUpsertion) -> Result<Record, Refusal> {
     })
 }
 
-/// The mechanism, where there is a user and there is such a one.
+/// Checks that the user name is not empty, and returns the mechanism if it is known.
 fn validate_user_and_mechanism(user: &str, mechanism: i8) -> Result<ScramMechanism, Refusal> {
     if user.is_empty() {
         return Err(Refusal::UnacceptableCredential(

@@ -1,4 +1,4 @@
-//! New rules (R4.51).
+//! Creates ACLs (R4.51).
 
 use metadata::feature::RequiredLevel;
 use metadata::record::Record;
@@ -10,12 +10,13 @@ use crate::decision::{Decision, DecisionContext};
 use crate::features::gate;
 use crate::refusal::Refusal;
 
-/// Kafka's numbers for "any", and for a name that rules are to hold for: words of filters.
+/// Kafka's codes for `ANY` and `MATCH`, which are valid only in filters.
 const FILTER_ONLY_CODES: [i8; 2] = [1, 2];
-/// Adds rules. One that is there already is not added again, and that is no mistake.
+/// Creates ACLs. An ACL that already exists is skipped without an error.
 ///
 /// # Errors
-/// When whoever asks may not, or one of the rules is about anything. Refusals of single rules are in the reply.
+/// The requester is not authorized, or an ACL has a code that is valid only in filters. Errors for single ACLs are in
+/// the reply.
 pub fn create(context: &DecisionContext<'_>, command: &CreateAcls) -> Result<Decision, Refusal> {
     authorize_acl_change(context)?;
     if command.acls.iter().any(is_filter) {

@@ -1,4 +1,4 @@
-//! Rules that hold no more (R4.52).
+//! Deletes ACLs (R4.52).
 
 use std::collections::BTreeSet;
 
@@ -10,17 +10,17 @@ use crate::command::{DeleteAcls, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::refusal::Refusal;
 
-/// So many rules one request removes.
+/// The maximum number of ACLs that one request deletes.
 const REMOVED_MAX: usize = 10_000;
-/// Every filter is told what it found, so the same rules may be told many times: so much text is told in all.
+/// The maximum response size. Each filter returns its matches, so an ACL may be listed many times.
 const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// A filter without a name has all rules looked through: nothing else is decided meanwhile.
+/// The maximum number of ACL comparisons. A filter without a name scans all ACLs, and blocks other commands meanwhile.
 const SCANNED_MAX: usize = 10_000_000;
 
-/// Removes every rule that a filter finds. What two of them find is removed once, and told to both.
+/// Deletes every ACL that matches a filter. An ACL that matches two filters is deleted once and returned for both.
 ///
 /// # Errors
-/// When whoever asks may not, or it is too much for one request: then nothing is removed.
+/// The requester is not authorized, or the request exceeds a limit. Nothing is deleted in that case.
 pub fn delete(context: &DecisionContext<'_>, command: &DeleteAcls) -> Result<Decision, Refusal> {
     authorize_acl_change(context)?;
     let acls = &context.image.security.acls;

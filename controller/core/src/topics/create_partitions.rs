@@ -1,5 +1,5 @@
-//! More partitions for topics that exist (R2.30, R2.31). Each topic of a request stands for itself; all that is written
-//! goes into one batch.
+//! Adds partitions to existing topics (R2.30, R2.31). Each topic succeeds or fails independently, and all records go
+//! into one batch.
 
 use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::{Image, Topic};
@@ -16,10 +16,10 @@ use crate::refusal::Refusal;
 use crate::rng::SeededRng;
 use crate::time::check_timeout;
 
-/// Gives topics more partitions.
+/// Adds partitions to topics.
 ///
 /// # Errors
-/// When the time was over before it began (R0.4). Refusals of single topics are in the reply.
+/// The timeout has already expired (R0.4). Errors for single topics are in the reply.
 pub fn create(context: &DecisionContext<'_>, command: &CreatePartitions) -> Result<Decision, Refusal> {
     check_timeout(command.timeout_ms)?;
     let image = context.image;
@@ -27,7 +27,7 @@ pub fn create(context: &DecisionContext<'_>, command: &CreatePartitions) -> Resu
     let mut directories = DirectoryAssigner::new(image);
     let (unique, repeated) = split_duplicates(&command.topics, |topic| &topic.name);
     let authorize = |topic: &NewPartitions| context.authorize_topic(Operation::Alter, &topic.name);
-    // What somebody may not alter does not count.
+    // Unauthorized topics do not count toward the partition limit.
     let allowed: Vec<&NewPartitions> = unique
         .iter()
         .copied()
@@ -70,7 +70,7 @@ pub fn create(context: &DecisionContext<'_>, command: &CreatePartitions) -> Resu
     Ok(decision.with_quota_usage(&usage))
 }
 
-/// R2.2 comes before everything that a topic is checked for by itself.
+/// Checks the partition limit per request (R2.2), which takes precedence over per-topic checks.
 fn check_total_partitions(image: &Image, topics: &[&NewPartitions]) -> Option<Refusal> {
     let additional = |topic: &&NewPartitions| {
         let current = image
@@ -84,7 +84,7 @@ fn check_total_partitions(image: &Image, topics: &[&NewPartitions]) -> Option<Re
     too_many_partitions(total)
 }
 
-/// The rows of R2.30, in order.
+/// Checks the rows of R2.30 in order, and returns the records for the new partitions.
 fn add_partitions(
     image: &Image,
     requested: &NewPartitions,
@@ -110,7 +110,7 @@ fn add_partitions(
         None => place(image, additional, factor, rng)?,
         Some(manual) => manual_assignment(image, manual, current, additional, factor)?,
     };
-    // Last, so that only what comes into the log is paid for: a request that comes again is told the same by it.
+    // Acquire the quota last, so that only logged changes are charged and a retry gets the same result.
     usage.acquire(additional)?;
     let created = replicas.into_iter().zip(current..).map(|(replicas, index)| {
         let partition = PartitionId {
@@ -123,7 +123,7 @@ fn add_partitions(
     Ok(created.collect())
 }
 
-/// That of the first partition, replicas on their way included (R2.31).
+/// Returns the replica count of the first partition, including replicas that are being added (R2.31).
 fn replication_factor(topic: &Topic) -> usize {
     let first = topic.partitions.values().next();
     first.map_or(1, |partition| partition.replicas.len())

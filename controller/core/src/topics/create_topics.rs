@@ -1,4 +1,4 @@
-//! Creating topics (R2.1–R2.9). Each topic of a request stands for itself; all that is written goes into one batch.
+//! Creates topics (R2.1–R2.9). Each topic succeeds or fails independently, and all records go into one batch.
 
 use ids::{BrokerId, PartitionId, PartitionIndex, TopicId, Uuid};
 use metadata::config::validate_topic;
@@ -20,13 +20,13 @@ use crate::refusal::Refusal;
 use crate::rng::SeededRng;
 use crate::time::check_timeout;
 
-/// Never a topic: Kafka keeps its metadata under this name.
+/// The reserved name of Kafka's metadata log.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
 /// Creates topics.
 ///
 /// # Errors
-/// When the time was over before it began (R0.4). Refusals of single topics are in the reply.
+/// The timeout has already expired (R0.4). Errors for single topics are in the reply.
 pub fn create(context: &DecisionContext<'_>, command: &CreateTopics) -> Result<Decision, Refusal> {
     check_timeout(command.timeout_ms)?;
     let mut rng = SeededRng::from_seed(command.entropy);
@@ -38,7 +38,7 @@ pub fn create(context: &DecisionContext<'_>, command: &CreateTopics) -> Result<D
         true => Ok(()),
         false => context.authorize_topic(Operation::Create, &topic.name),
     };
-    // What somebody may not create does not count.
+    // Unauthorized topics do not count toward the partition limit.
     let allowed: Vec<&NewTopic> = unique
         .iter()
         .copied()
@@ -92,7 +92,7 @@ pub fn create(context: &DecisionContext<'_>, command: &CreateTopics) -> Result<D
     Ok(decision.with_quota_usage(&usage))
 }
 
-/// R2.2 comes before everything that a topic is checked for by itself.
+/// Checks the partition limit per request (R2.2), which takes precedence over per-topic checks.
 fn check_total_partitions(context: &DecisionContext<'_>, topics: &[&NewTopic]) -> Option<Refusal> {
     let default = i64::from(context.settings.topics.partitions);
     let count = |topic: &&NewTopic| match topic.assignments.len() {
@@ -103,7 +103,7 @@ fn check_total_partitions(context: &DecisionContext<'_>, topics: &[&NewTopic]) -
     too_many_partitions(total)
 }
 
-/// The rows of R2.3, in order.
+/// Checks the rows of R2.3 in order, and returns the records for one topic.
 fn create_one(
     context: &DecisionContext<'_>,
     topic: &NewTopic,
@@ -159,7 +159,7 @@ fn count_as_i32(length: usize) -> i32 {
     i32::try_from(length).expect("the count is bounded by the partition limit per request")
 }
 
-/// R2.6: random, and no text form that a shell could take for an option.
+/// Returns a random ID whose text form a shell cannot mistake for an option (R2.6).
 fn new_topic_id(image: &Image, rng: &mut SeededRng) -> TopicId {
     loop {
         let id = TopicId(Uuid::from_random_bits(rng.next_u128()));
@@ -169,7 +169,7 @@ fn new_topic_id(image: &Image, rng: &mut SeededRng) -> TopicId {
     }
 }
 
-/// Replicas chosen here.
+/// Returns a replica assignment chosen by the controller.
 fn automatic_assignment(
     context: &DecisionContext<'_>,
     topic: &NewTopic,
@@ -196,7 +196,7 @@ fn automatic_assignment(
     place(context.image, requested, factor, rng)
 }
 
-/// Replicas chosen by the caller.
+/// Validates and returns the caller's replica assignment.
 fn manual_assignment(image: &Image, topic: &NewTopic) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     if topic.replication_factor.is_some() || topic.partitions.is_some() {
         return Err(Refusal::InvalidRequest(

@@ -1,4 +1,4 @@
-//! Deleting topics (R2.40–R2.43), by name or by id.
+//! Deletes topics by name or by ID (R2.40–R2.43).
 
 use metadata::image::Topic;
 use metadata::record::Record;
@@ -13,8 +13,7 @@ use crate::time::check_timeout;
 /// Deletes topics.
 ///
 /// # Errors
-/// When deletion is disabled (R2.40), or the time was over before it began (R0.4). Refusals of single topics are in
-/// the reply.
+/// Deletion is disabled (R2.40), or the timeout has already expired (R0.4). Errors for single topics are in the reply.
 pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<Decision, Refusal> {
     if !context.settings.topics.delete_enabled {
         return Err(Refusal::TopicDeletionDisabled);
@@ -37,7 +36,7 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<D
                 continue;
             }
         };
-        // By name and by id: the same topic again, so neither is carried out (R2.41).
+        // A topic that appears both by name and by ID is a duplicate, and is not deleted (R2.41).
         let hits = found.iter().filter_map(|(_, other)| other.as_ref().ok());
         let hits = hits.filter(|other| other.id == topic.id);
         let is_repeated = hits.count() > 1;
@@ -67,7 +66,8 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<D
     Ok(decision.with_quota_usage(&usage))
 }
 
-/// The topic, if whoever asks may delete it. Whether there is one he only learns where he may know about it (R2.42).
+/// Returns the topic if the requester may delete it. The error reveals whether the topic exists only if the requester
+/// may describe it (R2.42).
 fn resolve_topic<'a>(
     context: &DecisionContext<'a>,
     can_delete_any: bool,
@@ -103,7 +103,7 @@ fn resolve_topic<'a>(
                     ..error_result(given, refusal)
                 }));
             }
-            // He knows the id and nothing else: the name stays out of the words as well.
+            // The requester knows only the ID, so the error must not reveal the name.
             let refusal = Refusal::TopicAuthorizationFailed {
                 operation: Operation::Delete,
                 name: id.to_string(),
@@ -125,7 +125,7 @@ fn unknown_topic_result(given: &TopicRef) -> DeleteTopicResult {
         TopicRef::Name(name) => Refusal::UnknownTopic { name: name.clone() },
         TopicRef::Id(id) => Refusal::UnknownTopicId(*id),
     };
-    // An id that names nothing is not echoed: only the refusal says it (R2.42).
+    // An unknown ID is not echoed; only the error message has it (R2.42).
     error_result(given, refusal)
 }
 

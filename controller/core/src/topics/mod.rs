@@ -1,7 +1,6 @@
-//! Topics: creating and deleting them, giving them more partitions, and where new replicas go (R2).
+//! Creates and deletes topics, adds partitions, and places new replicas (R2).
 //!
-//! What becomes of a partition afterwards is decided in [`crate::leaders`], what its topic's configuration may be in
-//! [`crate::configs`].
+//! [`crate::leaders`] handles later changes to a partition, and [`crate::configs`] handles topic configuration.
 
 pub mod create_partitions;
 pub mod create_topics;

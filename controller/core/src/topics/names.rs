@@ -1,4 +1,4 @@
-//! What may name a topic, and which names are too alike: metrics write `.` as `_` (R2.3).
+//! Validates topic names and detects collisions: metric names replace `.` with `_` (R2.3).
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,10 @@ use crate::refusal::Refusal;
 
 const LENGTH_MAX: usize = 249;
 
-/// Whether a name can name a topic.
+/// Checks that a topic name is valid.
 ///
 /// # Errors
-/// What is wrong with it.
+/// [`Refusal::InvalidTopicName`], with the reason.
 pub fn validate_name(name: &str) -> Result<(), Refusal> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
     let reason = if name.is_empty() {
@@ -31,22 +31,22 @@ pub fn validate_name(name: &str) -> Result<(), Refusal> {
     })
 }
 
-/// Existing names that can be mistaken for another, as metrics write them.
+/// The existing topic names that can collide, keyed by their form in metric names.
 #[derive(Debug)]
 pub struct NormalisedNames(BTreeMap<String, String>);
 
 impl NormalisedNames {
-    /// Those of an image.
+    /// Collects the names in an image.
     #[must_use]
     pub fn from_image(image: &Image) -> Self {
         let ambiguous = image.topic_names.keys().filter(|name| has_collision_chars(name));
         Self(ambiguous.map(|name| (normalised(name), name.clone())).collect())
     }
 
-    /// Whether no existing topic is written the same.
+    /// Checks that no existing topic has the same normalised name.
     ///
     /// # Errors
-    /// When one is.
+    /// The name collides with an existing topic.
     pub fn check_collision(&self, name: &str) -> Result<(), Refusal> {
         if !has_collision_chars(name) {
             return Ok(());

@@ -1,7 +1,7 @@
-//! Which brokers get the replicas of new partitions: striped over racks, leaders spread over live brokers
-//! (R2.20–R2.25). Load and disk use do not count.
+//! Places the replicas of new partitions: striped over racks, with leaders spread over unfenced brokers (R2.20–R2.25).
+//! Load and disk usage are ignored.
 //!
-//! Chance comes from a seed, so one command places the same way whenever it is decided again.
+//! The randomness is seeded, so a command gives the same placement every time it is decided.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use metadata::image::Image;
 
 use crate::rng::SeededRng;
 
-/// Where replicas may go.
+/// The brokers that can take replicas, by rack.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[doc(alias = "StripedReplicaPlacer")]
 pub struct ReplicaPlacer {
@@ -32,26 +32,25 @@ fn only(candidates: usize) -> String {
     }
 }
 
-/// Why no placement exists (R2.21).
+/// The reason why placement failed (R2.21).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlacementError {
-    /// Zero or fewer replicas were asked for.
     #[error("it must be at least 1")]
     NonPositiveFactor,
-    /// Nobody could lead.
+    /// No broker could be the leader.
     #[error("no unfenced broker is available")]
     AllBrokersFenced,
-    /// More replicas than brokers.
+    /// The replication factor exceeds the number of brokers.
     #[error("there {} that can take replicas", only(*.candidates))]
     NotEnoughBrokers {
-        /// How many there are, fenced ones included.
+        /// The number of brokers, including fenced ones.
         candidates: usize,
     },
 }
 
 impl ReplicaPlacer {
-    /// The brokers of an image that may take replicas: all that are not shutting down or cordoned, the fenced ones as a last
-    /// resort (R2.20).
+    /// Collects the brokers that may take replicas: all that are not shutting down or cordoned, with fenced brokers as
+    /// a last resort (R2.20).
     #[must_use]
     pub fn from_image(image: &Image) -> Self {
         let mut candidates = Self::default();
@@ -72,10 +71,10 @@ impl ReplicaPlacer {
         candidates
     }
 
-    /// Replicas for `partitions` partitions, the preferred leader of each first.
+    /// Returns the replicas for `partitions` partitions, each with its preferred leader first.
     ///
     /// # Errors
-    /// When the replication factor cannot be met.
+    /// The replication factor cannot be met.
     pub fn place(
         &self,
         partitions: usize,
@@ -99,10 +98,10 @@ impl ReplicaPlacer {
     }
 }
 
-/// Walks the racks, one step further for each partition.
+/// Iterates over the racks, starting one rack further for each partition.
 struct RackList {
     racks: Vec<Rack>,
-    /// Where the next partition starts.
+    /// The rack at which the next partition starts.
     first: usize,
     /// Partitions since the last reshuffle.
     round: usize,
@@ -114,7 +113,7 @@ struct Rack {
     fenced: BrokerRing,
 }
 
-/// Brokers of one rack in a circle. Each partition starts one further and meets each broker at most once.
+/// A ring of the brokers in one rack. Each partition starts one broker further and visits each broker at most once.
 struct BrokerRing {
     brokers: Vec<BrokerId>,
     start: usize,
@@ -173,7 +172,7 @@ impl RackList {
     }
 
     fn next_partition(&mut self, replication_factor: usize, rng: &mut SeededRng) -> Vec<BrokerId> {
-        // After as many partitions as there are live brokers the same stripes would come again (R2.24).
+        // The pattern would repeat after as many partitions as there are unfenced brokers (R2.24).
         if self.round == self.unfenced && self.unfenced > 1 {
             self.reshuffle(rng);
         }
@@ -183,7 +182,7 @@ impl RackList {
         }
         let (leader_rack, leader) = self.leader();
         let mut replicas = vec![leader];
-        // The leader's rack has had its turn: it is passed over once (R2.23).
+        // The leader's rack already has a replica, so skip it once (R2.23).
         let mut leader_rack_waits = true;
         let mut at = self.first;
         while replicas.len() < replication_factor {

@@ -1,4 +1,4 @@
-//! The replicas of new partitions: chosen here or by the caller, and the state in which they begin.
+//! The replicas of new partitions, assigned automatically or manually, and their initial state.
 
 use ids::{BrokerId, LeaderEpoch, PartitionEpoch};
 use metadata::image::{Image, Partition};
@@ -9,7 +9,7 @@ use crate::directories::DirectoryAssigner;
 use crate::refusal::Refusal;
 use crate::rng::SeededRng;
 
-/// Replicas for new partitions, chosen here.
+/// Chooses the replicas for new partitions.
 pub(super) fn place(
     image: &Image,
     partitions: usize,
@@ -34,7 +34,7 @@ pub(super) fn invalid_replication_factor(given: i32, reason: String) -> Refusal 
     Refusal::InvalidReplicationFactor { given, reason }
 }
 
-/// Whether these replicas, chosen by a caller, can be those of a new partition.
+/// Validates the manual assignment of a new partition.
 pub(super) fn validate_manual_assignment(
     image: &Image,
     partition: i32,
@@ -57,7 +57,7 @@ pub(super) fn validate_manual_assignment(
     Ok(())
 }
 
-/// Why a partition that has the replicas `held` cannot have these, if it cannot.
+/// Returns the reason why a partition with the `current` replicas cannot be assigned `replicas`, if there is one.
 pub(crate) fn invalid_replicas_reason(
     image: &Image,
     replicas: &[BrokerId],
@@ -87,7 +87,7 @@ fn is_active(image: &Image, id: BrokerId) -> bool {
         .is_some_and(|broker| broker.is_active() && !broker.directories.is_empty())
 }
 
-/// R2.5, R3.80.
+/// Returns the state of a new partition (R2.5, R3.80).
 pub(super) fn initial_partition_state(
     image: &Image,
     replicas: Vec<BrokerId>,

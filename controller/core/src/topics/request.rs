@@ -1,13 +1,13 @@
-//! What every request about topics is held to, whatever it asks for.
+//! Checks that are common to all topic requests.
 
 use std::collections::BTreeSet;
 
 use crate::refusal::Refusal;
 
-/// Partitions that one request may create (R2.2).
+/// The maximum number of partitions that one request may create (R2.2).
 const PARTITIONS_MAX: i64 = 10_000;
 
-/// Entries whose key comes once, and the first of each whose key comes more often.
+/// Returns the entries with a unique key, and the first entry of each duplicated key.
 pub(super) fn split_duplicates<'a, T, K: Ord + ?Sized + 'a>(
     entries: &'a [T],
     key: impl Fn(&'a T) -> &'a K,
@@ -24,7 +24,7 @@ pub(super) fn split_duplicates<'a, T, K: Ord + ?Sized + 'a>(
     firsts.partition(|entry| !duplicates.contains(key(entry)))
 }
 
-/// Why a request that would create so many partitions together is refused.
+/// Returns an error if `total` exceeds the partition limit per request.
 pub(super) fn too_many_partitions(total: i64) -> Option<Refusal> {
     (total > PARTITIONS_MAX).then(|| {
         Refusal::PolicyViolation(format!(

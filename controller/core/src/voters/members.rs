@@ -1,4 +1,4 @@
-//! What the log says of each controller, and what a leader sees of them.
+//! The quorum members as recorded in the log, and the leader's view of them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,84 +7,81 @@ use ids::ControllerId;
 /// Every controller that the quorum knows.
 pub type QuorumMembers = BTreeMap<ControllerId, QuorumMember>;
 
-/// One controller in the log.
+/// A controller's entry in the quorum membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumMember {
     /// host:port.
     pub address: String,
-    /// Its incarnation: the id of its data directory.
+    /// The ID of the controller's data directory, which identifies its incarnation.
     pub directory: String,
-    /// What it does.
     pub role: MemberRole,
-    /// What it is meant to do.
     pub desired_role: DesiredRole,
 }
 
 impl QuorumMember {
-    /// Whether it has a vote, or is to get one.
+    /// Returns true if the member is a voter or is to become one.
     #[must_use]
     pub fn is_or_will_be_voter(&self) -> bool {
         self.role == MemberRole::Voter || self.desired_role == DesiredRole::Vote
     }
 }
 
-/// What a controller does.
+/// The current role of a quorum member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberRole {
-    /// It counts.
+    /// Counts toward the majority.
     Voter,
-    /// It is sent the log.
+    /// Replicates the log without voting.
     Learner,
-    /// Nothing: only its claim is remembered.
+    /// Does not replicate. Only its desired role is remembered.
     Vacant,
 }
 
-/// What a controller is meant to do.
+/// The role that a quorum member should have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DesiredRole {
-    /// To vote, on whichever disk it has.
+    /// A voter, on whichever disk it has.
     Vote,
-    /// To follow until it is added.
+    /// An observer, until an operator adds it.
     Observe,
-    /// The same, whatever any configuration says.
+    /// An observer that an operator removed. No configuration makes it a voter again.
     Removed,
 }
 
-/// A controller of this cluster, or of none yet, that has just answered.
+/// A controller that has just responded to a probe. It belongs to this cluster, or to none yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProbedController {
     pub address: String,
-    /// On which disk.
+    /// The ID of its data directory.
     pub directory: String,
-    /// Its own `controller.quorum.voters` names it.
+    /// Its own `controller.quorum.voters` lists it.
     pub is_static_voter: bool,
-    /// Its `controller.quorum.auto.join.enable`.
+    /// The controller's `controller.quorum.auto.join.enable`.
     pub auto_join: bool,
-    /// Its own log gives it a vote. Where ours does not, that log may be of another history.
+    /// Its own log lists it as a voter. If the leader's log does not, that log may be from another history.
     pub claims_to_be_voter: bool,
 }
 
-/// What a leader knows while no change is open.
+/// The leader's view of the quorum while no membership change is in progress.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MembershipView {
-    /// Itself.
     pub leader: ControllerId,
-    /// As committed.
+    /// The committed membership.
     pub members: QuorumMembers,
-    /// Its `controller.quorum.voters`.
+    /// The leader's `controller.quorum.voters`.
     pub static_voters: BTreeSet<ControllerId>,
-    /// Nothing else in its configuration speaks of the quorum.
+    /// True if the leader has no other quorum configuration.
     pub is_static_config: bool,
-    /// Who answers its heartbeats, itself included.
+    /// The members that respond to the leader's heartbeats, including the leader.
     pub responsive: BTreeSet<ControllerId>,
-    /// Who has caught up, and keeps up.
+    /// The members that have caught up and keep up.
     pub caught_up: BTreeSet<ControllerId>,
-    /// Who was looked for just now, and what was found.
+    /// The results of the latest probes.
     pub probed: BTreeMap<ControllerId, Option<ProbedController>>,
 }
 
 impl MembershipView {
-    /// Whether most of the voters that `stay` answer.
+    /// Returns true if a majority of the voters that satisfy `remains` is responsive.
     pub(super) fn has_majority_with(&self, remains: impl Fn(ControllerId, &QuorumMember) -> bool) -> bool {
         let left = || {
             self.members
@@ -94,7 +91,7 @@ impl MembershipView {
         left().count() < 2 * left().filter(|(id, _)| self.responsive.contains(id)).count()
     }
 
-    /// Whether a learner could be counted on.
+    /// Returns true if a learner is caught up and responsive.
     pub(super) fn is_promotable(&self, id: ControllerId) -> bool {
         self.caught_up.contains(&id) && self.responsive.contains(&id)
     }

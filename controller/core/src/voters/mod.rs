@@ -1,14 +1,15 @@
-//! Who has a vote in the quorum (R5.12–R5.16). An operator changes what a controller has a claim to, in [`wishes`]; whoever
-//! leads makes the votes follow the claims, one step at a time, in [`reconcile`]. Both stand in the log, so the next leader goes on.
+//! The voters of the quorum (R5.12–R5.16). An operator changes a controller's desired role through [`requests`]. The
+//! leader then moves the actual roles toward the desired ones, one step at a time, in [`reconcile`]. Both roles are
+//! stored in the log, so the next leader continues the work.
 //!
 //! ```text
-//!  it calls ─► Learner ── claims a vote, has caught up, answers ──► Voter
-//!               ▲  │  ▲──────── was removed, the rest can go on ────┘ │
-//!      it calls │  ▼ was removed and is gone                          │
-//!               Vacant ◄───────── another directory has come ─────────┘
+//!  connects ─► Learner ── desired voter, caught up, responsive ──► Voter
+//!               ▲  │  ▲──────── removed, and a majority remains ─────┘ │
+//!      connects │  ▼ removed and unresponsive                          │
+//!               Vacant ◄───────── replaced by another directory ───────┘
 //! ```
 //!
-//! Must not know the consensus library, or how anybody is asked.
+//! Must not know openraft, or how controllers are probed.
 
 pub mod members;
 pub mod reconcile;

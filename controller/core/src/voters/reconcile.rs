@@ -1,20 +1,21 @@
-//! The one change that a leader makes next, so that votes follow claims and seats follow their controllers.
+//! Chooses the leader's next membership change, so that actual roles follow desired roles and entries follow their
+//! controllers' addresses and disks.
 
 use ids::ControllerId;
 
 use super::members::{DesiredRole, MemberRole, MembershipView, ProbedController, QuorumMember};
 use crate::mutants::{self, Mutant};
 
-/// What a leader does next.
+/// The leader's next membership action.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReconcileStep {
-    /// This is a controller's seat from now on; `None` forgets it.
+    /// Replaces a controller's entry; `None` deletes it.
     SetMember(ControllerId, Option<QuorumMember>),
-    /// The leader itself was removed: another one takes its vote.
+    /// The leader itself was removed, so another leader must demote it.
     TransferLeadership,
 }
 
-/// The next step, if any is due and safe.
+/// Returns the next step, if one is needed and safe.
 #[must_use]
 pub fn next_step(view: &MembershipView) -> Option<ReconcileStep> {
     let mut known = view.members.iter();
@@ -43,7 +44,7 @@ fn admit_new_controller(
     (!probed.claims_to_be_voter).then_some(ReconcileStep::SetMember(id, Some(member)))
 }
 
-/// The claim of one of whom no operator has spoken.
+/// Returns the desired role of a controller that no operator has added or removed.
 fn configured_role(view: &MembershipView, id: ControllerId, probed: &ProbedController) -> DesiredRole {
     match probed.is_static_voter || probed.auto_join || view.static_voters.contains(&id) {
         true => DesiredRole::Vote,
@@ -80,7 +81,7 @@ fn reconcile_member(view: &MembershipView, id: ControllerId, member: &QuorumMemb
     (after.as_ref() != Some(member)).then_some(ReconcileStep::SetMember(id, after))
 }
 
-/// The seat of one that is there on its own disk, with one thing changed at most.
+/// Returns the entry of a controller that responded with its known directory, with at most one change.
 fn update_member(
     view: &MembershipView,
     id: ControllerId,
@@ -99,8 +100,8 @@ fn update_member(
     after
 }
 
-/// A new incarnation inherits the claim, and nothing that the old one had acknowledged: the seat is vacant in between. A new disk
-/// that asks to join is a new controller (BC-030).
+/// Returns the entry for a new incarnation. It inherits the desired role but none of the old one's acknowledgements, so
+/// the entry is vacant in between. A new disk that asks to join counts as a new controller (BC-030).
 fn replace_directory(member: &QuorumMember, probed: &ProbedController) -> QuorumMember {
     QuorumMember {
         address: probed.address.clone(),

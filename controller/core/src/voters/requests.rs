@@ -1,36 +1,35 @@
-//! What operators ask about the voters, and why not (R1.42, R5.12, R5.13).
+//! Validates operators' requests to change the voters (R1.42, R5.12, R5.13).
 
 use ids::ControllerId;
 
 use super::members::{DesiredRole, MemberRole, MembershipView, QuorumMember, QuorumMembers};
 use crate::refusal::Refusal;
 
-/// What is to become of a controller.
+/// A requested change to a controller's membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VoterChange {
-    /// It gets a vote.
+    /// Makes the controller a voter.
     Add,
-    /// It loses its vote, until it is added.
+    /// Demotes the controller until it is added again.
     Remove,
-    /// It has none, and is forgotten.
+    /// Deletes the entry of a controller that is not a voter.
     Unregister,
 }
 
-/// What an operator asks.
+/// An operator's request to change the voters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoterRequest {
     pub change: VoterChange,
-    /// Of whom.
     pub controller: ControllerId,
-    /// Of which incarnation; `None` is the one that has the seat.
+    /// The directory ID of the intended incarnation; `None` means the current member.
     pub directory: Option<String>,
 }
 
 impl VoterRequest {
-    /// The controller's seat once the wish is written down.
+    /// Validates the request and returns the controller's new entry.
     ///
     /// # Errors
-    /// Why it is not granted.
+    /// The reason why the request is rejected.
     pub fn validate(&self, view: &MembershipView) -> Result<Option<QuorumMember>, Refusal> {
         let (id, member) = (self.controller, view.members.get(&self.controller));
         match self.change {
@@ -41,7 +40,7 @@ impl VoterRequest {
         }
     }
 
-    /// Whether it is written down, and the votes have followed.
+    /// Returns true if the change is recorded and the actual role matches it.
     #[must_use]
     pub fn is_complete(&self, members: &QuorumMembers) -> bool {
         let member = members.get(&self.controller);
@@ -54,7 +53,7 @@ impl VoterRequest {
         }
     }
 
-    /// Why this seat is not the one that is meant, if it is not.
+    /// Returns an error message if the request names another directory than the member's.
     fn directory_mismatch(&self, member: &QuorumMember) -> Option<String> {
         let given = self
             .directory
@@ -131,7 +130,7 @@ impl VoterRequest {
     }
 }
 
-/// A quorum is what Kafka calls static until the first controller comes or goes.
+/// Returns true if the quorum is static in Kafka's sense, which lasts until the first controller joins or leaves.
 fn is_static(view: &MembershipView) -> bool {
     view.is_static_config
         && view.members.keys().eq(&view.static_voters)

@@ -1,4 +1,4 @@
-//! A leader and what it sees, step by step.
+//! Tests of the leader's membership changes, step by step.
 
 use ids::ControllerId;
 
@@ -23,7 +23,7 @@ fn joining(directory: &str) -> ProbedController {
     }
 }
 
-/// So many static voters, which all answer; the first leads.
+/// Returns a quorum of responsive static voters, led by the first.
 fn quorum(voters: i32) -> MembershipView {
     let ids = || (1..=voters).map(ControllerId);
     let member = QuorumMember {
@@ -49,7 +49,7 @@ impl MembershipView {
         self.members.extend(member.map(|member| (id, member)));
     }
 
-    /// Takes every step that is due.
+    /// Applies every pending step.
     fn reconcile(&mut self) -> Vec<String> {
         let mut taken = Vec::new();
         while let Some(ReconcileStep::SetMember(id, member)) = next_step(self) {

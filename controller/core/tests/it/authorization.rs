@@ -1,4 +1,4 @@
-//! Who may ask for what: every command that a broker forwards, asked by somebody with a right and by one without.
+//! Authorization tests: every command that a broker forwards, sent with and without permission.
 
 use controller_core::command::{
     AlterConfigs, Command, ConfigAlteration, ConfigChange, ConfigOperation, CreatePartitions, CreateTopics,
@@ -44,7 +44,7 @@ fn allowed(operation: Operation, resource_type: ResourceType, name: &str) -> Acl
     }
 }
 
-/// A cluster with topics `orders` and `secret`, and what Alice may.
+/// Returns a cluster with the topics `orders` and `secret`, and the given ACLs.
 fn fixture(acls: &[Acl]) -> Fixture {
     let mut image = Image::default();
     image.replay_all(&bootstrap_records(1, &[])).unwrap();
@@ -125,7 +125,7 @@ fn elect() -> Command {
     })
 }
 
-/// Why the one thing that was asked for was refused, if it was.
+/// Returns the error of a single-item request, if any.
 fn refusal(result: Result<Reply, Refusal>) -> Option<Refusal> {
     match result {
         Err(refusal) => Some(refusal),
@@ -147,7 +147,7 @@ fn is_denied(refusal: &Refusal) -> bool {
     )
 }
 
-/// Each command with the right that it needs, any one of several.
+/// Returns each command with the ACLs that authorize it. Any one of them is enough.
 fn commands() -> Vec<(Command, Vec<Acl>)> {
     use Operation::{Alter, AlterConfigs, Create, Delete};
     let on_cluster = |operation| allowed(operation, ResourceType::Cluster, "kafka-cluster");
@@ -250,7 +250,7 @@ fn errors_do_not_reveal_topics_without_describe_permission() {
         assert_eq!(hidden.replace("secret", "nothing"), missing);
     }
 
-    // By its id, which he must have from somebody, he learns that there is one, as in Kafka, but not what it is called.
+    // As in Kafka, a client that knows the ID learns that the topic exists, but not its name.
     let Ok(Reply::TopicsDeleted(deletions)) = world.call_as(
         &alice,
         delete(&[TopicRef::Id(id), TopicRef::Id(orders), named("secret")]),

@@ -1,4 +1,4 @@
-//! Where replicas lie on brokers with several log directories (R3.80, R3.82).
+//! Tests of directory assignment on brokers with several log directories (R3.80, R3.82).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ fn directories_of(id: i32) -> Vec<DirectoryId> {
     (1..=3).map(|n| directory(id, n)).collect()
 }
 
-/// Brokers 1 to 3 in service, with three directories each.
+/// Returns unfenced brokers 1 to 3, with three directories each.
 fn fixture() -> Fixture {
     let mut fixture = Fixture::new(settings(&[]));
     for id in 1..=3 {
@@ -49,7 +49,7 @@ fn create(fixture: &mut Fixture, topics: Vec<NewTopic>) {
     assert!(created.iter().all(|topic| topic.result.is_ok()), "{created:?}");
 }
 
-/// A topic with so many partitions on all three brokers.
+/// Returns a topic with replicas on all three brokers.
 fn topic(name: &str, partitions: i32) -> NewTopic {
     NewTopic {
         name: name.to_owned(),
@@ -71,7 +71,7 @@ fn on_broker_1(name: &str, partitions: i32) -> NewTopic {
     }
 }
 
-/// How many replicas of a broker lie in each directory.
+/// Returns the number of a broker's replicas in each directory.
 fn load(image: &Image, id: i32) -> BTreeMap<DirectoryId, usize> {
     let mut load = BTreeMap::new();
     for partition in image.topics.values().flat_map(|topic| topic.partitions.values()) {
@@ -86,7 +86,7 @@ fn expected_load(id: i32, counts: [usize; 3]) -> BTreeMap<DirectoryId, usize> {
     directories_of(id).into_iter().zip(counts).collect()
 }
 
-/// What lies in a directory of broker 1.
+/// Returns the partitions in one directory of broker 1.
 fn partitions_in(image: &Image, requested: DirectoryId) -> BTreeSet<PartitionId> {
     let on_1 = image.lookup().assigned_to(BrokerId(1));
     let is_in_directory = |id: &PartitionId| {
@@ -206,7 +206,7 @@ fn replacement_directory_gets_the_lost_replicas_outside_the_isr() {
     for (id, change) in &moved {
         let index = image.partition(*id).unwrap();
         let index = index.replicas.iter().position(|it| *it == BrokerId(1)).unwrap();
-        // The new one holds nothing yet, the others four each: it gets all four.
+        // The new directory is empty and the others have four replicas each, so it gets all four.
         assert_eq!(change.directories.as_ref().unwrap()[index], new, "{id}");
         assert!(!change.isr.as_ref().unwrap().contains(&BrokerId(1)), "{id}");
     }
@@ -224,7 +224,7 @@ fn replicas_of_a_removed_directory_are_spread_over_the_others() {
     assert_eq!(load(world.image(), 1), BTreeMap::from(half));
 }
 
-/// Metadata that is older than the rule.
+/// Covers metadata written before the controller assigned directories.
 #[test]
 fn unassigned_replica_stays_unassigned_after_a_restart() {
     let mut world = fixture();

@@ -1,4 +1,4 @@
-//! Who is active, what is proposed, when an answer is certain.
+//! Tests of activation, proposals and the timing of replies.
 
 use controller_core::command::{Command, CreateTopics, NewTopic, Reply};
 use controller_core::driver::event::{CommandId, Effect, Entry, Event};
@@ -31,7 +31,7 @@ fn create_with(name: &str, partitions: i32) -> Command {
     })
 }
 
-/// Whether the one topic of a reply was created.
+/// Returns true if the only topic in the reply was created.
 fn is_created(fixture: &Fixture, id: CommandId) -> bool {
     match &fixture.replies[&id] {
         Ok(Reply::TopicsCreated(topics)) => topics[0].result.is_ok(),
@@ -222,7 +222,7 @@ fn proposal_that_commits_after_being_reported_rejected_is_harmless() {
     let (term, _, bytes) = fixture.proposed[0].clone();
     fixture.reject_proposal();
     let second = fixture.send(create("second"));
-    // The quorum took the first after all, and it is applied before the second.
+    // The quorum committed the first proposal after all, before the second.
     fixture.apply_entry(term, Entry::Batch(bytes));
     fixture.commit_all();
     assert_eq!(*refusal(&fixture, first), Refusal::NotActive);

@@ -1,4 +1,4 @@
-//! A controller on a table: the real driver over a log that does what the test says. Time stands still until told.
+//! A test fixture: the real driver over a log that the test controls. Time passes only when the test advances it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -24,12 +24,12 @@ use metadata::record::{Endpoint, Record, SecurityProtocol};
 use metadata::replay::ReplayOutcome;
 use metadata::witness_report::{FailureKind, Suspicion, WitnessReport};
 
-/// How often a broker of the test says that it lives.
+/// The heartbeat interval of a fake broker.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
-/// The same while it misses another.
+/// The heartbeat interval while a fake broker suspects another broker.
 const FAST_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The settings of a test, with some keys of the controller's file.
+/// Returns test settings with the given configuration overrides.
 pub fn settings(keys: &[(&str, &str)]) -> Settings {
     let file = "process.roles=controller\nnode.id=101\nlog.dirs=/nowhere\n\
         controller.quorum.voters=101@localhost:9093\nlisteners=CONTROLLER://localhost:9093\n\
@@ -43,67 +43,67 @@ pub fn settings(keys: &[(&str, &str)]) -> Settings {
     Settings::from_config("test-cluster".to_owned(), &config, Arc::new(node))
 }
 
-/// A broker process as the test plays it.
+/// A fake broker process.
 #[derive(Clone, Debug)]
 pub struct FakeBroker {
     pub epoch: BrokerEpoch,
     pub incarnation: IncarnationId,
     pub directories: Vec<DirectoryId>,
     pub rack: Option<String>,
-    /// Whether it sends heartbeats while time passes.
+    /// If true, the broker sends heartbeats as time advances.
     pub sends_heartbeats: bool,
     pub stream: Option<StreamId>,
-    /// Where its logs end, and what it knows to be committed. Of others it says nothing, as an older release does.
+    /// The log end and high watermark of each partition. Other partitions are not reported, as with an older release.
     pub logs: BTreeMap<PartitionId, (LogEndPosition, i64)>,
-    /// What it sees of others: how they do not answer, and since when.
+    /// The failures that this broker observes in other brokers, with their start times.
     observations: BTreeMap<BrokerId, Option<(FailureKind, Duration)>>,
     next_heartbeat: Duration,
 }
 
-/// What the log does with proposals.
+/// The way the fake log handles proposals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CommitMode {
-    /// Commits at once.
+    /// Commits each proposal immediately.
     Immediate,
-    /// Keeps them until told.
+    /// Holds proposals until the test commits or rejects them.
     Manual,
 }
 
-/// The controller and all around it.
+/// A controller with a fake log and fake brokers.
 pub struct Fixture {
     pub driver: Driver,
     pub brokers: BTreeMap<BrokerId, FakeBroker>,
     pub commit_mode: CommitMode,
-    /// Whether a quorum acknowledges the leader as time passes.
+    /// If true, the quorum acknowledges the leader as time advances.
     pub lease: bool,
-    /// Proposed, and neither committed nor refused.
+    /// Proposals that are neither committed nor rejected.
     pub proposed: VecDeque<(Term, MetadataOffset, Bytes)>,
     pub term: Term,
     pub replies: BTreeMap<CommandId, Result<Reply, Refusal>>,
-    /// Everything that was committed since somebody looked.
+    /// The records committed since the last `take_committed`.
     pub committed: Vec<Record>,
-    /// Effects other than proposals, replies and publications since somebody looked.
+    /// Effects other than proposals, replies and publications, since the last `take_other_effects`.
     pub other_effects: Vec<Effect>,
     now: Duration,
     next_tick: Duration,
     position: u64,
     next_command: u64,
     next_id: u128,
-    /// Every image that was published, for laws.
+    /// Every published image, for property tests.
     pub images: Vec<Arc<Image>>,
 }
 
 impl Fixture {
-    /// An active controller of an empty cluster.
+    /// Creates the active controller of an empty cluster.
     pub fn new(settings: Settings) -> Self {
         let mut fixture = Self::follower(settings, Image::default());
         fixture.become_leader();
         fixture
     }
 
-    /// A node that follows, with a state to start from.
+    /// Creates a follower with the given image.
     pub fn follower(settings: Settings, image: Image) -> Self {
-        // With planted faults compiled in, the laws can show that they catch one.
+        // Selecting a mutant shows that the property tests catch it.
         #[cfg(feature = "mutants")]
         if let Ok(name) = std::env::var("MILLRACE_MUTANT") {
             assert!(
@@ -170,7 +170,7 @@ impl Fixture {
         }
     }
 
-    /// Takes the leadership of the next term, and has its blank entry applied.
+    /// Becomes the leader of the next term and applies its blank entry.
     pub fn become_leader(&mut self) {
         self.become_leader_without_blank();
         self.acknowledge();
@@ -202,7 +202,7 @@ impl Fixture {
         self.proposed.clear();
     }
 
-    /// A snapshot takes the place of the log so far.
+    /// Replaces the log with a snapshot.
     pub fn install(&mut self, image: Image) {
         self.position += 100;
         self.step(Event::SnapshotInstalled {
@@ -238,7 +238,7 @@ impl Fixture {
         while self.commit() {}
     }
 
-    /// Refuses the oldest proposal.
+    /// Rejects the oldest proposal.
     pub fn reject_proposal(&mut self) {
         let (term, base_offset, _) = self.proposed.pop_front().expect("something is proposed");
         self.step(Event::ProposalRejected { term, base_offset });
@@ -252,7 +252,7 @@ impl Fixture {
         self.send_as(stream, command, Provenance::default(), None)
     }
 
-    /// A command that a broker forwards for a client, under the name of a request where it has one.
+    /// Sends a command on behalf of a client. `request_id` may be empty.
     pub fn send_for(&mut self, requester: &Requester, request_id: &str, command: Command) -> CommandId {
         let provenance = Provenance {
             request_id: request_id.to_owned(),
@@ -261,13 +261,13 @@ impl Fixture {
         self.send_as(None, command, provenance, Some(requester.clone()))
     }
 
-    /// The answer to a client, which must come at once.
+    /// Sends a command on behalf of a client, and expects an immediate reply.
     pub fn call_as(&mut self, requester: &Requester, command: Command) -> Result<Reply, Refusal> {
         let id = self.send_for(requester, "", command);
         self.replies.get(&id).expect("the answer comes at once").clone()
     }
 
-    /// A command under the name of a request, as a broker forwards it.
+    /// Sends a command with a request ID, as a broker forwards it.
     pub fn send_with_request_id(&mut self, request_id: &str, command: Command) -> CommandId {
         let provenance = Provenance {
             request_id: request_id.to_owned(),
@@ -296,13 +296,13 @@ impl Fixture {
         id
     }
 
-    /// Sends a command whose answer must come at once.
+    /// Sends a command and expects an immediate reply.
     pub fn call(&mut self, command: Command) -> Result<Reply, Refusal> {
         let id = self.send(command);
         self.replies.get(&id).expect("the answer comes at once").clone()
     }
 
-    /// A registration of a new process, with the defaults of the test.
+    /// Returns a registration for a new incarnation, with test defaults.
     pub fn registration(&mut self, broker: BrokerId) -> RegisterBroker {
         let known = self.brokers.get(&broker);
         let directories = known.map_or_else(
@@ -328,7 +328,7 @@ impl Fixture {
         }
     }
 
-    /// Registers a process, on a stream of its own.
+    /// Registers a process on a new stream.
     pub fn register(&mut self, command: RegisterBroker) -> Result<BrokerEpoch, Refusal> {
         let stream = StreamId(u64::try_from(self.fresh_id().0).unwrap());
         let (broker, incarnation) = (command.broker, command.incarnation);
@@ -353,7 +353,7 @@ impl Fixture {
         Ok(epoch)
     }
 
-    /// A heartbeat of a process that has applied everything and wants to serve.
+    /// Returns the heartbeat of a broker that is caught up and wants to be unfenced.
     pub fn heartbeat(&self, broker: BrokerId) -> Heartbeat {
         let logs = self.brokers[&broker]
             .logs
@@ -383,7 +383,7 @@ impl Fixture {
         }
     }
 
-    /// From now on a broker gets answers from another, or does not in this way. It says so at once.
+    /// Sets the failure, or `None`, that a witness observes in another broker. The witness reports it immediately.
     pub fn set_observation(&mut self, witness: BrokerId, other: BrokerId, kind: Option<FailureKind>) {
         let process = self.brokers.get_mut(&witness).unwrap();
         process
@@ -416,7 +416,7 @@ impl Fixture {
         self.send_on(stream, Command::Heartbeat(heartbeat))
     }
 
-    /// Registers brokers and brings them into service.
+    /// Registers and unfences brokers.
     pub fn start(&mut self, brokers: &[i32]) {
         for id in brokers {
             let command = self.registration(BrokerId(*id));
@@ -431,7 +431,7 @@ impl Fixture {
         self.step(Event::StreamClosed { stream, end });
     }
 
-    /// Lets time pass: brokers beat, the quorum acknowledges, ticks come when they are due.
+    /// Advances time, with heartbeats, quorum acknowledgements and ticks as they become due.
     pub fn advance(&mut self, duration: Duration) {
         let end = self.now + duration;
         while self.next_tick <= end {
@@ -446,7 +446,7 @@ impl Fixture {
         self.now = end;
     }
 
-    /// The node does not run for a while: nothing is heard and no tick comes.
+    /// Pauses the node: time passes without heartbeats or ticks.
     pub fn stall(&mut self, duration: Duration) {
         self.now += duration;
         self.next_tick = self.now;
@@ -469,7 +469,7 @@ impl Fixture {
                     HEARTBEAT_INTERVAL
                 };
             let mut heartbeat = self.heartbeat(id);
-            // A plain life sign: what the broker is stays what it is.
+            // A plain heartbeat that does not change the broker's state.
             heartbeat.want_fence = self.image().brokers.get(&id).is_none_or(|broker| broker.fenced);
             self.queue_heartbeat(heartbeat);
         }

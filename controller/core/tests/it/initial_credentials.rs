@@ -1,4 +1,4 @@
-//! The credentials that a cluster begins with.
+//! Tests of a cluster's initial credentials.
 
 use controller_core::settings::Settings;
 use metadata::feature::bootstrap_records;

@@ -1,4 +1,4 @@
-//! The controller from outside: transcripts, the rows of the rules, laws over random histories.
+//! Black-box tests of the controller core: transcripts, rule tables, and properties over random histories.
 
 mod authorization;
 mod directories;

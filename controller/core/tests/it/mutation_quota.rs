@@ -1,4 +1,4 @@
-//! The quota on changing metadata: R2.50 to R2.52, Q-4.
+//! Tests of the metadata mutation quota (R2.50 to R2.52, Q-4).
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use metadata::security::{EntityName, QuotaEntity, QuotaKey, Rate};
 
 use crate::fixture::{CommitMode, Fixture, settings};
 
-/// One partition a second for each client id, with a window of eleven seconds.
+/// Returns a cluster with a quota of one partition per second for each client ID, and a window of eleven seconds.
 fn fixture() -> Fixture {
     let mut image = Image::default();
     image.replay_all(&bootstrap_records(1, &[])).unwrap();
@@ -57,7 +57,7 @@ fn create(topics: &[(&str, i32)], strict_quota: bool) -> Command {
     })
 }
 
-/// For how long the client is to wait, and whether each thing that he asked for was throttled, refused or done.
+/// Returns the throttle time, and whether each item was throttled, rejected or applied.
 fn summarize(result: Result<Reply, Refusal>) -> (i32, Vec<&'static str>) {
     let (throttle_ms, reply) = match result.unwrap() {
         Reply::Throttled { throttle_ms, reply } => (throttle_ms, *reply),
@@ -204,8 +204,8 @@ fn burst_allowance_follows_the_window_configuration() {
     );
 }
 
-/// A broker that waits in vain sends a request again. The second answer must say of each topic what became of it, whatever is
-/// left of the quota by now, and nothing is paid for twice.
+/// A broker retries a request that timed out. The second reply must give each topic's original result, whatever quota
+/// is left, and nothing is charged twice.
 #[test]
 fn retried_request_gets_the_original_quota_outcome() {
     for is_committed in [true, false] {
@@ -227,7 +227,7 @@ fn retried_request_gets_the_original_quota_outcome() {
     }
 }
 
-/// The new controller knows no debts; what was granted it reads from the log.
+/// The new controller has no debts, and reads from the log what was granted.
 #[test]
 fn retried_request_gets_the_original_quota_outcome_after_a_failover() {
     let (mut world, one) = (fixture(), client("one"));

@@ -1,4 +1,5 @@
-//! Laws over random histories: brokers come and go, topics are made and deleted, the quorum refuses and changes.
+//! Property tests over random histories: brokers join and leave, topics are created and deleted, proposals are
+//! rejected, and leadership changes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -33,7 +34,7 @@ fn broker(a: u8) -> BrokerId {
     BrokerId(i32::from(a % 4) + 1)
 }
 
-/// A command that makes some sense now.
+/// Returns a plausible command for the current state.
 fn command(fixture: &mut Fixture, choice: Choice) -> Option<Command> {
     let Choice { kind, a, b } = choice;
     let id = broker(a);
@@ -43,7 +44,7 @@ fn command(fixture: &mut Fixture, choice: Choice) -> Option<Command> {
             if b.is_multiple_of(2) {
                 command.previous_epoch = fixture.brokers.get(&id).map(|it| it.epoch);
             }
-            // Another disk in the place of one, or of all; one more; one less.
+            // Replace all disks or one disk, add one, or remove one.
             match b % 16 {
                 1 | 2 => command.directories = vec![DirectoryId(fixture.fresh_id())],
                 3 | 4 => command.directories.push(DirectoryId(fixture.fresh_id())),
@@ -129,7 +130,7 @@ fn alter(fixture: &Fixture, a: u8, b: u8) -> Option<Command> {
     }))
 }
 
-/// Something that happens to the controller and not by a command.
+/// Injects an event that is not a command.
 fn inject_fault(fixture: &mut Fixture, choice: Choice) {
     match choice.kind % 8 {
         0 => fixture.commit_mode = CommitMode::Manual,
@@ -160,7 +161,7 @@ fn inject_fault(fixture: &mut Fixture, choice: Choice) {
     }
 }
 
-/// Registrations go through the world, so that it knows the epochs; everything else is sent as it is.
+/// Sends a command. Registrations go through the fixture, so that it learns the epochs.
 fn execute(fixture: &mut Fixture, command: Command) {
     match command {
         Command::RegisterBroker(command) if fixture.commit_mode == CommitMode::Immediate => {
@@ -192,7 +193,7 @@ fn run(choices: &[Choice], mut check: impl FnMut(&mut Fixture, &Command)) -> Fix
     fixture
 }
 
-/// What must hold in every published state, with eligible replicas on.
+/// Asserts the invariants of every published image, with ELR enabled.
 fn assert_invariants(image: &Image) {
     for topic in image.topics.values() {
         for partition in topic.partitions.values() {
@@ -207,7 +208,7 @@ fn assert_invariants(image: &Image) {
             let overlap = partition.isr.iter().any(|id| partition.elr.contains(id));
             assert!(!overlap);
             assert!(partition.elr.iter().all(|id| partition.replicas.contains(id)));
-            // One whose directory failed may still be listed by a leader that does not know it yet.
+            // A leader may still list a replica whose directory failed, if it does not know of the failure yet.
             let could_lead = |id: &BrokerId| !image.brokers[id].directories.is_empty();
             let is_stuck = partition.leader.is_none() && partition.isr.iter().any(could_lead);
             assert!(!is_stuck, "what has somebody in sync has a leader: {partition:?}");

@@ -1,4 +1,4 @@
-//! Rows of R1.1 that need features, and the epochs of R1.3 to R1.5.
+//! Tests of the feature checks in R1.1, and of broker epochs (R1.3 to R1.5).
 
 use controller_core::liveness::StreamEnd;
 use controller_core::refusal::Refusal;

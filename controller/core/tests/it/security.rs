@@ -1,4 +1,4 @@
-//! Who may change rules, quotas and credentials, and how much at once.
+//! Tests of the authorization and limits of ACL, quota and credential changes.
 
 use controller_core::command::{
     AlterClientQuotas, AlterUserScramCredentials, Command, CreateAcls, DeleteAcls, RawAcl, Reply,
@@ -49,7 +49,7 @@ fn raw_acl(name: &str, host: &str) -> RawAcl {
     }
 }
 
-/// What comes of a command of alice.
+/// Decides a command as the user alice.
 fn decide_as_alice(image: &Image, command: &Command) -> Result<Decision, Refusal> {
     let alice = Requester {
         principal: Principal::user("alice"),
@@ -170,7 +170,7 @@ fn by_principal(principal: &str) -> Option<AclFilter> {
     })
 }
 
-/// BC-147: of too many rules a part was deleted, and nobody was told why.
+/// BC-147: a request that matched too many ACLs deleted some of them without reporting why.
 #[test]
 fn deleting_too_many_acls_deletes_none_and_smaller_requests_succeed() {
     let mut fixture = Fixture::new(settings(&[AUTHORIZER]));
@@ -194,7 +194,7 @@ fn deleting_too_many_acls_deletes_none_and_smaller_requests_succeed() {
         );
         assert_eq!(fixture.image().security.acls.len(), 10_500);
     }
-    // What two filters find is told twice, and removed once.
+    // An ACL that matches two filters is returned twice and deleted once.
     let reply = fixture.call(remove(vec![parts[0].clone(), parts[0].clone(), parts[1].clone()]));
     let Ok(Reply::AclsDeleted(results)) = reply else {
         panic!("{reply:?}");

@@ -1,4 +1,4 @@
-//! The rows of R2.1 to R2.9 and R2.40 to R2.43.
+//! Tests of R2.1 to R2.9 and R2.40 to R2.43.
 
 use controller_core::command::{
     Command, CreateTopicResult, CreateTopics, CreatedTopic, DeleteTopicResult, DeleteTopics, NewTopic,

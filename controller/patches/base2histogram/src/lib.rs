@@ -1,14 +1,15 @@
-//! The histograms in which openraft counts the sizes of its batches, with one bucket for each power of two.
+//! A replacement for the histogram that openraft uses for its batch sizes, with one bucket per power of two.
 //!
-//! The published crate of this name builds the tables of all its sixteen precisions when the first histogram is made: 27 MB in every
-//! controller, for numbers that only openraft's feature `runtime-stats` would show. This one has what openraft calls without that
-//! feature, and can go when the other builds only the table that is used. Must not: be used by anybody else.
+//! The published crate of this name builds the tables for all sixteen precisions when the first histogram is created.
+//! That costs 27 MB in every controller, for numbers that only openraft's `runtime-stats` feature shows. This crate has
+//! only what openraft calls without that feature, and can be removed once the published crate builds only the table
+//! that is used. Must not: be used by any other crate.
 #![deny(clippy::unwrap_used)]
 
 use std::fmt;
 use std::marker::PhantomData;
 
-/// How many values had so many bits.
+/// A histogram of values by bit length.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Histogram<T = ()> {
     counts: [u64; 65],
@@ -22,7 +23,7 @@ impl<T> Default for Histogram<T> {
 }
 
 impl<T> Histogram<T> {
-    /// Nothing is counted yet.
+    /// Creates an empty histogram.
     #[must_use]
     pub fn new() -> Self {
         Self {
@@ -36,13 +37,13 @@ impl<T> Histogram<T> {
         self.record_n(value, 1);
     }
 
-    /// Counts it so many times.
+    /// Counts a value `times` times.
     pub fn record_n(&mut self, value: u64, times: u64) {
         let count = &mut self.counts[(u64::BITS - value.leading_zeros()) as usize];
         *count = count.saturating_add(times);
     }
 
-    /// What it comes to.
+    /// Returns the sample count and percentiles.
     #[must_use]
     pub fn percentile_stats(&self) -> PercentileStats {
         let samples: u64 = self.counts.iter().sum();
@@ -67,15 +68,10 @@ impl<T> Histogram<T> {
 /// Percentiles, each as the largest value of its bucket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PercentileStats {
-    /// How many values were counted.
     pub samples: u64,
-    /// Half of them are not above this.
     pub p50: u64,
-    /// Nine in ten.
     pub p90: u64,
-    /// 99 in a hundred.
     pub p99: u64,
-    /// 999 in a thousand.
     pub p99_9: u64,
 }
 
@@ -90,13 +86,13 @@ impl fmt::Display for PercentileStats {
 pub struct AsciiChart(Vec<(String, Histogram)>);
 
 impl AsciiChart {
-    /// None yet.
+    /// Creates an empty chart.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// With one more.
+    /// Adds a histogram.
     #[must_use]
     pub fn add(mut self, name: &str, histogram: Histogram) -> Self {
         self.0.push((name.to_owned(), histogram));

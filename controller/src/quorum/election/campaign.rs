@@ -1,10 +1,10 @@
-//! Whether this member may stand for election and give its vote. The consensus library would let it do both on whatever its
-//! disk holds, and a disk that was lost or put back holds less than was promised in its name.
+//! Decides whether this member may stand for election and vote. openraft would allow both on whatever the disk holds,
+//! but a lost or restored disk has less than the member acknowledged.
 //!
-//! It stands only where the newest membership that it knows gives the vote to the directory that it has now: a controller on
-//! a new disk that has learnt no more than the first entries, in which it may have been alone, does not lead alone. After a
-//! start it neither stands nor votes before the other controllers have said how far they are, or a leader has filled it up;
-//! for a while it then supports nobody who has less than one of them.
+//! A member stands only if the newest membership that it knows lists its current directory as a voter. So a controller
+//! on a new disk that has replicated only the first entries, in which it may have been the sole voter, does not lead
+//! alone. After startup, a member neither stands nor votes until the other controllers have reported their log ends or
+//! a leader has caught it up. For a while after that, it votes for no candidate whose log is behind a peer's.
 
 use std::time::Duration;
 
@@ -18,13 +18,13 @@ use super::rollback_check::{LastLogId, PeerLogState, RollbackCheck, WaitPhase};
 use crate::quorum::raft_node::RaftNode;
 use crate::quorum::types::{LogId, Peer, RaftMetrics, raft_id};
 
-/// Controllers that were started together have all answered so long after the first majority did.
+/// Controllers that start together all respond within this time after the first majority.
 const PEER_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// Whoever has more than the others leads by then, if it can.
+/// The controller with the newest log wins an election within this time, if it can.
 const NEWEST_LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl RaftNode {
-    /// Lets this member stand for election while it may, and only then: for as long as it is polled.
+    /// Enables elections on this member only while it may stand. Runs until it is dropped.
     pub(crate) async fn run_vote_guard(&self) {
         tokio::join!(self.gate_elections(), self.advance_wait_phases());
     }
@@ -48,13 +48,13 @@ impl RaftNode {
                 changed = metrics.changed() => if changed.is_err() {
                     return;
                 },
-                // Its sender lives as long as this member.
+                // The sender lives as long as this member.
                 _ = rollback_check.changed() => {}
             }
         }
     }
 
-    /// Whether the newest membership known here gives a vote to this directory.
+    /// Returns true if the newest known membership lists this directory as a voter.
     fn is_voter_in(&self, raft_metrics: &RaftMetrics) -> bool {
         let membership = raft_metrics.membership_config.membership();
         let me = self.peers.me();
@@ -62,31 +62,31 @@ impl RaftNode {
         membership.voter_ids().any(|voter| voter == me) && membership.get_node(&me).is_some_and(own)
     }
 
-    /// Whether a candidate whose log ends there may have this member's vote, as far as is known after a start.
+    /// Returns true if the startup check allows voting for a candidate whose log ends at `last`.
     pub(crate) fn may_vote_for(&self, last: Option<LogId>) -> bool {
         self.vote_guard.allows(last.map(to_last_log_id))
     }
 
-    /// The last entry of this member's log.
+    /// Returns the ID of the last entry in this member's log.
     pub(crate) async fn last_log_id(&self) -> Option<LogId> {
-        // It is in memory, and can always be asked.
+        // The state is in memory, so this cannot fail.
         self.store.clone().get_log_state().await.ok()?.last_log_id
     }
 
-    /// Whether the newest membership known here gives this member its vote.
+    /// Returns true if the newest known membership lists this member as a voter.
     pub(crate) fn is_voter(&self) -> bool {
         let metrics = self.raft.metrics();
         let raft_metrics = metrics.borrow_watched();
         self.is_voter_in(&raft_metrics)
     }
 
-    /// The last entry of this member's log, for those that are in doubt.
+    /// Returns the position of the last log entry, for peers that run their rollback check.
     pub(crate) async fn log_position(&self) -> Option<v1::LogPosition> {
         let LastLogId(term, index) = to_last_log_id(self.last_log_id().await?);
         Some(v1::LogPosition { term, index })
     }
 
-    /// Another controller was asked, and has answered so or not at all.
+    /// Records another controller's probe reply, or `None` if it did not respond.
     pub(crate) async fn record_probe(&self, id: ControllerId, reply: Option<&v1::ProbeReply>) {
         let peer_state = reply.map(|reply| PeerLogState {
             last: reply.last.map(|last| LastLogId(last.term, last.index)),
@@ -110,7 +110,7 @@ impl RaftNode {
 
     async fn advance_wait_phases(&self) {
         let mut rollback_check = self.vote_guard.rollback_check();
-        // Its sender lives as long as this member.
+        // The sender lives as long as this member.
         let _ = rollback_check.wait_for(RollbackCheck::has_majority).await;
         tokio::time::sleep(PEER_RESPONSE_TIMEOUT).await;
         self.vote_guard

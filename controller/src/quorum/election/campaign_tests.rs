@@ -1,4 +1,4 @@
-//! Who stands for election on which disk. Time is the runtime's own here: a minute passes at once.
+//! Tests of which disks may stand for election. Time is virtual, so a minute passes instantly.
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;
@@ -21,10 +21,10 @@ const TIMING: RaftTiming = RaftTiming {
     snapshot_age: None,
     retained_entries: 3,
 };
-/// Hundreds of elections would fit in.
+/// Long enough for hundreds of elections.
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// A disk that outlives the members on it.
+/// A disk that outlives the nodes that run on it.
 #[derive(Default)]
 struct TestDisk {
     medium: MemMedium,
@@ -67,7 +67,7 @@ impl TestDisk {
 }
 
 impl TestNode {
-    /// Whether it leads at any time within a minute.
+    /// Returns true if the node becomes leader within a minute.
     async fn becomes_leader(&self) -> bool {
         let mut changes = self.quorum.watch_status();
         let leading = async {
@@ -88,8 +88,8 @@ fn alone() -> BTreeMap<ControllerId, String> {
     BTreeMap::from([(ControllerId(1), "nowhere".to_owned())])
 }
 
-/// The first entries of a quorum that began with one controller say that it is alone. Whoever learns them on a new disk has
-/// just these when the others go.
+/// The first entries of a quorum that started with one controller list it as the sole voter. A controller on a new disk
+/// may have only those entries when the others fail.
 #[tokio::test(start_paused = true)]
 async fn node_does_not_lead_if_the_voter_is_another_directory() {
     let test_disk = TestDisk::default();
@@ -105,14 +105,14 @@ async fn node_does_not_lead_if_the_voter_is_another_directory() {
     assert!(bootstrapper.becomes_leader().await, "on its own disk it does");
 }
 
-/// Its directory may be a copy from the time when it was alone.
+/// The directory may be a copy from when the controller was the sole voter.
 #[tokio::test(start_paused = true)]
 async fn one_of_three_does_not_lead_on_an_old_single_voter_log() {
     let test_disk = TestDisk::default();
     let bootstrapper = test_disk.start("disk", &alone()).await;
     assert!(bootstrapper.becomes_leader().await);
     bootstrapper.stop().await;
-    // They listen and never answer.
+    // The peers listen but never respond.
     let silent = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     let mut voters = alone();
     for (id, listener) in (2..).zip(&silent) {

@@ -1,53 +1,53 @@
-//! What a controller that begins must hear before it believes its own disk. A directory that was put back to an older state
-//! looks whole; what was decided since is then known to others alone.
+//! Startup check for a data directory restored from an older copy: the controller compares its log with its peers'
+//! before it trusts it. A restored directory looks intact, and only the peers know what was committed since.
 //!
-//! Must not know how others are asked, or the time.
+//! Must not know how peers are probed, or read a clock.
 
 use std::collections::BTreeMap;
 
-/// The last entry of a log: its term, then its index. The greater one is the newer one.
+/// The term and index of a log's last entry. The greater value is the newer log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LastLogId(pub u64, pub u64);
 
-/// What is still waited for.
+/// The condition that the check is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WaitPhase {
-    /// Every other controller is to say how far it is.
+    /// Every peer must report its log end.
     AllPeers,
-    /// Of those that answered, the one that has most is to lead.
+    /// Of the peers that responded, the one with the newest log must lead.
     NewestLog,
-    /// A majority must answer, and nothing else.
+    /// Only a majority must respond.
     MajorityOnly,
 }
 
-/// What another controller says of itself.
+/// The state that a peer reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PeerLogState {
-    /// The end of its log, if it has a vote and any entry.
+    /// The end of the peer's log, if it is a voter and has any entry.
     pub last: Option<LastLogId>,
-    /// Whether it leads a majority.
+    /// True if the peer leads a live majority.
     pub is_leader: bool,
 }
 
-/// How far a member doubts what its own disk holds.
+/// The state of a member's rollback check.
 #[derive(Clone, Debug)]
 pub struct RollbackCheck {
-    /// The other controllers, and what each said that answered last time.
+    /// Each peer's reply to the latest probe.
     peers: BTreeMap<u64, Option<PeerLogState>>,
     phase: WaitPhase,
-    /// The log names nobody else, and bootstrap servers may know better.
+    /// The log lists no other voter, but the bootstrap servers may know some.
     needs_discovery: bool,
-    /// The end of the log by which the others are known, where that is another's.
+    /// The end of the peer log that `peers` came from, if it did not come from the local log.
     peers_source: Option<LastLogId>,
 }
 
 impl RollbackCheck {
-    /// That of a member which alone can know what was decided, or has promised nothing yet.
+    /// Returns a finished check, for a sole voter or a member that has acknowledged nothing.
     pub fn passed() -> RollbackCheck {
         RollbackCheck::with_peers([])
     }
 
-    /// That of a member beside others.
+    /// Returns a check that waits for the given peers.
     pub fn with_peers(others: impl IntoIterator<Item = u64>) -> RollbackCheck {
         RollbackCheck {
             peers: others.into_iter().map(|id| (id, None)).collect(),
@@ -57,7 +57,7 @@ impl RollbackCheck {
         }
     }
 
-    /// Where there are bootstrap servers, a member does not believe that it is alone before it has asked them once.
+    /// Makes a sole voter probe its bootstrap servers once, if it has any, before it trusts that it is alone.
     pub fn with_discovery(self, has_servers: bool) -> RollbackCheck {
         let needs_discovery = has_servers && self.peers.is_empty();
         RollbackCheck {
@@ -66,12 +66,12 @@ impl RollbackCheck {
         }
     }
 
-    /// Everybody was asked who can be found.
+    /// Records that all discoverable controllers were probed.
     pub fn finish_discovery(&mut self) {
         self.needs_discovery = false;
     }
 
-    /// A log that is newer than this member's has these other voters: some may have come since, and some be gone for good.
+    /// Replaces the peers with the voters of a newer log, because voters may have been added or removed since.
     pub fn update_peers(&mut self, by: Option<LastLogId>, others: impl IntoIterator<Item = u64>) {
         if !self.is_finished() && self.peers_source < by {
             self.peers_source = by;
@@ -82,39 +82,38 @@ impl RollbackCheck {
         }
     }
 
-    /// Another controller was asked; nothing is what a silent one says.
+    /// Records a peer's probe reply, or `None` if it did not respond.
     pub fn record_response(&mut self, id: u64, state: Option<PeerLogState>) {
         if let Some(current) = self.peers.get_mut(&id) {
             *current = state;
         }
     }
 
-    /// Time has passed.
+    /// Moves to a later wait phase.
     pub fn advance_phase(&mut self, phase: WaitPhase) {
         self.phase = self.phase.max(phase);
     }
 
-    /// Nothing is in doubt any more.
+    /// Marks the check as passed.
     pub fn finish(&mut self) {
         *self = RollbackCheck::passed();
     }
 
-    /// Whether nothing is.
+    /// Returns true if the check has passed.
     pub fn is_finished(&self) -> bool {
         self.peers.is_empty() && !self.needs_discovery
     }
 
-    /// How many answered.
     fn response_count(&self) -> usize {
         self.peers.values().flatten().count()
     }
 
-    /// Whether a majority is there, this one included.
+    /// Returns true if a majority has responded, counting this member.
     pub fn has_majority(&self) -> bool {
         !self.needs_discovery && 1 + self.peers.len() < 2 * (1 + self.response_count())
     }
 
-    /// Whether a log that ends at `last` may lead, as far as is known.
+    /// Returns true if a candidate whose log ends at `last` may lead, based on the replies so far.
     pub fn allows(&self, last: Option<LastLogId>) -> bool {
         let waited = self.response_count() == self.peers.len() || WaitPhase::AllPeers < self.phase;
         let mut state = self.peers.values().flatten();

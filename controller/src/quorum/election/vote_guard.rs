@@ -1,7 +1,7 @@
-//! What a member knows of its own right to vote: how far its disk is in doubt, and whether somebody knows better than it
-//! does.
+//! Guards a member's vote: tracks its rollback check, and detects when a peer proves that its directory was restored
+//! from an older copy.
 //!
-//! Must not ask anybody, and must not say yes in the place of the consensus library: it only holds back.
+//! Must not probe peers, and must not grant a vote in place of openraft: it only withholds votes.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -19,24 +19,24 @@ use crate::quorum::storage::open::RaftStorage;
 use crate::quorum::transport::peers::PeerRegistry;
 use crate::quorum::types::{position, raft_id};
 
-/// What a directory held when its process began.
+/// The log state of the directory at startup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StartupLogState {
     /// The term of its last vote.
     pub term: u64,
-    /// The number of entries in its log and below it.
+    /// The number of entries, including purged ones.
     pub log_end: u64,
 }
 
 impl StartupLogState {
-    /// Why this is not all that the directory acknowledged, if it is not.
+    /// Returns a reason if the directory has less than it once acknowledged.
     pub fn rollback_reason(self, acknowledged: &v1::Acknowledged) -> Option<String> {
         let v1::Acknowledged {
             term,
             log_end,
             committed_end,
         } = *acknowledged;
-        // A later leader may have taken entries back, but none that were committed.
+        // A later leader may have truncated entries, but never committed ones.
         let expected = match self.term.cmp(&term) {
             Ordering::Greater => committed_end,
             Ordering::Equal | Ordering::Less => log_end,
@@ -52,7 +52,7 @@ impl StartupLogState {
 }
 
 impl RaftStorage {
-    /// What its directory holds.
+    /// Returns the term and log end stored in the directory.
     pub fn log_state(&self) -> StartupLogState {
         let snapshot = self
             .latest_snapshot
@@ -64,7 +64,7 @@ impl RaftStorage {
         }
     }
 
-    /// The directory of a controller that is the only voter by the newest membership here.
+    /// Returns the directory ID of `me` if it is the sole voter in the newest local membership.
     pub fn sole_voter_directory(&self, me: ControllerId) -> Option<String> {
         let mut voters = self.members();
         voters.retain(|_, member| member.role == MemberRole::Voter);
@@ -74,7 +74,7 @@ impl RaftStorage {
             .map(|member| member.directory)
     }
 
-    /// By the newest membership here.
+    /// Returns the members in the newest local membership.
     pub fn members(&self) -> QuorumMembers {
         let snapshot = self.latest_snapshot.as_ref();
         let older = snapshot.map(|(meta, ..)| meta.last_membership.membership().clone());
@@ -86,26 +86,26 @@ impl RaftStorage {
         newest.or(older).as_ref().map(decode_members).unwrap_or_default()
     }
 
-    /// Whether it never voted and holds nothing.
+    /// Returns true if the store has no vote and no entries.
     pub fn is_uninitialized(&self) -> bool {
         self.store.is_uninitialized()
     }
 }
 
-/// What a member knows of its own right to vote.
+/// Withholds a member's vote until its directory is known to be current.
 pub struct VoteGuard {
     rollback_check: watch::Sender<RollbackCheck>,
     startup_state: StartupLogState,
-    /// Who has spoken to this process: a word about what was before it counts once.
+    /// The peers that have contacted this process. Only a peer's first message is checked against the startup state.
     checked_senders: Mutex<BTreeSet<i32>>,
-    /// Why this process must end, once it is known that its directory was put back.
+    /// The reason why this process must exit, set once a rollback is detected.
     rollback_detected: watch::Sender<Option<String>>,
 }
 
 impl VoteGuard {
-    /// That of a member that begins.
+    /// Creates the guard of a starting member.
     pub fn new(peers: &PeerRegistry, storage: &RaftStorage) -> VoteGuard {
-        // Who has promised nothing has nothing to doubt.
+        // A member that has acknowledged nothing cannot have been rolled back.
         let rollback_check = match storage.is_uninitialized() {
             true => RollbackCheck::passed(),
             false => {
@@ -122,22 +122,22 @@ impl VoteGuard {
         }
     }
 
-    /// How far the disk is in doubt, and every change of that.
+    /// Returns a watch on the rollback check.
     pub fn rollback_check(&self) -> watch::Receiver<RollbackCheck> {
         self.rollback_check.subscribe()
     }
 
-    /// Whether a log that ends at `last` may lead, as far as is known.
+    /// Returns true if a candidate whose log ends at `last` may lead, based on the replies so far.
     pub fn allows(&self, last: Option<LastLogId>) -> bool {
         self.rollback_check.borrow().allows(last)
     }
 
-    /// Something was heard, or time has passed.
+    /// Updates the rollback check after a probe or a timeout.
     pub fn update(&self, change: impl FnOnce(&mut RollbackCheck)) {
         self.rollback_check.send_modify(change);
     }
 
-    /// A leader filled this member up, or it leads.
+    /// Finishes the check, because a leader caught this member up or it became the leader.
     pub fn mark_verified(&self) {
         self.rollback_check.send_if_modified(|rollback_check| {
             let was_pending = !rollback_check.is_finished();
@@ -146,10 +146,10 @@ impl VoteGuard {
         });
     }
 
-    /// Judges what another controller knows of this directory, with its first word.
+    /// Compares the startup state with the acknowledgements that a peer's first message reports for this directory.
     ///
     /// # Errors
-    /// Why the directory is not what it was.
+    /// The evidence that the directory was rolled back.
     pub fn check_message(&self, message: &v1::Addressed) -> Result<(), String> {
         if !self.checked_senders.lock().insert(message.sender) {
             return Ok(());
@@ -164,10 +164,10 @@ impl VoteGuard {
         }
     }
 
-    /// Resolves when the directory turns out to be an older state of itself, with how that is known.
+    /// Waits until a rollback is detected, and returns the evidence.
     pub async fn wait_for_rollback(&self) -> String {
         let mut rollback_detected = self.rollback_detected.subscribe();
-        // The sender lives as long as this.
+        // The sender lives as long as `self`.
         let reported = rollback_detected.wait_for(Option::is_some).await;
         reported
             .ok()

@@ -1,7 +1,8 @@
-//! How a cluster begins. No format step: of the configured controllers the one with the lowest id founds it, once all have
-//! answered that they are pristine. They are `controller.quorum.voters`, or without that the bootstrap servers.
+//! Bootstraps a new cluster. There is no format step: the configured controller with the lowest ID bootstraps it once
+//! all have reported that they are uninitialized. The configured controllers are `controller.quorum.voters` or, if that
+//! is not set, the bootstrap servers.
 //!
-//! Must not found twice: nobody does who has heard of a controller with a log.
+//! Must not bootstrap twice: a controller that knows of a peer with a log never bootstraps.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,14 +18,14 @@ use crate::quorum::transport::probe::{ProbeResult, locate_all, probe_bootstrap_s
 use crate::quorum::types::Peer;
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
-/// After so long it is told what is waited for.
+/// The time after which the controller logs what it is waiting for.
 const BOOTSTRAP_WARN_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl RaftNode {
-    /// Founds the cluster if that falls to this node; returns when the cluster is founded, by whomever.
+    /// Bootstraps the cluster if this node is responsible for that. Returns once any node has bootstrapped it.
     ///
     /// # Errors
-    /// The disk's, when the cluster's id cannot be kept.
+    /// I/O errors when the cluster ID cannot be stored.
     pub async fn bootstrap(&self) -> io::Result<()> {
         let mut bootstrap = std::pin::pin!(self.bootstrap_when_all_uninitialized());
         if let Ok(result) = tokio::time::timeout(BOOTSTRAP_WARN_TIMEOUT, &mut bootstrap).await {
@@ -42,7 +43,8 @@ impl RaftNode {
 
     async fn bootstrap_when_all_uninitialized(&self) -> io::Result<()> {
         let quorum_config = self.peers.quorum_config();
-        // Its quorum may have grown since it was configured, and its disk be lost: the others call it then.
+        // The quorum may have grown since this node was configured, and its disk may be lost. Give the others time to
+        // contact it.
         if self.store.is_uninitialized()
             && quorum_config
                 .static_voters
@@ -72,9 +74,9 @@ impl RaftNode {
             let voters = members.len();
             match self.raft.initialize(members).await {
                 Ok(()) => {
-                    // Some member is of a release that does not keep it: the cluster does without.
+                    // If a member's release does not support founding IDs, the cluster has none.
                     self.peers.adopt_founding_id("")?;
-                    // Nobody could know better: it is named in the only entry there is.
+                    // No rollback is possible: the only entry lists this node as a voter.
                     self.raft.runtime_config().elect(true);
                     tracing::info!(
                         cluster_id,
@@ -92,8 +94,8 @@ impl RaftNode {
         u128::from(self.entropy.next_u64()) << 64 | u128::from(self.entropy.next_u64())
     }
 
-    /// The members to found with, if all are there and new and this one is their first, and whether each of them keeps what is
-    /// drawn then.
+    /// Returns the initial members if all responded, all are uninitialized and this node is the first. The flag is true
+    /// if all support founding IDs.
     async fn initial_members(&self) -> Option<(BTreeMap<u64, Peer>, bool)> {
         let (mut members, mut supports_founding_id) = (BTreeMap::new(), true);
         for ProbeResult { address, reply } in self.probe_initial_voters().await? {
@@ -108,7 +110,7 @@ impl RaftNode {
         is_first.then_some((members, supports_founding_id))
     }
 
-    /// What each of the configured controllers says, if all answer and nobody has a log.
+    /// Returns the probe replies of the configured controllers, if all respond and none has a log.
     async fn probe_initial_voters(&self) -> Option<Vec<ProbeResult>> {
         let (peers, quorum_config) = (&self.peers, self.peers.quorum_config());
         let mut servers = probe_bootstrap_servers(peers).await;
@@ -137,7 +139,7 @@ impl RaftNode {
         {
             servers.push(own);
         } else if matches!(quorum_config.bootstrap_servers.as_slice(), [only] if !is_loopback(only)) {
-            // One name for all controllers leads each to itself now and then.
+            // A single name for all controllers sometimes resolves to the controller itself.
             return None;
         }
         servers.into_iter().collect()

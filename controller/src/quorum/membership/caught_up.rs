@@ -1,4 +1,4 @@
-//! Which followers have everything, as their leader sees it (R5.11).
+//! The leader's view of which followers are caught up (R5.11).
 
 use std::collections::BTreeMap;
 
@@ -6,20 +6,19 @@ use openraft::ServerState;
 
 use crate::quorum::types::{RaftMetrics, TypeConfig, position};
 
-/// A moment, on the clock of the consensus library.
+/// An instant on openraft's clock.
 pub type RaftInstant = openraft::alias::InstantOf<TypeConfig>;
 
-/// What the leader remembers of its followers from one look to the next.
+/// Tracks when each follower was last caught up.
 #[derive(Debug, Default)]
 pub struct CatchUpTracker {
-    /// The end of the log at the last look.
+    /// The log end at the previous update.
     end: u64,
-    /// When each last had everything.
     caught_up_at: BTreeMap<u64, RaftInstant>,
 }
 
 impl CatchUpTracker {
-    /// Takes a look: who has everything that was there at the last one has caught up (R5.11).
+    /// Marks every follower that has reached the log end of the previous update as caught up (R5.11).
     pub fn update(&mut self, raft_metrics: &RaftMetrics) {
         if raft_metrics.state != ServerState::Leader {
             *self = Self::default();
@@ -35,13 +34,13 @@ impl CatchUpTracker {
         self.end = raft_metrics.last_log_index.map_or(0, |index| index + 1);
     }
 
-    /// When a member last had everything, if it ever did.
+    /// Returns the time at which a member was last caught up, if ever.
     pub fn last_caught_up(&self, id: u64) -> Option<RaftInstant> {
         self.caught_up_at.get(&id).copied()
     }
 }
 
-/// When a follower last answered this leader.
+/// Returns the time of a follower's last response to this leader.
 pub fn last_response_at(raft_metrics: &RaftMetrics, id: u64) -> Option<RaftInstant> {
     let last = raft_metrics.heartbeat.as_ref()?.get(&id)?.as_ref()?;
     Some(**last)

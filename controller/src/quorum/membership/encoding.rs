@@ -1,7 +1,7 @@
-//! Seats as a membership of the consensus library, in the bytes that releases with static voters read and write.
+//! Encodes quorum members as an openraft membership, in the format that releases with static voters read and write.
 //!
-//! A claim other than a vote stands behind the address, as in `host:9093#removed`. A vacant seat is a learner that is never
-//! dialled, under its id plus 2^32: the library then forgets what the id had acknowledged.
+//! A desired role other than voter is a suffix of the address, as in `host:9093#removed`. A vacant member is a learner
+//! that is never dialled, stored under its ID plus 2^32, so that openraft forgets what the ID had acknowledged.
 
 use std::collections::BTreeMap;
 
@@ -17,12 +17,12 @@ const ROLE_SUFFIXES: [(DesiredRole, &str); 2] = [
     (DesiredRole::Removed, "#removed"),
 ];
 
-/// The controller behind a node of the library; none behind a vacant seat.
+/// Returns the controller ID of an openraft node, or `None` for a vacant member.
 pub fn controller_id_of(node: u64) -> Option<ControllerId> {
     (node < VACANT_ID_OFFSET).then(|| ControllerId(wire_id(node)))
 }
 
-/// The address and the claim of a node.
+/// Returns the address and the desired role of a node.
 pub fn split_address(peer: &Peer) -> (&str, DesiredRole) {
     let strip_suffix = |(desired_role, suffix)| Some((peer.address.strip_suffix(suffix)?, desired_role));
     ROLE_SUFFIXES
@@ -31,7 +31,7 @@ pub fn split_address(peer: &Peer) -> (&str, DesiredRole) {
         .unwrap_or((&peer.address, DesiredRole::Vote))
 }
 
-/// The seats in a membership.
+/// Decodes the members of an openraft membership.
 pub fn decode_members(membership: &Membership<u64, Peer>) -> QuorumMembers {
     let mut members = QuorumMembers::new();
     for (node, peer) in membership.nodes() {
@@ -41,7 +41,7 @@ pub fn decode_members(membership: &Membership<u64, Peer>) -> QuorumMembers {
             Some(_) => MemberRole::Learner,
         };
         let (address, desired_role) = split_address(peer);
-        // An older release may have seated a controller beside its vacant seat, which comes later here.
+        // An older release may have added a controller next to its vacant entry, which sorts later.
         members
             .entry(ControllerId(wire_id(node % VACANT_ID_OFFSET)))
             .or_insert(QuorumMember {
@@ -54,7 +54,7 @@ pub fn decode_members(membership: &Membership<u64, Peer>) -> QuorumMembers {
     members
 }
 
-/// A seat as a node of the library.
+/// Encodes a member as an openraft node.
 pub fn encode_member((id, member): (&ControllerId, &QuorumMember)) -> (u64, Peer) {
     let suffix = ROLE_SUFFIXES
         .iter()
@@ -71,10 +71,10 @@ pub fn encode_member((id, member): (&ControllerId, &QuorumMember)) -> (u64, Peer
     (raft_id(*id) + offset, peer)
 }
 
-/// The membership of these seats.
+/// Encodes the members as an openraft membership.
 ///
 /// # Errors
-/// When none of them has a vote.
+/// No member is a voter.
 pub fn encode_membership(members: &QuorumMembers) -> Result<Membership<u64, Peer>, String> {
     let voters = members
         .iter()

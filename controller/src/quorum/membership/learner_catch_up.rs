@@ -1,5 +1,5 @@
-//! Whether a learner keeps up: it takes all that the log held at some moment in a short time, and still answers a while later.
-//! To be near the end once says nothing of one that hangs.
+//! Decides whether a learner keeps up: it must reach a recent log end within a short time, and still respond a while
+//! later. Being near the end once does not rule out a hung process.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,12 +12,13 @@ use super::caught_up::{RaftInstant, last_response_at};
 use super::encoding::controller_id_of;
 use crate::quorum::types::{LogId, RaftMetrics, TypeConfig, position};
 
-/// It must answer so long after a trial began.
+/// A learner must still respond this long after a round began.
 const ROUND_MIN: Duration = Duration::from_millis(200);
-/// Who needs longer would hold up a quorum that counts on it.
+/// A learner that takes longer would slow down the quorum.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Those of one leadership under one membership: in the next an id may be another directory.
+/// The catch-up rounds of one term and one membership. They reset when either changes, because an ID may then refer to
+/// another directory.
 #[derive(Debug, Default)]
 pub struct LearnerCatchUp {
     term_and_membership: (u64, Option<LogId>),
@@ -32,7 +33,7 @@ struct CatchUpRound {
 }
 
 impl LearnerCatchUp {
-    /// Takes a look, and tells who keeps up.
+    /// Advances the rounds and returns the members that keep up.
     pub fn caught_up_members(&mut self, raft_metrics: &RaftMetrics) -> BTreeSet<ControllerId> {
         let term_and_membership = (
             raft_metrics.current_term,

@@ -1,8 +1,8 @@
-//! The way back when most controllers have lost their data: at an operator's word the quorum goes on with the best log that is
-//! left, and every controller gets a vote on the disk that it has now.
+//! Recovers a quorum after most controllers have lost their data. At an operator's request, the quorum continues with
+//! the best remaining log, and every controller becomes a voter on its current disk.
 //!
-//! Must not happen by itself: what only the lost disks held is given up, and they may yet turn up. Must not happen while any
-//! controller is silent, or a majority is left: there would be two histories.
+//! Must not run automatically: data that only the lost disks had is discarded, and those disks may still come back.
+//! Must not run while any controller is unresponsive or a majority remains: that would create two histories.
 
 use std::collections::BTreeMap;
 
@@ -20,18 +20,18 @@ use crate::quorum::raft_node::RaftNode;
 use crate::quorum::transport::probe::locate_all;
 use crate::quorum::types::{CommittedLeader, Entry, LogId, Peer, Vote, position, raft_id, wire_id};
 
-/// The lost majority may have gone on for some terms without this member. None of them is used again, so that brokers can tell
-/// the two histories apart.
+/// The lost majority may have continued for some terms without this member. Those terms are skipped, so that brokers
+/// can distinguish the two histories.
 const TERMS_SKIPPED: u64 = 1_000;
 
-/// What every controller says of itself that has a vote or is to get one.
+/// The probe replies of all current and desired voters.
 type ProbeReplies = BTreeMap<u64, v1::ProbeReply>;
 
 impl RaftNode {
-    /// Goes on with this member's log, or with `execute` false only says that it would.
+    /// Recovers the quorum from this member's log. If `execute` is false, only checks that it could.
     ///
     /// # Errors
-    /// Why not, for the operator.
+    /// A message for the operator.
     pub(crate) async fn recover(&self, execute: bool) -> Result<v1::RecoverReply, String> {
         if self.store.is_uninitialized() {
             return Err("it has no metadata log".into());
@@ -94,8 +94,8 @@ impl RaftNode {
         Ok(replies)
     }
 
-    /// Appends the new membership as if `lost` had led once more and sent it. All the rest is an ordinary election, which this
-    /// log wins: no other has an entry of so late a term.
+    /// Appends the new membership as if `lost` had sent it as the leader of a later term. An ordinary election follows,
+    /// which this log wins because no other has an entry of that term.
     async fn force_membership(
         &self,
         mut members: QuorumMembers,
@@ -128,7 +128,8 @@ impl RaftNode {
     }
 }
 
-/// The other voters whose directories are gone, if they are too many and `me` has the best log of those left. Never none.
+/// Returns the other voters whose directories are lost, provided that no majority remains and `me` has the best
+/// remaining log. The list is never empty.
 fn lost_voters(me: u64, known: &Membership<u64, Peer>, replies: &ProbeReplies) -> Result<Vec<u64>, String> {
     let has_same_directory = |id: &u64| {
         let both = known.get_node(id).zip(replies.get(id));
@@ -161,7 +162,7 @@ fn lost_voters(me: u64, known: &Membership<u64, Peer>, replies: &ProbeReplies) -
 mod tests {
     use super::*;
 
-    /// Who of five would go on, where each has a log that ends so, or a new disk.
+    /// Returns the nodes of five that could recover the quorum, given each node's log end or `None` for a new disk.
     fn recoverable_nodes(ends: [Option<(u64, u64)>; 5]) -> Vec<(u64, Vec<u64>)> {
         let peer = || Peer {
             address: String::new(),

@@ -1,4 +1,5 @@
-//! Which feature levels the controllers run. Each says it whenever it asks another one or answers, and it asks all as it starts.
+//! The feature levels that the controllers support. Each includes them in its probes and replies, and probes all others
+//! at startup.
 
 use std::collections::BTreeSet;
 
@@ -11,12 +12,12 @@ use crate::quorum::raft_node::RaftNode;
 use crate::quorum::transport::probe::locate_all;
 
 impl RaftNode {
-    /// What another controller said last.
+    /// Returns the levels that another controller last reported.
     pub fn supported_features_of(&self, id: ControllerId) -> Option<SupportedFeatures> {
         self.peers.address_book().supported_features_of(id)
     }
 
-    /// Of everybody who has a vote or is to get one: as it says now, else as it did last.
+    /// Returns the levels of all current and desired voters, freshly probed or else as last reported.
     pub async fn supported_features(&self) -> ControllerFeatures {
         let me = self.peers.controller_id();
         let counted = self

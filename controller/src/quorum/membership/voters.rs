@@ -1,6 +1,8 @@
-//! Carries out [`controller_core::voters`]: looks at the controllers, writes one seat at a time, and waits with an operator.
+//! The shell for [`controller_core::voters`]: probes the controllers, writes one membership change at a time, and waits
+//! for operators' requests to complete.
 //!
-//! Must not decide who gets a vote; must not write on another membership than the one that was decided on.
+//! Must not decide which controllers vote. Must not write a change on top of another membership than the one it was
+//! decided on.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,26 +25,26 @@ use crate::quorum::transport::probe::{ProbeResult, locate_all};
 use crate::quorum::types::{LogId, raft_id};
 
 const RECONCILE_INTERVAL: Duration = Duration::from_millis(200);
-/// A step that takes longer is looked at anew.
+/// A step that takes longer is decided again.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long an operator is kept waiting (R5.13); less than a broker waits for one answer.
+/// The maximum wait for an operator's request (R5.13). Shorter than a broker's request timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The entry of the membership that something was decided on.
+/// The log ID of the membership that a change was decided on.
 type MembershipLogId = Option<LogId>;
 
-/// What a leader has told its operator.
+/// The state that the leader needs to log membership changes.
 #[derive(Default)]
 struct MembershipLogger {
-    /// Who had a vote on another disk.
+    /// Former voters that are rejoining with a new disk.
     returning: BTreeSet<ControllerId>,
-    /// Who is left out, on which directory.
+    /// Excluded controllers that were already logged, with their directories.
     excluded: BTreeMap<ControllerId, String>,
 }
 
 impl RaftNode {
-    /// Makes votes follow claims whenever this node leads.
+    /// Moves actual roles toward desired roles whenever this node leads.
     pub(crate) async fn reconcile_voters(&self) {
         let mut logger = MembershipLogger::default();
         loop {
@@ -55,10 +57,10 @@ impl RaftNode {
         }
     }
 
-    /// Nothing, where no seat has changed.
+    /// Applies one step. Returns `None` if no member changed.
     async fn reconcile_once(&self, logger: &mut MembershipLogger) -> Option<()> {
         let probed = self.probe_members(&self.membership_view()?.0).await;
-        // That may have taken its time.
+        // Probing takes time, so refresh the view.
         let (view, membership_log_id) = self.membership_view()?;
         let view = MembershipView { probed, ..view };
         logger.log_excluded(&view);
@@ -79,7 +81,7 @@ impl RaftNode {
         Some(())
     }
 
-    /// What this node knows, if it leads and no change is open (R5.14).
+    /// Returns this node's view, if it leads and no change is in progress (R5.14).
     fn membership_view(&self) -> Option<(MembershipView, MembershipLogId)> {
         let is_free = self.leads_live_quorum(None) && !self.is_joint_config();
         let metrics = self.raft.metrics();
@@ -108,7 +110,7 @@ impl RaftNode {
         Some((view, membership_log_id))
     }
 
-    /// Looks for everybody about whom something may have to be done.
+    /// Probes every controller that may need a change.
     async fn probe_members(&self, view: &MembershipView) -> BTreeMap<ControllerId, Option<ProbedController>> {
         let mut targets = self.peers.address_book().others();
         targets.retain(|id| {
@@ -144,7 +146,7 @@ impl RaftNode {
             })
     }
 
-    /// Commits one seat, in one entry.
+    /// Commits a change to one member, as one log entry.
     async fn write_member(
         &self,
         before: &QuorumMembers,
@@ -183,10 +185,11 @@ impl RaftNode {
         written.map(drop).map_err(|error| error.to_string())
     }
 
-    /// Carries an operator's wish out, or only judges it. What is not possible yet is waited for a moment.
+    /// Applies or only validates an operator's request. If the change is not possible yet, waits briefly.
     ///
     /// # Errors
-    /// Why it does not hold. Once it is written down it is carried out all the same, and the refusal says so.
+    /// The reason why the change is not complete. A change that is already recorded still takes effect, and the error
+    /// says so.
     pub async fn change_voter(&self, request: &VoterRequest, validate_only: bool) -> Result<(), Refusal> {
         let mut cause = "another voter change is in progress".to_owned();
         let trying = async {
@@ -210,7 +213,7 @@ impl RaftNode {
         done.unwrap_or(Err(Refusal::VotersNotYet(cause)))
     }
 
-    /// False while another change is in the way.
+    /// Tries to record the change. Returns false while another change is in progress.
     async fn try_change_voter(&self, request: &VoterRequest, validate_only: bool) -> Result<bool, Refusal> {
         if !self.leads_live_quorum(None) {
             return Err(Refusal::NotActive);
@@ -229,19 +232,20 @@ impl RaftNode {
                 .is_ok())
     }
 
-    /// Releases with static voters make a change in two entries. Where the lead was lost between them nobody writes the second, and until then
-    /// the old voters need a majority as well as the new ones: of two old ones neither could go.
+    /// Returns true in a joint configuration. Releases with static voters make a change in two entries. If leadership
+    /// is lost in between, no node writes the second, and both the old and the new voters need a majority: neither of
+    /// two old voters could fail.
     fn is_joint_config(&self) -> bool {
         let known = self.raft.metrics().borrow_watched().membership_config.clone();
         1 < known.membership().get_joint_config().len()
     }
 
-    /// Who loses his vote by it stays a learner, or he would never hear of it.
+    /// Leaves the joint configuration. A demoted voter stays a learner, or it would never learn of the change.
     async fn leave_joint_config(&self) {
         let second = self
             .raft
             .change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), true);
-        // Otherwise the next look finds it open again.
+        // On failure, the next iteration retries.
         if let Ok(Ok(_)) = tokio::time::timeout(WRITE_TIMEOUT, second).await {
             tracing::info!("completed an interrupted voter change");
         }

@@ -1,14 +1,14 @@
-//! Tells damage, which the files of the quorum carry in themselves, from trouble that the machine has and may lose: only
-//! the first ever sets a store aside.
+//! Distinguishes corruption of the quorum's files from errors of the machine, which may clear. Only corruption causes a
+//! store to be replaced.
 //!
-//! Errors of the kind `InvalidData` are damage, wherever they go in this folder.
+//! Throughout this folder, an error of kind `InvalidData` means corruption.
 
 use std::io::{self, ErrorKind};
 
 use crate::quorum::types::corrupt_data;
 
-/// What an error on files that are ours alone, and that were there before, comes to. One that is gone, that ends too early
-/// or that is a folder is damaged.
+/// Classifies an error on an existing file that only this process uses. A file that is missing, truncated or a
+/// directory is corrupt.
 pub fn classify_io_error(fault: io::Error) -> io::Error {
     match fault.kind() {
         ErrorKind::NotFound
@@ -21,12 +21,12 @@ pub fn classify_io_error(fault: io::Error) -> io::Error {
     }
 }
 
-/// Whether there is no room left for this process.
+/// Returns true if the disk or the disk quota is full.
 pub fn is_disk_full(fault: &io::Error) -> bool {
     matches!(fault.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
 }
 
-/// Whether the machine may give later what it did not give now.
+/// Returns true if a retry may succeed.
 pub fn is_transient(fault: &io::Error) -> bool {
     matches!(
         fault.kind(),
@@ -35,12 +35,12 @@ pub fn is_transient(fault: &io::Error) -> bool {
         || is_out_of_descriptors(fault)
 }
 
-/// `EMFILE` and `ENFILE` have no kind of their own.
+/// `EMFILE` and `ENFILE` have no `ErrorKind` of their own.
 fn is_out_of_descriptors(fault: &io::Error) -> bool {
     matches!(fault.raw_os_error(), Some(23 | 24))
 }
 
-/// What an operator can do about trouble, before or while this process tries again.
+/// Returns advice for the operator on how to fix the error.
 pub fn operator_hint(fault: &io::Error) -> &'static str {
     match fault.kind() {
         _ if is_disk_full(fault) => "free up space on the disk",

@@ -1,6 +1,6 @@
-//! The store without the consensus library around it, for drills: append, purge, look, and be killed meanwhile.
+//! The store without openraft, for crash tests that append, purge, inspect and get killed.
 //!
-//! Must not be used by a running controller: it speaks for no quorum.
+//! Must not be used by a running controller: it is not part of a quorum.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -20,7 +20,7 @@ use crate::quorum::types::{CommittedLeader, Entry, LogId, Proposal, Vote, decode
 
 const TERM: u64 = 1;
 
-/// The directories that a stored entry gives a vote to, if it is a membership.
+/// Returns the voters' directory IDs if the stored entry is a membership.
 #[must_use]
 pub fn voters_in(entry: &Bytes) -> Option<BTreeSet<String>> {
     let EntryPayload::Membership(membership) = decode_entry(entry).ok()?.payload else {
@@ -36,20 +36,20 @@ pub struct CrashTestStore {
     next: u64,
 }
 
-/// A change on its way to the disk.
+/// A write that may not be durable yet.
 pub struct PendingWrite(Receiver<io::Result<()>>);
 
 impl PendingWrite {
-    /// Waits until it is durable.
+    /// Waits until the write is durable.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn wait(&self) -> io::Result<()> {
         let ended = |_| io::Error::other("the store writer has stopped");
         self.0.recv().map_err(ended)?
     }
 
-    /// Whether it was acknowledged by now.
+    /// Returns true if the write has been acknowledged.
     #[must_use]
     pub fn is_acknowledged(&self) -> bool {
         matches!(self.0.try_recv(), Ok(Ok(())))
@@ -85,7 +85,7 @@ impl CrashTestStore {
         CrashTestStore { store, next }
     }
 
-    /// Everything that is not purged: index and payload.
+    /// Returns the index and payload of every entry that is not purged.
     #[must_use]
     pub fn entries(&self) -> Vec<(u64, Bytes)> {
         let payload = |entry: Entry| match entry.payload {
@@ -98,13 +98,13 @@ impl CrashTestStore {
             .collect()
     }
 
-    /// The index that the next entry gets.
+    /// Returns the index of the next entry.
     #[must_use]
     pub fn next_index(&self) -> u64 {
         self.next
     }
 
-    /// The term of the vote that is held.
+    /// Returns the term of the stored vote.
     #[must_use]
     pub fn voted_term(&self) -> Option<u64> {
         self.store.vote().map(|vote| vote.leader_id.term)
@@ -122,7 +122,7 @@ impl CrashTestStore {
         self.change(StoreChange::Append(entries))
     }
 
-    /// Drops entries up to and with `upto`.
+    /// Drops entries up to and including `upto`.
     pub fn purge(&mut self, upto: u64) -> PendingWrite {
         self.change(StoreChange::Purge(LogId::new(CommittedLeader::new(TERM), upto)))
     }
@@ -143,7 +143,7 @@ impl CrashTestStore {
         self.store.queue(
             change,
             Box::new(move |result| {
-                // The drill may have lost interest.
+                // The test may have dropped the receiver.
                 let _ = tx.send(result);
             }),
         );

@@ -1,8 +1,8 @@
-//! The floor under a store: a small synced file that holds the vote last given and a lower bound of what was synced.
-//! A store found below it has lost what it had promised, which no checksum can tell when a tail is gone cleanly.
+//! The store floor: a small synced file with the last vote and a lower bound on the synced entries. A store that is
+//! below its floor has lost acknowledged data. No checksum can detect that if the tail was lost cleanly.
 //!
-//! Two slots are written in turn, so that a torn write leaves the other. Must not be raised before the store is
-//! synced, and must be lowered before the store is truncated.
+//! Two slots are written alternately, so that one survives a torn write. Must not be raised before the store is synced,
+//! and must be lowered before the store is truncated.
 
 use std::io;
 use std::path::Path;
@@ -13,17 +13,17 @@ use host::{Disk, File, OpenMode};
 use super::corruption::classify_io_error;
 use crate::quorum::types::{Vote, corrupt_data};
 
-/// Slots stand a disk block apart: one torn write never touches both.
+/// The slots are one disk block apart, so that a torn write cannot damage both.
 const SLOT_STRIDE_BYTES: u64 = 4096;
 const SLOT_BYTES: usize = 48;
 const MAGIC: &[u8; 4] = b"MFL1";
 
-/// What a store must at least hold.
+/// The minimum that a store must contain.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StoreFloor {
-    /// The vote last given.
+    /// The last vote cast.
     pub vote: Option<Vote>,
-    /// Every entry up to and with this index was synced.
+    /// Every entry up to and including this index was synced.
     pub index: Option<u64>,
 }
 
@@ -39,8 +39,8 @@ impl FloorFile {
     /// Opens or creates the file.
     ///
     /// # Errors
-    /// `InvalidData` if the file has bytes and neither slot is whole; `Unsupported` if a newer release wrote it; the
-    /// disk's otherwise.
+    /// `InvalidData` if the file is not empty and neither slot is valid; `Unsupported` if a newer release wrote it;
+    /// otherwise I/O errors.
     pub fn open(disk: &dyn Disk, path: &Path) -> io::Result<FloorFile> {
         let file = disk
             .open(path, OpenMode::CreateOrWrite)
@@ -74,7 +74,7 @@ impl FloorFile {
             current,
         };
         if fresh {
-            // Both slots are laid out at once: later writes change no length.
+            // Write both slots now, so that later writes do not change the file length.
             floor_file.write(StoreFloor::default())?;
             floor_file.write(StoreFloor::default())?;
             if let Some(dir) = path.parent() {
@@ -84,15 +84,15 @@ impl FloorFile {
         Ok(floor_file)
     }
 
-    /// What is held now.
+    /// Returns the current floor.
     pub fn current(&self) -> &StoreFloor {
         &self.current
     }
 
-    /// Whether there is anything in a floor file. An empty one was never written, or lost what it held.
+    /// Returns true if the floor file exists and is not empty. An empty file was never written, or lost its contents.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn is_written(disk: &dyn Disk, path: &Path) -> io::Result<bool> {
         match disk.open(path, OpenMode::Read) {
             Ok(file) => Ok(!file.is_empty()?),
@@ -101,19 +101,19 @@ impl FloorFile {
         }
     }
 
-    /// Writes both slots, so that what was read of them is on the disk for certain.
+    /// Rewrites both slots, so that the floor that was read is certainly on disk.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn rewrite(&mut self) -> io::Result<()> {
         self.write(self.current.clone())?;
         self.write(self.current.clone())
     }
 
-    /// Replaces the floor, durably; does nothing if it would not change.
+    /// Durably replaces the floor, unless it is unchanged.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn set(&mut self, floor: StoreFloor) -> io::Result<()> {
         if floor == self.current {
             return Ok(());
@@ -154,7 +154,8 @@ fn has_valid_checksum(bytes: &[u8; SLOT_BYTES]) -> bool {
     bytes.last_chunk::<4>() == Some(&crc32c::crc32c(&bytes[..44]).to_be_bytes())
 }
 
-/// Taken for damage, the directory would be set aside and its vote forgotten (BC-042).
+/// Rejects a slot of a newer format. If it were treated as corruption, the directory would be replaced and its vote
+/// forgotten (BC-042).
 fn reject_newer_format(bytes: &[u8; SLOT_BYTES]) -> io::Result<()> {
     if !has_valid_checksum(bytes) || bytes.starts_with(MAGIC) {
         return Ok(());

@@ -1,17 +1,17 @@
-//! What the quorum needs of a durable store: one ordered, atomic batch, made durable on request. Reads come from
-//! memory, so there is no read path beyond [`LogBackend::load`].
+//! The interface of the quorum's durable store: ordered, atomic batches that are synced on request. Reads are served
+//! from memory, so [`LogBackend::load`] is the only read path.
 //!
-//! Must not know what an entry means.
+//! Must not interpret an entry.
 
 use std::collections::BTreeMap;
 use std::io;
 
 use bytes::Bytes;
 
-/// Names a small value kept beside the log.
+/// The key of a small value stored next to the log.
 pub type MetaKey = &'static str;
 
-/// The vote last given.
+/// The last vote cast.
 pub const VOTE: MetaKey = "vote";
 /// The last log id that was purged.
 pub const PURGED: MetaKey = "purged";
@@ -23,32 +23,32 @@ pub const COMMITTED: MetaKey = "committed";
 pub struct WriteBatch {
     /// Entries from this index on are dropped.
     pub truncate_from: Option<u64>,
-    /// Entries up to and with this index are dropped.
+    /// Entries up to and including this index are dropped.
     pub purge_upto: Option<u64>,
-    /// New entries, indexes dense and behind everything that is left.
+    /// New entries, with contiguous indexes after all remaining entries.
     pub append: Vec<(u64, Bytes)>,
     /// Small values, replaced as a whole.
     pub meta: Vec<(MetaKey, Bytes)>,
 }
 
 impl WriteBatch {
-    /// Whether nothing would change.
+    /// Returns true if the batch changes nothing.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 }
 
-/// What a store held when it was opened.
+/// The contents of a store when it was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LoadedLog {
-    /// The entries, indexes dense.
+    /// The entries, with contiguous indexes.
     pub entries: Vec<(u64, Bytes)>,
     /// The small values by name.
     pub meta: Vec<(MetaKey, Bytes)>,
 }
 
 impl LoadedLog {
-    /// One small value.
+    /// Returns the value of a key.
     pub fn meta(&self, key: MetaKey) -> Option<&Bytes> {
         self.meta
             .iter()
@@ -57,7 +57,7 @@ impl LoadedLog {
     }
 }
 
-/// What a store should hold, whatever its disk did with it.
+/// An in-memory copy of what a store should contain, regardless of disk failures.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogContents {
     entries: BTreeMap<u64, Bytes>,
@@ -65,7 +65,7 @@ pub struct LogContents {
 }
 
 impl LogContents {
-    /// Changes it as a store changes.
+    /// Applies a batch, as a store would.
     pub fn apply(&mut self, batch: &WriteBatch) {
         if let Some(from) = batch.truncate_from {
             self.entries.split_off(&from);
@@ -77,7 +77,7 @@ impl LogContents {
         self.meta.extend(batch.meta.iter().cloned());
     }
 
-    /// What a store that holds this loads.
+    /// Returns the contents as a store would load them.
     pub fn to_loaded(&self) -> LoadedLog {
         let copied = |(index, bytes): (&u64, &Bytes)| (*index, bytes.clone());
         let named = |(key, bytes): (&MetaKey, &Bytes)| (*key, bytes.clone());
@@ -87,17 +87,17 @@ impl LogContents {
         }
     }
 
-    /// The bytes of all entries together.
+    /// Returns the total size of the entries.
     pub fn size_bytes(&self) -> u64 {
         self.entries.values().map(|entry| entry.len() as u64).sum()
     }
 
-    /// One entry.
+    /// Returns the entry at an index.
     pub fn entry(&self, index: u64) -> Option<&Bytes> {
         self.entries.get(&index)
     }
 
-    /// One small value.
+    /// Returns the value of a key.
     pub fn meta(&self, key: MetaKey) -> Option<&Bytes> {
         self.meta.get(key)
     }
@@ -114,30 +114,30 @@ impl From<&LoadedLog> for LogContents {
 
 /// A durable store. Owned by one thread; never called from an async task.
 ///
-/// After an error of [`LogBackend::apply`] or [`LogBackend::sync`] nobody knows what is on the disk: only
-/// [`LogBackend::rebuild`] makes it of use again.
+/// After an error from [`LogBackend::apply`] or [`LogBackend::sync`], the disk contents are unknown, and only
+/// [`LogBackend::rebuild`] makes the store usable again.
 pub trait LogBackend: Send + 'static {
-    /// Everything in the store, checksums and continuity checked.
+    /// Loads the whole store, and verifies checksums and contiguity.
     ///
     /// # Errors
-    /// `InvalidData` on a hole or a checksum that does not fit; the store's own otherwise.
+    /// `InvalidData` on a gap or a checksum mismatch; otherwise the store's own errors.
     fn load(&mut self) -> io::Result<LoadedLog>;
 
-    /// Applies a batch, atomically. It may be lost with the power until [`LogBackend::sync`] returns.
+    /// Applies a batch atomically. A power loss may undo it until [`LogBackend::sync`] returns.
     fn apply(&mut self, batch: &WriteBatch) -> io::Result<()>;
 
     /// Makes everything applied durable.
     fn sync(&mut self) -> io::Result<()>;
 
-    /// Writes a new store that holds exactly `contents`, durably, and puts it in the place of this one.
+    /// Durably writes a new store with exactly `contents`, and replaces this one with it.
     ///
     /// # Errors
-    /// `Unsupported` where there is no such thing; the disk's otherwise, and this store stands as it stood.
+    /// `Unsupported` if the backend cannot rebuild; otherwise I/O errors, which leave this store unchanged.
     fn rebuild(&mut self, _contents: &LogContents) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
 
-    /// Bytes that it takes on the disk.
+    /// Returns the store's size on disk.
     fn size_bytes(&self) -> u64 {
         0
     }

@@ -1,7 +1,7 @@
-//! The log as the consensus library sees it: reads from memory, writes through the [`StoreWriter`].
+//! The log store for openraft. It reads from memory and writes through the [`StoreWriter`].
 //!
-//! Opening it decides whether the store may be trusted. Must not start on a log with a hole, below its floor, or
-//! behind its snapshot.
+//! Opening it verifies the store. Must not start on a log that has a gap, is below its floor, or is behind its
+//! snapshot.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
@@ -25,17 +25,17 @@ use crate::quorum::types::{
     Entry, LogId, TypeConfig, Vote, decode_entry, decode_log_id, decode_vote, encode_shared,
 };
 
-/// What one replication message may carry, unless a single entry is larger.
+/// The maximum size of a replication message, unless a single entry is larger.
 const MESSAGE_BYTES_MAX: usize = 1024 * 1024;
-/// What is kept of the entries that a snapshot stands for.
+/// The maximum size of the retained entries that a snapshot already covers.
 const TAIL_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// Why a store may not be started on.
+/// The reason why a store cannot be opened.
 #[derive(Debug)]
 pub enum StoreOpenError {
-    /// It lost or garbled something that it had promised to keep.
+    /// The store lost or corrupted acknowledged data.
     Corrupt(String),
-    /// The machine did not give what it takes to open it. Nothing says that the store is not whole.
+    /// An I/O or resource error, with no sign of corruption.
     Io(io::Error),
 }
 
@@ -77,10 +77,10 @@ pub struct LogStore {
 }
 
 impl LogStore {
-    /// Loads the store and puts it behind its writer.
+    /// Loads the store and starts its writer.
     ///
     /// # Errors
-    /// [`StoreOpenError`], before anything was written.
+    /// [`StoreOpenError`], before anything is written.
     pub fn open(
         backend: impl LogBackend,
         disk: &dyn Disk,
@@ -115,18 +115,18 @@ impl LogStore {
         })
     }
 
-    /// Never voted, no log.
+    /// Returns true if the store has no vote and no entries.
     pub fn is_uninitialized(&self) -> bool {
         self.state.read().is_uninitialized()
     }
 
-    /// The last log id that is only in a snapshot.
+    /// Returns the ID of the last purged entry.
     pub fn purged(&self) -> Option<LogId> {
         self.state.read().purged
     }
 
-    /// The last entry that may go, of those that a snapshot up to `snapshot_end` stands for: the ones behind it weigh
-    /// enough for a follower that was away for a moment. `None` if none has to go.
+    /// Returns the last index to purge, given a snapshot up to `snapshot_end`, or `None` if nothing needs purging.
+    /// Enough entries remain for a briefly disconnected follower.
     pub(crate) fn purgeable_index(&self, snapshot_end: u64) -> Option<u64> {
         let state = self.state.read();
         let mut kept_bytes = 0;
@@ -138,22 +138,22 @@ impl LogStore {
         last_purgeable.map(|(index, _)| *index)
     }
 
-    /// Waits no longer for a disk that lacks something: this node is about to stop.
+    /// Stops retrying failed writes, because this node is shutting down.
     pub(crate) fn begin_shutdown(&self) {
         self.writer.begin_shutdown();
     }
 
-    /// The index behind the last one.
+    /// Returns the index after the last entry.
     pub(crate) fn next_index(&self) -> u64 {
         self.state.read().last().map_or(0, |last| last.index + 1)
     }
 
-    /// Every entry that is not purged.
+    /// Returns every entry that is not purged.
     pub(crate) fn entries(&self) -> Vec<Entry> {
         self.state.read().entries.values().cloned().collect()
     }
 
-    /// The last batch that is not purged.
+    /// Returns the last batch that is not purged.
     pub(crate) fn last_batch(&self) -> Option<Bytes> {
         let state = self.state.read();
         state
@@ -166,12 +166,12 @@ impl LogStore {
             })
     }
 
-    /// The vote last given.
+    /// Returns the last vote cast.
     pub(crate) fn vote(&self) -> Option<Vote> {
         self.state.read().vote
     }
 
-    /// Queues a change past the state in memory.
+    /// Queues a change without updating the in-memory state.
     pub(crate) fn queue(&self, change: StoreChange, done: WriteCallback) {
         self.writer.write(change, done);
     }
@@ -181,7 +181,7 @@ impl LogStore {
         self.writer.write(
             change,
             Box::new(move |result| {
-                // The waiter is gone only when its task was dropped; the change stands all the same.
+                // The receiver is gone only if its task was dropped. The change is applied regardless.
                 let _ = tx.send(result);
             }),
         );
@@ -202,7 +202,7 @@ impl State {
                     entry.log_id.index
                 )));
             }
-            // A chunk that reaches beyond the purge point is kept whole on disk.
+            // A chunk that extends beyond the purge point stays whole on disk.
             if purged.is_none_or(|purged| purged.index < *index) {
                 entries.insert(*index, entry);
             }
@@ -232,7 +232,7 @@ impl State {
         last.or(self.purged)
     }
 
-    /// Whether everything the floor promises is there.
+    /// Checks that the store has everything that the floor records.
     fn check_floor(&self, floor: &StoreFloor) -> Result<(), String> {
         let last = self.last().map(|id| id.index);
         if last < floor.index {
@@ -245,7 +245,7 @@ impl State {
         let behind = match (&self.vote, &floor.vote) {
             (_, None) => false,
             (None, Some(_)) => true,
-            // A vote of the same term for the same node can only have been committed since.
+            // A vote for the same term and node can only have become committed since.
             (Some(current), Some(promised)) => !matches!(
                 current.partial_cmp(promised),
                 Some(std::cmp::Ordering::Greater | std::cmp::Ordering::Equal)
@@ -325,7 +325,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
         let state = self.state.read();
-        // The hint may be ahead of a log whose unsynced tail was lost with the power.
+        // The hint may be ahead of a log whose unsynced tail was lost in a power failure.
         Ok(state.committed.min(state.last()))
     }
 
@@ -362,8 +362,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             state.purged = state.purged.max(Some(log_id));
             state.entries = state.entries.split_off(&(log_id.index + 1));
         }
-        // Written with the next change: whoever waits here hears no leader meanwhile, and entries that a snapshot stands
-        // for do no harm if they come back.
+        // Written with the next change: waiting here would block messages from the leader, and it is harmless if
+        // entries covered by a snapshot reappear.
         self.writer.write_hint(StoreChange::Purge(log_id));
         Ok(())
     }

@@ -1,6 +1,6 @@
-//! A store in memory that tells written from durable, so that a power loss can be played.
+//! An in-memory store that distinguishes written from durable data, to simulate power loss.
 //!
-//! For tests and simulation; never behind a running controller.
+//! For tests and simulation only; never used by a running controller.
 
 use std::io;
 use std::sync::Arc;
@@ -11,14 +11,14 @@ use parking_lot::Mutex;
 use super::log_backend::{LoadedLog, LogBackend, LogContents, MetaKey, PURGED, WriteBatch, check_contiguous};
 use crate::quorum::types::decode_log_id;
 
-/// The medium: outlives the backends opened on it.
+/// A simulated storage medium that outlives the backends opened on it.
 #[derive(Clone, Debug, Default)]
 pub struct MemMedium {
     state: Arc<Mutex<MediumState>>,
     before_sync: BeforeSync,
 }
 
-/// Called with nothing locked, just before what was written becomes durable.
+/// A hook that runs just before each sync, with no lock held.
 #[derive(Clone, Default)]
 struct BeforeSync(Arc<Mutex<Option<SyncHook>>>);
 
@@ -37,7 +37,7 @@ struct MediumState {
 }
 
 impl MemMedium {
-    /// What is left when the power fails now: what was synced, on a medium of its own.
+    /// Returns a separate medium with only the synced data, as after a power loss.
     #[must_use]
     pub fn durable_copy(&self) -> MemMedium {
         let durable = self.state.lock().durable.clone();
@@ -51,25 +51,25 @@ impl MemMedium {
         }
     }
 
-    /// The power fails: what was not synced is gone.
+    /// Simulates a power loss, which discards unsynced data.
     pub fn lose_power(&self) {
         let mut state = self.state.lock();
         state.written = state.durable.clone();
     }
 
-    /// What a reader finds now.
+    /// Returns the written contents, synced or not.
     #[must_use]
     pub fn written(&self) -> LoadedLog {
         self.state.lock().written.to_loaded()
     }
 
-    /// One small value that a power loss would leave.
+    /// Returns the synced value of a key.
     #[must_use]
     pub fn durable_meta(&self, key: MetaKey) -> Option<Bytes> {
         self.state.lock().durable.meta(key).cloned()
     }
 
-    /// Whether a power loss would leave the entry of this index with these bytes, or a mark that it was purged.
+    /// Returns true if the entry at `index` is durably purged, or is synced and satisfies `entry`.
     #[must_use]
     pub fn is_durable(&self, index: u64, entry: impl FnOnce(&Bytes) -> bool) -> bool {
         let state = self.state.lock();
@@ -83,7 +83,7 @@ impl MemMedium {
         *self.before_sync.0.lock() = Some(Box::new(watcher));
     }
 
-    /// Opens the store on it.
+    /// Opens a backend on this medium.
     pub fn open(&self) -> MemBackend {
         MemBackend { medium: self.clone() }
     }
@@ -97,7 +97,7 @@ pub struct MemBackend {
 
 impl LogBackend for MemBackend {
     fn load(&mut self) -> io::Result<LoadedLog> {
-        // As the real store does: a member acknowledges what it finds, without writing it again.
+        // Make loaded data durable, as the real store does, because a member acknowledges it without rewriting it.
         let mut state = self.medium.state.lock();
         state.durable = state.written.clone();
         let loaded = state.written.to_loaded();

@@ -1,5 +1,4 @@
-//! What a member finds on its disk: the store with its floor, and the snapshots. It is started on what is whole, or not
-//! at all.
+//! Opens a member's store, store floor and snapshots. The member starts only if they are intact.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,29 +14,26 @@ use super::sled_backend::SledBackend;
 use super::snapshots::{BlockingMode, LoadedSnapshot, SnapshotStore};
 use super::writer::StoreWriter;
 
-/// Pause between two attempts at what the machine lacked something for.
+/// The pause between retries after a transient error.
 const RETRY_BACKOFF: Duration = Duration::from_secs(1);
-/// Who waits long is told of again after so many.
+/// The warning is repeated after this many attempts.
 const ATTEMPTS_PER_WARNING: u32 = 30;
 
-/// The files of the quorum.
+/// The paths of the quorum's files.
 #[derive(Clone, Debug)]
 pub struct StorageLayout {
-    /// The store.
     pub store: PathBuf,
-    /// The floor under it.
     pub floor: PathBuf,
-    /// Its snapshots.
     pub snapshots: PathBuf,
 }
 
 impl StorageLayout {
-    /// The room that is kept for them, beside the floor.
+    /// Returns the disk reserve, which is stored next to the floor file.
     fn reserve(&self, disk: &Arc<dyn Disk>) -> DiskReserve {
         DiskReserve::new(disk.clone(), self.floor.parent().unwrap_or(Path::new(".")))
     }
 
-    /// Everything below one folder, for drills.
+    /// Returns a layout with all files in one directory, for tests.
     #[must_use]
     pub fn in_dir(dir: &Path) -> StorageLayout {
         StorageLayout {
@@ -48,7 +44,7 @@ impl StorageLayout {
     }
 }
 
-/// Store and snapshots, found to be whole.
+/// A store and its snapshots, verified to be intact.
 pub struct RaftStorage {
     pub(crate) store: LogStore,
     pub(crate) snapshots: SnapshotStore,
@@ -56,18 +52,17 @@ pub struct RaftStorage {
 }
 
 impl RaftStorage {
-    /// Opens the log on sled, and the snapshots.
+    /// Opens the sled log and the snapshots.
     ///
     /// # Errors
-    /// [`StoreOpenError`] when they may not be started on; nothing was changed then.
+    /// [`StoreOpenError`] if they cannot be used. Nothing is changed in that case.
     pub fn open(disk: &Arc<dyn Disk>, layout: &StorageLayout) -> Result<RaftStorage, StoreOpenError> {
         let store = open_log(disk, layout)?;
         let snapshots = SnapshotStore::open(disk.clone(), &layout.snapshots, BlockingMode::Threads)?;
         RaftStorage::from_parts(store, snapshots)
     }
 
-    /// As [`RaftStorage::open`], once the machine gives what that takes: a full disk, or want of descriptors or memory, is waited
-    /// for.
+    /// Calls [`RaftStorage::open`], and retries while disk space, file descriptors or memory are exhausted.
     ///
     /// # Errors
     /// As [`RaftStorage::open`].
@@ -78,8 +73,8 @@ impl RaftStorage {
         retry_transient(|| RaftStorage::open(disk, layout)).await
     }
 
-    /// Opens the log on a store in memory, whose every commit takes a `latency` of the runtime's time, and the
-    /// snapshots: without any thread, for simulations.
+    /// Opens an in-memory log and the snapshots without any thread, for simulations. Each commit takes `latency()` of
+    /// the runtime's time.
     ///
     /// # Errors
     /// As [`RaftStorage::open`].
@@ -132,10 +127,10 @@ async fn retry_transient<T>(
     }
 }
 
-/// Opens the log on sled. What it holds is on the disk then, whatever an earlier process was told about that.
+/// Opens the sled log. Its contents are durable afterwards, even if an earlier process's fsync failed.
 ///
 /// # Errors
-/// [`StoreOpenError`] when it may not be started on; nothing that it says was changed then.
+/// [`StoreOpenError`] if it cannot be used. Its contents are unchanged in that case.
 pub(crate) fn open_log(disk: &Arc<dyn Disk>, layout: &StorageLayout) -> Result<LogStore, StoreOpenError> {
     if let Some(dir) = layout.store.parent() {
         disk.create_dir_all(dir).map_err(classify_io_error)?;

@@ -1,7 +1,6 @@
-//! Room that is kept on the disk of the metadata log, for the moment when somebody else has filled it: a start, or a store
-//! that must be written anew, finds some then.
+//! Space reserved on the metadata log disk. If another process fills the disk, a startup or a store rebuild can use it.
 //!
-//! Must not be relied on: what is given up may go to whoever fills the disk.
+//! Must not be relied on: the process that fills the disk may take the released space.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -11,11 +10,11 @@ use host::{Disk, OpenMode};
 
 use super::corruption::is_disk_full;
 
-/// Where it lies in the metadata directory.
+/// The file name in the metadata directory.
 const NAME: &str = "metadata.reserve";
-/// A new store with its first segments.
+/// Enough for a new store with its first segments.
 const RESERVE_BYTES: u64 = 8 * 1024 * 1024;
-/// Less than this is left to others.
+/// A smaller reserve is not allocated.
 const RESERVE_BYTES_MIN: u64 = 1024 * 1024;
 
 /// The reserve of one metadata directory.
@@ -26,7 +25,7 @@ pub struct DiskReserve {
 }
 
 impl DiskReserve {
-    /// The reserve of the directory.
+    /// Creates a handle to the reserve in `dir`.
     #[must_use]
     pub fn new(disk: Arc<dyn Disk>, dir: &Path) -> DiskReserve {
         DiskReserve {
@@ -35,16 +34,16 @@ impl DiskReserve {
         }
     }
 
-    /// Whether it is there.
+    /// Returns true if the reserve is allocated.
     #[must_use]
     pub fn exists(&self) -> bool {
         self.disk.exists(&self.path).unwrap_or(false)
     }
 
-    /// Takes the room, unless it is held: at most half of what is free.
+    /// Allocates the reserve unless it exists, using at most half of the free space.
     ///
     /// # Errors
-    /// The disk's; nothing is held then.
+    /// I/O errors. Nothing is reserved in that case.
     pub fn allocate(&self, free_bytes: u64) -> io::Result<()> {
         let size_bytes = RESERVE_BYTES.min(free_bytes / 2);
         if size_bytes < RESERVE_BYTES_MIN || self.exists() {
@@ -58,17 +57,17 @@ impl DiskReserve {
         allocated
     }
 
-    /// Does something that may need it: it is given up when the disk is full.
+    /// Runs `work`. If the disk is full, releases the reserve and runs it again.
     ///
     /// # Errors
-    /// The work's.
+    /// The error from `work`.
     pub fn release_if_full<T>(&self, mut work: impl FnMut() -> io::Result<T>) -> io::Result<T> {
         match work() {
             Err(fault) if is_disk_full(&fault) && self.exists() => {
                 tracing::warn!("the metadata log disk is full; releasing the reserved space");
                 self.disk.remove_file(&self.path)?;
                 let done = work()?;
-                // Usually a few blocks were enough, and others are after the rest.
+                // A few blocks are usually enough, so reserve the rest before another process takes it.
                 let dir = self.path.parent().unwrap_or(Path::new("."));
                 if let Err(fault) = self.disk.free_bytes(dir).and_then(|free| self.allocate(free)) {
                     tracing::debug!(%fault, "cannot allocate the disk reserve again");

@@ -1,7 +1,8 @@
-//! Writes files again and syncs them. After a sync that failed once the kernel takes the pages for clean, so that a later
-//! start may read what never reached the disk, and would promise it to others.
+//! Rewrites files and syncs them. After a failed fsync the kernel marks the pages clean, so a later startup may read
+//! data that never reached the disk, and acknowledge it to peers.
 //!
-//! Changes no byte. Where there is no room for a copy, a file is written onto itself: a full disk is no reason to go without.
+//! The contents do not change. If there is no space for a copy, the file is rewritten in place, so that a full disk
+//! does not skip this step.
 
 use std::io;
 use std::path::Path;
@@ -9,13 +10,13 @@ use std::path::Path;
 use host::{Disk, EntryKind, File, OpenMode};
 
 const CHUNK_BYTES: usize = 64 * 1024;
-/// Space is given to a file in blocks of no less than this.
+/// The smallest unit in which a file system allocates space.
 const BLOCK_BYTES: usize = 4096;
 
-/// Makes a file what is read of it, on the disk as well.
+/// Ensures that the disk has the contents that reading the file returns.
 ///
 /// # Errors
-/// The disk's.
+/// I/O errors.
 pub fn rewrite_file(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     match rewrite_via_copy(disk, path) {
         Err(fault) if fault.kind() == io::ErrorKind::StorageFull => rewrite_in_place(disk, path),
@@ -23,13 +24,13 @@ pub fn rewrite_file(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     }
 }
 
-/// A copy takes the place of the file: a file system may have no place on the disk for pages that it failed to write, and
-/// writes them to nowhere from then on.
+/// Replaces the file with a copy. A file system may have no blocks for pages that it failed to write, and then discards
+/// later writes to them.
 fn rewrite_via_copy(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     let Some(dir) = path.parent() else {
         return Err(io::ErrorKind::InvalidInput.into());
     };
-    // Beside the folder, for whoever owns that looks at every name in it.
+    // Put the copy next to the directory, because sled inspects every name inside it.
     let temp_path = dir.with_extension("again");
     let copied = disk.open(&temp_path, OpenMode::CreateOrWrite).and_then(|copy| {
         copy.set_len(0)?;
@@ -41,7 +42,7 @@ fn rewrite_via_copy(disk: &dyn Disk, path: &Path) -> io::Result<()> {
         copy.sync_all()
     });
     if let Err(fault) = copied {
-        // What a full disk gave is given back; what is left of it otherwise does no harm.
+        // Free the space of the partial copy. A leftover file is harmless.
         let _ = disk.remove_file(&temp_path);
         return Err(fault);
     }
@@ -54,7 +55,7 @@ fn rewrite_in_place(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     let file = disk.open(path, OpenMode::Write)?;
     let put_all = || for_each_chunk(file.as_ref(), |chunk, at| write_chunk(file.as_ref(), chunk, at));
     put_all()?;
-    // A failure that was never told to anybody comes now, though it is older than this process: it is told once.
+    // The kernel reports an earlier, unreported write error once, even one from before this process, so retry.
     file.sync_all().or_else(|_| {
         put_all()?;
         file.sync_all()
@@ -74,10 +75,10 @@ fn for_each_chunk(file: &dyn File, mut take: impl FnMut(&[u8], u64) -> io::Resul
     }
 }
 
-/// The same for every file in a folder, and for their names.
+/// Rewrites every file in a directory, recursively, and syncs the directory entries.
 ///
 /// # Errors
-/// The disk's.
+/// I/O errors.
 pub fn rewrite_dir(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     for entry in disk.list(dir)? {
         let path = dir.join(&entry.name);
@@ -89,7 +90,7 @@ pub fn rewrite_dir(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     disk.sync_dir(dir)
 }
 
-/// Only a hole needs room, and one that stays a hole is read as it was.
+/// Writes a chunk. On a full disk it skips zero blocks, because only holes need new space and a hole reads as zeros.
 fn write_chunk(file: &dyn File, bytes: &[u8], at: u64) -> io::Result<()> {
     match file.write_at(bytes, at) {
         Err(fault) if fault.kind() == io::ErrorKind::StorageFull => write_nonzero_blocks(file, bytes, at),
@@ -97,7 +98,7 @@ fn write_chunk(file: &dyn File, bytes: &[u8], at: u64) -> io::Result<()> {
     }
 }
 
-/// Leaves holes where there are only zeros.
+/// Writes only the blocks that are not all zeros.
 fn write_nonzero_blocks(file: &dyn File, bytes: &[u8], at: u64) -> io::Result<()> {
     let blocks = bytes.chunks(BLOCK_BYTES).enumerate();
     for (number, block) in blocks.filter(|(_, block)| block.iter().any(|byte| *byte != 0)) {

@@ -1,14 +1,14 @@
-//! The durable store on sled, by a recipe that its crash tests led to:
+//! The durable store on sled. Crash tests led to these workarounds:
 //!
-//! - `flush` of sled 0.34 never calls `fsync`: a second handle on its file does, after every flush;
-//! - the room for the next segment is taken before it is needed: a disk that others fill leaves it;
-//! - values above a quarter segment go to files that are never synced: segments are 4 MiB, values at most 16 KiB;
-//! - only writes to one tree are atomic: log and small values share one, told apart by a prefix;
-//! - a damaged tail can open with holes: every entry carries length and checksum, and the indexes must be dense;
-//! - a store that failed, or that takes far more room than it holds, is written anew (see [`crate::quorum::sled_folder`]).
+//! - `flush` in sled 0.34 never calls `fsync`, so a second handle on its file does after every flush;
+//! - the next segment is preallocated, in case another process fills the disk;
+//! - values above a quarter segment go to files that are never synced, so segments are 4 MiB and values at most 16 KiB;
+//! - only writes to one tree are atomic, so the log and the small values share a tree, with different key prefixes;
+//! - a damaged tail can open with gaps, so every entry has a length and a checksum, and indexes must be contiguous;
+//! - a store that failed, or is far larger than its contents, is rebuilt (see `sled_dir`).
 //!
-//! Keys: `l`, first index, part (big-endian `u64`, `u32`). The parts of one first index, joined, are frames
-//! `[length u32][crc32c u32][entry]`, one behind the other. `m` and a name: a small value.
+//! Log keys are `l`, the first index and the part (big-endian `u64`, `u32`). The concatenated parts of one first index
+//! are a sequence of frames, `[length u32][crc32c u32][entry]`. The key of a small value is `m` and its name.
 //!
 //! Must not be called from an async task: every call may block on the disk.
 
@@ -38,13 +38,13 @@ const META: u8 = b'm';
 
 /// A [`LogBackend`] on sled.
 pub struct SledBackend {
-    // Dropped before `file`: closing writes.
+    // Dropped before `file`, because closing sled writes to it.
     tree: sled::Tree,
     db: sled::Db,
     file: Arc<dyn File>,
     /// First index of every chunk, with its last index and its number of parts.
     chunks: BTreeMap<u64, Chunk>,
-    /// The length of the file when it was last looked at, and how far room was taken for it.
+    /// The last observed file length. `allocated` is the preallocated length.
     length: u64,
     allocated: u64,
     disk: Arc<dyn Disk>,
@@ -59,11 +59,11 @@ struct Chunk {
 }
 
 impl SledBackend {
-    /// Opens the store in `dir`, or creates it. Whatever is in it is on the disk afterwards, also if an earlier process
-    /// was told that a sync had failed.
+    /// Opens or creates the store in `dir`. Its contents are durable afterwards, even if an earlier process's fsync
+    /// failed.
     ///
     /// # Errors
-    /// `InvalidData` if the store is damaged; the disk's otherwise.
+    /// `InvalidData` if the store is damaged; otherwise I/O errors.
     pub fn open(disk: &Arc<dyn Disk>, dir: &Path, reserve: DiskReserve) -> io::Result<SledBackend> {
         sled_dir::recover_swap(disk.as_ref(), dir)?;
         if disk.exists(dir)? {
@@ -84,7 +84,7 @@ impl SledBackend {
         };
         let file = open("db")?;
         file.sync_all()?;
-        // Sled syncs it never.
+        // Sled never syncs this file.
         open("conf")?.sync_all()?;
         disk.sync_dir(dir)?;
         sled_dir::sync_parent(disk.as_ref(), dir)?;
@@ -103,7 +103,7 @@ impl SledBackend {
         Ok(backend)
     }
 
-    /// A new store beside this one, with these contents, durably.
+    /// Durably writes a new store with `contents` next to this one.
     fn build_replacement(&self, contents: &LogContents) -> io::Result<SledBackend> {
         let dir = sled_dir::next_dir(&self.dir);
         if self.disk.exists(&dir)? {
@@ -126,7 +126,7 @@ impl SledBackend {
         Ok(next)
     }
 
-    /// Takes the room for what comes next. A file that became shorter has given back what was taken behind its end.
+    /// Preallocates the next segment. Truncating the file releases earlier preallocations, so they are repeated then.
     fn preallocate(&mut self) {
         let length = self.file.len().unwrap_or(self.length);
         let requested = length.next_multiple_of(SEGMENT_BYTES as u64) + SEGMENT_BYTES as u64;
@@ -136,7 +136,7 @@ impl SledBackend {
         self.length = length;
     }
 
-    /// The bytes of one chunk, its parts joined.
+    /// Returns the concatenated parts of one chunk.
     fn chunk(&self, first: u64, chunk: Chunk) -> io::Result<Bytes> {
         let mut joined = BytesMut::new();
         for part in 0..chunk.parts {
@@ -146,7 +146,7 @@ impl SledBackend {
         Ok(joined.freeze())
     }
 
-    /// Takes entries from `from` on out of the store.
+    /// Removes the entries from `from` on.
     fn truncate(&mut self, from: u64, out: &mut sled::Batch) -> io::Result<()> {
         for (first, chunk) in self.chunks.split_off(&from) {
             remove_chunk(out, first, chunk);
@@ -167,7 +167,7 @@ impl SledBackend {
         Ok(())
     }
 
-    /// Takes whole chunks that end at or before `upto` out. A chunk that goes beyond stays until it does not.
+    /// Removes the chunks that end at or before `upto`. A chunk that extends beyond it stays whole.
     fn purge(&mut self, upto: u64, out: &mut sled::Batch) {
         let purged: Vec<_> = self
             .chunks
@@ -181,7 +181,7 @@ impl SledBackend {
         }
     }
 
-    /// Packs entries into chunks; one that is larger than a value stands alone, cut into parts.
+    /// Packs entries into chunks. An entry larger than a value gets its own chunk, split into parts.
     fn append(&mut self, entries: &[(u64, Bytes)], out: &mut sled::Batch) {
         let mut open = BytesMut::new();
         let mut first = None;
@@ -284,7 +284,7 @@ impl LogBackend for SledBackend {
         sled_dir::swap(self.disk.as_ref(), &self.dir)?;
         next.dir.clone_from(&self.dir);
         sled_dir::close(std::mem::replace(self, next));
-        // What is left of the old one is cleared away by the next start at the latest.
+        // The next startup deletes any remains of the old store.
         if let Err(fault) = sled_dir::recover_swap(self.disk.as_ref(), &self.dir) {
             tracing::debug!(%fault, "cannot delete the replaced store");
         }
@@ -323,7 +323,7 @@ fn meta_key(name: &[u8]) -> io::Result<MetaKey> {
         .ok_or_else(|| corrupt_data("the store contains an unknown metadata key"))
 }
 
-/// Cuts a chunk into its entries and checks each.
+/// Splits a chunk into entries and verifies each checksum.
 fn decode_frames(chunk: &Bytes, first: u64) -> io::Result<Vec<(u64, Bytes)>> {
     let mut entries = Vec::new();
     let mut index = first;

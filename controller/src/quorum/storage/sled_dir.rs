@@ -1,14 +1,14 @@
-//! The folder of a store on sled: opened, renewed, and what sled says about it.
+//! The directory of a sled store: opening it, replacing it, and classifying sled's errors.
 //!
-//! A new store is made beside the old one and takes its place by two renames, between which a crash may come:
+//! A new store is written next to the old one and replaces it in two renames. A crash may leave any of these states:
 //!
 //! ```text
-//!  raft  raft.next          the new one is being written
-//!  raft.last  raft.next     both are whole and say the same
-//!  raft.last  raft          the old one is on its way out
+//!  raft  raft.next          the new store is being written
+//!  raft.last  raft.next     both are intact and equal
+//!  raft.last  raft          the old store is being deleted
 //! ```
 //!
-//! Must not know what is in the store.
+//! Must not know the contents of the store.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -20,13 +20,13 @@ use host::{Disk, EntryKind};
 use super::corruption::classify_io_error;
 use crate::quorum::types::corrupt_data;
 
-/// Segments are this large, so that no value goes to a file of its own.
+/// Large enough that sled stores no value in a separate file.
 pub const SEGMENT_BYTES: usize = 4 * 1024 * 1024;
 const CACHE_BYTES: u64 = 16 * 1024 * 1024;
 const LOCK_TRIES: u32 = 200;
 const LOCK_BACKOFF: Duration = Duration::from_millis(10);
 
-/// Where the next store is written.
+/// Returns the directory in which the replacement store is written.
 pub fn next_dir(dir: &Path) -> PathBuf {
     dir.with_extension("next")
 }
@@ -35,10 +35,10 @@ fn previous_dir(dir: &Path) -> PathBuf {
     dir.with_extension("last")
 }
 
-/// Ends what a crash interrupted: afterwards there is one store or none.
+/// Completes a swap that a crash interrupted. At most one store remains.
 ///
 /// # Errors
-/// The disk's.
+/// I/O errors.
 pub fn recover_swap(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     for whole in [next_dir(dir), previous_dir(dir)] {
         if disk.exists(&whole)? && !disk.exists(dir)? && disk.exists(&previous_dir(dir))? {
@@ -54,10 +54,10 @@ pub fn recover_swap(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Puts the next store in the place of the present one.
+/// Replaces the current store with the next one.
 ///
 /// # Errors
-/// The disk's; the present one is then where it was.
+/// I/O errors. The current store stays in use in that case.
 pub fn swap(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     if disk.exists(&previous_dir(dir))? {
         disk.remove_dir_all(&previous_dir(dir))?;
@@ -65,7 +65,7 @@ pub fn swap(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     disk.rename(dir, &previous_dir(dir))?;
     if let Err(fault) = sync_parent(disk, dir).and_then(|()| disk.rename(&next_dir(dir), dir)) {
         if disk.rename(&previous_dir(dir), dir).is_err() {
-            // The present one goes on under the name that it has, and the next start must not take the other for it.
+            // The current store continues under its new name, so the next startup must not pick the other one.
             disk.remove_dir_all(&next_dir(dir))?;
         }
         return Err(fault);
@@ -73,16 +73,16 @@ pub fn swap(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     sync_parent(disk, dir)
 }
 
-/// Makes the name of the store durable.
+/// Makes the store's directory entry durable.
 ///
 /// # Errors
-/// The disk's.
+/// I/O errors.
 pub fn sync_parent(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     dir.parent().map_or(Ok(()), |parent| disk.sync_dir(parent))
 }
 
-/// Removes the notes that sled makes at a start and did not finish, on a full disk or killed: it would take one for the
-/// newest that it has, and the store for damaged.
+/// Removes the startup snapshots that sled did not finish because of a full disk or a kill. Sled would load one as its
+/// newest and report the store as damaged.
 fn remove_unfinished(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     if !disk.exists(dir)? {
         return Ok(());
@@ -95,12 +95,12 @@ fn remove_unfinished(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Opens the tree, in a folder that sled creates if it is missing. A handle of this process that was just dropped keeps
-/// sled's lock until sled's own threads have ended, so a held lock is waited for; that no other process is here, the lock
-/// of the directory has made sure.
+/// Opens the tree, creating the directory if needed. Retries while sled's lock is held, because a handle that this
+/// process just dropped keeps it until sled's threads exit. The metadata directory lock already excludes other
+/// processes.
 ///
 /// # Errors
-/// `InvalidData` if the store is damaged; the disk's otherwise.
+/// `InvalidData` if the store is damaged; otherwise I/O errors.
 pub fn open(disk: &dyn Disk, dir: &Path) -> io::Result<(sled::Db, sled::Tree)> {
     remove_unfinished(disk, dir)?;
     let config = sled::Config::new()
@@ -126,22 +126,22 @@ pub fn open(disk: &dyn Disk, dir: &Path) -> io::Result<(sled::Db, sled::Tree)> {
     }
 }
 
-/// Closes a store that nobody needs any more. Sled panics when its last sync fails.
+/// Closes a replaced store. Sled panics if its final sync fails, so the panic is caught.
 pub fn close<T>(open: T) {
     if catch_unwind(AssertUnwindSafe(move || drop(open))).is_err() {
         tracing::debug!("the replaced store did not close cleanly");
     }
 }
 
-/// Runs a call into sled; its errors and panics become IO errors, of the kind `InvalidData` if they speak of damage.
+/// Calls sled and converts its errors and panics to I/O errors, of kind `InvalidData` if they indicate corruption.
 pub fn call_sled<T>(call: impl FnOnce() -> sled::Result<T>) -> io::Result<T> {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(result) => result.map_err(|error| match error {
-            // One that came up on a thread of sled's is handed on as its description.
+            // An error from one of sled's threads arrives only as text.
             sled::Error::Io(fault) => classify_io_error(parse_os_error(&fault.to_string()).unwrap_or(fault)),
-            // Sled answers with a bug of its own when one of its threads has died.
+            // Sled reports a bug when one of its threads has died.
             sled::Error::ReportableBug(_) => io::Error::other(error),
-            // The others say that a file is not what was written: always with the same settings, by this release.
+            // All other errors mean corruption, because the settings and the sled version never change.
             _ => corrupt_data(&error.to_string()),
         }),
         Err(panic) => {
@@ -155,7 +155,7 @@ pub fn call_sled<T>(call: impl FnOnce() -> sled::Result<T>) -> io::Result<T> {
     }
 }
 
-/// What sled panics with is damage that it did not foresee, or an answer of the machine that it took for granted.
+/// Classifies a sled panic as either unexpected corruption or an OS error that sled did not handle.
 fn classify_panic(panic: &str) -> io::Error {
     match parse_os_error(panic) {
         Some(fault) => classify_io_error(fault),
@@ -164,7 +164,7 @@ fn classify_panic(panic: &str) -> io::Error {
     }
 }
 
-/// The operating system's answer that a text describes.
+/// Extracts the OS error from a message.
 fn parse_os_error(text: &str) -> Option<io::Error> {
     let (_, rest) = text.split_once("Os { code: ")?;
     let code = rest.split(',').next()?.parse().ok()?;
@@ -185,7 +185,7 @@ mod tests {
     fn crash_at_any_point_of_a_rebuild_leaves_one_intact_store() {
         let dir = tempfile::tempdir().unwrap();
         let raft = dir.path().join("raft");
-        // What stands under each of the three names, and which of them counts.
+        // Which of the three directories exist, and which one must survive.
         for (present, following, previous, counts) in [
             (true, true, false, "present"),
             (false, true, true, "following"),

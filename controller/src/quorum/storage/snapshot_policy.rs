@@ -1,8 +1,8 @@
-//! Keeps the log as short as the cluster is small: takes snapshots when they are due, and lets go of entries that one
-//! stands for.
+//! Keeps the log size proportional to the metadata size: takes snapshots when they are due, and purges the entries that
+//! they cover.
 //!
-//! Must not ask for a purge while a snapshot is on its way, or the other way round: the consensus library expects its own
-//! rule for purges to go further than whatever was asked for before.
+//! Must not request a purge while a snapshot is in progress, or the reverse: openraft expects its own purge point to be
+//! beyond any earlier request.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -11,23 +11,24 @@ use openraft::async_runtime::WatchReceiver;
 
 use crate::quorum::raft_node::RaftNode;
 
-/// How often it is looked at what is due.
+/// The interval between checks.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// A snapshot is due before its time when the log grew by this much since the last one, and by this many times its size.
+/// A snapshot is due early once the log has grown by this many bytes, and by `GROWTH_FACTOR` times the size of the last
+/// snapshot.
 const GROWTH_BYTES_MIN: u64 = 2 * 1024 * 1024;
 const GROWTH_FACTOR: u64 = 4;
 
-/// What was asked of the consensus library and is not done yet.
+/// A request to openraft that has not completed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PendingAction {
-    /// A snapshot behind the one that ends here.
+    /// A snapshot newer than the one that ends at this index.
     Snapshot(Option<u64>),
-    /// A purge up to here.
+    /// A purge up to this index.
     Purge(u64),
 }
 
 impl RaftNode {
-    /// Takes snapshots and shortens the log when that is due, for as long as it is polled.
+    /// Takes snapshots and purges the log when due. Runs until it is dropped.
     pub async fn run_snapshot_policy(&self) {
         let mut ticks = tokio::time::interval(INTERVAL);
         let mut age = Duration::ZERO;
@@ -83,14 +84,14 @@ impl RaftNode {
         GROWTH_BYTES_MIN <= bytes && GROWTH_FACTOR * self.snapshots.latest_size_bytes().await <= bytes
     }
 
-    /// Puts a snapshot in the place of the log up to a position that is applied, so that nobody replays it again.
+    /// Replaces the log up to an applied position with a snapshot, so that no node replays it again.
     pub fn purge_upto(&self, position: u64) {
         self.purge_target.send_replace(position);
     }
 
-    /// Takes a snapshot now, whatever the policy says.
+    /// Takes a snapshot now, regardless of the policy.
     pub async fn take_snapshot(&self) {
-        // A core that has ended is told about by `died`.
+        // `wait_for_failure` reports a stopped Raft core.
         let _ = self.raft.trigger().snapshot().await;
     }
 }

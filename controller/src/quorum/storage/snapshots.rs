@@ -1,10 +1,10 @@
-//! Snapshots as files: a description and the records of an image, each with length and checksum.
+//! Snapshot files: a header and the records of an image, each with a length and a checksum.
 //!
-//! A snapshot is written under a temporary name, synced and renamed, so that whatever carries a final name is whole.
-//! Must not know what a record means. Everything here blocks on the disk.
+//! A snapshot is written under a temporary name, synced and renamed, so a file with a final name is complete. Must not
+//! interpret a record. All functions here block on disk I/O.
 //!
-//! `MRSNAP01`, then [frames](crate::frames): the description; offset, term and number of records;
-//! then the records.
+//! The format is `MRSNAP01`, then [frames](crate::frames): the Raft metadata; the offset, term and record count; then
+//! the records.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,42 +21,41 @@ use crate::quorum::types::{SnapshotMeta, corrupt_data, decode_snapshot_meta, enc
 
 const MAGIC: &[u8; 8] = b"MRSNAP01";
 const SUFFIX: &str = ".snapshot";
-/// The newest, and the one before it for a reader that is still on its way.
+/// The newest snapshot, and the previous one for a reader that is still using it.
 const RETAINED_SNAPSHOTS: usize = 2;
-/// What a snapshot that cannot be read is called, so that no other has to give way to it.
+/// The suffix for an unreadable snapshot, so that it does not count toward the retained ones.
 const DAMAGED_SUFFIX: &str = ".damaged";
-/// Pause between two attempts at what the disk or the process lacked something for.
+/// The pause between retries after an I/O or resource error.
 const RETRY_BACKOFF: Duration = Duration::from_secs(1);
-/// Who waits long is told of again after so many.
+/// The warning is repeated after this many attempts.
 const ATTEMPTS_PER_WARNING: u32 = 60;
 
-/// The records that an image adds up from.
+/// The encoded contents of an image.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SnapshotContents {
     /// The image's next offset.
     pub next_offset: i64,
-    /// Term of the batch before it.
+    /// The term of the last batch.
     pub last_term: u64,
-    /// Encoded records, in dump order.
+    /// Encoded records, in snapshot order.
     pub records: Vec<Bytes>,
 }
 
-/// A whole snapshot on disk.
+/// A complete snapshot on disk.
 #[derive(Clone, Debug)]
 pub struct SnapshotFile {
-    /// Where it lies.
     pub path: PathBuf,
 }
 
-/// A snapshot with what it stands for and holds.
+/// A snapshot's Raft metadata, file and contents.
 pub type LoadedSnapshot = (SnapshotMeta, SnapshotFile, SnapshotContents);
 
-/// Where work that blocks on the disk is done.
+/// The place where blocking disk I/O runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BlockingMode {
-    /// On threads of their own, off the runtime's workers.
+    /// On the runtime's blocking threads.
     Threads,
-    /// Where it comes up: for a disk in memory, whose simulation no thread may disturb.
+    /// On the calling task, for simulations with an in-memory disk, which must not use threads.
     Inline,
 }
 
@@ -69,10 +68,10 @@ pub struct SnapshotStore {
 }
 
 impl SnapshotStore {
-    /// Opens the directory and clears away what was never finished.
+    /// Opens the directory and deletes unfinished snapshots.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn open(disk: Arc<dyn Disk>, dir: &Path, work: BlockingMode) -> io::Result<SnapshotStore> {
         disk.create_dir_all(dir).map_err(classify_io_error)?;
         for entry in disk.list(dir).map_err(classify_io_error)? {
@@ -87,10 +86,10 @@ impl SnapshotStore {
         })
     }
 
-    /// Does what blocks on the disk.
+    /// Runs blocking disk I/O.
     ///
     /// # Errors
-    /// The work's; also when it panicked.
+    /// The error from `work`, or its panic.
     pub async fn blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> io::Result<T> + Send + 'static,
@@ -103,11 +102,11 @@ impl SnapshotStore {
         }
     }
 
-    /// Does what blocks on the disk, and does it again for as long as the disk or this process lacks something for it:
-    /// whoever waits is the consensus library, which ends at the first error.
+    /// Runs blocking disk I/O, and retries on I/O and resource errors, because the caller is openraft, which stops at
+    /// the first error.
     ///
     /// # Errors
-    /// The work's, when it speaks of damage.
+    /// The error from `work`, if it indicates corruption.
     pub async fn blocking_with_retry<T: Send + 'static>(
         &self,
         work: impl Fn(&SnapshotStore) -> io::Result<T> + Send + Sync + 'static,
@@ -129,7 +128,7 @@ impl SnapshotStore {
         }
     }
 
-    /// The size of the newest snapshot; 0 if there is none.
+    /// Returns the size of the newest snapshot, or 0 if there is none.
     pub async fn latest_size_bytes(&self) -> u64 {
         let (disk, dir) = (self.disk.clone(), self.dir.clone());
         let listed = self.blocking(move || disk.list(&dir)).await.unwrap_or_default();
@@ -137,16 +136,16 @@ impl SnapshotStore {
         newest.map_or(0, |entry| entry.size_bytes)
     }
 
-    /// The disk that it lies on.
+    /// Returns the disk that holds the snapshots.
     pub fn disk(&self) -> &Arc<dyn Disk> {
         &self.disk
     }
 
-    /// The newest snapshot that can be read, if there is any. It is on the disk then, whatever an earlier process was told
-    /// about that; newer ones that cannot be read are kept under another name.
+    /// Loads the newest readable snapshot, if any. It is durable afterwards, even if an earlier process's fsync failed.
+    /// Newer unreadable snapshots are renamed and kept.
     ///
     /// # Errors
-    /// `InvalidData` if there are snapshots and none can be read; the disk's otherwise.
+    /// `InvalidData` if snapshots exist and none is readable; otherwise I/O errors.
     pub fn load_latest(&self) -> io::Result<Option<LoadedSnapshot>> {
         let mut unreadable = Vec::new();
         for name in self.names()?.into_iter().rev() {
@@ -179,12 +178,13 @@ impl SnapshotStore {
     /// Writes a snapshot and gives it its final name.
     ///
     /// # Errors
-    /// The disk's; no snapshot is then there.
+    /// I/O errors. No snapshot is created in that case.
     pub fn write(&self, meta: &SnapshotMeta, contents: &SnapshotContents) -> io::Result<SnapshotFile> {
         let temp_path = self.temp_path("own");
         let written = self.write_to(&temp_path, meta, contents);
         if let Err(fault) = written {
-            // What it took is given back first; the older snapshot serves nobody who could not take the newest.
+            // Free the partial file first. On a full disk also drop the older snapshot, since readers can use the
+            // newest.
             self.discard(&temp_path)?;
             if is_disk_full(&fault) {
                 self.retain_latest(1)?;
@@ -208,13 +208,13 @@ impl SnapshotStore {
         out.sync()
     }
 
-    /// Gives a whole, synced file its final name and drops the snapshots that are older than the last two.
+    /// Gives a complete, synced file its final name, and deletes all but the two newest snapshots.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn finalize(&self, meta: &SnapshotMeta, from: &Path) -> io::Result<SnapshotFile> {
         let path = self.dir.join(file_name(meta));
-        // An attempt that failed may have come as far as the name.
+        // A failed attempt may already have renamed the file.
         if self.disk.exists(from)? {
             self.disk.rename(from, &path)?;
         }
@@ -230,15 +230,15 @@ impl SnapshotStore {
         Ok(())
     }
 
-    /// Where a snapshot that comes from elsewhere is put together.
+    /// Returns the temporary path for a snapshot that is being written or received.
     pub fn temp_path(&self, name: &str) -> PathBuf {
         self.dir.join(format!("{name}.incoming"))
     }
 
-    /// Drops a file that was put together and did not become a snapshot, if it is still there.
+    /// Deletes a temporary snapshot file if it still exists.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn discard(&self, temp_path: &Path) -> io::Result<()> {
         match self.disk.remove_file(temp_path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -246,15 +246,15 @@ impl SnapshotStore {
         }
     }
 
-    /// Reads a snapshot file whole.
+    /// Reads a whole snapshot file.
     ///
     /// # Errors
-    /// `InvalidData` if it is not exactly what was written; the disk's otherwise.
+    /// `InvalidData` if the file is corrupt; otherwise I/O errors.
     pub fn read(&self, path: &Path) -> io::Result<(SnapshotMeta, SnapshotContents)> {
         read(self.disk.as_ref(), path)
     }
 
-    /// Final names, oldest first: zero-padded index and term sort as numbers do.
+    /// Returns the final names, oldest first. The zero-padded index and term sort numerically.
     fn names(&self) -> io::Result<Vec<String>> {
         let entries = self.disk.list(&self.dir)?;
         Ok(entries
@@ -363,7 +363,7 @@ mod tests {
         assert_eq!((probe, current), (meta(2, 5), contents(5)));
     }
 
-    /// The consensus library ends at the first error, and the controller with it.
+    /// openraft stops at the first error, and the controller exits with it.
     #[tokio::test(start_paused = true)]
     async fn snapshot_write_is_retried_until_disk_space_is_available() {
         let disk = SimDisk::new();

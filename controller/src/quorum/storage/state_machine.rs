@@ -1,7 +1,7 @@
-//! The state machine as the consensus library sees it: it hands every committed entry to the driver, in order, and
-//! keeps the snapshots. It holds no metadata of its own.
+//! The state machine for openraft. It passes every committed entry to the driver, in order, and manages the snapshots.
+//! It holds no metadata of its own.
 //!
-//! Must not interpret a batch, and must not answer for an entry before the driver's queue has it.
+//! Must not interpret a batch, and must not acknowledge an entry before it is in the driver's queue.
 
 use std::io;
 use std::sync::Arc;
@@ -17,35 +17,32 @@ use tokio::sync::{mpsc, oneshot};
 use super::snapshots::{LoadedSnapshot, SnapshotContents, SnapshotFile, SnapshotStore};
 use crate::quorum::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, position};
 
-/// What the quorum committed, in order.
+/// An item in the ordered stream from the quorum to the driver.
 pub enum Committed {
     /// One entry of the log.
     Entry {
-        /// Its position.
         position: u64,
-        /// Its term.
         term: u64,
-        /// The encoded batch in it; `None` for a leader's first entry and for changes of the membership.
+        /// The encoded batch; `None` for a leader's first entry and for membership changes.
         batch: Option<Bytes>,
     },
-    /// Everything so far is replaced: the leader's log no longer reached back far enough.
+    /// A snapshot replaces the state, because the leader had purged the entries that this node needed.
     SnapshotInstalled {
-        /// The last position that it contains.
+        /// The last position that the snapshot covers.
         position: u64,
-        /// The new state.
         snapshot: SnapshotContents,
     },
-    /// Asks for the state at exactly this point.
+    /// Requests the state at exactly this point in the stream.
     CaptureSnapshot(oneshot::Sender<SnapshotCapture>),
 }
 
-/// Dumps the state of the moment in which it was made, later and elsewhere.
+/// A closure that encodes the captured state later, on another thread.
 pub type SnapshotCapture = Box<dyn FnOnce() -> SnapshotContents + Send>;
 
 type Snapshot = openraft::alias::SnapshotOf<TypeConfig, SnapshotFile>;
 type CurrentSnapshot = Arc<Mutex<Option<(SnapshotMeta, SnapshotFile)>>>;
 
-/// Hands on what is committed.
+/// Forwards committed entries to the driver.
 pub struct StateMachine {
     applied: Option<LogId>,
     membership: StoredMembership,
@@ -57,7 +54,7 @@ pub struct StateMachine {
 }
 
 impl StateMachine {
-    /// Starts from the newest snapshot, whose dump is returned for the driver.
+    /// Starts from the newest snapshot, and returns its contents for the driver.
     pub fn new(
         snapshots: SnapshotStore,
         newest: Option<LoadedSnapshot>,
@@ -79,7 +76,7 @@ impl StateMachine {
         (state_machine, snapshot)
     }
 
-    /// What the newest snapshot stands for.
+    /// Returns the last log ID that the newest snapshot covers.
     pub fn snapshot_end(&self) -> Option<LogId> {
         self.current
             .lock()
@@ -87,13 +84,13 @@ impl StateMachine {
             .and_then(|(meta, _)| meta.last_log_id)
     }
 
-    /// Counts bytes of batches applied since the last snapshot.
+    /// Returns the counter of batch bytes applied since the last snapshot.
     pub fn bytes_since_snapshot(&self) -> Arc<AtomicU64> {
         self.bytes_since_snapshot.clone()
     }
 
     fn send_to_driver(&self, committed: Committed) {
-        // The driver ends a moment before the quorum when the node stops. If it ends otherwise, the node does too.
+        // At shutdown the driver stops just before the quorum. If it stops for another reason, the node exits.
         let _ = self.driver.send(committed);
     }
 
@@ -145,7 +142,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuildTask {
         let (tx, captured) = oneshot::channel();
-        // A driver that has ended shows when the snapshot is built.
+        // If the driver has stopped, building the snapshot fails.
         self.send_to_driver(Committed::CaptureSnapshot(tx));
         SnapshotBuildTask {
             meta: self.meta(),
@@ -184,7 +181,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 }
 
-/// Builds one snapshot off the apply path, from the state captured when it was ordered.
+/// Builds one snapshot off the apply path, from the state captured when it was requested.
 pub struct SnapshotBuildTask {
     meta: SnapshotMeta,
     captured: Option<oneshot::Receiver<SnapshotCapture>>,
@@ -206,7 +203,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuildTask {
         let writing = move |snapshots: &SnapshotStore| snapshots.write(&meta, &contents);
         let snapshot = self.snapshots.blocking_with_retry(writing).await?;
         let mut current = self.current.lock();
-        // A snapshot installed meanwhile may stand for more.
+        // A snapshot installed meanwhile may be newer.
         if current
             .as_ref()
             .is_none_or(|(existing, _)| existing.last_log_id < self.meta.last_log_id)

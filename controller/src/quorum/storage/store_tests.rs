@@ -1,4 +1,4 @@
-//! What a store must still hold after it was closed, lost the power, or was damaged.
+//! Tests of what a store retains after a restart, a power loss or corruption.
 
 use std::io;
 use std::path::Path;
@@ -170,13 +170,13 @@ fn flipped_bit_never_causes_silent_data_loss() {
     }
 }
 
-/// A way to damage one file; false where it is no damage to this one.
+/// A way to corrupt one file.
 type Corruption = fn(&Path) -> io::Result<()>;
 
 fn corruptions() -> [(&'static str, Corruption); 6] {
     let flipped: Corruption = |file| {
         let mut bytes = std::fs::read(file)?;
-        // Where something was written: what never was may say anything.
+        // Corrupt written bytes, because unwritten ones may hold anything.
         let written = bytes.iter().rposition(|byte| *byte != 0).unwrap_or(0);
         bytes[written / 2] ^= 0x40;
         std::fs::write(file, bytes)
@@ -204,13 +204,12 @@ fn corruptions() -> [(&'static str, Corruption); 6] {
     ]
 }
 
-/// Only a store that is known to be damaged is set aside; one that merely "cannot be opened" ends its controller at every
-/// start.
+/// Only a store that is reported as corrupt is replaced. Any other open error would stop the controller at every start.
 #[test]
 fn file_damage_is_reported_as_corruption_or_is_harmless() {
     let whole = tempfile::tempdir().unwrap();
     for round in 0..2 {
-        // Opened twice, so that it has all the files that sled makes.
+        // Open the store twice, so that sled creates all of its files.
         let mut store = open(whole.path());
         store.append(payloads(200)).wait().unwrap();
         store.vote(round + 1).wait().unwrap();
@@ -249,7 +248,8 @@ fn file_damage_is_reported_as_corruption_or_is_harmless() {
     }
 }
 
-/// Topics that came and went filled 5,000 entries, which is how many are kept otherwise.
+/// Regression test: creating and deleting topics filled the 5,000 entries that are otherwise retained with large
+/// batches.
 #[tokio::test]
 async fn entries_covered_by_a_snapshot_are_purged_by_size() {
     let dir = tempfile::tempdir().unwrap();
@@ -282,7 +282,7 @@ fn interrupted_startup_is_not_corruption() {
     assert_eq!(open(dir.path()).entries().len(), 9);
 }
 
-/// A store whose next syncs fail, after which it is of no use until it is renewed.
+/// A backend whose next syncs fail, after which it is unusable until it is rebuilt.
 struct FailingBackend {
     store: SledBackend,
     syncs_to_fail: Arc<AtomicU32>,
@@ -332,7 +332,7 @@ fn store_is_rebuilt_after_a_failed_sync_before_acknowledging() {
     let store = FailingBackend {
         store: sled(&dir.path().join("raft")),
         syncs_to_fail: syncs_to_fail.clone(),
-        // The disk is full for a moment as well.
+        // The disk is also briefly full.
         rebuilds_to_fail: 2,
         failed: false,
     };
@@ -409,7 +409,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// The batch of a step, given the first and the next index, which it moves.
+/// Returns the batch for a step, and updates the first and the next index.
 fn batch_of(step: &Step, first: &mut u64, next: &mut u64) -> WriteBatch {
     let mut batch = WriteBatch::default();
     match step {
@@ -466,7 +466,7 @@ proptest! {
         let expected = memory.load().unwrap();
         let mut current = sled.load().unwrap();
         current.meta.sort();
-        // A chunk that reaches beyond the purge point is kept whole: what is purged may still be there.
+        // A chunk that extends beyond the purge point stays whole, so purged entries may remain.
         current.entries.retain(|(index, _)| first <= *index);
         prop_assert_eq!(current.entries, expected.entries);
         prop_assert_eq!(current.meta, expected.meta);

@@ -1,4 +1,4 @@
-//! The consensus library's own suite for logs and state machines, on every backend.
+//! Runs openraft's storage test suite on every backend.
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
-//! The one thread (in simulations: task) that owns the store. It drains its queue and merges everything queued into one batch and one sync:
-//! group commit is what makes the store fast enough.
+//! The thread (a task in simulations) that owns the store. It merges all queued changes into one batch and one sync;
+//! this group commit makes the store fast enough.
 //!
-//! Order of a commit: lower the floor (if entries go), apply, sync, raise the floor, only then acknowledge. Must not
-//! acknowledge anything that a power loss could still take back.
+//! A commit lowers the floor (if it truncates), applies, syncs, raises the floor, and only then acknowledges. Must not
+//! acknowledge anything that a power loss could undo.
 
 use std::io;
 use std::sync::Arc;
@@ -18,16 +18,16 @@ use super::floor::{FloorFile, StoreFloor};
 use super::log_backend::{COMMITTED, LogBackend, LogContents, MetaKey, PURGED, VOTE, WriteBatch};
 use crate::quorum::types::{LogId, Vote, encode_log_id, encode_vote};
 
-/// A merged batch stops growing here; what is queued behind goes into the next one.
+/// The size at which a merged batch stops growing. Later changes go into the next batch.
 const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// A store that takes more than this, and far more than it holds, is written anew.
+/// A store is rebuilt once it exceeds this size and `LARGE_FACTOR` times the size of its contents.
 const LARGE_BYTES: u64 = 32 * 1024 * 1024;
 const LARGE_FACTOR: u64 = 4;
-/// Pause between two attempts to write a store anew.
+/// The pause between attempts to rebuild the store.
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
-/// After so many the disk counts as broken, unless it only lacks something.
+/// After this many attempts the disk counts as failed, unless the error is transient.
 const ATTEMPTS_MAX: u32 = 5;
-/// A disk that lacks something for long is told of again after so many.
+/// The warning is repeated after this many attempts.
 const ATTEMPTS_PER_WARNING: u32 = 150;
 
 /// Called once the change is durable, or failed.
@@ -35,15 +35,15 @@ pub type WriteCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// One change to the store.
 pub enum StoreChange {
-    /// Entries behind the last one.
+    /// Appends entries.
     Append(Vec<(u64, Bytes)>),
     /// Drops entries from this index on.
     TruncateFrom(u64),
-    /// Drops entries up to and with this one.
+    /// Drops entries up to and including this one.
     Purge(LogId),
-    /// The vote given.
+    /// Stores a vote.
     Vote(Vote),
-    /// What is known to be committed. A hint: it is written with the next change and waits for none.
+    /// Stores the commit point. This is a hint: it is written with the next change, and no caller waits for it.
     Committed(LogId),
 }
 
@@ -52,20 +52,20 @@ struct Job {
     done: Option<WriteCallback>,
 }
 
-/// Hands changes to whoever owns the store. Dropping it waits until a thread has ended and the store is closed; a task
-/// ends by itself.
+/// A handle that queues changes for the store's owner. Dropping it waits until the thread exits and the store is
+/// closed; a task exits by itself.
 pub struct StoreWriter {
     jobs: Option<UnboundedSender<Job>>,
     thread: Option<JoinHandle<()>>,
-    /// Set once nobody waits any more for a disk that lacks something.
+    /// Set at shutdown, to stop retrying failed writes.
     shutting_down: Arc<AtomicBool>,
 }
 
 impl StoreWriter {
-    /// Starts the thread on a store that was loaded, above its floor.
+    /// Starts the writer thread on a store that is loaded and verified against its floor.
     ///
     /// # Errors
-    /// The operating system's, when it gives no thread.
+    /// The thread cannot be spawned.
     pub fn start(
         backend: impl LogBackend,
         floor: FloorFile,
@@ -84,8 +84,8 @@ impl StoreWriter {
         })
     }
 
-    /// Starts a task in place of the thread, on the runtime's time: every commit takes `latency()`, a new draw each
-    /// time, between the write and its sync.
+    /// Starts a task instead of a thread. Each commit sleeps for a new `latency()` of the runtime's time between the
+    /// write and the sync.
     pub fn start_task(
         backend: impl LogBackend,
         floor: FloorFile,
@@ -103,7 +103,7 @@ impl StoreWriter {
         }
     }
 
-    /// Fails what cannot be written now, instead of waiting until it can: this node is about to stop.
+    /// Makes failed writes return instead of retrying, because this node is shutting down.
     pub fn begin_shutdown(&self) {
         self.shutting_down.store(true, Ordering::Relaxed);
     }
@@ -116,7 +116,7 @@ impl StoreWriter {
         });
     }
 
-    /// Queues a hint that nobody waits for.
+    /// Queues a change without waiting for it.
     pub fn write_hint(&self, change: StoreChange) {
         self.send(Job { change, done: None });
     }
@@ -146,19 +146,19 @@ impl Drop for StoreWriter {
 struct GroupCommitter<B> {
     backend: B,
     floor: FloorFile,
-    /// What the store holds, or should.
+    /// The expected contents of the store.
     contents: LogContents,
     batch: WriteBatch,
     vote: Option<Vote>,
     waiting: Vec<WriteCallback>,
-    /// The failure that the store did not outlive; everything after it fails alike, for what is on disk is unknown.
+    /// The first fatal error. All later writes fail with it, because the disk contents are unknown.
     failed: Option<String>,
     shutting_down: Arc<AtomicBool>,
 }
 
-/// A batch on its way to the disk.
+/// A batch that is written but not yet synced.
 struct UnsyncedBatch {
-    /// What may be promised until it is durable, and then.
+    /// The floor before and after the batch is durable.
     floors: [StoreFloor; 2],
     result: io::Result<()>,
 }
@@ -208,7 +208,7 @@ impl<B: LogBackend> GroupCommitter<B> {
         }
     }
 
-    /// Takes a job and everything queued behind it, up to a size.
+    /// Merges a job and those queued behind it, up to the batch size limit.
     fn drain_queue(&mut self, job: Job, queue: &mut UnboundedReceiver<Job>) {
         let mut size_bytes = self.merge(job);
         while size_bytes < BATCH_BYTES_MAX
@@ -257,7 +257,7 @@ impl<B: LogBackend> GroupCommitter<B> {
         size_bytes
     }
 
-    /// Writes what was gathered; not durable yet.
+    /// Writes the merged batch without syncing it.
     fn write(&mut self) -> UnsyncedBatch {
         let batch = std::mem::take(&mut self.batch);
         let vote = self.vote.take();
@@ -276,7 +276,7 @@ impl<B: LogBackend> GroupCommitter<B> {
             vote: vote.or(lowered.vote),
             index: lowered.index.max(last).max(batch.purge_upto),
         };
-        // First the promise goes, then what it was about: the other way round a crash in between would look like damage.
+        // Lower the floor before truncating. In the reverse order, a crash in between would look like corruption.
         let result = match &self.failed {
             Some(reason) => Err(io::Error::other(reason.clone())),
             None => {
@@ -291,7 +291,7 @@ impl<B: LogBackend> GroupCommitter<B> {
         }
     }
 
-    /// Makes it durable, raises the floor, and tells everybody who waits.
+    /// Syncs the batch, raises the floor, and notifies all waiters.
     fn sync_and_acknowledge(&mut self, written: UnsyncedBatch) {
         let UnsyncedBatch { floors, result } = written;
         let [_, raised] = &floors;
@@ -316,8 +316,8 @@ impl<B: LogBackend> GroupCommitter<B> {
         }
     }
 
-    /// Nobody knows what a store holds that failed, but what it should hold is known: a new one gets that. A disk that is
-    /// full, or a process that ran out of something, is waited for, and nothing is promised meanwhile.
+    /// Rebuilds a failed store from the in-memory contents, because its disk contents are unknown. Retries while disk
+    /// space or other resources are exhausted, and acknowledges nothing meanwhile.
     fn rebuild_with_retry(&mut self, fault: io::Error, floors: &[StoreFloor; 2]) -> io::Result<()> {
         let mut attempts = 0_u32;
         loop {
@@ -349,7 +349,7 @@ impl<B: LogBackend> GroupCommitter<B> {
         self.floor.set(raised.clone())
     }
 
-    /// Writes a store anew that takes far more room than it holds, which bounds what sled keeps in memory, too.
+    /// Rebuilds a store that is far larger than its contents. This also bounds sled's memory use.
     fn maybe_compact(&mut self) {
         let size_bytes = self.backend.size_bytes();
         if size_bytes < LARGE_BYTES || size_bytes < LARGE_FACTOR * self.contents.size_bytes() {

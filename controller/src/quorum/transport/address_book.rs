@@ -1,8 +1,8 @@
-//! Which other controllers there are, and where: by the configuration, by the log, and by what they say. An address that was only
-//! heard of is tried, and used once its controller has answered there. So a quorum finds together again when every name in its log
-//! is gone (BC-051).
+//! The addresses of the other controllers, from the configuration, the log and the controllers themselves. A learned
+//! address is probed, and used once the controller has responded there. So a quorum can reconnect even if every address
+//! in its log is obsolete (BC-051).
 //!
-//! Must not ask anybody.
+//! Must not send requests.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,13 +10,13 @@ use controller_core::voters::members::{MemberRole, QuorumMember, QuorumMembers};
 use ids::ControllerId;
 use metadata::feature::SupportedFeatures;
 
-/// Addresses that were heard of and are remembered. What others say has no end.
+/// The maximum number of learned addresses. Peers could otherwise supply any number.
 const LEARNED_ADDRESSES_MAX: usize = 256;
 
-/// What the configuration of a controller says of the quorum. Addresses are host:port.
+/// A controller's quorum configuration. Addresses are host:port.
 #[derive(Clone, Debug, Default)]
 pub struct QuorumConfig {
-    /// Where it is reached itself.
+    /// This controller's own address.
     pub advertised_address: String,
     /// `controller.quorum.voters`.
     pub static_voters: BTreeMap<ControllerId, String>,
@@ -27,7 +27,7 @@ pub struct QuorumConfig {
 }
 
 impl QuorumConfig {
-    /// Those of one of these static voters.
+    /// Returns the configuration of `me` in a static quorum.
     #[must_use]
     pub fn from_voters(voters: BTreeMap<ControllerId, String>, me: ControllerId) -> QuorumConfig {
         QuorumConfig {
@@ -37,14 +37,14 @@ impl QuorumConfig {
         }
     }
 
-    /// The bootstrap servers but this controller.
+    /// Returns the bootstrap servers other than this controller.
     pub fn other_bootstrap_servers(&self) -> impl Iterator<Item = &String> {
         self.bootstrap_servers
             .iter()
             .filter(|server| **server != self.advertised_address)
     }
 
-    /// Whether they name nobody else.
+    /// Returns true if the configuration lists no other controller.
     #[must_use]
     pub fn is_standalone(&self) -> bool {
         self.static_voters
@@ -54,22 +54,22 @@ impl QuorumConfig {
     }
 }
 
-/// What one controller knows of the others.
+/// One controller's knowledge of the other controllers.
 pub struct AddressBook {
     me: ControllerId,
     static_voters: BTreeMap<ControllerId, String>,
-    /// By the newest membership, committed or not.
+    /// The newest membership, committed or not.
     members: QuorumMembers,
     learned: BTreeSet<(ControllerId, String)>,
     confirmed: BTreeMap<ControllerId, String>,
-    /// Of whom something was heard that nobody has looked into.
+    /// Controllers with a new address that has not been probed.
     to_probe: BTreeSet<ControllerId>,
-    /// What each ran when it spoke last.
+    /// The feature levels that each controller last reported.
     supported_features: BTreeMap<ControllerId, SupportedFeatures>,
 }
 
 impl AddressBook {
-    /// By the configuration alone.
+    /// Creates an address book from the configuration alone.
     pub fn new(me: ControllerId, quorum_config: &QuorumConfig) -> AddressBook {
         AddressBook {
             me,
@@ -82,7 +82,7 @@ impl AddressBook {
         }
     }
 
-    /// The log says so now.
+    /// Updates the membership from the log.
     pub fn set_members(&mut self, members: QuorumMembers) {
         let moved = members
             .iter()
@@ -92,12 +92,12 @@ impl AddressBook {
         self.members = members;
     }
 
-    /// What the log says of one.
+    /// Returns a controller's entry in the membership.
     pub fn member(&self, id: ControllerId) -> Option<&QuorumMember> {
         self.members.get(&id)
     }
 
-    /// A controller says where it is.
+    /// Records an address that a controller reports for itself, and schedules a probe if it is new.
     pub fn learn(&mut self, id: ControllerId, address: &str) {
         let is_elsewhere = self.address(id).is_none_or(|dialled| dialled != address);
         if self.learn_indirectly(id, address) && is_elsewhere {
@@ -105,14 +105,15 @@ impl AddressBook {
         }
     }
 
-    /// Another one says so, which is no reason to go and look; false if nothing was learnt.
+    /// Records an address that a third controller reports, without scheduling a probe. Returns false if nothing was
+    /// added.
     pub fn learn_indirectly(&mut self, id: ControllerId, address: &str) -> bool {
         let is_useful =
             0 <= id.0 && id != self.me && !address.is_empty() && self.learned.len() < LEARNED_ADDRESSES_MAX;
         is_useful && self.learned.insert((id, address.to_owned()))
     }
 
-    /// A controller says what it runs.
+    /// Records the feature levels that a controller reports.
     pub fn set_supported_features(&mut self, id: ControllerId, levels: SupportedFeatures) {
         if self.supported_features.len() < LEARNED_ADDRESSES_MAX || self.supported_features.contains_key(&id)
         {
@@ -120,27 +121,27 @@ impl AddressBook {
         }
     }
 
-    /// What it said last.
+    /// Returns the feature levels that a controller last reported.
     pub fn supported_features_of(&self, id: ControllerId) -> Option<SupportedFeatures> {
         self.supported_features.get(&id).cloned()
     }
 
-    /// It did not answer there.
+    /// Drops a learned address at which the controller did not respond.
     pub fn forget_address(&mut self, id: ControllerId, address: String) {
         self.learned.remove(&(id, address));
     }
 
-    /// It did.
+    /// Records an address at which the controller responded.
     pub fn confirm_address(&mut self, id: ControllerId, address: String) {
         self.confirmed.insert(id, address);
     }
 
-    /// Where a controller is dialled.
+    /// Returns the address to dial for a controller.
     pub fn address(&self, id: ControllerId) -> Option<&String> {
         self.addresses(id).next()
     }
 
-    /// Everywhere that it may be, the likeliest first.
+    /// Returns all known addresses of a controller, most likely first.
     pub fn addresses(&self, id: ControllerId) -> impl Iterator<Item = &String> {
         let member_address = self.members.get(&id).map(|member| &member.address);
         let learned = self.learned.iter().filter(move |(of, _)| *of == id);
@@ -155,12 +156,13 @@ impl AddressBook {
             .chain(learned.map(|(_, address)| address))
     }
 
-    /// Who has a vote by the log, or may have got one behind its end: those of the configuration that it does not know.
+    /// Returns the voters in the log, plus the configured voters that the log does not list, which may have been added
+    /// after its end.
     pub fn voters(&self) -> BTreeSet<ControllerId> {
         self.members_matching(|member| member.role == MemberRole::Voter)
     }
 
-    /// Every other controller that may run.
+    /// Returns every other controller that may be running.
     pub fn others(&self) -> BTreeSet<ControllerId> {
         let mut others =
             self.members_matching(|member| member.role != MemberRole::Vacant || member.is_or_will_be_voter());
@@ -169,14 +171,14 @@ impl AddressBook {
         others
     }
 
-    /// Those with such a seat, and those of the configuration without any.
+    /// Returns the members that match the predicate, plus the configured voters that are not members.
     pub fn members_matching(&self, predicate: impl Fn(&QuorumMember) -> bool) -> BTreeSet<ControllerId> {
         let all = self.members.keys().chain(self.static_voters.keys()).copied();
         all.filter(|id| self.members.get(id).is_none_or(&predicate))
             .collect()
     }
 
-    /// Whom to look for because of what was heard since this was last asked.
+    /// Removes and returns the controllers that need a probe.
     pub fn take_to_probe(&mut self) -> BTreeSet<ControllerId> {
         std::mem::take(&mut self.to_probe)
     }

@@ -1,8 +1,8 @@
-//! The appends to one peer: one stream of messages, answered in order.
+//! The append stream to one peer. Responses arrive in request order.
 //!
-//! The consensus library gives a heartbeat up after one interval. The stream outlives that: to open another one takes a
-//! round trip of its own, and wherever a round trip takes half an interval, be it that the machines are busy or far
-//! apart, no heartbeat would leave any more. Must not send anything twice: the library does.
+//! openraft abandons a heartbeat after one interval, but the stream stays open. Opening a new stream takes a round
+//! trip, so if a round trip took half an interval, on busy or distant machines, no heartbeat would ever be sent. Must
+//! not resend anything: openraft does.
 
 use futures::future::TryFutureExt;
 use futures::stream::{BoxStream, StreamExt};
@@ -14,21 +14,21 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tonic::transport::Channel;
 
-/// Messages of one stream that may be without an answer. A peer that owes more than these does not keep up, and what
-/// waits for it must stay little.
+/// The maximum number of requests in flight on a stream. A peer with more is not keeping up, and its backlog must stay
+/// small.
 pub const IN_FLIGHT_MAX: usize = 8;
 
-/// An open stream, or one that is being opened: what is said meanwhile goes along.
+/// An append stream that is open or opening. Requests sent meanwhile are buffered.
 pub struct AppendStream {
     requests: mpsc::Sender<Addressed>,
-    /// The lock only makes it `Sync`: it is never shared.
+    /// The lock only makes the stream `Sync`; it is never contended.
     responses: Mutex<BoxStream<'static, Result<Answer, Status>>>,
-    /// Messages without an answer, be it that nobody waits for it any more.
+    /// Requests without a response, including abandoned ones.
     in_flight: usize,
 }
 
 impl AppendStream {
-    /// Begins to open a stream; it is opened while an answer is awaited.
+    /// Creates a stream. It connects while the first response is awaited.
     pub fn open(mut client: QuorumClient<Channel>) -> AppendStream {
         let (requests, outbound) = mpsc::channel(IN_FLIGHT_MAX);
         let opening = async move {
@@ -49,10 +49,11 @@ impl AppendStream {
         }
     }
 
-    /// Says something and waits for the answer to it. Whoever drops this waits no longer, but has spoken.
+    /// Sends a request and waits for its response. Dropping the future abandons the response, but the request is still
+    /// sent.
     ///
     /// # Errors
-    /// Why there is no answer. The stream is of no use then.
+    /// The reason why there is no response. The stream is unusable afterwards.
     pub async fn call(&mut self, message: Addressed) -> Result<Answer, Status> {
         if IN_FLIGHT_MAX <= self.in_flight {
             return Err(Status::deadline_exceeded(
@@ -111,7 +112,7 @@ mod tests {
         })
     }
 
-    /// Says something and waits for nothing.
+    /// Sends a request without waiting for the response.
     fn send(stream: &mut AppendStream, number: u8) {
         assert!(stream.call(message(number)).now_or_never().is_none());
     }

@@ -1,8 +1,7 @@
-//! The consensus library's messages to other controllers, over gRPC.
+//! Sends openraft's messages to other controllers over gRPC.
 //!
 //! Replication, heartbeats and snapshots have a connection each, so that a large message never delays a small one.
-//! Names are resolved at every dial, and failing to resolve is one more way of being unreachable. Must not retry: the
-//! library does.
+//! Names are resolved at every dial, and a resolution failure counts as unreachable. Must not retry: openraft does.
 
 use std::collections::HashMap;
 use std::future::Future;
@@ -35,21 +34,21 @@ use crate::quorum::membership::encoding;
 use crate::quorum::storage::snapshots::{SnapshotFile, SnapshotStore};
 use crate::quorum::types::{Peer, TypeConfig, Vote, encode_snapshot_meta, encode_vote, position};
 
-/// Largest message taken: a batch is at most 4 MiB.
+/// The maximum message size. A batch is at most 4 MiB.
 pub const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
-/// A follower has taken an append by then, or does not keep up.
+/// A follower that does not respond to an append within this time is not keeping up.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
 const CHANNEL_TIMEOUTS: ChannelTimeouts = ChannelTimeouts {
     connect: Duration::from_millis(500),
     keep_alive: Some(Duration::from_secs(1)),
 };
-/// A snapshot of hundreds of MiB takes a while; a follower without any would wait longer.
+/// A snapshot of hundreds of MiB is slow to send, but aborting it would delay the follower even more.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Marks what a `Vote` message carries, in its first byte.
+/// The first byte of a `Vote` message that carries a real vote request.
 pub const REAL_VOTE: u8 = 0;
-/// A question whether a vote would be given; it changes nothing.
+/// The first byte of a pre-vote request, which changes no state.
 pub const PRE_VOTE: u8 = 1;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -59,12 +58,11 @@ enum ChannelKind {
     Snapshot,
 }
 
-/// What went to other controllers, and what came back.
+/// Counters of the traffic to and from other controllers.
 #[derive(Debug, Default)]
 pub struct TrafficStats {
-    /// Appends, heartbeats, questions for votes, pieces of snapshots.
+    /// Appends, heartbeats, vote requests and snapshot chunks.
     pub requests: MessageCounter,
-    /// Their answers.
     pub responses: MessageCounter,
 }
 
@@ -81,7 +79,7 @@ impl MessageCounter {
         self.bytes.fetch_add(payload.len() as u64, Ordering::Relaxed);
     }
 
-    /// How many there were, and the bytes of their payloads.
+    /// Returns the message count and the total payload bytes.
     pub fn totals(&self) -> (u64, u64) {
         (
             self.count.load(Ordering::Relaxed),
@@ -90,7 +88,7 @@ impl MessageCounter {
     }
 }
 
-/// Makes connections to peers; those with one purpose to one address share a channel.
+/// Creates clients for peers. Clients with the same purpose and address share a channel.
 #[derive(Clone)]
 pub struct RaftNetwork {
     peers: Arc<PeerRegistry>,
@@ -100,7 +98,7 @@ pub struct RaftNetwork {
 }
 
 impl RaftNetwork {
-    /// A network in the name of this node.
+    /// Creates the network for this node.
     pub fn new(
         peers: Arc<PeerRegistry>,
         snapshots: SnapshotStore,
@@ -124,7 +122,7 @@ impl RaftNetwork {
         }
     }
 
-    /// A channel that dials when it is used and again after every loss, resolving the name each time.
+    /// Returns a channel that connects lazily and after every disconnect, resolving the name each time.
     fn channel(&self, channel_kind: ChannelKind, address: &str) -> Channel {
         let mut channels = self.channels.lock();
         let dialled = || self.peers.dialer()(address, CHANNEL_TIMEOUTS);
@@ -157,20 +155,20 @@ impl RaftNetworkFactory<TypeConfig> for RaftNetwork {
     }
 }
 
-/// One peer, for one purpose.
+/// A client for one peer and one kind of traffic.
 pub struct PeerClient {
     target: u64,
     peer: Peer,
     channel_kind: ChannelKind,
     network: RaftNetwork,
-    /// None until something is to be appended, and after a failure.
+    /// `None` before the first append and after a failure.
     stream: Option<AppendStream>,
 }
 
 type RpcError = RPCError<TypeConfig>;
 
 impl PeerClient {
-    /// To where the peer is now; the membership knows which disk is meant.
+    /// Returns a client for the peer's current address. The membership identifies the intended directory.
     fn client(&self) -> Result<QuorumClient<Channel>, RpcError> {
         let id = encoding::controller_id_of(self.target)
             .ok_or_else(|| unreachable("the quorum member is vacant"))?;
@@ -197,7 +195,7 @@ impl PeerClient {
         postcard::from_bytes(&response.payload).map_err(|error| network_error(&error))
     }
 
-    /// A call came to nothing.
+    /// Reports a failed call and converts its status.
     fn call_failed(&self, status: &Status) -> RpcError {
         self.network.peers.report_failure(&self.target, status);
         unreachable(&status.to_string())
@@ -210,7 +208,7 @@ impl PeerClient {
         };
         let message = self.encode_request(None, rpc)?;
         let stream = self.stream.insert(stream);
-        // The library's own limit, one heartbeat, would cut off a large message to a loaded machine for ever.
+        // openraft's own timeout, one heartbeat interval, would always abort a large message to a loaded machine.
         let result = tokio::time::timeout(RESPONSE_TIMEOUT, stream.call(message)).await;
         let result = result.unwrap_or_else(|_| Err(Status::deadline_exceeded("the request timed out")));
         result.map_err(|status| {
@@ -248,7 +246,7 @@ impl PeerClient {
     }
 }
 
-/// Sends a file in pieces; ends early when the receiver has gone.
+/// Sends a file in chunks. Stops early if the receiver is gone.
 async fn send_chunks(
     snapshots: SnapshotStore,
     snapshot: SnapshotFile,
@@ -290,7 +288,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         _option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
         let response = self.append(&rpc).await?;
-        // Somebody else may have its old address by now.
+        // Another node may have the peer's old address by now.
         let result = self
             .decode_response(response)
             .inspect_err(|_| self.stream = None)?;
@@ -345,7 +343,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
 }
 
 impl PeerClient {
-    /// Remembers what the target now holds for good.
+    /// Records what the target has durably acknowledged.
     fn record_acknowledged(
         &self,
         rpc: &AppendEntriesRequest<TypeConfig>,

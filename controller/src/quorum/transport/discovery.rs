@@ -1,6 +1,7 @@
-//! How controllers find each other: whoever is not led calls everybody, and so tells where it is. A quorum at rest asks nothing.
+//! Peer discovery. A controller without a leader probes all peers, which also tells them its address. A stable quorum
+//! sends no probes.
 //!
-//! Must not change a membership.
+//! Must not change the membership.
 
 use std::time::Duration;
 
@@ -16,11 +17,11 @@ use crate::quorum::membership::encoding::decode_members;
 use crate::quorum::raft_node::RaftNode;
 use crate::quorum::types::{TypeConfig, raft_id};
 
-/// Pause between two rounds of questions.
+/// The pause between probe rounds.
 const PROBE_INTERVAL: Duration = Duration::from_millis(100);
 
 impl RaftNode {
-    /// Knows where the others are, for as long as it is polled.
+    /// Keeps the address book current. Runs until it is dropped.
     pub(crate) async fn discover_peers(&self) {
         tokio::join!(self.track_membership(), self.probe_peers());
     }
@@ -29,7 +30,7 @@ impl RaftNode {
         let mut metrics = self.raft.server_metrics();
         loop {
             let members = decode_members(metrics.borrow_watched().membership_config.membership());
-            // The library has none until it has read the log.
+            // openraft has no membership until it has read the log.
             if !members.is_empty() {
                 self.peers.address_book().set_members(members);
             }
@@ -56,7 +57,7 @@ impl RaftNode {
         }
     }
 
-    /// A leader has spoken to this member.
+    /// Records a message from a leader.
     pub(crate) fn record_leader_contact(&self) {
         *self.last_leader_contact.lock() = Some(TypeConfig::now());
     }
@@ -67,7 +68,7 @@ impl RaftNode {
             || self.leads_live_quorum(None)
     }
 
-    /// What this node tells another that asks.
+    /// Returns this node's reply to a probe.
     pub(crate) async fn handle_probe(&self, request: &v1::ProbeRequest) -> v1::ProbeReply {
         let current = self.peers.cluster_id().unwrap_or_default();
         let same_cluster = request.cluster_id.is_empty() || request.cluster_id == current;

@@ -1,7 +1,7 @@
-//! Who this node is, whom it may believe a message from, and where the others are.
+//! This node's identity, the senders that it accepts, and its peers' addresses.
 //!
-//! Every message between controllers names the cluster and the one incarnation it is meant for; a message for anybody
-//! else is refused before the consensus library sees it. Must not decode payloads.
+//! Every message between controllers names the cluster and the target incarnation. A message for any other is rejected
+//! before openraft sees it. Must not decode payloads.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error as _;
@@ -20,43 +20,44 @@ use super::address_book::{AddressBook, QuorumConfig};
 use crate::caller_identity::CallerIdentity;
 use crate::quorum::types::{raft_id, wire_id};
 
-/// Reasons for not being let in that are told. What others say has no end.
+/// The maximum number of distinct authentication failures to log. Peers could otherwise supply any number.
 const REPORTED_REJECTIONS_MAX: usize = 64;
 
-/// Called when the cluster's id becomes known, before anything is done in its name. It makes the id durable.
+/// A callback that durably stores an ID when it becomes known, before it is used.
 pub type PersistId = Box<dyn Fn(&str) -> io::Result<()> + Send + Sync>;
 
-/// Makes the channel to an address: it dials when it is used, and again after every loss.
+/// Creates a channel to an address. The channel connects lazily and after every disconnect.
 pub type Dialer = Arc<dyn Fn(&str, ChannelTimeouts) -> Channel + Send + Sync>;
 
-/// Dials over the machine's network: by TLS where it is told how, else in plain text.
+/// Returns a dialer for the real network. It uses `node_security` if given, and plaintext otherwise.
 pub fn network_dialer(node_security: Option<NodeSecurity>) -> Dialer {
     Arc::new(move |address, timeout| net::channel(address, timeout, node_security.as_ref()))
 }
 
-/// The node's own address, and those of its peers.
+/// The identity of this node, and the addresses of its peers.
 pub struct PeerRegistry {
     me: ControllerId,
     directory: String,
     quorum_config: QuorumConfig,
     address_book: Mutex<AddressBook>,
     cluster_id: watch::Sender<Option<String>>,
-    /// What was drawn when the cluster was founded; empty if nothing was.
+    /// The random ID generated when the cluster was bootstrapped; empty if there is none.
     founding_id: watch::Sender<Option<String>>,
     adopt_lock: Mutex<()>,
     persist_cluster_id: PersistId,
     persist_founding_id: PersistId,
     dialer: Dialer,
-    /// Ids that somebody else claimed.
+    /// Falsely claimed IDs that were already logged.
     rejected_senders: Mutex<BTreeSet<i32>>,
-    /// Peers that did not let this node in, and why: each is told once.
+    /// Peers that rejected this node, with the reason. Each pair is logged once.
     reported_rejections: Mutex<BTreeSet<(String, String)>>,
-    /// What each directory of a peer acknowledged to this process. A directory that has less later was put back.
+    /// The acknowledgements that this process has received from each peer directory. A directory that later has less
+    /// was rolled back.
     acknowledged: Mutex<BTreeMap<(u64, String), v1::Acknowledged>>,
 }
 
 impl PeerRegistry {
-    /// A controller that knows of the others what it was configured with.
+    /// Creates a registry that knows only the configured peers.
     pub fn new(
         me: ControllerId,
         directory: String,
@@ -81,13 +82,13 @@ impl PeerRegistry {
         }
     }
 
-    /// Reaches the others in another way than in plain text over the machine's network.
+    /// Replaces the default plaintext dialer.
     #[must_use]
     pub fn with_dialer(self, dialer: Dialer) -> PeerRegistry {
         PeerRegistry { dialer, ..self }
     }
 
-    /// What is known of the cluster's founding when this node begins, and how it is kept once it is known.
+    /// Sets the founding ID known at startup, and the callback that stores it once it becomes known.
     #[must_use]
     pub fn with_founding_id(
         self,
@@ -101,42 +102,41 @@ impl PeerRegistry {
         }
     }
 
-    /// How the others are reached.
+    /// Returns the dialer for peers.
     pub fn dialer(&self) -> &Dialer {
         &self.dialer
     }
 
-    /// This node.
+    /// Returns this node's openraft ID.
     pub fn me(&self) -> u64 {
         raft_id(self.me)
     }
 
-    /// This node, as the domain names it.
+    /// Returns this node's controller ID.
     pub fn controller_id(&self) -> ControllerId {
         self.me
     }
 
-    /// Base64url id of this node's data directory.
+    /// Returns the base64url ID of this node's data directory.
     pub fn directory(&self) -> &str {
         &self.directory
     }
 
-    /// What is configured.
     pub(crate) fn quorum_config(&self) -> &QuorumConfig {
         &self.quorum_config
     }
 
-    /// What is known of the others.
+    /// Locks and returns the address book.
     pub(crate) fn address_book(&self) -> MutexGuard<'_, AddressBook> {
         self.address_book.lock()
     }
 
-    /// Who has a vote, as far as is known, and where.
+    /// Returns the known voters and their addresses.
     pub fn voters(&self) -> Vec<v1::ControllerAddress> {
         self.addresses_of(AddressBook::voters)
     }
 
-    /// Every other controller that may run, and where.
+    /// Returns every other controller that may be running, with its address.
     pub fn others(&self) -> Vec<v1::ControllerAddress> {
         self.addresses_of(AddressBook::others)
     }
@@ -150,7 +150,7 @@ impl PeerRegistry {
         which(&known).into_iter().filter_map(named).collect()
     }
 
-    /// Whether a node that names this cluster, or none, can belong with this one.
+    /// Returns true if `cluster_id` is empty or compatible with this node's.
     pub(crate) fn accepts_cluster_id(&self, cluster_id: &str) -> bool {
         cluster_id.is_empty()
             || self
@@ -160,30 +160,31 @@ impl PeerRegistry {
                 .is_none_or(|own| own == cluster_id)
     }
 
-    /// The cluster's id, once known.
+    /// Returns the cluster ID, if known.
     pub fn cluster_id(&self) -> Option<String> {
         self.cluster_id.borrow().clone()
     }
 
-    /// The cluster's id, as soon as it is known.
+    /// Waits until the cluster ID is known.
     pub async fn wait_for_cluster_id(&self) -> String {
         wait_for_value(&self.cluster_id).await
     }
 
-    /// What was drawn when the cluster was founded, once that is known; empty if nothing was.
+    /// Returns the founding ID, if known. It is empty if the cluster has none.
     pub fn founding_id(&self) -> Option<String> {
         self.founding_id.borrow().clone()
     }
 
-    /// The same, as soon as it is known.
+    /// Waits until the founding ID is known.
     pub async fn wait_for_founding_id(&self) -> String {
         wait_for_value(&self.founding_id).await
     }
 
-    /// Takes on what was drawn when the cluster was founded, durably. Others may not have known it before.
+    /// Durably adopts the cluster's founding ID. It may replace an empty one, because peers may not have known it
+    /// earlier.
     ///
     /// # Errors
-    /// `InvalidInput` if another one is held; the disk's otherwise.
+    /// `InvalidInput` if this node has a different ID; otherwise I/O errors.
     pub fn adopt_founding_id(&self, given: &str) -> io::Result<()> {
         let _guard = self.adopt_lock.lock();
         match self.founding_id() {
@@ -203,10 +204,10 @@ impl PeerRegistry {
         Ok(())
     }
 
-    /// Takes on a cluster id, durably; one that differs from the one held is an error.
+    /// Durably adopts a cluster ID.
     ///
     /// # Errors
-    /// `InvalidInput` if another id is held; the disk's otherwise.
+    /// `InvalidInput` if this node has a different ID; otherwise I/O errors.
     pub fn adopt_cluster_id(&self, given: &str) -> io::Result<()> {
         let _guard = self.adopt_lock.lock();
         let current = self.cluster_id();
@@ -224,7 +225,7 @@ impl PeerRegistry {
         }
     }
 
-    /// Puts an envelope around a payload for one incarnation of a peer.
+    /// Wraps a payload in an envelope for one incarnation of a peer.
     pub fn envelope(&self, target: u64, directory: &str, payload: Vec<u8>) -> v1::Addressed {
         v1::Addressed {
             cluster_id: self.cluster_id().unwrap_or_default(),
@@ -237,7 +238,7 @@ impl PeerRegistry {
         }
     }
 
-    /// Notes what a directory acknowledged.
+    /// Records what a peer directory acknowledged.
     pub fn record_acknowledged(&self, target: u64, directory: &str, given: v1::Acknowledged) {
         let mut known = self.acknowledged.lock();
         let current = known.entry((target, directory.to_owned())).or_default();
@@ -250,17 +251,17 @@ impl PeerRegistry {
         current.committed_end = current.committed_end.max(given.committed_end);
     }
 
-    /// What a directory is known to have acknowledged.
+    /// Returns what a peer directory is known to have acknowledged.
     pub fn acknowledged_by(&self, target: u64, directory: &str) -> Option<v1::Acknowledged> {
         let known = self.acknowledged.lock();
         known.get(&(target, directory.to_owned())).copied()
     }
 
-    /// Whether a caller may speak for a controller: for one that is known, and for no other than his certificate names. In plain
-    /// text everybody may.
+    /// Checks that a caller may act as controller `sender`: the controller must be known and match the caller's
+    /// certificate. Over plaintext, every caller may.
     ///
     /// # Errors
-    /// Why not. It is told here once, for whoever sends it may have no way to.
+    /// The reason for the rejection. It is logged here once, because the sender may be unable to log it.
     pub fn verify_sender(&self, caller: &CallerIdentity, sender: i32) -> Result<(), String> {
         let is_unknown = || self.address_book().address(ControllerId(sender)).is_none();
         let expected = match caller.is_authenticated() && is_unknown() {
@@ -278,8 +279,8 @@ impl PeerRegistry {
         expected
     }
 
-    /// Why a message is not for this node, if it is not. The first message of a cluster to a node that knows none
-    /// makes it a member.
+    /// Returns the reason why a message is not for this node, if any. A node without a cluster ID adopts the one in its
+    /// first message.
     pub fn rejection_reason(&self, message: &v1::Addressed) -> Option<String> {
         if message.target != self.me.0 {
             return Some(format!("this is controller {}, not {}", self.me, message.target));
@@ -303,8 +304,8 @@ impl PeerRegistry {
             .map(|error| error.to_string())
     }
 
-    /// Notes that a call to a peer came to nothing. Most of those who do not answer are away; one that does not let this node in
-    /// stays so until somebody mends it.
+    /// Logs a failed call if the peer rejected this node. Most failures only mean that the peer is down, but a
+    /// rejection persists until an operator fixes it.
     pub fn report_failure(&self, target: &dyn std::fmt::Display, status: &Status) {
         let Some(reason) = auth_failure_reason(status) else {
             return;
@@ -320,7 +321,7 @@ impl PeerRegistry {
     }
 }
 
-/// Why a dial ended before the first word, where the two ends do not take each other for nodes.
+/// Returns the reason if the connection failed because the two ends did not accept each other as nodes.
 fn auth_failure_reason(status: &Status) -> Option<String> {
     let mut next = status.source();
     while let Some(error) = next {
@@ -336,7 +337,7 @@ fn auth_failure_reason(status: &Status) -> Option<String> {
     None
 }
 
-/// What a watched value is, as soon as it is anything.
+/// Waits until a watched value is set, and returns it.
 async fn wait_for_value(value: &watch::Sender<Option<String>>) -> String {
     let mut value = value.subscribe();
     loop {

@@ -1,7 +1,7 @@
-//! Questions to other controllers, outside of the consensus library: whether they lead, whether they are new, what they know
-//! of the one that asks.
+//! Probes other controllers outside of Raft: whether they lead, whether they are uninitialized, and what they know
+//! about the sender.
 //!
-//! Must not decide what an answer means for a membership.
+//! Must not decide what a reply means for the membership.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,18 +23,18 @@ const CHANNEL_TIMEOUTS: ChannelTimeouts = ChannelTimeouts {
     connect: RESPONSE_TIMEOUT,
     keep_alive: None,
 };
-/// How often one that does not answer is asked whether it knows better.
+/// The number of times that the rollback check probes an unresponsive peer.
 const ATTEMPTS: usize = 3;
 
-/// A controller that has answered.
+/// A controller's probe reply, and the address that it came from.
 #[derive(Clone, Debug)]
 pub struct ProbeResult {
     pub address: String,
     pub reply: v1::ProbeReply,
 }
 
-/// Whether some controller leads a majority that this node is no part of: only then may it set a damaged store aside and start
-/// over.
+/// Returns true if a controller leads a majority that does not include this node. Only then may this node replace a
+/// damaged store.
 pub async fn peers_have_leader(peers: &PeerRegistry) -> bool {
     probe_bootstrap_servers(peers).await;
     let others = peers.address_book().others();
@@ -44,7 +44,7 @@ pub async fn peers_have_leader(peers: &PeerRegistry) -> bool {
     locate_all(peers, others).any(leads).await
 }
 
-/// Why the directory of a controller that begins is an older state of itself, if another controller knows that it is.
+/// Returns the evidence if a peer knows that this starting controller's directory was restored from an older copy.
 pub async fn detect_rollback(peers: &PeerRegistry, storage: &RaftStorage) -> Option<String> {
     if storage.is_uninitialized() {
         return None;
@@ -53,7 +53,7 @@ pub async fn detect_rollback(peers: &PeerRegistry, storage: &RaftStorage) -> Opt
     peers.address_book().set_members(storage.members());
     probe_bootstrap_servers(peers).await;
     let mut responded = BTreeSet::new();
-    // Who does not listen is known at once; a busy machine may take longer than one answer does.
+    // A closed port fails immediately, but a busy machine may need more than one timeout.
     for _ in 0..ATTEMPTS {
         let unresponsive = &peers.address_book().others() - &responded;
         let mut probes = locate_all(peers, unresponsive);
@@ -72,7 +72,7 @@ pub async fn detect_rollback(peers: &PeerRegistry, storage: &RaftStorage) -> Opt
     None
 }
 
-/// The directory of the process that answers at an address as controller `me`, if one does.
+/// Returns the directory ID of the process that responds at `address` as controller `me`, if any.
 pub async fn probe_directory(dial: &Dialer, me: ControllerId, address: &str) -> Option<String> {
     let anonymous = v1::ProbeRequest {
         sender: me.0,
@@ -82,13 +82,13 @@ pub async fn probe_directory(dial: &Dialer, me: ControllerId, address: &str) -> 
     (reply.id == me.0).then_some(reply.directory)
 }
 
-/// Asks every other bootstrap server who it is and whom it knows.
+/// Probes every other bootstrap server for its identity and its known peers.
 pub async fn probe_bootstrap_servers(peers: &PeerRegistry) -> Vec<Option<ProbeResult>> {
     let servers = peers.quorum_config().other_bootstrap_servers();
     join_all(servers.map(|server| probe(peers, None, server))).await
 }
 
-/// Looks for these controllers all at once; each is told as soon as it is found, or not.
+/// Locates these controllers concurrently, and yields each result as soon as it is available.
 pub fn locate_all(
     peers: &PeerRegistry,
     ids: BTreeSet<ControllerId>,
@@ -97,8 +97,8 @@ pub fn locate_all(
     ids.into_iter().map(locate_one).collect::<FuturesUnordered<_>>()
 }
 
-/// Asks wherever a controller may be. Of several that answer under its id it is the one that has the seat; of several ways to
-/// it the configured one, else the one that it names itself.
+/// Probes every known address of a controller. If several processes respond with its ID, prefers the one in the
+/// membership. Among its addresses, prefers the configured one, then the one that it advertises.
 async fn locate(peers: &PeerRegistry, id: ControllerId) -> Option<ProbeResult> {
     let addresses: BTreeSet<String> = peers.address_book().addresses(id).cloned().collect();
     let responses = join_all(addresses.iter().map(|address| probe(peers, Some(id), address))).await;
@@ -134,8 +134,8 @@ async fn locate(peers: &PeerRegistry, id: ControllerId) -> Option<ProbeResult> {
     Some(best)
 }
 
-/// Asks at an address, and takes note of whom the answer names. That this node is not let in is told: one that begins may never
-/// come further than to ask.
+/// Probes an address and learns the peers in the reply. Authentication failures are logged here, because a starting
+/// node may never get beyond probing.
 async fn probe(peers: &PeerRegistry, expected: Option<ControllerId>, address: &str) -> Option<ProbeResult> {
     let request = v1::ProbeRequest {
         cluster_id: peers.cluster_id().unwrap_or_default(),

@@ -1,6 +1,6 @@
-//! What other controllers ask of this one: the gRPC side of [`crate::quorum::network`].
+//! Handles requests from other controllers: the server side of `transport::client`.
 //!
-//! Every message is checked for its address first. Must not decide anything: the consensus library does.
+//! Every message's envelope is checked first. Must not decide anything: openraft does.
 
 use std::io;
 use std::path::PathBuf;
@@ -31,7 +31,7 @@ use crate::quorum::types::{
 
 const VOTE_BYTES: usize = 17;
 
-/// The server for controllers.
+/// Returns the gRPC server for other controllers.
 pub fn server(quorum: Arc<RaftNode>) -> QuorumServer<QuorumService> {
     QuorumServer::new(QuorumService {
         quorum,
@@ -41,14 +41,14 @@ pub fn server(quorum: Arc<RaftNode>) -> QuorumServer<QuorumService> {
     .max_encoding_message_size(MESSAGE_BYTES_MAX)
 }
 
-/// Answers other controllers.
+/// The gRPC service for other controllers.
 pub struct QuorumService {
     quorum: Arc<RaftNode>,
-    /// Numbers the snapshots that come in, so that two never share a file.
+    /// Numbers incoming snapshots, so that two never share a file.
     installs: AtomicU64,
 }
 
-/// A message for this node, or the answer that says why it is not.
+/// Decodes a message for this node, or returns the response that rejects it.
 fn decode_request<T: DeserializeOwned>(
     quorum: &RaftNode,
     caller: &CallerIdentity,
@@ -85,7 +85,7 @@ fn misdirected(reason: &str) -> v1::Answer {
     }
 }
 
-/// Has the consensus core answer, unless this node is stopping.
+/// Runs a call on the Raft core and encodes its response, unless this node is stopping.
 async fn respond<T, E>(
     quorum: &RaftNode,
     call: impl Future<Output = Result<T, E>>,
@@ -118,7 +118,7 @@ async fn handle_append(
     }
 }
 
-/// Appends what a leader sent. A member that then has everything that was committed need not doubt its disk any more.
+/// Appends a leader's entries. Once the member has all committed entries, its rollback check passes.
 async fn append(
     quorum: &RaftNode,
     request: AppendEntriesRequest<TypeConfig>,
@@ -152,8 +152,8 @@ async fn append(
 impl QuorumRpc for QuorumService {
     type AppendStream = BoxStream<'static, Result<v1::Answer, Status>>;
 
-    /// Messages go to the core as they come: a heartbeat must not wait until the entries before it are durable, or a
-    /// slow disk would look like a leader that is gone. Answers leave in the order of the messages.
+    /// Passes messages to the core as they arrive, and responds in order. A heartbeat must not wait for earlier entries
+    /// to be synced, or a slow disk would look like a failed leader.
     async fn append(
         &self,
         request: Request<Streaming<v1::Addressed>>,
@@ -173,7 +173,7 @@ impl QuorumRpc for QuorumService {
             Err(refused) => return Ok(Response::new(refused)),
         };
         let (quorum, raft) = (&self.quorum, &self.quorum.raft);
-        // Who stands at the wish of a leader has everything that this one had.
+        // The target of a leadership transfer has everything that the old leader had.
         if !rpc.leadership_transfer && !quorum.may_vote_for(rpc.last_log_id) {
             let reason = "this controller has just started and cannot vote until it knows whether another \
                  controller has a newer log";
@@ -222,7 +222,7 @@ impl QuorumRpc for QuorumService {
             .snapshots
             .temp_path(&format!("{}-{number}", description.sender));
         let installed = self.install_from(chunks, vote, meta, path.clone()).await;
-        // What did not become a snapshot must not fill the disk.
+        // A file that was not installed must not fill the disk.
         let snapshots = self.quorum.snapshots.clone();
         if let Err(fault) = self
             .quorum
@@ -276,8 +276,8 @@ impl QuorumService {
         .await
     }
 
-    /// Puts the pieces of a snapshot into a synced file. One that is not whole, or another than was announced, is
-    /// refused here: the consensus library would take it for a fault of this node's own disk.
+    /// Writes the chunks of a snapshot to a synced file. A snapshot that is incomplete or does not match its header is
+    /// rejected here, because openraft would treat it as a fault of the local disk.
     async fn receive_snapshot(
         &self,
         mut chunks: Streaming<v1::SnapshotChunk>,

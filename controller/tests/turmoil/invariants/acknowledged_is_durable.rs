@@ -1,4 +1,4 @@
-//! What a client was told it has, it has: in the log, applied, and given to nobody else.
+//! Invariant: every acknowledged block of producer IDs is in the log, is applied, and is allocated only once.
 
 use std::collections::BTreeSet;
 

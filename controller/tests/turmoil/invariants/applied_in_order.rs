@@ -1,4 +1,5 @@
-//! A process is told every position once, in order, beginning behind its snapshot; a snapshot only moves it forward.
+//! Invariant: a process applies every position once, in order, starting after its snapshot. A snapshot only moves it
+//! forward.
 
 use std::collections::BTreeMap;
 

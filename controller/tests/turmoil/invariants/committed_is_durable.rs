@@ -1,4 +1,4 @@
-//! What is applied for the first time would survive a power loss of everybody on a disk of every majority of the voters.
+//! Invariant: when an entry is first applied, it is durable on at least one disk of every majority of the voters.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ pub fn check(history: &History) -> Result<(), String> {
         else {
             continue;
         };
-        // Later, disks may have been lost.
+        // Check only the first apply, because disks may be lost later.
         if seen.insert(*position) && durable_on < needed {
             return Err(format!(
                 "{node} applies {position}, which is durable on {durable_on} disks only, and {needed} are needed"

@@ -1,4 +1,4 @@
-//! When nothing is disturbed any more, the quorum works again: everybody is at one offset and has a vote.
+//! Invariant: once the faults end, the quorum recovers, and every controller is a voter at the same offset.
 
 use crate::history::{History, Observation};
 

@@ -1,4 +1,4 @@
-//! Who leads a term has every entry that was committed in an earlier one (Raft, leader completeness).
+//! Invariant: the leader of a term has every entry committed in an earlier term (Raft, leader completeness).
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Logs that have an entry of one index and term in common are the same up to it (Raft, log matching), and what is
-//! applied at a position is one and the same entry everywhere and for ever (state machine safety).
+//! Invariant: logs that share an entry's index and term are identical up to that entry (Raft, log matching), and every
+//! node always applies the same entry at a position (state machine safety).
 
 use std::collections::BTreeMap;
 
@@ -35,7 +35,8 @@ pub fn check(history: &History) -> Result<(), String> {
     Ok(())
 }
 
-/// Each entry of a term has the same content and the same entry before it wherever it is: so whole prefixes match.
+/// Checks that an entry has the same content and the same predecessor in every log, which implies that whole prefixes
+/// match.
 fn matches(
     node: usize,
     log: &Log,
@@ -50,7 +51,7 @@ fn matches(
                 "{node} has another entry {index} of term {term} than was seen"
             ));
         }
-        // The entry before the first one of a log is in a snapshot.
+        // The predecessor of a log's first entry is in a snapshot.
         match (first.1, before) {
             (Some(one), Some(other)) if one != other => {
                 return Err(format!(

@@ -1,6 +1,6 @@
-//! What must hold of a quorum, whatever befalls it: one law a file, each with a made-up history that it must reject.
+//! The quorum's invariants under any faults. Each has its own file, with a fake history that it must reject.
 //!
-//! They see a [`History`] and nothing else, so that none can depend on how the quorum is built.
+//! They see only a [`History`], so none can depend on the quorum's implementation.
 
 mod acknowledged_is_durable;
 mod applied_in_order;
@@ -22,7 +22,7 @@ pub use replayed::{Replayed, digest};
 
 type Invariant = fn(&History) -> Result<(), String>;
 
-/// Every law, by name.
+/// Every invariant, by name.
 pub const INVARIANTS: &[(&str, Invariant)] = &[
     ("one leader a term", one_leader_per_term::check),
     ("one vote a term", one_vote_per_term::check),
@@ -38,7 +38,7 @@ pub const INVARIANTS: &[(&str, Invariant)] = &[
     ("heals", heals::check),
 ];
 
-/// The laws that a history breaks, and how.
+/// Returns a description of each invariant that the history violates.
 pub fn violations(history: &History) -> Vec<String> {
     let checked = INVARIANTS.iter().filter_map(|(name, invariant)| {
         let reason = invariant(history).err()?;

@@ -1,4 +1,4 @@
-//! A process never publishes an older state than it has published.
+//! Invariant: a process never publishes an older state than it published before.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! No process ends by itself, and each starts on what a kill or a power loss has left: the disks here keep what was
-//! synced, so nothing that happens is a reason to stop or to call a store damaged.
+//! Invariant: no process exits by itself, and each restarts after a kill or a power loss. The simulated disks keep
+//! synced data, so no fault justifies an exit or a corruption error.
 
 use crate::history::{History, Observation};
 

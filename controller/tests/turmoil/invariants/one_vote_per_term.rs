@@ -1,6 +1,6 @@
-//! A disk votes for one candidate a term, follows one leader a term, and never votes in a term that it has left (Raft,
-//! election safety): a vote that is not synced before it is given breaks this after a power loss. It may follow another
-//! than it voted for: the majority has chosen.
+//! Invariant: a disk votes for one candidate per term, follows one leader per term, and never votes in an earlier term
+//! (Raft, election safety). A vote granted before it is synced violates this after a power loss. A disk may follow
+//! another node than it voted for, if the majority chose that node.
 
 use std::collections::BTreeMap;
 

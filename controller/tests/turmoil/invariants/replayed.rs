@@ -1,4 +1,4 @@
-//! The log that all agree on, replayed by the shipped rules: what every state machine must show.
+//! Replays the committed log with the production code, to compute the state that every node must show.
 
 use std::collections::BTreeMap;
 
@@ -12,12 +12,12 @@ use metadata::snapshot::snapshot_records;
 
 use crate::history::{History, Observation};
 
-/// A checksum of what an entry carries.
+/// Returns a checksum of an entry's payload.
 pub fn checksum(batch: Option<&Bytes>) -> u32 {
     batch.map_or(0, |bytes| crc32c::crc32c(bytes))
 }
 
-/// A checksum of an image.
+/// Returns a checksum of an image.
 pub fn digest(image: &Image) -> u32 {
     let position = [image.next_offset.0.to_be_bytes(), image.last_term.0.to_be_bytes()].concat();
     snapshot_records(image).fold(crc32c::crc32c(&position), |accumulated, record| {
@@ -25,19 +25,19 @@ pub fn digest(image: &Image) -> u32 {
     })
 }
 
-/// What the applied entries add up to.
+/// The result of replaying the applied entries.
 #[derive(Debug, Default)]
 pub struct Replayed {
     /// Checksum of the image at each end of a batch.
     pub digests: BTreeMap<i64, u32>,
-    /// How often each block of producer ids was given away, by its end.
+    /// The number of allocations of each producer ID block, keyed by its end.
     pub blocks: BTreeMap<i64, usize>,
     /// Batches that every replay skips.
     pub skipped: usize,
 }
 
 impl Replayed {
-    /// Replays what was applied anywhere, by position.
+    /// Replays the entries that any node applied, in position order.
     pub fn from_history(history: &History) -> Result<Replayed, String> {
         let mut log = BTreeMap::new();
         for observation in history.iter() {
@@ -79,7 +79,7 @@ impl Replayed {
     }
 }
 
-/// A batch that gives away the next block of ids, for made-up histories.
+/// Returns a batch that allocates the next producer ID block, for fake histories.
 #[cfg(test)]
 pub fn block(image: &mut Image) -> Bytes {
     use ids::{BrokerEpoch, BrokerId, ProducerId};
@@ -97,7 +97,7 @@ pub fn block(image: &mut Image) -> Bytes {
     batch.encode()
 }
 
-/// As an entry that was applied.
+/// Returns the observation of a batch being applied.
 #[cfg(test)]
 pub fn applied(position: u64, batch: Bytes) -> Observation {
     Observation::Applied {

@@ -1,4 +1,4 @@
-//! Voters change one at a time (R5.14), and nobody gets a vote before it has caught up (R5.12).
+//! Invariant: voters change one at a time (R5.14), and no controller becomes a voter before it has caught up (R5.12).
 
 use crate::history::{History, Observation};
 

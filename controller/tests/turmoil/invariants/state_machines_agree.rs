@@ -1,5 +1,5 @@
-//! At one offset every controller shows the same image, and it is what replaying the log gives: also after snapshots,
-//! refused proposals and batches that are skipped.
+//! Invariant: at any offset, every controller has the image that replaying the log gives, even after snapshots,
+//! rejected proposals and skipped batches.
 
 use super::replayed::Replayed;
 use crate::history::{History, Observation};

@@ -1,7 +1,7 @@
-//! `millrace-broker`: reads its configuration, serves, stops in order.
+//! `millrace-broker`: reads its configuration, runs a broker, and shuts down gracefully.
 //!
-//! Exit codes: 0 after an orderly stop, 1 when the node could not go on, 2 when it could not begin: the configuration is
-//! wrong, a port is taken, a directory is another node's. Nothing was changed then.
+//! Exit codes: 0 after a graceful shutdown, 1 after a fatal error, and 2 if the node could not start because of invalid
+//! configuration, a port in use or another node's directory. With code 2, nothing was changed.
 
 use std::process::ExitCode;
 
@@ -22,7 +22,7 @@ struct Arguments {
 fn main() -> ExitCode {
     observe::install_panic_hook();
     let arguments = Arguments::parse();
-    // Thousands of idle replicas would take several times the memory.
+    // With huge pages, thousands of idle replicas would use several times as much memory.
     let small_pages = host::disable_huge_pages();
     let (levels, reload) = tracing_subscriber::reload::Layer::new(observe::log_filter("info"));
     let lines = tracing_subscriber::fmt::layer()

@@ -1,7 +1,7 @@
-//! `millrace-controller`: reads its configuration, runs a controller, and stops in order on SIGTERM or SIGINT.
+//! `millrace-controller`: reads its configuration, runs a controller, and shuts down gracefully on SIGTERM or SIGINT.
 //!
-//! Exit codes: 0 after an orderly stop, 1 when the node could not go on, 2 when it could not begin: the configuration or what
-//! it names is wrong. Nothing was changed then.
+//! Exit codes: 0 after a graceful shutdown, 1 after a fatal error, and 2 if the node could not start because the
+//! configuration, or something that it refers to, is invalid. With code 2, nothing was changed.
 
 use std::process::ExitCode;
 
@@ -11,8 +11,8 @@ use millrace::node::NodeArgs;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
-/// The consensus library tells much that is no change of state of the node, and calls it an error when a change of the voters
-/// must be tried again, which the node tells itself.
+/// openraft logs many events that are not state changes, and logs an error when a voter change must be retried, which
+/// the controller reports itself.
 const LOG_LEVELS: &str = "info,openraft=error,openraft::raft::api::management=off,sled=warn";
 
 /// A Millrace controller.

@@ -1,6 +1,6 @@
-//! Rules on the wire: which a cluster has, new ones, and those that go.
+//! Requests that describe, create and delete ACLs.
 //!
-//! What must never be in it: what a rule means for somebody.
+//! Must not evaluate ACLs.
 
 use metadata::security::{Acl, AclFilter, Operation, PatternFilter, PatternType, Permission, ResourceType};
 use wire::ErrorCode;
@@ -12,31 +12,31 @@ use super::client::Client;
 use super::errors::{check_error, check_write_error};
 use crate::error::CliError;
 
-/// "Any" as a type, an operation or a permission, and as a way to compare names.
+/// Kafka's `ANY` code for a resource type, operation, permission or pattern type.
 const ANY: i8 = 1;
 
-/// "Every rule that holds for a resource of this name".
+/// Kafka's `MATCH` pattern type: every ACL that applies to a resource name.
 const MATCH: i8 = 2;
 
-/// What cannot be read or changed, for whoever is refused.
+/// The subject named in error messages.
 const ERROR_CONTEXT: &str = "ACLs";
 
-/// The rules that a filter lets through.
+/// The ACLs that match a filter.
 #[derive(Debug, Default)]
 pub struct MatchedAcls {
-    /// Those that can be read.
+    /// The ACLs that could be decoded.
     pub acls: Vec<Acl>,
-    /// How many have a word that a later Kafka must have brought.
+    /// The number of ACLs with a code that only a later Kafka version defines.
     pub unrecognized: usize,
 }
 
-/// What came of one part of a change, in the order asked.
+/// The result of each item of a change, in request order.
 pub type AclResults<T> = Vec<Result<T, CliError>>;
 
-/// Asks for rules.
+/// Returns the ACLs that match a filter.
 ///
 /// # Errors
-/// When the broker does not answer or refuses, also since rules do not count.
+/// The broker does not respond or returns an error, including when authorization is disabled.
 pub async fn describe(client: &mut Client, filter: &AclFilter) -> Result<MatchedAcls, CliError> {
     match describe_if_enabled(client, filter).await? {
         Some(found) => Ok(found),
@@ -46,10 +46,10 @@ pub async fn describe(client: &mut Client, filter: &AclFilter) -> Result<Matched
     }
 }
 
-/// Asks for rules; `None` where they do not count, for the cluster has no authorizer.
+/// Returns the ACLs that match a filter, or `None` if the cluster has no authorizer.
 ///
 /// # Errors
-/// When the broker does not answer or refuses.
+/// The broker does not respond or returns an error.
 pub async fn describe_if_enabled(
     client: &mut Client,
     filter: &AclFilter,
@@ -92,10 +92,10 @@ pub async fn describe_if_enabled(
     Ok(Some(found))
 }
 
-/// Adds rules. Those that are there already are no mistake.
+/// Creates ACLs. An ACL that already exists is not an error.
 ///
 /// # Errors
-/// When the broker does not answer.
+/// The broker does not respond.
 pub async fn create(client: &mut Client, acls: &[Acl]) -> Result<AclResults<()>, CliError> {
     let creation = |acl: &Acl| AclCreation {
         resource_type: acl.resource_type.number(),
@@ -116,10 +116,10 @@ pub async fn create(client: &mut Client, acls: &[Acl]) -> Result<AclResults<()>,
         .collect())
 }
 
-/// Removes what each of these filters lets through; gives what that was.
+/// Deletes the ACLs that match each filter, and returns them.
 ///
 /// # Errors
-/// When the broker does not answer.
+/// The broker does not respond.
 pub async fn delete(client: &mut Client, filters: &[AclFilter]) -> Result<AclResults<Vec<Acl>>, CliError> {
     let request = DeleteAclsRequest {
         filters: filters.iter().map(to_wire_filter).collect(),
@@ -163,7 +163,7 @@ fn to_wire_filter(filter: &AclFilter) -> DeleteAclsFilter {
     }
 }
 
-/// A rule, where all of its words are known.
+/// Decodes an ACL, or returns `None` if it has an unknown code.
 fn decode_acl(
     (resource_type, pattern_type): (i8, i8),
     name: String,

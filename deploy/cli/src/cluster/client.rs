@@ -1,4 +1,4 @@
-//! One connection to a broker, one question at a time, in the newest version that both ends speak.
+//! A connection to one broker. It sends one request at a time, in the newest version that both sides support.
 
 use std::collections::BTreeMap;
 use std::io::{Error, ErrorKind};
@@ -20,30 +20,30 @@ use crate::address::Address;
 use crate::error::{ClientError, wait_hint};
 use crate::terminal::progress::WaitReporter;
 
-/// How long a broker may take to accept a connection and to say what it serves.
+/// The timeout for connecting to a broker and negotiating API versions.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long the first broker of a list is waited for alone. A stopped process still accepts connections, so that
-/// only an answer tells that it lives; the next one is asked beside it.
+/// The time to wait for one broker before also trying the next. A paused process still accepts connections, so only a
+/// response shows that it is alive.
 const HEDGE_DELAY: Duration = Duration::from_millis(250);
 
-/// How long a broker may take to answer. Longer than any wait that a request of ours asks for.
+/// The response timeout. It is longer than any server-side wait that the CLI requests.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// The largest answer that is read: the metadata of some hundred thousand partitions.
+/// The maximum response size, enough for the metadata of a few hundred thousand partitions.
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
-/// After which share of the time that a login lasts the next one comes, as Kafka's clients do it.
+/// The fraction of the session lifetime after which the client re-authenticates, as in Kafka's clients.
 const REAUTH_FRACTION: f64 = 0.85;
 
-/// Every broker since Kafka 2.4 answers this version.
+/// Every broker since Kafka 2.4 supports this version.
 const API_VERSIONS: ApiVersion = ApiVersion(3);
 
-/// Why a connection is of no use.
+/// The reason why a connection failed.
 enum ConnectError {
-    /// Nobody answers, or not as a broker does.
+    /// The address does not respond, or is not a broker.
     Unreachable(String),
-    /// Whoever this command logs in as is not let in.
+    /// SASL authentication failed.
     AuthFailed(String),
 }
 
@@ -64,23 +64,24 @@ impl From<ConnectError> for String {
 pub struct Client {
     stream: Stream,
     address: Address,
-    /// How it was reached, so that it can be again.
+    /// The settings for reconnecting.
     conn_config: ConnectionConfig,
     api_versions: BTreeMap<i16, (i16, i16)>,
     correlation_id: i32,
     request_timeout: Duration,
-    /// A question went out whose answer was not read, since it came too late or nobody waited for it any more. What
-    /// comes next on this connection answers something else.
+    /// True if a request timed out or was cancelled before its response was read. The next response on this connection
+    /// would belong to that request.
     response_pending: bool,
-    /// When to log in again, where a login does not last for ever.
+    /// The time to re-authenticate, if the session expires.
     reauth_at: Option<(OsClock, Moment)>,
 }
 
 impl Client {
-    /// Connects to the first of these that answers. Each gets a head start before the next is asked beside it.
+    /// Connects to the first broker that responds. Each broker gets a head start before the next is tried in parallel.
     ///
     /// # Errors
-    /// [`ClientError::Unreachable`] with a reason for each; [`ClientError::AuthFailed`] by the first that refuses the login.
+    /// [`ClientError::Unreachable`] with a reason for each broker, or [`ClientError::AuthFailed`] from the first that
+    /// rejects the credentials.
     pub async fn connect(conn_config: &ConnectionConfig) -> Result<Self, ClientError> {
         let mut remaining = conn_config.brokers.iter();
         let mut sent_id = JoinSet::new();
@@ -101,7 +102,7 @@ impl Client {
                 Ok(Some(Ok(Err((address, ConnectError::Unreachable(reason)))))) => {
                     reasons.push(format!("{address}: {reason}"));
                 }
-                // The others would refuse it as well.
+                // The other brokers would reject the credentials too.
                 Ok(Some(Ok(Err((address, ConnectError::AuthFailed(reason)))))) => {
                     return Err(ClientError::AuthFailed { address, reason });
                 }
@@ -148,7 +149,7 @@ impl Client {
         Ok(client)
     }
 
-    /// Logs in, where that is wanted; also once more on an open connection.
+    /// Authenticates or re-authenticates, if SASL is configured.
     async fn authenticate(&mut self) -> Result<(), ConnectError> {
         let Some(sasl) = self.conn_config.sasl.clone() else {
             return Ok(());
@@ -180,7 +181,7 @@ impl Client {
         Ok(())
     }
 
-    /// Makes the connection fit for a question: no answer is owed on it, and the login goes on to hold.
+    /// Prepares for a request: reconnects if a response is still pending, and re-authenticates if that is due.
     async fn ensure_ready(&mut self) -> Result<(), ConnectError> {
         if self.response_pending {
             let timeout = self.request_timeout;
@@ -194,29 +195,29 @@ impl Client {
         }
     }
 
-    /// Waits until an answer begins that nobody waited for any more, so that the next question cannot overtake that one.
+    /// Waits until an abandoned response starts to arrive, so that the next request cannot overtake the previous one.
     pub async fn await_pending_response(&mut self) {
         if self.response_pending {
             let _ = timeout(self.request_timeout, self.stream.read_u8()).await;
         }
     }
 
-    /// Who is at the other end.
+    /// Returns the broker's address.
     pub const fn address(&self) -> &Address {
         &self.address
     }
 
-    /// How it was reached.
+    /// Returns the connection settings.
     pub const fn conn_config(&self) -> &ConnectionConfig {
         &self.conn_config
     }
 
-    /// Lets every answer from now on take this long, and no longer.
+    /// Sets the timeout for later requests.
     pub const fn set_request_timeout(&mut self, timeout: Duration) {
         self.request_timeout = timeout;
     }
 
-    /// The newest version of an API that both ends speak, no newer than `newest`.
+    /// Returns the newest version of an API, up to `max_version`, that both sides support.
     pub fn usable_version(&self, api: ApiKey, max_version: i16) -> Option<ApiVersion> {
         let (min, max) = *self.api_versions.get(&api.code())?;
         let ours = api.versions();
@@ -224,11 +225,11 @@ impl Client {
         (min.max(ours.start().0) <= version).then_some(ApiVersion(version))
     }
 
-    /// Asks, in the newest version up to `newest`; the answer comes with the version that was spoken. A connection on
-    /// which an answer is still owed is made anew first.
+    /// Sends a request in the newest version up to `max_version`, and returns that version with the response.
+    /// Reconnects first if a response is still pending.
     ///
     /// # Errors
-    /// When the broker does not serve the API, or does not answer.
+    /// The broker does not support the API, or does not respond.
     pub async fn call<R: Request>(
         &mut self,
         max_version: i16,
@@ -247,10 +248,10 @@ impl Client {
             .map_err(|reason| self.no_response_error(version, request, reason))
     }
 
-    /// Sends what is never answered: a Produce with acks=0.
+    /// Sends a request that has no response: a Produce with acks=0.
     ///
     /// # Errors
-    /// When the broker does not serve the API, or the connection breaks.
+    /// The broker does not support the API, or the connection breaks.
     pub async fn send_oneway<R: Request>(
         &mut self,
         max_version: i16,
@@ -273,7 +274,7 @@ impl Client {
     }
 
     fn no_response_error<R: Request>(&self, version: ApiVersion, request: &R, reason: String) -> ClientError {
-        // Asking again would not help.
+        // An encoding error is not retriable.
         if let Err(error) = frame::request(version, CorrelationId(0), None, request) {
             return ClientError::Encode(error.to_string());
         }
@@ -311,7 +312,7 @@ impl Client {
         Ok(body)
     }
 
-    /// Why no answer came. Only what speaks another protocol takes the first question for a mistake.
+    /// Describes why no response arrived. Only a server of another protocol closes the connection on the first request.
     fn describe_io_error(&self, error: &Error) -> String {
         let is_closed = matches!(
             error.kind(),
@@ -323,7 +324,7 @@ impl Client {
                 "{reason}; the server closed the connection on the first request: this may be the \
                  address of a controller, not of a broker"
             ),
-            // Until somebody has logged in he is told what is served, and nothing else.
+            // A SASL listener allows only ApiVersions before authentication.
             2 if is_closed && self.conn_config.sasl.is_none() => format!(
                 "{reason}; the listener may require SASL authentication: use --command-config with a \
                  file that sets security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config"
@@ -349,7 +350,7 @@ impl Client {
     }
 }
 
-/// A frame without its prefix. The buffer grows with what comes, not with what the prefix claims.
+/// Reads a frame and strips its length prefix. The buffer grows with the data received, not with the claimed length.
 async fn read_frame(stream: &mut Stream) -> std::io::Result<Bytes> {
     let mut prefix = [0; frame::PREFIX];
     stream.read_exact(&mut prefix).await?;
@@ -365,13 +366,13 @@ async fn read_frame(stream: &mut Stream) -> std::io::Result<Bytes> {
     Ok(body.into())
 }
 
-/// What speaks there instead of Kafka's protocol, by its first bytes. As lengths they would be beyond every limit.
+/// Recognizes another protocol by its first bytes, which as a frame length would exceed every limit.
 fn detect_other_protocol(prefix: [u8; frame::PREFIX]) -> Option<&'static str> {
     match prefix {
         [b'H', b'T', b'T', b'P'] => {
             Some("the server speaks HTTP, not the Kafka protocol; this may be the metrics port")
         }
-        // An alert: TLS is expected, and this was none.
+        // A TLS alert: the server expected a TLS handshake.
         [0x15, 0x03, ..] => Some(
             "the listener requires TLS: use --command-config with a file that sets \
              security.protocol=SSL or SASL_SSL, or connect to a plaintext listener",

@@ -1,6 +1,6 @@
-//! How the brokers of a cluster are reached: where, and in plain text or by TLS, and who logs in, as `--command-config` says.
+//! The settings for connecting to brokers: addresses, and the TLS and SASL settings from `--command-config`.
 //!
-//! What must never be in it: a question to a broker.
+//! Must not send requests to a broker.
 
 use std::io::{Error, ErrorKind};
 use std::sync::Arc;
@@ -13,19 +13,19 @@ use tokio::time::timeout;
 
 use crate::address::Address;
 
-/// Where brokers are, how connections to them are protected, and who logs in.
+/// The broker addresses and the security settings.
 #[derive(Debug, Clone)]
 pub struct ConnectionConfig {
-    /// Whom to ask; the first that answers is taken.
+    /// The bootstrap brokers. The first that responds is used.
     pub brokers: Vec<Address>,
-    /// What protects connections; `None` is plain text.
+    /// `None` means plaintext.
     pub tls: Option<Arc<Tls>>,
-    /// What logs in; `None` where listeners do not want it.
+    /// `None` if the listeners do not require SASL.
     pub sasl: Option<Arc<SaslClient>>,
 }
 
 impl ConnectionConfig {
-    /// In plain text.
+    /// Returns a plaintext configuration.
     pub const fn plaintext(brokers: Vec<Address>) -> Self {
         Self {
             brokers,
@@ -34,7 +34,7 @@ impl ConnectionConfig {
         }
     }
 
-    /// To others of the same cluster.
+    /// Returns the same security settings with other brokers.
     pub fn with_brokers(&self, brokers: Vec<Address>) -> Self {
         Self {
             brokers,
@@ -43,10 +43,11 @@ impl ConnectionConfig {
         }
     }
 
-    /// Opens a connection to one broker: each address of its name is tried for up to `patience`, and TLS may take as long.
+    /// Connects to one broker. Each resolved address is tried for up to `max_wait`, and the TLS handshake has the same
+    /// timeout.
     ///
     /// # Errors
-    /// Why there is none, with the next step.
+    /// A message with the cause and the next step.
     pub async fn dial(&self, address: &Address, max_wait: Duration) -> Result<Stream, String> {
         let stream = net::dial(&address.host, address.port, max_wait).await;
         let stream = stream.map_err(|error| error.to_string())?;
@@ -68,12 +69,12 @@ impl ConnectionConfig {
         }
     }
 
-    /// Why a connection that was open is lost, in words.
+    /// Describes an error on an open connection.
     pub fn describe_io_error(&self, error: &Error) -> String {
         match (&self.tls, error.kind()) {
-            // The library speaks to programmers of a missing farewell.
+            // The TLS library's message about a missing close_notify is meant for programmers.
             (Some(_), ErrorKind::UnexpectedEof) => "the connection was closed".to_owned(),
-            // Whoever is not taken for a client is told so only now.
+            // A rejected client certificate is reported only after the handshake.
             (Some(_), _) => tls::describe_error(error),
             (None, _) => error.to_string(),
         }
@@ -83,7 +84,7 @@ impl ConnectionConfig {
 const PLAINTEXT_HINT: &str =
     "if the listener is plaintext, set security.protocol=PLAINTEXT or connect to a TLS listener";
 
-/// Why there is no TLS, and what to change where the reason does not name it.
+/// Describes a failed TLS handshake, with a hint if the error itself has none.
 fn describe_tls_error(error: &Error) -> String {
     use rustls::{CertificateError, Error as Tls};
 

@@ -1,4 +1,4 @@
-//! A cluster as clients that move records see it: who leads which partition, and one connection to each broker.
+//! The cluster as producers and consumers see it: partition leaders, and one connection per broker.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -17,30 +17,29 @@ use super::errors::check_error;
 use crate::address::Address;
 use crate::error::{CliError, ClientError};
 
-/// How long one broker is waited for alone, with a question that every broker can answer.
+/// The time to wait for one broker before also sending the request to another.
 const HEDGE_DELAY: Duration = Duration::from_millis(500);
 
 /// A topic and the leaders of its partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicLeaders {
-    /// Its name.
     pub name: String,
-    /// Its id; zero where the broker is too old to say it.
+    /// The topic ID; zero if the broker is too old to return it.
     pub id: Uuid,
-    /// By partition: the leader, where there is one.
+    /// The leader of each partition, if it has one.
     pub leaders: BTreeMap<i32, Option<i32>>,
 }
 
 impl TopicLeaders {
-    /// Who leads a partition.
+    /// Returns the leader of a partition.
     pub fn leader(&self, partition: i32) -> Option<i32> {
         self.leaders.get(&partition).copied().flatten()
     }
 
-    /// Whether it has this partition.
+    /// Checks that the topic has this partition.
     ///
     /// # Errors
-    /// With those that it has, where it has not.
+    /// A message with the valid range.
     pub fn check_partition(&self, partition: i32) -> Result<(), CliError> {
         if self.leaders.contains_key(&partition) {
             return Ok(());
@@ -53,21 +52,21 @@ impl TopicLeaders {
     }
 }
 
-/// Connections to the brokers of a cluster, made when they are first needed.
+/// Connections to the brokers of a cluster, opened on first use.
 #[derive(Debug)]
 pub struct Cluster {
     conn_config: ConnectionConfig,
-    /// Whoever answered first; asked for what every broker knows.
+    /// The first broker that responded, used for requests that any broker can serve.
     any_client: Client,
     brokers: BTreeMap<i32, Address>,
     idle_clients: BTreeMap<i32, Client>,
 }
 
 impl Cluster {
-    /// Connects to the first of these that answers.
+    /// Connects to the first broker that responds.
     ///
     /// # Errors
-    /// When none does.
+    /// No broker responds.
     pub async fn connect(conn_config: &ConnectionConfig) -> Result<Self, ClientError> {
         Ok(Self {
             conn_config: conn_config.clone(),
@@ -77,25 +76,25 @@ impl Cluster {
         })
     }
 
-    /// How its brokers are reached.
+    /// Returns the connection settings.
     pub const fn conn_config(&self) -> &ConnectionConfig {
         &self.conn_config
     }
 
-    /// Whoever answers what every broker can.
+    /// Returns the client for requests that any broker can serve.
     pub const fn any(&mut self) -> &mut Client {
         &mut self.any_client
     }
 
-    /// The brokers, by number, as of the last question.
+    /// Returns the brokers by ID, as of the last metadata request.
     pub const fn brokers(&self) -> &BTreeMap<i32, Address> {
         &self.brokers
     }
 
-    /// Asks who is there and who leads the partitions of a topic.
+    /// Refreshes the broker list and returns the leaders of a topic's partitions.
     ///
     /// # Errors
-    /// When no broker answers, or the topic does not exist.
+    /// No broker responds, or the topic does not exist.
     pub async fn topic(&mut self, name: &str) -> Result<TopicLeaders, CliError> {
         let response = self.metadata(&[name]).await?;
         let topic = response.topics.first();
@@ -107,10 +106,10 @@ impl Cluster {
         Ok(topic_leaders(name, topic, &self.brokers))
     }
 
-    /// Asks who is there, and about these topics.
+    /// Refreshes the broker list and returns the metadata of these topics.
     ///
     /// # Errors
-    /// When no broker answers.
+    /// No broker responds.
     pub async fn metadata(&mut self, names: &[&str]) -> Result<MetadataResponse, CliError> {
         let topic = |name: &&str| MetadataRequestTopic {
             name: Some((*name).to_owned()),
@@ -131,10 +130,11 @@ impl Cluster {
         Ok(response)
     }
 
-    /// Asks what every broker can answer, and may be asked twice. Where the usual one is gone or silent, another takes its place.
+    /// Sends a request that any broker can serve and that is safe to send twice. If the usual broker is down or slow,
+    /// another replaces it.
     ///
     /// # Errors
-    /// When none answers.
+    /// No broker responds.
     pub async fn call_any<R: Request>(
         &mut self,
         max_version: i16,
@@ -165,7 +165,7 @@ impl Cluster {
         Ok(response)
     }
 
-    /// Where brokers are; the usual one last.
+    /// Returns all known broker addresses, with the usual broker last.
     fn known_addresses(&self) -> Vec<Address> {
         let mut all = self.conn_config.brokers.clone();
         all.extend(
@@ -178,11 +178,11 @@ impl Cluster {
         all
     }
 
-    /// The connection to a broker, to be given back with [`Cluster::checkin`] when it still serves. Several can be waited for
-    /// at once.
+    /// Takes the connection to a broker. Return it with [`Cluster::checkin`] if it still works. Several checkouts can
+    /// be awaited concurrently.
     ///
     /// # Errors
-    /// When the broker is unknown or cannot be reached.
+    /// The broker is unknown or unreachable.
     pub fn checkout(&mut self, broker: i32) -> impl Future<Output = Result<Client, CliError>> + use<> {
         let open = self.idle_clients.remove(&broker);
         let conn_config = self
@@ -200,13 +200,13 @@ impl Cluster {
         }
     }
 
-    /// Takes a connection back for the next who needs it.
+    /// Returns a connection to the pool.
     pub fn checkin(&mut self, broker: i32, client: Client) {
         self.idle_clients.insert(broker, client);
     }
 }
 
-/// What Metadata says of a topic. A leader without an address is as good as none.
+/// Extracts a topic's leaders from a Metadata response. A leader without an address counts as none.
 fn topic_leaders(
     name: &str,
     topic: &MetadataResponseTopic,

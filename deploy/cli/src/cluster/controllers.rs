@@ -1,4 +1,4 @@
-//! The way to a controller itself, for what must work while no broker can pass it on.
+//! Direct connections to controllers, for commands that must work when no broker can forward them.
 
 use std::io::Error;
 use std::time::Duration;
@@ -16,19 +16,19 @@ use tower::service_fn;
 use super::connection_config::ConnectionConfig;
 use crate::address::Address;
 
-/// How long a controller may take to say how it is.
+/// The timeout of a status request.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Who was asked, and what it says or why it says nothing.
+/// Each controller's address, with its status or the error.
 pub type StatusResponses = Vec<(Address, Result<StatusReply, String>)>;
 
-/// Asks these controllers how they are, all at once.
+/// Queries the status of these controllers concurrently.
 pub async fn query_statuses(controllers: &ConnectionConfig) -> StatusResponses {
     let send = async |address: &Address| (address.clone(), query_status(address, controllers.clone()).await);
     join_all(controllers.brokers.iter().map(send)).await
 }
 
-/// Also asks those that the answers name: the quorum may have grown since a list of it was written.
+/// Also queries the controllers that the responses list, because the quorum may have grown since it was configured.
 pub async fn query_discovered(conn_config: &ConnectionConfig, responses: &mut StatusResponses) {
     let replies = || responses.iter().flat_map(|(_, response)| response);
     let mut rest: Vec<Address> = Vec::new();
@@ -45,7 +45,7 @@ pub async fn query_discovered(conn_config: &ConnectionConfig, responses: &mut St
     responses.extend(more.into_iter().filter(|(_, response)| response.is_ok()));
 }
 
-/// Asks one how it is, again and again over one connection, and waits for it while it is away.
+/// Polls one controller's status over one connection, and reconnects if it fails.
 pub async fn poll_status(
     address: Address,
     conn_config: ConnectionConfig,
@@ -71,10 +71,10 @@ async fn query_status(address: &Address, conn_config: ConnectionConfig) -> Resul
     .await
 }
 
-/// One call to one controller.
+/// Sends one request to one controller.
 ///
 /// # Errors
-/// Why it has no reply.
+/// The reason why there is no reply.
 pub async fn call<R>(
     address: &Address,
     conn_config: ConnectionConfig,
@@ -95,7 +95,7 @@ pub async fn call<R>(
         .unwrap_or_else(|_| Err(format!("no response within {} s", max_wait.as_secs())))
 }
 
-/// A connection for gRPC, protected as those to brokers are.
+/// Opens a gRPC channel with the same TLS settings as broker connections.
 async fn connect_channel(
     address: &Address,
     conn_config: ConnectionConfig,
@@ -123,7 +123,7 @@ async fn connect_channel(
     connected.map_err(|error| root_cause(&error))
 }
 
-/// The innermost reason: what stands around it only says that something failed.
+/// Returns the innermost error message. The outer ones say only that something failed.
 fn root_cause(error: &dyn std::error::Error) -> String {
     let mut inner = error;
     while let Some(source) = inner.source() {

@@ -1,4 +1,4 @@
-//! Which broker keeps a group or a transactional id, a connection to it, and questions to it.
+//! Finds the coordinator of a group or a transactional ID, and sends requests to it.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,13 +15,13 @@ use crate::address::Address;
 use crate::error::CliError;
 use crate::terminal::escape_control;
 
-/// How long a coordinator is waited for: its partition may be moving, or its topic being made.
+/// The time to wait for a coordinator, whose partition may be moving or whose topic may not exist yet.
 pub const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Where the coordinators of groups keep what they know.
+/// The topic in which group coordinators store their state.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
-/// Where those of transactions do.
+/// The topic in which transaction coordinators store their state.
 pub const TXN_STATE_TOPIC: &str = "__transaction_state";
 
 const NO_OFFSETS_TOPIC_HINT: &str = "consumer groups need the topic __consumer_offsets, which is created once the number of live brokers \
@@ -31,10 +31,10 @@ const NO_TXN_TOPIC_HINT: &str = "transactions need the topic __transaction_state
  reaches transaction.state.log.replication.factor (default 3); with fewer brokers, start them with a \
  lower value";
 
-/// What a coordinator keeps.
+/// The key that selects a coordinator.
 #[derive(Debug, Clone, Copy)]
 pub enum CoordinatorKey<'a> {
-    /// A group, by its name.
+    /// A group ID.
     Group(&'a str),
     /// A transactional id.
     Transaction(&'a str),
@@ -47,18 +47,15 @@ impl fmt::Display for CoordinatorKey<'_> {
     }
 }
 
-/// What a coordinator answered.
+/// A coordinator's response.
 #[derive(Debug)]
 pub struct CoordinatorResponse<R> {
-    /// In this version.
     pub version: ApiVersion,
-    /// Whatever it is.
     pub response: R,
-    /// Where it is.
     pub coordinator: Address,
 }
 
-/// Whether the coordinator is another one now, or not ready yet.
+/// Returns true if the coordinator has moved or is not ready yet.
 pub const fn is_unavailable(code: ErrorCode) -> bool {
     matches!(
         code,
@@ -68,11 +65,11 @@ pub const fn is_unavailable(code: ErrorCode) -> bool {
     )
 }
 
-/// Asks a coordinator, in the newest version up to `newest`. One that says by the `code` of its answer that it
-/// has moved, or still reads its log, is asked again for half a minute; then that is the answer.
+/// Sends a request to a coordinator in the newest version up to `max_version`. If `code` shows that the coordinator has
+/// moved or is loading, retries for 30 seconds and then returns that response.
 ///
 /// # Errors
-/// When there is none for half a minute, or it does not answer.
+/// There is no coordinator for 30 seconds, or it does not respond.
 pub async fn call<R: Request>(
     cluster: &mut Cluster,
     key: CoordinatorKey<'_>,
@@ -100,8 +97,8 @@ pub async fn call<R: Request>(
     }
 }
 
-/// An error of a coordinator with what is probably behind it: a coordinator serves as long as it can write to its
-/// partition of `__consumer_offsets` or `__transaction_state`.
+/// Describes a coordinator error with its likely cause. A coordinator is available while it can write to its partition
+/// of `__consumer_offsets` or `__transaction_state`.
 pub async fn diagnose(cluster: &mut Cluster, key: CoordinatorKey<'_>, code: ErrorCode) -> String {
     let (name, state_topic, missing_topic_hint) = match key {
         CoordinatorKey::Group(name) => (name, OFFSETS_TOPIC, NO_OFFSETS_TOPIC_HINT),
@@ -124,7 +121,7 @@ pub async fn diagnose(cluster: &mut Cluster, key: CoordinatorKey<'_>, code: Erro
     format!("{code}: {reason}")
 }
 
-/// Which of so many partitions knows a group or a transactional id, as in Kafka: by Java's hash of its name.
+/// Returns the coordinator partition of a group or transactional ID. As in Kafka, it uses Java's string hash.
 pub fn partition_for(name: &str, count: i32) -> i32 {
     let hash = name.encode_utf16().fold(0_i32, |hash, unit| {
         hash.wrapping_mul(31).wrapping_add(i32::from(unit))
@@ -132,10 +129,10 @@ pub fn partition_for(name: &str, count: i32) -> i32 {
     hash.checked_abs().unwrap_or(0) % count
 }
 
-/// A connection to a coordinator.
+/// Connects to a coordinator.
 ///
 /// # Errors
-/// When there is none for so long, or the broker refuses.
+/// There is no coordinator within `timeout`, or the broker returns an error.
 pub async fn connect(
     cluster: &mut Cluster,
     key: CoordinatorKey<'_>,
@@ -187,7 +184,7 @@ pub async fn connect(
         };
         match Client::connect(&cluster.conn_config().with_brokers(vec![address])).await {
             Ok(client) => return Ok(client),
-            // It may have died and be about to be replaced.
+            // The coordinator may have failed, with a replacement on the way.
             Err(error) if !timed_out => {
                 retry
                     .backoff_with_reason(async || format!("{what}: {error}"))
@@ -202,7 +199,7 @@ pub async fn connect(
 mod tests {
     use super::*;
 
-    /// As Java says: `"billing".hashCode()` is -109829509, `"polygenelubricants".hashCode()` the smallest number there is.
+    /// In Java, `"billing".hashCode()` is -109829509 and `"polygenelubricants".hashCode()` is `Integer.MIN_VALUE`.
     #[test]
     fn partition_for_matches_kafkas_hash() {
         assert_eq!(partition_for("billing", 50), 9);

@@ -1,4 +1,4 @@
-//! Questions to a broker, and what the answers say, free of the wire's versions and sentinels.
+//! Describe requests to a broker, with results that hide protocol versions and sentinel values.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,73 +20,63 @@ use super::errors::check_error;
 use crate::address::Address;
 use crate::error::{CliError, ClientError};
 
-/// How long the cluster may take for a change.
+/// The timeout that the cluster gets for a change.
 pub const CHANGE_TIMEOUT_MS: i32 = 30_000;
 
-/// The brokers of a cluster, as one of them knows it.
+/// The brokers of a cluster, as one broker sees them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ClusterView {
-    /// The cluster's id.
     pub cluster_id: String,
-    /// Whether fenced brokers were asked for and are listed.
+    /// True if the list includes fenced brokers.
     pub fenced_listed: bool,
-    /// By number.
+    /// Sorted by ID.
     pub brokers: Vec<BrokerView>,
 }
 
 /// One broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct BrokerView {
-    /// Its number.
     pub id: i32,
-    /// Where clients find it, host:port.
+    /// The host:port that clients connect to.
     pub endpoint: String,
-    /// Its rack.
     pub rack: Option<String>,
-    /// Whether it is fenced: registered, but not taking part.
+    /// True if the broker is registered but fenced.
     pub fenced: bool,
-    /// Whether it answers at its endpoint; absent where it was not asked.
+    /// True if the broker responds at its endpoint; `None` if it was not probed.
     pub answers: Option<bool>,
 }
 
 /// One topic and its partitions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct TopicView {
-    /// Its name.
     pub name: String,
-    /// Its id.
     pub id: String,
-    /// Whether it is the cluster's own.
     pub internal: bool,
-    /// By number.
+    /// Sorted by index.
     pub partitions: Vec<PartitionView>,
 }
 
-/// One partition. Brokers are given by number.
+/// One partition. Brokers are identified by ID.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct PartitionView {
-    /// Its number.
     pub partition: i32,
-    /// Its leader, where it has one.
     pub leader: Option<i32>,
-    /// How often it has changed leaders.
     pub leader_epoch: Option<i32>,
-    /// Who holds it.
     pub replicas: Vec<i32>,
-    /// Whose copy is complete.
+    /// The ISR.
     pub in_sync: Vec<i32>,
-    /// Who of them is not there.
+    /// The offline replicas.
     pub offline: Vec<i32>,
-    /// Who else may lead without loss; absent where it cannot be asked.
+    /// The ELR; `None` if the broker cannot report it.
     pub eligible_leaders: Option<Vec<i32>>,
-    /// Who led last, while nobody does; absent where it cannot be asked.
+    /// The last known leaders of a leaderless partition; `None` if the broker cannot report them.
     pub last_known_leaders: Option<Vec<i32>>,
 }
 
-/// Who is in the cluster.
+/// Returns the cluster ID and the brokers.
 ///
 /// # Errors
-/// When the broker does not answer or refuses.
+/// The broker does not respond or returns an error.
 pub async fn describe_cluster(client: &mut Client) -> Result<ClusterView, CliError> {
     let request = DescribeClusterRequest {
         endpoint_type: 1,
@@ -115,7 +105,7 @@ pub async fn describe_cluster(client: &mut Client) -> Result<ClusterView, CliErr
     })
 }
 
-/// A port that is none is shown as it is told.
+/// Formats an endpoint. An invalid port is shown as received.
 fn format_endpoint(host: &str, port: i32) -> String {
     match u16::try_from(port) {
         Ok(port) => format_host_port(host, port),
@@ -123,10 +113,10 @@ fn format_endpoint(host: &str, port: i32) -> String {
     }
 }
 
-/// All topics, by name.
+/// Returns all topics, sorted by name.
 ///
 /// # Errors
-/// When the broker does not answer or refuses.
+/// The broker does not respond or returns an error.
 pub async fn describe_all_topics(client: &mut Client) -> Result<Vec<TopicView>, CliError> {
     let request = MetadataRequest {
         topics: None,
@@ -143,10 +133,10 @@ pub async fn describe_all_topics(client: &mut Client) -> Result<Vec<TopicView>, 
     Ok(topics)
 }
 
-/// These topics, by name, with all that the broker can tell about their partitions.
+/// Returns the named topics with all partition details that the broker supports.
 ///
 /// # Errors
-/// When the broker does not answer, or a topic does not exist.
+/// The broker does not respond, or a topic does not exist.
 pub async fn describe_topics(client: &mut Client, names: &[String]) -> Result<Vec<TopicView>, CliError> {
     let requested: BTreeSet<&String> = names.iter().collect();
     let mut request = DescribeTopicPartitionsRequest {
@@ -167,7 +157,7 @@ pub async fn describe_topics(client: &mut Client, names: &[String]) -> Result<Ve
         };
         for topic in &response.topics {
             check_topic_error(topic.error_code, topic.name.as_deref())?;
-            // A topic that a page cuts in two comes again on the next.
+            // A topic that is split across pages appears again on the next page.
             let view = from_partitions(topic);
             match found.get_mut(&view.name) {
                 Some(existing) => existing.partitions.extend(view.partitions),
@@ -211,19 +201,19 @@ async fn describe_topics_by_metadata(
     Ok(found)
 }
 
-/// One configuration value, with the number of its source (R4.23).
+/// A configuration value, and whether its source is a topic override (R4.23).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ConfigView {
-    /// The value; absent where nothing holds.
+    /// `None` if the key has no value.
     pub value: Option<String>,
-    /// Whether the topic itself says so.
+    /// True if the value is set on the topic itself.
     pub overridden: bool,
 }
 
-/// Configurations of topics: per topic, per key. `keys` none means all.
+/// Returns the configuration of each topic, by key. `keys` of `None` means all keys.
 ///
 /// # Errors
-/// When the broker does not answer or refuses.
+/// The broker does not respond or returns an error.
 pub async fn topic_configs(
     client: &mut Client,
     names: &[String],
@@ -259,17 +249,17 @@ pub async fn topic_configs(
     Ok(found)
 }
 
-/// Where the controllers are, as the broker at the other end was told. `None` where it does not say.
+/// Returns the controller addresses in the connected broker's configuration, or `None` if it does not report them.
 ///
 /// # Errors
-/// When the broker does not answer.
+/// The broker does not respond.
 pub async fn controller_addresses(
     client: &mut Client,
     brokers: &[BrokerView],
 ) -> Result<Option<Vec<Address>>, CliError> {
     const BROKER: i8 = 4;
     const KEYS: [&str; 2] = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
-    // A broker describes itself only, and its address need not be the one that it was reached by.
+    // A broker describes only itself, and its ID cannot be derived from the address that was dialled, so try every ID.
     for broker in brokers {
         let resource = DescribeConfigsResource {
             resource_type: BROKER,
@@ -363,7 +353,7 @@ fn topic_view(
     }
 }
 
-/// A number that the wire writes as -1 where there is none.
+/// Converts the protocol's -1 sentinel to `None`.
 fn non_negative(number: i32) -> Option<i32> {
     (0 <= number).then_some(number)
 }

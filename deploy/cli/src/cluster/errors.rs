@@ -1,13 +1,13 @@
-//! What a broker refuses, in words that say what to do about it.
+//! Turns broker error codes into messages with a next step.
 
 use wire::ErrorCode;
 
 use crate::error::{CliError, MAY_STILL_APPLY};
 
-/// A refusal of the broker as a failure of the command, with the broker's own words where it has some.
+/// Converts a broker error into a command failure, using the broker's message if there is one.
 ///
 /// # Errors
-/// When `code` is an error.
+/// `code` is an error.
 pub fn check_error(code: ErrorCode, message: Option<&str>, what: &str) -> Result<(), CliError> {
     if !code.is_error() {
         return Ok(());
@@ -25,12 +25,12 @@ pub fn check_error(code: ErrorCode, message: Option<&str>, what: &str) -> Result
     Err(CliError::Failed(format!("{what}: {code}{parts}")))
 }
 
-/// The same for a change: one that is not done in time has not failed.
+/// As [`check_error`], for a change. After a timeout, the message says that the change may still be applied.
 ///
 /// # Errors
-/// When `code` is an error.
+/// `code` is an error.
 pub fn check_write_error(code: ErrorCode, message: Option<&str>, what: &str) -> Result<(), CliError> {
-    // A coordinator says the second of a write that its replicas are late with.
+    // A coordinator returns COORDINATOR_NOT_AVAILABLE when replication of a write times out.
     let is_indeterminate = matches!(
         code,
         ErrorCode::REQUEST_TIMED_OUT | ErrorCode::COORDINATOR_NOT_AVAILABLE
@@ -41,10 +41,10 @@ pub fn check_write_error(code: ErrorCode, message: Option<&str>, what: &str) -> 
     }
 }
 
-/// Of a command that does what it can of several things: all that was refused.
+/// Combines the errors of a command that continues after a failed item.
 ///
 /// # Errors
-/// A line for each.
+/// One line per failed item.
 pub fn collect_errors(results: impl IntoIterator<Item = Result<(), CliError>>) -> Result<(), CliError> {
     let lines: Vec<String> = results
         .into_iter()
@@ -56,7 +56,7 @@ pub fn collect_errors(results: impl IntoIterator<Item = Result<(), CliError>>) -
     }
 }
 
-/// What an error means, for one that comes without words, and what to do about it; empty where nothing is to be said.
+/// Returns a default message and a next step for an error code. Either may be empty.
 const fn error_hints(code: ErrorCode) -> (&'static str, &'static str) {
     match code {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => (

@@ -1,4 +1,4 @@
-//! What a group has committed, and how it commits.
+//! Fetches and commits a group's offsets.
 
 use std::collections::BTreeMap;
 
@@ -17,21 +17,19 @@ use crate::error::CliError;
 /// A committed offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommittedOffset {
-    /// Its topic.
     pub topic: String,
-    /// Its partition.
     pub partition: i32,
     /// The offset of the next record that the group reads.
     pub offset: i64,
 }
 
-/// The newest version of OffsetFetch and OffsetCommit that names topics.
+/// The newest version of OffsetFetch and OffsetCommit that identifies topics by name.
 pub const MAX_TOPIC_NAME_VERSION: i16 = 9;
 
-/// The offsets that a group committed; partitions without one are left out.
+/// Returns a group's committed offsets. Partitions without one are omitted.
 ///
 /// # Errors
-/// When the coordinator cannot be asked or refuses.
+/// The coordinator is unreachable or returns an error.
 pub async fn fetch_offsets(cluster: &mut Cluster, group: &str) -> Result<Vec<CommittedOffset>, CliError> {
     let reply = coordinator::call(
         cluster,
@@ -44,7 +42,7 @@ pub async fn fetch_offsets(cluster: &mut Cluster, group: &str) -> Result<Vec<Com
     parse_offsets(reply.version, reply.response, group)
 }
 
-/// A topic's part of a commit.
+/// Builds one topic's part of an OffsetCommit request.
 pub fn commit_topic(topic: &str, offsets: impl IntoIterator<Item = (i32, i64)>) -> OffsetCommitRequestTopic {
     let partition = |(partition_index, committed_offset)| OffsetCommitRequestPartition {
         partition_index,
@@ -59,7 +57,7 @@ pub fn commit_topic(topic: &str, offsets: impl IntoIterator<Item = (i32, i64)>) 
     }
 }
 
-/// For these partitions, or for all.
+/// Builds an OffsetFetch request for the given partitions, or for all.
 pub fn offset_fetch_request(
     group: &str,
     requested: Option<&BTreeMap<String, Vec<i32>>>,
@@ -85,7 +83,7 @@ pub fn offset_fetch_request(
     }
 }
 
-/// What an answer says of the whole group.
+/// Returns the group-level error code of a response.
 pub fn group_error_code(version: ApiVersion, response: &OffsetFetchResponse) -> ErrorCode {
     match response.groups.first() {
         Some(group) if 8 <= version.0 => group.error_code,
@@ -93,10 +91,10 @@ pub fn group_error_code(version: ApiVersion, response: &OffsetFetchResponse) -> 
     }
 }
 
-/// The offsets in an answer.
+/// Extracts the offsets from a response.
 ///
 /// # Errors
-/// When it is a refusal.
+/// The response has an error code.
 pub fn parse_offsets(
     version: ApiVersion,
     response: OffsetFetchResponse,

@@ -1,4 +1,4 @@
-//! The metadata, step by step as a controller tells it.
+//! Streams the metadata history from a controller, one change at a time.
 
 use std::time::Duration;
 
@@ -20,21 +20,21 @@ use super::quorum::Quorum;
 use crate::address::Address;
 use crate::error::CliError;
 
-/// A controller says something twice a second.
+/// A controller sends an event twice a second.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
-/// A batch is at most half of it.
+/// A batch is at most half this size.
 const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// How far back is asked for.
+/// The amount of history to request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HistoryDepth {
-    /// Whatever leads to the present soonest.
+    /// Only what is needed to reach the current state.
     Latest,
-    /// All that is kept.
+    /// All retained history.
     Full,
 }
 
-/// A stream of steps.
+/// A stream of metadata changes.
 #[derive(Debug)]
 pub struct MetadataHistory {
     address: Address,
@@ -42,22 +42,23 @@ pub struct MetadataHistory {
     peeked: Option<Event>,
     /// The state after the last step.
     pub image: Image,
-    /// Of a snapshot that is not whole yet, with its offset.
+    /// The offset and records of a partly received snapshot.
     chunks: (i64, Vec<Record>),
-    /// The steps end here; `None` is never.
+    /// The offset at which the stream ends; `None` follows forever.
     pub until: Option<MetadataOffset>,
-    /// The controller is gone.
+    /// True once the connection to the controller is lost.
     pub is_disconnected: bool,
 }
 
 impl MetadataHistory {
-    /// From the controller that remembers most, up to what any of them had committed when it was asked.
+    /// Opens the stream on the controller with the longest history. It ends at the highest offset that any controller
+    /// reported as committed.
     ///
     /// # Errors
-    /// When none tells anything.
+    /// No controller serves the stream.
     pub async fn open(quorum: &Quorum, depth: HistoryDepth) -> Result<MetadataHistory, CliError> {
         let end = quorum.members.iter().map(|(_, reply)| reply.committed_end).max();
-        // One that is cut off, or cannot replay, would never come to the end.
+        // A partitioned or quarantined controller would never reach the end offset.
         let has_leader = |it: &&(Address, millrace_proto::v1::StatusReply)| {
             it.1.quarantine.is_none() && it.1.leader.is_some() && quorum.active().is_some()
         };
@@ -84,7 +85,7 @@ impl MetadataHistory {
         })
     }
 
-    /// Goes on behind the last step, without end, with whoever is there now.
+    /// Reconnects to an available controller and follows from the last step, with no end offset.
     ///
     /// # Errors
     /// As [`MetadataHistory::open`].
@@ -135,10 +136,10 @@ impl MetadataHistory {
         }
     }
 
-    /// The next one that changes something; `None` at the end.
+    /// Returns the next step that changes something, or `None` at the end.
     ///
     /// # Errors
-    /// When the controller falls silent, or what it says cannot be read.
+    /// The controller stops responding, or sends data that cannot be decoded.
     pub async fn next_step(&mut self) -> Result<Option<Step>, CliError> {
         while self.until.is_none_or(|until| self.image.next_offset < until) {
             let event = self
@@ -156,7 +157,7 @@ impl MetadataHistory {
         Ok(None)
     }
 
-    /// The state at the end, after every step was shown.
+    /// Calls `on_step` for every step, and returns the final image.
     ///
     /// # Errors
     /// As [`MetadataHistory::next_step`].
@@ -184,7 +185,7 @@ impl MetadataHistory {
         }
     }
 
-    /// What is older than the image is told again by a controller that has just started.
+    /// Applies an event. Events older than the image are skipped, because a newly started controller sends them again.
     fn apply_event(&mut self, event: Event) -> Result<Option<Step>, Box<str>> {
         match event {
             Event::Snapshot(chunk) if self.image.next_offset.0 <= chunk.next_offset => {

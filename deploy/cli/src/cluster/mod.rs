@@ -1,9 +1,13 @@
-//! What speaks to a cluster, as any Kafka client does.
+//! The code that talks to a cluster, as a Kafka client does.
 //!
-//! Imports run down this list: `access` is how brokers are reached, `login` how somebody logs in, `client` one connection, `refusal` what a broker refuses, in words, and `again` how something
-//! is asked for again. On them stand `ask`, questions about a cluster, `acls`, those about its rules, and `connections`, one to each broker; on those whatever
-//! needs the right broker: `scratch`, `shortage`, `sizes`, `offsets`, `producer_id`, `coordinator`, `committed`, `transactions`. `controllers` goes
-//! past the brokers, and so do `quorum` and `past`, the metadata with its history; `voters` goes either way.
+//! Each layer imports only from those before it:
+//!
+//! 1. `connection_config`, `sasl_client`, `client` (one connection), `errors` and `retry`.
+//! 2. `describe`, `acls` and `connections` (one per broker).
+//! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `producer_id`,
+//!    `coordinator`, `group_offsets` and `transactions`.
+//!
+//! `controllers`, `quorum` and `metadata_history` connect directly to controllers. `voters` uses either route.
 
 pub mod acls;
 pub mod client;

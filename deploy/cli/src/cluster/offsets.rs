@@ -1,4 +1,4 @@
-//! Where partitions begin and end, and which offset stands at a time: questions to their leaders.
+//! Queries partition leaders for start offsets, end offsets and offsets by timestamp.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,21 +16,21 @@ use super::{Cluster, TopicLeaders};
 use crate::error::CliError;
 use crate::parse::parse_timestamp;
 
-/// How long leaders are waited for at most: an election takes less.
+/// The maximum wait for a leader, which is longer than an election takes.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// A place in a partition.
+/// A position in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OffsetSpec {
-    /// Its first record.
+    /// The first record.
     Earliest,
-    /// Behind its last record.
+    /// The offset after the last record.
     Latest,
     /// An offset.
     Offset(i64),
-    /// So many records before its end.
+    /// This many records before the end.
     BeforeLatest(i64),
-    /// The first record of this time or later, in ms since 1970.
+    /// The first record at or after this time, in milliseconds since 1970.
     Timestamp(i64),
 }
 
@@ -63,25 +63,25 @@ impl std::str::FromStr for OffsetSpec {
     }
 }
 
-/// What ListOffsets calls the beginning of a log.
+/// The ListOffsets timestamp for the start of a log.
 const EARLIEST_TIMESTAMP: i64 = -2;
-/// And its end.
+/// The ListOffsets timestamp for the end of a log.
 pub const LATEST_TIMESTAMP: i64 = -1;
 
-/// What a reader sees of transactions.
+/// The transactional records that a consumer sees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "snake_case")]
 pub enum IsolationLevel {
-    /// Nothing that was aborted, and nothing from the first open transaction on.
+    /// Skip aborted records, and stop at the first open transaction.
     #[value(alias = "read-committed")]
     ReadCommitted,
-    /// Every record.
+    /// Read all records, including those of open and aborted transactions.
     #[value(alias = "read-uncommitted")]
     ReadUncommitted,
 }
 
 impl IsolationLevel {
-    /// The number on the wire.
+    /// Returns the protocol code.
     pub const fn id(self) -> i8 {
         match self {
             Self::ReadUncommitted => 0,
@@ -90,26 +90,26 @@ impl IsolationLevel {
     }
 }
 
-/// What a partition holds, and the offset of a place in it.
+/// A partition's offset range, and a resolved position in it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PartitionOffsets {
-    /// Its first record.
+    /// The log start offset.
     pub start: i64,
-    /// Behind its last one.
+    /// The offset after the last record.
     pub end: i64,
-    /// Behind the last one that this reader may have now: before `end` where it waits for a transaction.
+    /// The offset after the last record that this consumer may read. It is below `end` while a transaction is open.
     pub readable_end: i64,
-    /// The place; only an offset that was named may lie outside.
+    /// The resolved position. Only an explicit offset can be out of range.
     pub resolved: i64,
 }
 
-/// By partition: what is told, or why nothing is where asking again may help.
+/// For each partition, the result or a retriable error.
 pub type OffsetResults<T> = BTreeMap<i32, Result<T, String>>;
 
-/// A place in each of these partitions. What is waited for is told.
+/// Resolves a position in each partition, and reports what it is waiting for.
 ///
 /// # Errors
-/// When a partition has no leader, or its leader does not answer, for longer than is waited; when a leader refuses.
+/// A partition has no responding leader within the timeout, or a leader returns an error.
 pub async fn resolve(
     cluster: &mut Cluster,
     topic: &TopicLeaders,
@@ -133,10 +133,10 @@ pub async fn resolve(
     }
 }
 
-/// Asks all leaders at once, and once.
+/// Queries all leaders concurrently, without retries.
 ///
 /// # Errors
-/// When a leader refuses.
+/// A leader returns a non-retriable error.
 pub async fn try_resolve(
     cluster: &mut Cluster,
     topic: &TopicLeaders,
@@ -181,10 +181,10 @@ pub async fn try_resolve(
     Ok(results)
 }
 
-/// Asks the leader of these partitions.
+/// Queries the leader of these partitions.
 ///
 /// # Errors
-/// When it does not answer, or refuses for good.
+/// The leader does not respond, or returns a non-retriable error.
 pub async fn query_leader(
     client: &mut Client,
     topic: &str,
@@ -193,7 +193,7 @@ pub async fn query_leader(
     isolation: IsolationLevel,
 ) -> Result<OffsetResults<PartitionOffsets>, CliError> {
     let mut send = async |time, isolation| list_offsets(client, topic, partitions, time, isolation).await;
-    // In this order, since all of them move on meanwhile.
+    // Query in this order, because all of these offsets advance meanwhile.
     let starts = send(EARLIEST_TIMESTAMP, IsolationLevel::ReadUncommitted).await?;
     let ends = send(LATEST_TIMESTAMP, IsolationLevel::ReadUncommitted).await?;
     let readable_ends = match isolation {
@@ -218,7 +218,7 @@ pub async fn query_leader(
             OffsetSpec::Latest => readable_end,
             OffsetSpec::Offset(offset) => offset,
             OffsetSpec::BeforeLatest(count) => readable_end.saturating_sub(count).max(start),
-            // Nothing of that time or later: what comes next is the first of it.
+            // With no record at or after that time, the next one produced will be the first.
             OffsetSpec::Timestamp(_) => Some(lookup(&by_timestamp)?)
                 .filter(|at| (0..end).contains(at))
                 .unwrap_or(end),

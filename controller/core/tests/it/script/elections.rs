@@ -1,4 +1,4 @@
-//! What scripts say about elections, and about the logs that unclean ones weigh.
+//! Script commands for elections and log reports.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use metadata::image::LogEndPosition;
 use super::{Line, ScriptRunner};
 
 impl ScriptRunner {
-    /// `preferred` or `unclean`, then partitions; none is all of them.
+    /// Runs `elect preferred|unclean [PARTITION…]`. No partition means all.
     pub(super) fn elect(&mut self, line: &Line<'_>) -> Option<String> {
         let kind = match line.words[0] {
             "preferred" => ElectionType::Preferred,
@@ -31,7 +31,7 @@ impl ScriptRunner {
         self.call(Command::PreviewElection(name(line.words[0])))
     }
 
-    /// `log BROKER PARTITION end=N [epoch=N] [committed=N]`: what its heartbeats say from now on.
+    /// Runs `log BROKER PARTITION end=N [epoch=N] [committed=N]`, which sets the log report in the broker's heartbeats.
     pub(super) fn log(&mut self, line: &Line<'_>) -> Option<String> {
         let number = |key: &str| line.pairs.get(key).map(|it| it.parse::<i32>().unwrap());
         let log_end = LogEndPosition {
@@ -44,7 +44,7 @@ impl ScriptRunner {
         None
     }
 
-    /// `reports BROKER…`: they send a heartbeat, and a tick passes.
+    /// Runs `reports BROKER…`: each broker sends a heartbeat, and one tick passes.
     pub(super) fn reports(&mut self, line: &Line<'_>) -> Option<String> {
         for id in &line.words {
             self.fixture
@@ -55,7 +55,7 @@ impl ScriptRunner {
         self.take_election_replies()
     }
 
-    /// The answers that waited for reports.
+    /// Returns the replies that were waiting for log reports.
     pub(super) fn take_election_replies(&mut self) -> Option<String> {
         use controller_core::command::Reply::{ElectionPreviewed, LeadersElected};
         let replies = self.fixture.replies.extract_if(.., |_, it| {

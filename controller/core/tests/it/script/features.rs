@@ -1,4 +1,4 @@
-//! What scripts say about feature levels.
+//! Script commands for feature levels.
 
 use controller_core::command::{Command, FeatureUpdate, UpdateFeatures, UpgradeType};
 use ids::ControllerId;
@@ -8,8 +8,8 @@ use metadata::record::{LevelRange, Record};
 use super::{Line, ScriptRunner};
 
 impl ScriptRunner {
-    /// `finalise upgrade|downgrade|unsafe|odd NAME=LEVEL…`, with `dry-run`, `older-controller` or `silent-controller` where it is
-    /// so. Operators read a refusal, so it is told whole.
+    /// Runs `finalise upgrade|downgrade|unsafe|odd NAME=LEVEL…`, optionally with `dry-run`, `older-controller` or
+    /// `silent-controller`. Errors are printed in full, because operators read them.
     pub(super) fn update_features(&mut self, line: &Line<'_>) -> Option<String> {
         let kind = match line.words[0] {
             "upgrade" => Some(UpgradeType::Upgrade),
@@ -40,7 +40,8 @@ impl ScriptRunner {
     }
 }
 
-/// What a release runs that knows `metadata.version` up to a level, and no feature that came after the first one.
+/// Returns the features of a release that supports `metadata.version` up to `highest`, and no feature added after the
+/// first release.
 pub fn older_release(highest: i16) -> SupportedFeatures {
     let mut ranges = feature::first_release_features();
     for (_, range) in ranges
@@ -55,7 +56,7 @@ pub fn older_release(highest: i16) -> SupportedFeatures {
     ranges
 }
 
-/// A record, if it is one about these.
+/// Formats a feature or cordon record; returns `None` for other records.
 pub fn record(record: &Record) -> Option<String> {
     match record {
         Record::FeatureLevelSet { name, level } => Some(format!("FeatureLevelSet {name}={level}")),

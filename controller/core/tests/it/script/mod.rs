@@ -1,7 +1,7 @@
-//! Transcripts: a script of what happens, and what the controller makes of it, side by side in one file.
+//! Transcript tests. Each file has a script of events and the controller's expected output.
 //!
-//! Above the line `----` stands the script, below it what must come out. With `MILLRACE_TRANSCRIPTS=write` in the
-//! environment the lower part is written instead of compared: read what it says before you keep it.
+//! The script is above the line `----`, and the expected output is below it. With `MILLRACE_TRANSCRIPTS=write` in the
+//! environment, the output is rewritten instead of compared; review it before you commit it.
 
 mod elections;
 mod features;
@@ -48,7 +48,7 @@ fn transcripts_match_their_expected_output() {
     assert!(wrong.is_empty(), "\n{wrong}");
 }
 
-/// Those of every subject, which lie beside its rules: `src/<subject>/transcripts/*.txt`.
+/// Returns the transcripts of every subject: `src/<subject>/transcripts/*.txt`.
 fn transcripts() -> Vec<PathBuf> {
     let inside = |folder: &Path| -> Vec<PathBuf> {
         let entries = std::fs::read_dir(folder).unwrap();
@@ -90,7 +90,7 @@ fn run(script: &str) -> String {
     runner.expect("a script with at least one line").out
 }
 
-/// Words of a line: the verb, what stands alone, and `key=value` pairs.
+/// A parsed script line: the verb, plain words, and `key=value` pairs.
 struct Line<'a> {
     verb: &'a str,
     words: Vec<&'a str>,
@@ -234,7 +234,7 @@ impl ScriptRunner {
         }
     }
 
-    /// What happens to the controller itself.
+    /// Runs a verb that affects the controller itself.
     fn inject_fault(&mut self, line: &Line<'_>) -> Option<String> {
         match line.verb {
             "quorum" => {
@@ -269,7 +269,7 @@ impl ScriptRunner {
         }
     }
 
-    /// The answer of a command, or that it is still open.
+    /// Sends a command and returns its reply, or a note that the reply is pending.
     fn call(&mut self, command: Command) -> Option<String> {
         let id = self.fixture.send(command);
         match self.fixture.replies.remove(&id) {
@@ -278,7 +278,7 @@ impl ScriptRunner {
         }
     }
 
-    /// Answers that came since.
+    /// Returns the replies that arrived since the last call.
     fn take_replies(&mut self) -> Option<String> {
         let replies = std::mem::take(&mut self.fixture.replies);
         let lines: Vec<String> = replies.values().filter_map(format_reply).collect();
@@ -340,7 +340,8 @@ impl ScriptRunner {
         }))
     }
 
-    /// `key=value` sets, `key+=items` and `key-=items` change a list, `-key` deletes; with `replace` nothing else stays.
+    /// Runs `configure`: `key=value` sets, `key+=items` and `key-=items` change a list, `-key` deletes, and `replace`
+    /// drops all other overrides.
     fn configure(&mut self, line: &Line<'_>) -> Option<String> {
         let resource = match line.words[0] {
             "all-brokers" => ConfigResource::ClusterDefault,
@@ -380,7 +381,7 @@ impl ScriptRunner {
         }))
     }
 
-    /// A partition, and `to` whom; without that its reassignment is cancelled.
+    /// Runs `reassign PARTITION [to=BROKERS]`. Without `to`, it cancels the reassignment.
     fn reassign(&mut self, line: &Line<'_>) -> Option<String> {
         let (topic, index) = line.words[0].rsplit_once('-').expect("topic-partition");
         self.call(Command::AlterPartitionReassignments(
@@ -510,7 +511,7 @@ impl ScriptRunner {
     }
 
     fn named(&self, id: PartitionId) -> String {
-        // A deleted topic is not in the last image any more, but in one before.
+        // A deleted topic is found only in an earlier image.
         let images = self.fixture.images.iter().rev();
         let topic = images
             .map(|image| image.topics.get(&id.topic))

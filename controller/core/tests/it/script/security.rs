@@ -1,4 +1,4 @@
-//! What scripts say about rules, quotas and credentials.
+//! Script commands for ACLs, quotas and credentials.
 
 use std::fmt::Write as _;
 
@@ -15,7 +15,7 @@ use metadata::security::{
 
 use super::{Line, format_refusal};
 
-/// The command of a line, if it is one about these.
+/// Returns the security command of a line, or `None` for other verbs.
 pub fn command(line: &Line<'_>) -> Option<Command> {
     match line.verb {
         "allow" => Some(add(line, Permission::Allow)),
@@ -31,7 +31,7 @@ fn parse_enum<T: Copy>(all: &[T], name: fn(T) -> &'static str, text: &str) -> Op
     all.iter().copied().find(|word| name(*word) == text)
 }
 
-/// `User:alice READ TOPIC orders`, with `prefixed` and `from=HOST` where it is so.
+/// Parses `User:alice READ TOPIC orders`, optionally with `prefixed` and `from=HOST`.
 fn add(line: &Line<'_>, permission: Permission) -> Command {
     let resource = parse_enum(ResourceType::ALL, ResourceType::name, line.words[2]);
     let operation = parse_enum(Operation::ALL, Operation::name, line.words[1]);
@@ -52,7 +52,8 @@ fn add(line: &Line<'_>, permission: Permission) -> Command {
     })
 }
 
-/// One filter for each word: `name=…`, `for=…` (every rule that holds for the name) or `who=…`; `odd` is one that means nothing.
+/// Parses one filter per word: `name=…`, `for=…` (every ACL that applies to the name) or `who=…`. `odd` is an invalid
+/// filter.
 fn remove(line: &Line<'_>) -> Command {
     let named = line.pairs.iter().map(|(key, value)| {
         let value = Some((*value).to_owned());

@@ -1,4 +1,4 @@
-//! What scripts say about brokers that watch each other.
+//! Script commands for witness reports.
 
 use ids::BrokerId;
 use metadata::witness_report::FailureKind;
@@ -6,7 +6,7 @@ use metadata::witness_report::FailureKind;
 use super::{Line, ScriptRunner};
 
 impl ScriptRunner {
-    /// `sees BROKER answering|silent|closed by=WITNESS,…`: what their heartbeats say of it from now on.
+    /// Runs `sees BROKER answering|silent|closed by=WITNESS,…`, which sets what the witnesses report about the broker.
     pub(super) fn set_observation(&mut self, line: &Line<'_>) -> Option<String> {
         let kind = match line.words[1] {
             "answering" => None,
