@@ -1,45 +1,39 @@
-//! How a command ends when it does not end well. Scripts read the exit code: 0 is done, 1 is refused or failed,
-//! 2 is a command that could not be understood or begun, 3 is "no" to a question, 141 is an answer that its reader did not wait for.
+//! The CLI's errors and exit codes. Scripts rely on the codes: 0 is success, 1 is a rejection or failure, 2 is an
+//! invalid command or failed precondition, 3 is a negative result, and 141 means that standard output was closed.
 
 use wire::ApiKey;
 
 use crate::address::Address;
 
-/// Why a question has no answer.
+/// The reason why a request got no response.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// No broker could be reached; each with its reason.
+    /// No broker could be reached. Holds one reason per address.
     #[error("no broker responds: {}", .0.join("; "))]
     Unreachable(Vec<String>),
-    /// A broker refuses the login.
+    /// A broker rejected the authentication.
     #[error("authentication with {address} failed: {reason}")]
     AuthFailed {
         address: Address,
-        /// Why, with the next step.
+        /// The reason and the next step.
         reason: String,
     },
-    /// The connection broke or stayed silent.
+    /// The connection failed or timed out.
     #[error("{address} did not respond to {api}: {reason}{}{}", write_hint(*.api), wait_hint(*.api))]
     NoResponse {
-        /// Who was asked.
         address: Address,
         api: ApiKey,
-        /// What happened.
         reason: String,
     },
-    /// The protocol has no room for it, as for a name that is too long.
+    /// The request cannot be encoded, for example because a name is too long.
     #[error("cannot encode the request: {0}")]
     Encode(String),
-    /// The broker has no version of this API that we speak.
+    /// The broker supports no version of the API that this command can use.
     #[error("{address} does not support any version of {api} that this command can use")]
-    UnsupportedApi {
-        /// Who was asked.
-        address: Address,
-        api: ApiKey,
-    },
+    UnsupportedApi { address: Address, api: ApiKey },
 }
 
-/// What must be said of a change that got no answer in time.
+/// The suffix for the message about a change that timed out.
 pub const MAY_STILL_APPLY: &str = "; the change may still be applied, even later, so check before you retry";
 
 const fn write_hint(api: ApiKey) -> &'static str {
@@ -63,7 +57,7 @@ const fn write_hint(api: ApiKey) -> &'static str {
     }
 }
 
-/// Who else has to do with an answer that does not come, and who knows more.
+/// Returns a hint about what a slow request depends on, and how to learn more.
 pub const fn wait_hint(api: ApiKey) -> &'static str {
     match api {
         ApiKey::CreateTopics
@@ -87,29 +81,29 @@ pub const fn wait_hint(api: ApiKey) -> &'static str {
     }
 }
 
-/// Why a command did not do what it was asked to.
+/// The reason why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CliError {
-    /// The cluster refused, or something broke on the way. Exit code 1.
+    /// The cluster rejected the request, or an operation failed. Exit code 1.
     #[error("{0}")]
     Failed(String),
-    /// The command, or a configuration, is wrong; nothing was begun. One line for each thing. Exit code 2.
+    /// The command or a configuration is invalid, and nothing was started. One line per problem. Exit code 2.
     #[error("{}", .0.join("\n"))]
     Usage(Vec<String>),
-    /// The cluster could not be asked. Exit code 1.
+    /// The cluster could not be reached. Exit code 1.
     #[error(transparent)]
     Client(#[from] ClientError),
-    /// What was asked is not so. Exit code 3; the answer has said it.
+    /// The result is negative, and has already been printed. Exit code 3.
     #[error("no")]
     Negative,
-    /// Whoever read the answer has gone away. Exit code 141, as a shell gives it for other commands that end so: 128 and
-    /// the number of SIGPIPE. Nothing is said about it.
+    /// Standard output was closed. Exit code 141 (128 plus SIGPIPE), as a shell reports for other commands. No message
+    /// is printed.
     #[error("standard output was closed")]
     StdoutClosed,
 }
 
 impl CliError {
-    /// The exit code of this ending.
+    /// Returns the process exit code.
     pub const fn exit_code(&self) -> u8 {
         match self {
             Self::Failed(_) | Self::Client(_) => 1,
@@ -119,7 +113,7 @@ impl CliError {
         }
     }
 
-    /// Whether a broker is away or silent, which may pass.
+    /// Returns true if a broker is unreachable or unresponsive, which may be temporary.
     pub const fn is_transient(&self) -> bool {
         matches!(
             self,
@@ -127,7 +121,7 @@ impl CliError {
         )
     }
 
-    /// A failure of the machine that a person can do something about.
+    /// Wraps an I/O error with its context.
     pub fn io(what: &str, error: &std::io::Error) -> Self {
         Self::Failed(format!("{what}: {error}"))
     }

@@ -1,14 +1,13 @@
-//! `millrace`, the operator's command: a cluster on this machine in one line, topics, records, groups, transactions,
-//! configurations, what state a cluster is in, and how fast it is.
+//! `millrace`, the operator's command: runs a local cluster, manages topics, records, groups, transactions and
+//! configurations, and reports a cluster's health and performance.
 //!
-//! It speaks to brokers as any Kafka client does, and to controllers over their own contract only about the quorum. What must
-//! never be in it: decisions of a broker or controller, or a way to change a cluster that clients do not have.
+//! It talks to brokers like any Kafka client, and uses the controllers' own API only for the quorum. Must not: contain
+//! broker or controller logic, or change a cluster in a way that clients cannot.
 //!
-//! Imports run down this list: [`run`], a command line from its words to its exit code; [`args`], the words; [`commands`],
-//! one folder or file each; [`moves`], where replicas are to go;
-//! [`cluster`], what speaks to a cluster; [`terminal`], what speaks to a person; [`outcome`], [`response_with_type`] and
-//! [`address`], words that all of them use. [`node`] is what the programs of the nodes begin with, which are installed with
-//! this one.
+//! From the top layer down: [`run`] executes a command line; [`args`] parses it; [`commands`] has one module per
+//! command; [`reassignment`] moves replicas; [`cluster`] talks to the cluster; [`terminal`] writes the output;
+//! [`error`], [`parse`] and [`address`] are shared by all. [`node`] is the entry point of the node binaries, which are
+//! installed with this one.
 #![deny(clippy::unwrap_used)]
 
 pub mod address;

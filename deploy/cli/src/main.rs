@@ -1,4 +1,4 @@
-//! `millrace`, as a program.
+//! The `millrace` binary.
 
 use std::process::ExitCode;
 

@@ -1,4 +1,4 @@
-//! What the programs of both nodes take: a configuration, and settings over it.
+//! The command line shared by the broker and controller binaries: a configuration file and overrides.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -10,10 +10,10 @@ use metadata::config::NodeConfig;
 /// Arguments of a node.
 #[derive(Debug, Args)]
 pub struct NodeArgs {
-    /// The configuration, in the format of server.properties.
+    /// Configuration file, in server.properties format.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// One more setting; stronger than MILLRACE_CONF_* variables, which are stronger than the file.
+    /// Override a setting. This takes precedence over MILLRACE_CONF_* variables, which take precedence over the file.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_key_value)]
     sets: Vec<(String, String)>,
 }
@@ -24,7 +24,7 @@ fn parse_key_value(text: &str) -> Result<(String, String), String> {
 }
 
 impl NodeArgs {
-    /// Runs a node with its configuration, and tells why it ended where that is not in order.
+    /// Runs a node with its configuration, and prints the reason if it exits abnormally.
     pub fn run(&self, program: &str, run: impl FnOnce(NodeConfig) -> ExitReason) -> ExitCode {
         let exit = self.load_config().map_or_else(ExitReason::StartupFailed, run);
         let (code, lines) = exit.into_exit_status(program);
@@ -36,10 +36,10 @@ impl NodeArgs {
         ExitCode::from(code)
     }
 
-    /// What the file, the environment and the arguments say together.
+    /// Merges the file, the environment and the arguments.
     ///
     /// # Errors
-    /// One line for each thing that is wrong.
+    /// Returns one message per problem.
     fn load_config(&self) -> Result<NodeConfig, Vec<String>> {
         let text = match &self.config {
             Some(path) => {

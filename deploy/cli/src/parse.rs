@@ -1,4 +1,4 @@
-//! Lists, spans of time and moments, as people type them.
+//! Parsers for lists, durations and timestamps on the command line.
 
 use std::fmt::Display;
 use std::str::FromStr;
@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use chrono::{DateTime, NaiveDate, NaiveDateTime, NaiveTime};
 
-/// What stands for "without end": a hundred years, which every clock can still add.
+/// The value for "no limit": a hundred years, which can be added to any clock without overflow.
 const FOREVER: Duration = Duration::from_hours(100 * 365 * 24);
 
-/// One or more, with any number of commas and blanks between and around them.
+/// A non-empty list, with any number of commas and spaces between and around its items.
 #[derive(Debug, Clone)]
 pub struct CommaList<T>(pub Vec<T>);
 
@@ -17,7 +17,7 @@ impl<T: FromStr<Err: Display>> FromStr for CommaList<T> {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        // Docker hands on the quotes of a file of variables.
+        // Docker passes on the quotes in an environment file.
         let words = text.split(|ch: char| matches!(ch, ',' | '"' | '\'') || ch.is_whitespace());
         let read: Result<Vec<T>, _> = words.filter(|word| !word.is_empty()).map(str::parse).collect();
         match read.map_err(|error| error.to_string())? {
@@ -27,7 +27,7 @@ impl<T: FromStr<Err: Display>> FromStr for CommaList<T> {
     }
 }
 
-/// What an option names that may be repeated.
+/// Flattens the lists of a repeated option.
 pub fn flatten_lists<T: Clone>(lists: &[CommaList<T>]) -> Vec<T> {
     lists.iter().flat_map(|list| list.0.clone()).collect()
 }
@@ -47,10 +47,10 @@ fn split_unit(text: &str) -> (&str, Option<Duration>) {
     UNITS.iter().find_map(split).unwrap_or((text, None))
 }
 
-/// Seconds, or a number with its unit; `-1` and `inf` are without end.
+/// Parses seconds, or a number with a unit. `-1` and `inf` mean no limit.
 ///
 /// # Errors
-/// A sentence with examples.
+/// Returns a message with examples.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
     let (count, unit) = split_unit(text);
     let factor = unit.map_or(1.0, |unit| unit.as_secs_f64());
@@ -80,10 +80,10 @@ pub fn parse_validity(text: &str) -> Result<Duration, String> {
     })
 }
 
-/// Milliseconds since 1970 of a date, or a date and a time: in UTC unless a zone is given, as with Kafka's tools.
+/// Parses a date, or a date and time, into ms since 1970. The default zone is UTC, as in Kafka's tools.
 ///
 /// # Errors
-/// A sentence with examples.
+/// Returns a message with examples.
 pub fn parse_timestamp(text: &str) -> Result<i64, String> {
     let text = text.trim().replacen(' ', "T", 1);
     let timed = ["%FT%T%.f", "%FT%R"].iter().find_map(|form| {

@@ -1,4 +1,4 @@
-//! A command line from its words to its exit code.
+//! Executes a parsed command line and returns the exit code.
 
 use std::io::Write as _;
 use std::process::ExitCode;
@@ -13,7 +13,7 @@ use crate::commands::{
 use crate::error::CliError;
 use crate::terminal::{self, Style, TrackedStdout, eprint};
 
-/// Carries a command line out, and tells what went wrong.
+/// Runs the command and prints any error.
 pub fn run(cli: &Cli) -> ExitCode {
     let style = if cli.json { Style::Json } else { Style::Text };
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -23,7 +23,7 @@ pub fn run(cli: &Cli) -> ExitCode {
     let result = match runtime {
         Ok(runtime) => {
             let result = runtime.block_on(run_to_completion(&cli.command, style));
-            // A name that is still being resolved must not hold the end up.
+            // A pending name lookup must not delay the exit.
             runtime.shutdown_timeout(std::time::Duration::from_secs(1));
             result
         }
@@ -50,7 +50,8 @@ pub fn run(cli: &Cli) -> ExitCode {
 async fn run_to_completion(command: &Command, style: Style) -> Result<(), CliError> {
     dispatch(command, style).await?;
     match command {
-        // The cluster is not there for whoever read where it is, and a reader of records may have had enough.
+        // A closed stdout is not an error here: `up` does not depend on its reader, and the reader of `consume` may
+        // have had enough.
         Command::Up(_) | Command::Consume(_) => Ok(()),
         _ => terminal::check_stdout(),
     }
@@ -84,7 +85,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Completion { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(*shell, &mut Cli::command(), "millrace", &mut script);
-            // Why it was not taken is remembered.
+            // A write error is recorded for `check_stdout`.
             let _ = TrackedStdout.write_all(&script);
             Ok(())
         }

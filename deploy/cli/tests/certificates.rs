@@ -1,4 +1,4 @@
-//! `millrace certificates` as an operator gives it, and what others make of its files: openssl, keytool.
+//! Runs `millrace certificates` as an operator would, and checks its files with openssl and keytool.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,7 +8,7 @@ use std::process::{Command, Output};
 
 use tempfile::TempDir;
 
-/// A place for certificates.
+/// A temporary certificate directory.
 struct PkiDir(TempDir);
 
 impl PkiDir {
@@ -16,7 +16,7 @@ impl PkiDir {
         Self(tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap())
     }
 
-    /// With two nodes and a client.
+    /// Creates a directory with two nodes and a client.
     fn with_cluster() -> Self {
         let pki = Self::new();
         pki.run_ok(
@@ -39,7 +39,7 @@ impl PkiDir {
         fs::read_to_string(self.file(name)).unwrap()
     }
 
-    /// `millrace certificates COMMAND DIR …`.
+    /// Runs `millrace certificates COMMAND DIR …`.
     fn run(&self, command: &str, args: &[&str]) -> Output {
         let mut millrace = Command::new(env!("CARGO_BIN_EXE_millrace"));
         millrace
@@ -72,14 +72,14 @@ impl PkiDir {
         assert_eq!(before, self.snapshot(), "{command} {args:?} changed something");
     }
 
-    /// What is listed of somebody.
+    /// Returns the `list` row of a subject.
     fn listed(&self, name: &str) -> serde_json::Value {
         let list = self.run_ok("list", &[]);
         let mut rows = list.as_array().unwrap().iter();
         rows.find(|row| row["name"] == name).unwrap().clone()
     }
 
-    /// Whether the certificate of somebody holds for whoever trusts what somebody else trusts.
+    /// Returns true if the certificate of `subject` is valid against the truststore of `truster`.
     fn trusts(&self, truster: &str, subject: &str) -> bool {
         let mut openssl = Command::new("openssl");
         openssl.args(["verify", "-x509_strict", "-purpose", "sslclient", "-CAfile"]);
@@ -88,7 +88,7 @@ impl PkiDir {
         openssl.output().unwrap().status.success()
     }
 
-    /// Every file with its contents.
+    /// Returns every file with its contents.
     fn snapshot(&self) -> BTreeMap<PathBuf, Vec<u8>> {
         let mut files = BTreeMap::new();
         let mut folders = vec![self.0.path().to_owned()];
@@ -287,7 +287,7 @@ fn renew_reissues_only_expiring_certificates_with_the_same_names() {
     pki.assert_fails("renew", &["broker-9"], 1, "broker-9 has no certificate");
 }
 
-/// At every moment the folders that others have may still be those of the step before.
+/// At any time, some hosts may still have the folders of the previous step.
 #[test]
 fn ca_rotation_keeps_trust_at_every_step() {
     let pki = PkiDir::with_cluster();
@@ -322,7 +322,7 @@ fn ca_rotation_keeps_trust_at_every_step() {
     assert_eq!(pki.text("orders/truststore.pem").matches("BEGIN").count(), 1);
 }
 
-/// As if the power had gone after the first of several keys.
+/// Simulates a power loss after the first of several keys was written.
 #[test]
 fn interrupted_rotation_step_resumes() {
     let pki = PkiDir::with_cluster();
@@ -339,7 +339,7 @@ fn interrupted_rotation_step_resumes() {
     assert_eq!(done["made"].as_array().unwrap().len(), 1);
     assert_eq!(new, pki.text("controller-101/keystore.pem"));
     assert!(pki.file("controller-101/tls.properties").exists());
-    // Whoever comes now is signed by the new one as well.
+    // A client added now is also signed by the new CA.
     pki.run_ok("create", &["--client", "late"]);
     pki.run_ok("exchange", &["forget-old"]);
     assert!(pki.trusts("broker-1", "late"));

@@ -1,5 +1,5 @@
-//! `millrace up` with programs that stand in for the nodes: how it begins, what it reports, how it ends.
-//! The nodes themselves are tested with the real ones in `cli/tests/`.
+//! Tests of the startup, messages and shutdown of `millrace up`, with stub node binaries. Other tests cover the real
+//! nodes.
 
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpListener};
@@ -15,7 +15,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::TcpStream;
 use tokio::process::{Child, ChildStderr, ChildStdout, Command};
 
-/// A directory with the command and its stand-ins, and a place for a cluster.
+/// A directory with the command, the stub binaries and space for a cluster.
 struct Fixture {
     dir: TempDir,
     port: u16,
@@ -26,9 +26,9 @@ impl Fixture {
         Self::for_nodes(3)
     }
 
-    /// With ports for so many nodes.
+    /// Creates a fixture with ports for this many nodes.
     fn for_nodes(nodes: u16) -> Self {
-        // Linked, not copied: a copy could still be open for writing in a process that another test just forked.
+        // Link instead of copying: a copy could still be open for writing in a process that another test just forked.
         let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
         let stubs = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stubs");
         for name in ["millrace-broker", "millrace-controller"] {
@@ -57,7 +57,7 @@ impl Fixture {
     }
 
     fn command(&self, controllers: &str, extra: &[&str]) -> Command {
-        // The tests may have been begun with `nohup`, which is inherited.
+        // The tests may run under `nohup`, whose ignored SIGHUP is inherited.
         let mut command = Command::new("env");
         command
             .arg("--default-signal=HUP")
@@ -82,9 +82,9 @@ impl Fixture {
     }
 }
 
-/// The first of `count` ports in a row that are free now, below those that outgoing connections take, above those
-/// of the cluster harness, and never the same twice in one process. They are bound to see that they are free but
-/// never listened on: a child that is being started would inherit the listener and keep it for a moment.
+/// Returns the first of `count` consecutive free ports. They are below the ephemeral range, above those of the cluster
+/// harness, and never reused within a process. The check binds them but never listens, because a child that is being
+/// started would inherit the listener and hold it briefly.
 fn free_ports(count: u16) -> u16 {
     static TAKEN: AtomicU16 = AtomicU16::new(0);
     let start = u16::try_from(std::process::id() % 130).unwrap() * 20;
@@ -111,7 +111,7 @@ struct Up {
 }
 
 impl Up {
-    /// The line that is printed when the cluster serves.
+    /// Reads the line that is printed when the cluster is serving.
     async fn ready_line(&mut self) -> serde_json::Value {
         let line = self
             .out
@@ -122,7 +122,7 @@ impl Up {
         serde_json::from_str(&line).unwrap()
     }
 
-    /// Progress up to and with the first line that holds `part`.
+    /// Reads standard error up to and including the first line that contains `part`.
     async fn stderr_until(&mut self, part: &str) -> Vec<String> {
         let mut lines = Vec::new();
         while let Some(line) = self.err.next_line().await.unwrap() {
@@ -139,7 +139,7 @@ impl Up {
         signal(self.child.id().unwrap(), Signal::TERM);
     }
 
-    /// The exit code, and everything that was told until the end.
+    /// Returns the exit code and the rest of standard error.
     async fn wait_for_exit(mut self) -> (Option<i32>, Vec<String>) {
         let mut lines = Vec::new();
         while let Some(line) = self.err.next_line().await.unwrap() {
@@ -153,12 +153,12 @@ fn signal(pid: u32, signal: Signal) {
     kill_process(Pid::from_raw(i32::try_from(pid).unwrap()).unwrap(), signal).unwrap();
 }
 
-/// The process id that is printed for a node.
+/// Returns the printed process id of a node.
 fn pid(serving: &serde_json::Value, name: &str) -> u32 {
     u32::try_from(serving["pids"][name].as_u64().unwrap()).unwrap()
 }
 
-/// A node that somebody begins with this line and that serves.
+/// Starts a node with this command line and waits until it is ready.
 async fn start_manually(line: &str) -> Child {
     let args: Vec<&str> = line.split(' ').collect();
     let mut child = Command::new(args[0])
@@ -208,7 +208,7 @@ async fn cluster_stops_brokers_first_and_restarts_with_the_same_id() {
     assert_eq!(retried.wait_for_exit().await.0, Some(0));
 }
 
-/// It asks its brokers as every client does, by the file that it prints.
+/// `up` queries its brokers like any client, with the file that it prints.
 #[tokio::test]
 async fn secure_cluster_serves_clients_with_the_printed_config() {
     let fixture = Fixture::for_nodes(4);
@@ -228,7 +228,7 @@ async fn secure_cluster_serves_clients_with_the_printed_config() {
     let known = displayed(known);
     assert!(known.contains("brokers: 1"), "{known}");
 
-    // Passwords are their owner's alone, and stand in no other configuration than those of the controllers.
+    // Only the owner can read the password, and it is in no node configuration except the controllers'.
     let stderr_text = serving["user_config"].as_str().unwrap();
     let text = std::fs::read_to_string(stderr_text).unwrap();
     let password = text
@@ -247,7 +247,7 @@ async fn secure_cluster_serves_clients_with_the_printed_config() {
     }
 }
 
-/// The command was killed, and its nodes with it.
+/// These signals must not kill the command, which would take its nodes with it.
 #[tokio::test]
 async fn sighup_stops_the_cluster_gracefully_and_quit_and_usr_signals_are_ignored() {
     let fixture = Fixture::new();
@@ -262,7 +262,7 @@ async fn sighup_stops_the_cluster_gracefully_and_quit_and_usr_signals_are_ignore
     position(&lines, "controller-101 stopped");
 }
 
-/// `millrace up 2>&1 | less` could not be stopped.
+/// `millrace up 2>&1 | less` must be stoppable.
 #[tokio::test]
 async fn cluster_stops_even_if_stderr_is_blocked() {
     let fixture = Fixture::new();
@@ -382,7 +382,7 @@ async fn invalid_setting_starts_nothing() {
     assert!(!fixture.cluster().exists(), "nothing was made");
 }
 
-/// With fewer brokers than the cluster was begun with it started silently, and its partitions lacked their replicas.
+/// Starting with fewer brokers would silently leave partitions without their replicas.
 #[tokio::test]
 async fn start_is_rejected_if_it_omits_a_broker_with_data() {
     let fixture = Fixture::new();
@@ -424,7 +424,7 @@ async fn first_start_setting_warns_on_a_later_start() {
     position(&lines, "millrace config set brokers min.insync.replicas=2");
 }
 
-/// Brokers wait for controllers to take their leaderships over; where none runs that was a long and silent wait.
+/// Brokers wait for a controller to transfer leadership, which would take long if none is running.
 #[tokio::test]
 async fn brokers_are_stopped_promptly_without_controllers() {
     let fixture = Fixture::new();
@@ -455,7 +455,7 @@ async fn brokers_are_stopped_promptly_without_controllers() {
     );
 }
 
-/// They were killed, and the next start had to check their logs.
+/// Killing them would force log recovery at the next start.
 #[tokio::test]
 async fn brokers_exit_cleanly_on_a_second_sigterm_without_controllers() {
     let fixture = Fixture::new();
@@ -467,7 +467,7 @@ async fn brokers_exit_cleanly_on_a_second_sigterm_without_controllers() {
     up.terminate();
     up.stderr_until("they stop without a controlled shutdown after 5 s")
         .await;
-    // Held up until both took the first signal: a second one would be one with it before.
+    // Pause `up` until both brokers have handled the first signal. Otherwise the second would be merged with it.
     let command = up.child.id().unwrap();
     signal(command, Signal::STOP);
     for port in [fixture.port, fixture.port + 1] {
@@ -484,7 +484,7 @@ async fn brokers_exit_cleanly_on_a_second_sigterm_without_controllers() {
     position(&lines, "broker-2 stopped (exit code 0)");
 }
 
-/// The command that begins a node again made a process that Ctrl-C did not stop, and the next start found its port taken.
+/// Otherwise Ctrl-C would leave the restarted node running, and the next start would find its port in use.
 #[tokio::test]
 async fn manually_restarted_node_is_stopped_with_the_cluster() {
     let fixture = Fixture::new();
@@ -519,7 +519,7 @@ async fn manually_restarted_node_is_stopped_with_the_cluster() {
     assert_eq!(retried.wait().await.unwrap().code(), Some(0));
 }
 
-/// With the last node that it had begun it lost sight of those begun by hand: they ended, and it stayed with none.
+/// After its own last child exits, `up` must still track the manually started nodes.
 #[tokio::test]
 async fn exit_of_a_manually_started_last_node_is_detected() {
     let fixture = Fixture::new();
@@ -550,7 +550,7 @@ async fn exit_of_a_manually_started_last_node_is_detected() {
     assert_eq!(retried.wait().await.unwrap().code(), Some(0));
 }
 
-/// "Another process listens there; choose other ports", it said, and with other ports the directory was taken.
+/// Suggesting other ports would not help, because the directory is locked too.
 #[tokio::test]
 async fn leftover_nodes_of_the_same_cluster_are_reported() {
     let fixture = Fixture::new();
@@ -558,7 +558,7 @@ async fn leftover_nodes_of_the_same_cluster_are_reported() {
     up.ready_line().await;
     up.terminate();
     assert_eq!(up.wait_for_exit().await.0, Some(0));
-    // Neither the program nor the directory goes by its usual name.
+    // Use unusual names for both the program and the directory.
     let (program, link) = (
         fixture.dir.path().join("new-build"),
         fixture.dir.path().join("link"),
@@ -589,7 +589,7 @@ async fn leftover_nodes_of_the_same_cluster_are_reported() {
     assert_eq!(retried.wait_for_exit().await.0, Some(0));
 }
 
-/// Every write with acks=all waited once a broker was away, and nothing had told so.
+/// Without the warning, writes with acks=all would stall unexpectedly once a broker is down.
 #[tokio::test]
 async fn unreachable_min_isr_warns_only_at_the_first_start() {
     const HIGH: &[&str] = &["--set", "min.insync.replicas=5"];
@@ -613,7 +613,7 @@ async fn unreachable_min_isr_warns_only_at_the_first_start() {
     assert!(!lines.iter().any(|line| line.contains(warning)), "{lines:#?}");
 }
 
-/// One controller of three can take nothing over either, and was waited for a minute.
+/// One controller of three cannot transfer leadership either, so the brokers must not wait the full minute.
 #[tokio::test]
 async fn brokers_are_stopped_promptly_without_a_controller_majority() {
     let fixture = Fixture::for_nodes(5);
@@ -639,8 +639,8 @@ async fn brokers_are_stopped_promptly_without_a_controller_majority() {
     position(&lines, "stopping controllers: controller-102");
 }
 
-/// A shell, an editor or a debugger whose words name a node was taken for that node: nothing could begin beside it, and at
-/// the end of a command it was stopped.
+/// A shell, editor or debugger with a node's name in its arguments must neither block a start nor be stopped with the
+/// cluster.
 #[tokio::test]
 async fn process_that_only_mentions_a_node_in_its_arguments_is_ignored() {
     let fixture = Fixture::new();
@@ -669,7 +669,7 @@ async fn process_that_only_mentions_a_node_in_its_arguments_is_ignored() {
     retried.terminate();
 
     assert_eq!(retried.wait_for_exit().await.0, Some(0));
-    // It still reads, and ends only when nothing is left to read.
+    // The process is still reading, and exits only when its input is closed.
     assert_eq!(other.try_wait().unwrap(), None);
     drop(other.stdin.take());
     assert_eq!(other.wait().await.unwrap().code(), Some(1));

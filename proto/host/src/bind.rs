@@ -1,8 +1,8 @@
-//! Why an address cannot be listened at, in words that say what to do.
+//! Describes why an address cannot be bound, and what to do about it.
 
 use std::io::{Error, ErrorKind};
 
-/// The system's reason, with the next step where there is one.
+/// Returns the system's error, followed by the next step if there is one.
 pub fn describe_bind_error(error: &Error) -> String {
     let hint = match error.kind() {
         ErrorKind::AddrInUse => "; another process listens there: stop it, or configure another port",

@@ -1,4 +1,4 @@
-//! Time: a monotonic clock for durations and deadlines, a wall clock for what is written down.
+//! Time: a monotonic clock for durations and deadlines, and a wall clock for stored timestamps.
 //!
 //! Must not: mix the two. A deadline is never computed from the wall clock, which can be set back.
 
@@ -19,10 +19,10 @@ impl std::fmt::Display for WallMs {
 
 /// The two clocks of a machine.
 pub trait Clock: Send + Sync + 'static {
-    /// The monotonic clock now.
+    /// Returns the monotonic time.
     fn now(&self) -> Moment;
 
-    /// The wall clock now.
+    /// Returns the wall-clock time.
     fn wall(&self) -> WallMs;
 }
 
@@ -33,7 +33,7 @@ pub struct OsClock {
 }
 
 impl OsClock {
-    /// Clocks whose monotonic origin is this call.
+    /// Creates a clock whose monotonic time starts now.
     pub fn new() -> OsClock {
         OsClock {
             origin: Instant::now(),
@@ -53,13 +53,13 @@ impl Clock for OsClock {
     }
 
     fn wall(&self) -> WallMs {
-        // A machine whose clock stands before 1970 reads as 1970: no caller could do better.
+        // A clock set before 1970 reads as 1970, since no caller could handle it better.
         let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         WallMs(i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX))
     }
 }
 
-/// Clocks that stand still until they are moved.
+/// A simulated clock that moves only when it is advanced.
 #[derive(Debug, Default)]
 pub struct SimClock {
     now_ns: AtomicU64,
@@ -67,7 +67,7 @@ pub struct SimClock {
 }
 
 impl SimClock {
-    /// Clocks at monotonic zero and the given wall time.
+    /// Creates a clock at monotonic zero and the given wall time.
     pub fn new(wall: WallMs) -> SimClock {
         SimClock {
             now_ns: AtomicU64::new(0),
@@ -85,7 +85,7 @@ impl SimClock {
         );
     }
 
-    /// Sets the wall clock alone, as an operator or a time daemon does.
+    /// Sets only the wall clock, as an operator or a time daemon does.
     pub fn set_wall(&self, wall: WallMs) {
         self.wall_ms.store(wall.0, Ordering::SeqCst);
     }

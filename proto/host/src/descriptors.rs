@@ -1,32 +1,32 @@
-//! How many files and sockets this process may have open, and who gets the last of them.
+//! The file descriptor limit, and the reserve at its upper end.
 //!
-//! Whoever connects decides how many sockets there are; logs, replicas, the quorum and probes need some too. So the last
-//! quarter is no client's. Must not: open or close anything.
+//! Clients control the number of sockets, but logs, replication, the quorum and probes need descriptors too. So the
+//! last quarter is not available to clients. Must not: open or close anything.
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd as _};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Kept from clients, at most.
+/// The maximum number of descriptors reserved from clients.
 const MAX_RESERVED_FDS: u64 = 16_384;
 
-/// How much room is left behind a descriptor that was just opened.
+/// The headroom left above a newly opened descriptor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FdHeadroom {
-    /// Enough for anybody.
+    /// Enough for any connection.
     Available,
-    /// The reserve has begun: enough for those without whom this process cannot do its work.
+    /// Within the reserve: enough only for connections that this process needs to do its work.
     Reserved,
-    /// The rest is needed for files.
+    /// The remaining descriptors are needed for files.
     Exhausted,
 }
 
-/// Has this process take all the descriptors that it may have: the soft limit is low for the sake of old programs, and
-/// everybody may raise it to the hard one. Returns the limit.
+/// Raises the soft descriptor limit to the hard limit, and returns it. The soft limit is low only for the sake of old
+/// programs, and any process may raise it.
 ///
 /// # Errors
-/// The system's; the limit is what it was then.
+/// Returns the system error. The limit is then unchanged.
 pub fn raise_fd_limit() -> io::Result<u64> {
     let limit = getrlimit(Resource::Nofile);
     if limit.current != limit.maximum {
@@ -39,8 +39,8 @@ pub fn raise_fd_limit() -> io::Result<u64> {
     Ok(limit.maximum.unwrap_or(u64::MAX))
 }
 
-/// How much room is left behind a descriptor that was opened this moment. The system gives the lowest number that is free,
-/// so all below are in use.
+/// Returns the headroom above a descriptor that was just opened. The system allocates the lowest free number, so all
+/// lower ones are in use.
 #[must_use]
 pub fn fd_headroom(opened: &impl AsFd) -> FdHeadroom {
     let fd = u64::try_from(opened.as_fd().as_raw_fd()).unwrap_or(0);
@@ -75,7 +75,7 @@ mod tests {
         assert_eq!(headroom(5000, u64::MAX), FdHeadroom::Available);
     }
 
-    /// A broker served no more clients than the soft limit, though it may raise it.
+    /// Otherwise the soft limit would cap the number of a broker's clients.
     #[test]
     fn raise_fd_limit_raises_the_soft_limit_to_the_hard_limit() {
         let limit = raise_fd_limit().unwrap();

@@ -1,7 +1,7 @@
-//! The disk as everything above sees it: named files that are read and written by position.
+//! The disk abstraction: named files that are read and written by position.
 //!
-//! Written is not durable: bytes survive a power loss only after [`File::sync_data`], a new name or a rename
-//! only after [`Disk::sync_dir`] of its directory. Must not: know what the files mean.
+//! A write is not durable by itself. Data survives a power loss only after [`File::sync_data`], and a new name or a
+//! rename only after [`Disk::sync_dir`] of its directory. Must not: know what the files mean.
 
 use std::any::Any;
 use std::fmt::Debug;
@@ -12,12 +12,12 @@ use std::sync::Arc;
 
 use crate::WallMs;
 
-/// How [`Disk::open`] treats a file that exists or does not.
+/// The access and creation mode for [`Disk::open`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenMode {
-    /// It must exist; only reads.
+    /// Read-only. The file must exist.
     Read,
-    /// It must exist; reads and writes.
+    /// Read and write. The file must exist.
     Write,
     /// Reads and writes; created empty if it does not exist.
     CreateOrWrite,
@@ -25,16 +25,14 @@ pub enum OpenMode {
     CreateNew,
 }
 
-/// What a name in a directory stands for.
+/// The type of a directory entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryKind {
-    /// A regular file.
     File,
-    /// A directory.
     Directory,
 }
 
-/// One name in a directory.
+/// A directory entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DirEntry {
     /// The name, without the directory.
@@ -64,31 +62,32 @@ impl Debug for LockGuard {
 ///
 /// All errors are the operating system's; a full disk is [`io::ErrorKind::StorageFull`].
 pub trait File: Debug + Send + Sync {
-    /// Reads at `at` into `into` and returns how many bytes came; zero only at or behind the end.
+    /// Reads into `buf` from position `at` and returns the number of bytes read, which is zero only at or past the end.
     fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize>;
 
     /// Writes all of `bytes` at `at`. After an error a prefix may have been written.
     fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<()>;
 
-    /// Writes all of `parts`, one behind the other, at `at`. After an error a prefix may have been written.
+    /// Writes all of `parts` consecutively at `at`. After an error a prefix may have been written.
     fn write_vectored_at(&self, parts: &[IoSlice<'_>], at: u64) -> io::Result<()>;
 
-    /// Length in bytes.
+    /// Returns the length in bytes.
     fn len(&self) -> io::Result<u64>;
 
-    /// Cuts the file, or extends it with zeros; also gives back what [`File::allocate`] reserved behind `len`.
+    /// Truncates the file or extends it with zeros. Also releases space that [`File::allocate`] reserved past `len`.
     fn set_len(&self, len: u64) -> io::Result<()>;
 
-    /// Reserves space for `size_bytes` at `at` without changing the length. A file system that cannot is no error.
+    /// Reserves space for `size_bytes` at `at` without changing the length. Does nothing on a file system without
+    /// support for it.
     fn allocate(&self, at: u64, size_bytes: u64) -> io::Result<()>;
 
-    /// Has the operating system forget what it keeps in memory of these bytes, as far as it is on the disk or counts as if it
-    /// were. Whoever writes them again then writes them as new ones.
+    /// Evicts the clean pages of this range from the page cache, including pages that are marked clean after a failed
+    /// write. A later write to the range then starts from fresh pages.
     fn evict_page_cache(&self, _at: u64, _size_bytes: u64) -> io::Result<()> {
         Ok(())
     }
 
-    /// Has the operating system begin to write these bytes to the disk, and waits for nothing. Promises nothing either.
+    /// Starts writeback of this range without waiting. It gives no durability guarantee.
     fn start_writeback(&self, _at: u64, _size_bytes: u64) {}
 
     /// Makes the contents and the length durable.
@@ -97,31 +96,31 @@ pub trait File: Debug + Send + Sync {
     /// Makes contents, length and the file's other attributes durable.
     fn sync_all(&self) -> io::Result<()>;
 
-    /// When the contents were last changed.
+    /// Returns the modification time.
     fn modified(&self) -> io::Result<WallMs>;
 
-    /// Sets that time.
+    /// Sets the modification time.
     fn set_modified(&self, time: WallMs) -> io::Result<()>;
 
-    /// The descriptor, for `sendfile`; `None` where there is none.
+    /// Returns the file descriptor for `sendfile`, if there is one.
     fn as_fd(&self) -> Option<BorrowedFd<'_>>;
 
-    /// Whether the file has no bytes.
+    /// Returns true if the file is empty.
     fn is_empty(&self) -> io::Result<bool> {
         Ok(self.len()? == 0)
     }
 
-    /// Writes `bytes` behind the present end and returns where they begin. The caller must be the only writer.
+    /// Appends `bytes` and returns their position. The caller must be the only writer.
     fn append(&self, bytes: &[u8]) -> io::Result<u64> {
         let at = self.len()?;
         self.write_at(bytes, at)?;
         Ok(at)
     }
 
-    /// Fills `into` from `at`.
+    /// Fills `buf` from position `at`.
     ///
     /// # Errors
-    /// `UnexpectedEof` if the file ends before `into` is full.
+    /// `UnexpectedEof` if the file ends before `buf` is full.
     fn read_exact_at(&self, buf: &mut [u8], at: u64) -> io::Result<()> {
         let mut filled = 0;
         while filled < buf.len() {
@@ -147,38 +146,38 @@ pub trait Disk: Debug + Send + Sync + 'static {
     /// Removes a file.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
 
-    /// Removes a directory and everything in it. Where the path is a symbolic link, the files in the directory that it leads
-    /// to go with it.
+    /// Removes a directory and its contents. If the path is a symbolic link, the files in its target directory are
+    /// removed too.
     fn remove_dir_all(&self, path: &Path) -> io::Result<()>;
 
-    /// The files and directories in a directory, sorted by name. Names that are not UTF-8 are left out.
+    /// Lists the files and directories in `dir`, sorted by name. Omits names that are not UTF-8.
     fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>>;
 
-    /// Whether the name exists.
+    /// Returns true if the path exists.
     fn exists(&self, path: &Path) -> io::Result<bool>;
 
-    /// Creates a directory and those above it that are missing.
+    /// Creates a directory and any missing parents.
     fn create_dir_all(&self, dir: &Path) -> io::Result<()>;
 
     /// Makes the names in a directory durable: creations, renames and removals.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
 
-    /// Bytes that may still be written under `path`.
+    /// Returns the available space under `path`, in bytes.
     fn free_bytes(&self, path: &Path) -> io::Result<u64>;
 
-    /// Bytes of the whole file system that `path` lies on, used or not.
+    /// Returns the capacity of the file system that contains `path`, in bytes.
     fn total_bytes(&self, path: &Path) -> io::Result<u64>;
 
-    /// Creates the file if needed and takes an exclusive lock on it, which programs in Java see, too.
+    /// Creates the file if needed and takes an exclusive lock on it, which Java programs also respect.
     ///
     /// # Errors
-    /// `WouldBlock` if another process, or another guard of this one, holds it.
+    /// `WouldBlock` if another process, or another guard in this one, holds the lock.
     fn lock(&self, path: &Path) -> io::Result<LockGuard>;
 
-    /// The whole contents of a file.
+    /// Reads a whole file.
     ///
     /// # Errors
-    /// `InvalidData` if it is larger than `size_bytes_max`; nothing is then allocated.
+    /// `InvalidData` if the file is larger than `max_bytes`. Nothing is allocated in that case.
     fn read_file(&self, path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
         let file = self.open(path, OpenMode::Read)?;
         let len = file.len()?;
@@ -197,11 +196,11 @@ pub trait Disk: Debug + Send + Sync + 'static {
     }
 }
 
-/// Replaces a small file as a whole: whoever opens it, also after a power loss at any moment, sees the old
-/// contents or the new ones. Writes `<path>.tmp`, syncs it, renames it, syncs the directory.
+/// Replaces a small file atomically: a reader sees either the old or the new contents, even after a power loss. Writes
+/// `<path>.tmp`, syncs it, renames it and syncs the directory.
 ///
 /// # Errors
-/// The disk's; the old contents are then still in place, or the new ones are but may not be durable yet.
+/// I/O errors. The old contents are then still in place, or the new ones are but may not be durable yet.
 pub fn replace_file(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut temporary = path.as_os_str().to_owned();
     temporary.push(".tmp");

@@ -1,4 +1,4 @@
-//! Randomness: the machine's, or a stream that a seed decides.
+//! Randomness, from the operating system or from a seed.
 //!
 //! Must not: be used for secrets when seeded.
 
@@ -6,17 +6,17 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A source of random bytes.
 pub trait Entropy: Send + Sync + 'static {
-    /// Fills `into` with random bytes.
+    /// Fills `buf` with random bytes.
     fn fill(&self, buf: &mut [u8]);
 
-    /// A random number, every value equally likely.
+    /// Returns a uniformly distributed random number.
     fn next_u64(&self) -> u64 {
         let mut bytes = [0; 8];
         self.fill(&mut bytes);
         u64::from_le_bytes(bytes)
     }
 
-    /// A random number below `end`, or zero if `end` is zero.
+    /// Returns a random number below `end`, or zero if `end` is zero.
     fn below(&self, end: u64) -> u64 {
         // The high half of a 128-bit product: its bias is below 2^-32 for every bound used here.
         u64::try_from((u128::from(self.next_u64()) * u128::from(end)) >> 64).unwrap_or(0)
@@ -40,7 +40,7 @@ pub struct SeededEntropy {
 }
 
 impl SeededEntropy {
-    /// The stream of this seed, from its beginning.
+    /// Creates the stream for `seed`.
     pub fn new(seed: u64) -> SeededEntropy {
         SeededEntropy {
             state: AtomicU64::new(seed),

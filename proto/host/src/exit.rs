@@ -1,18 +1,18 @@
-//! How a process that was to run until it is stopped came to its end.
+//! The exit reason and exit code of a server process.
 
-/// How it ended.
+/// The reason why a server process exited.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ExitReason {
-    /// In order.
+    /// It shut down gracefully.
     Stopped,
-    /// It could not go on.
+    /// It failed while running.
     Failed(String),
-    /// It could not begin; one line for each reason. Nothing was changed.
+    /// It could not start, and changed nothing. Holds one line per reason.
     StartupFailed(Vec<String>),
 }
 
 impl ExitReason {
-    /// The exit code, and what is to be told: lines for whoever began it.
+    /// Returns the exit code and the lines to print.
     pub fn into_exit_status(self, program: &str) -> (u8, Vec<String>) {
         match self {
             ExitReason::Stopped => (0, Vec::new()),

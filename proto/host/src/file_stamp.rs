@@ -1,6 +1,6 @@
-//! Files that others replace while a process runs: keys, certificates, passwords.
+//! Detects changes to files that are replaced while a process runs: keys, certificates and passwords.
 //!
-//! Must not: interpret what is in them.
+//! Must not: interpret their contents.
 
 use std::fs::{File, Metadata};
 use std::io::{self, Read};
@@ -8,11 +8,11 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-/// How long a file must have been left alone before its times tell one writing of it from the next.
+/// The age from which a file's timestamps reliably distinguish one write from the next.
 const SETTLED_AFTER: Duration = Duration::from_secs(2);
 
-/// What tells one state of a file from another without reading it. Links are followed, so another file behind the same
-/// name is another state.
+/// Identifies a version of a file without reading it. Symbolic links are followed, so a different file behind the same
+/// name has a different stamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FileStamp {
     device_and_inode: (u64, u64),
@@ -23,15 +23,16 @@ pub struct FileStamp {
 }
 
 impl FileStamp {
-    /// The state that a file is in.
+    /// Returns the current stamp of a file.
     ///
     /// # Errors
-    /// The operating system's error.
+    /// I/O errors.
     pub fn for_path(path: &Path) -> io::Result<FileStamp> {
         Ok(FileStamp::from(&std::fs::metadata(path)?))
     }
 
-    /// Whether the file is surely as it was at the mark before: two writings within one tick of the clock look alike.
+    /// Returns true if the file is certainly unchanged since `before`. Two writes within one clock tick look alike, so
+    /// a recently written file never qualifies.
     pub fn is_unchanged_since(&self, before: &FileStamp) -> bool {
         self == before && before.is_settled
     }
@@ -53,10 +54,10 @@ impl From<&Metadata> for FileStamp {
     }
 }
 
-/// All bytes of a file, and the state that it was in before they were read.
+/// Reads a whole file, and returns it with the stamp taken before the read.
 ///
 /// # Errors
-/// The operating system's error; `InvalidData` if it is larger than `bytes_max`.
+/// I/O errors, or `InvalidData` if the file is larger than `max_bytes`.
 pub fn read_with_stamp(path: &Path, max_bytes: u64) -> io::Result<(Vec<u8>, FileStamp)> {
     let file = File::open(path)?;
     let stamp = FileStamp::from(&file.metadata()?);

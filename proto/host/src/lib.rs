@@ -1,10 +1,10 @@
-//! Ask the machine: disk, clock, entropy, configuration file and environment.
+//! Access to the host: disk, clock, entropy, configuration file and environment.
 //!
-//! This is the only crate of the project that names `std::fs` or a clock. Everything else gets a [`Disk`], a
-//! [`Clock`] or an [`Entropy`] handed in, so that the same code runs on the real machine ([`OsDisk`],
-//! [`OsClock`], [`OsEntropy`]) and inside a simulation ([`SimDisk`], [`SimClock`], [`SeededEntropy`]).
+//! This is the only crate of the project that uses `std::fs` or a system clock. Other code is given a [`Disk`], a
+//! [`Clock`] or an [`Entropy`], so that it runs both on a real machine ([`OsDisk`], [`OsClock`], [`OsEntropy`]) and in
+//! a simulation ([`SimDisk`], [`SimClock`], [`SeededEntropy`]).
 //!
-//! What must never be in it: a domain noun (topic, partition, broker, record), a decision, async.
+//! Must not: contain domain concepts (topic, partition, broker, record), policy decisions or async code.
 #![deny(clippy::unwrap_used)]
 
 mod bind;

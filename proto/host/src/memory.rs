@@ -1,12 +1,12 @@
-//! How much memory this process may use: what the machine has, or less where a container grants less.
+//! The memory limit of this process: the machine's memory, or a container's lower limit.
 //!
-//! Must not: decide what it is used for.
+//! Must not: decide what the memory is used for.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The memory that this process may use, in bytes: the smallest of the machine's and of the limits of the control
-/// groups around it, of version 1 or 2. Nothing where the system does not tell.
+/// Returns the memory limit in bytes: the minimum of the machine's memory and the limits of all enclosing cgroups (v1
+/// or v2). Returns `None` if the system reports none.
 pub fn memory_limit() -> Option<u64> {
     let text = |path: &str| fs::read_to_string(path).unwrap_or_default();
     let read = |path: &Path| fs::read_to_string(path).ok();
@@ -23,7 +23,7 @@ fn total_memory(meminfo: &str) -> Option<u64> {
     Some(kib * 1024)
 }
 
-/// All limits that are set, from the group of this process up to where the file system of the groups begins here.
+/// Returns all limits that are set, from this process's cgroup up to the root of the mounted hierarchy.
 fn cgroup_limits(groups: &str, mounts: &str, read: impl Fn(&Path) -> Option<String>) -> Vec<u64> {
     let mut found = Vec::new();
     for line in groups.lines() {
@@ -39,7 +39,7 @@ fn cgroup_limits(groups: &str, mounts: &str, read: impl Fn(&Path) -> Option<Stri
         let Some((root, mount_point)) = cgroup_mount(mounts, controllers) else {
             continue;
         };
-        // A path from outside of what is mounted here says nothing; the top is a group around this process all the same.
+        // A path outside the mounted hierarchy is unusable, but the mount's root still encloses this process.
         let relative = Path::new(path).strip_prefix(&root).unwrap_or(Path::new(""));
         for group in relative.ancestors() {
             let limit = |file: &&str| {
@@ -54,7 +54,7 @@ fn cgroup_limits(groups: &str, mounts: &str, read: impl Fn(&Path) -> Option<Stri
     found
 }
 
-/// Which group is the top of a mounted hierarchy, and where it is mounted.
+/// Returns the root cgroup of a mounted hierarchy, and its mount point.
 fn cgroup_mount(mounts: &str, controllers: &str) -> Option<(PathBuf, PathBuf)> {
     mounts.lines().find_map(|line| {
         let (mount_fields, fs_fields) = line.split_once(" - ")?;

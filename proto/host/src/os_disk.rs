@@ -81,7 +81,7 @@ impl File for OsFile {
         )?)
     }
 
-    /// Without the flags that wait: who waits is told of a failed write, and the next sync then is not.
+    /// Omits the wait flags: waiting would consume a write error, and the next sync would then not report it.
     #[allow(unsafe_code, reason = "neither rustix nor nix has this call")]
     fn start_writeback(&self, at: u64, size_bytes: u64) {
         let (Ok(at), Ok(size @ 1..)) = (at.try_into(), size_bytes.try_into()) else {
@@ -159,7 +159,8 @@ impl Disk for OsDisk {
             let Ok(name) = entry.file_name().into_string() else {
                 continue;
             };
-            // Thousands are listed at a start: the listing itself tells a directory, and only a link needs its whole path walked.
+            // Startup lists thousands of entries. The listing already identifies directories, so only links need a path
+            // lookup.
             let metadata = match entry.file_type() {
                 Ok(kind) if kind.is_dir() => {
                     entries.push(directory_entry(name));
@@ -169,9 +170,9 @@ impl Disk for OsDisk {
                 _ => fs::metadata(entry.path()),
             };
             let metadata = match metadata {
-                // For want of memory, or on a broken disk: a segment that is left out would seem to be gone.
+                // ENOMEM or EIO: fail, because an omitted segment would appear to be deleted.
                 Err(e) if [12, 5].map(Some).contains(&e.raw_os_error()) => return Err(e),
-                // A file may go between the listing and the look at it: then it is not there.
+                // The file may have been deleted since the listing.
                 Err(_) => continue,
                 Ok(metadata) => metadata,
             };

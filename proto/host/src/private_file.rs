@@ -1,4 +1,4 @@
-//! Whose files are. Nobody but their owner may read those that hold a secret, at no moment.
+//! File ownership and permissions. A file with a secret is readable only by its owner, at all times.
 //!
 //! Must not: know what the secret is.
 
@@ -7,16 +7,15 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-/// Replaces a small file as a whole, as [`crate::replace_file`] does; the new one belongs to its owner alone (mode 0600),
-/// whatever was there before.
+/// Replaces a small file atomically like [`crate::replace_file`]. The new file has mode 0600, whatever the old one had.
 ///
 /// # Errors
-/// The disk's; the old contents are then still in place, or the new ones are but may not be durable yet.
+/// I/O errors. The old contents are then still in place, or the new ones are but may not be durable yet.
 pub fn replace_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut temporary = path.as_os_str().to_owned();
     temporary.push(".tmp");
     let temporary = PathBuf::from(temporary);
-    // What an interrupted call left may be open to others, and keeps its mode when it is written again.
+    // A leftover from an interrupted call may be readable by others, and would keep its mode if overwritten.
     match fs::remove_file(&temporary) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
@@ -36,10 +35,10 @@ pub fn replace_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     }
 }
 
-/// Makes a user the owner of a file, or of a folder but not of what is in it.
+/// Changes the owner of a file or directory, not recursively.
 ///
 /// # Errors
-/// The system's.
+/// I/O errors.
 pub fn set_owner(path: &Path, uid: u32) -> io::Result<()> {
     std::os::unix::fs::chown(path, Some(uid), None)
 }

@@ -1,30 +1,27 @@
-//! What this process takes of the machine.
+//! Resource usage and settings of this process.
 
 use std::fs;
 use std::io;
 use std::time::Duration;
 
-/// A look at this process.
+/// A snapshot of this process's resource usage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProcessUsage {
-    /// Memory that is in use and in RAM.
+    /// Resident memory.
     pub resident_bytes: u64,
-    /// Processor time of all threads since the start.
+    /// CPU time of all threads since the start.
     pub cpu: Duration,
-    /// Descriptors that are open.
     pub open_files: u64,
-    /// How many may be.
     pub max_open_files: u64,
-    /// Threads.
     pub threads: u64,
-    /// Bytes read from disks and written to them, where the kernel counts that.
+    /// Bytes read from and written to storage, if the kernel counts them.
     pub disk_bytes: Option<(u64, u64)>,
 }
 
-/// Looks at this process.
+/// Returns the current usage of this process.
 ///
 /// # Errors
-/// Where the system does not tell.
+/// Fails if `/proc` cannot be read.
 pub fn process_usage() -> io::Result<ProcessUsage> {
     let stat = fs::read_to_string("/proc/self/stat")?;
     let statm = fs::read_to_string("/proc/self/statm")?;
@@ -33,7 +30,7 @@ pub fn process_usage() -> io::Result<ProcessUsage> {
     Ok(ProcessUsage {
         resident_bytes: required(resident_bytes(&statm))?,
         cpu: cpu_time(&stat).ok_or(io::ErrorKind::InvalidData)?,
-        // The listing itself is open while it is read.
+        // Exclude the descriptor of the listing itself.
         open_files: (fs::read_dir("/proc/self/fd")?.count() as u64).saturating_sub(1),
         max_open_files: limit.current.unwrap_or(u64::MAX),
         threads: required(stat_field(&stat, 17))?,
@@ -49,15 +46,15 @@ fn disk_bytes(io: &str) -> Option<(u64, u64)> {
     number("read_bytes:").zip(number("write_bytes:"))
 }
 
-/// From now on the calling thread gets about a tenth of a processor that others want too. Where that is refused, it stays as it is.
+/// Lowers the calling thread's priority, so that it gets about a tenth of a contended CPU. A failure is ignored.
 pub fn lower_thread_priority() {
     const NICE_INCREMENT: i32 = 10;
-    // On Linux every thread has a niceness of its own.
+    // On Linux, niceness is per thread.
     let _ = rustix::process::nice(NICE_INCREMENT);
 }
 
-/// Whether this process ignores a signal, as whoever began it chose: `nohup` does so with SIGHUP. Not where the system does
-/// not tell.
+/// Returns true if this process ignores a signal, as `nohup` arranges for SIGHUP. Returns false if the system does not
+/// report it.
 #[must_use]
 pub fn ignores_signal(number: i32) -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
@@ -73,31 +70,31 @@ fn is_signal_ignored(status: &str, number: i32) -> bool {
     0 < mask.unwrap_or(0) & bit.unwrap_or(0)
 }
 
-/// Has the kernel back this process's memory with pages of the usual size only, from now on.
+/// Disables transparent huge pages for this process.
 ///
-/// An allocator that asks for huge pages holds several times what is in use where thousands of small things live, and the
-/// first touch of each is a stall while the kernel makes room for it.
+/// With thousands of small allocations, an allocator that requests huge pages holds several times the memory in use,
+/// and the first touch of each page stalls while the kernel finds space for it.
 ///
 /// # Errors
-/// Where the kernel has no such choice; nothing is different then.
+/// Fails, with no effect, if the kernel lacks this option.
 pub fn disable_huge_pages() -> io::Result<()> {
     Ok(rustix::thread::disable_transparent_huge_pages(true)?)
 }
 
-/// User and system time, of what `/proc/ID/stat` says.
+/// Parses the user and system time from `/proc/ID/stat`.
 pub(crate) fn cpu_time(stat: &str) -> Option<Duration> {
     let ticks = stat_field(stat, 11)? + stat_field(stat, 12)?;
     let ticks_per_second = rustix::param::clock_ticks_per_second().max(1);
     Some(Duration::from_millis(ticks * 1_000 / ticks_per_second))
 }
 
-/// Memory in RAM, of what `/proc/ID/statm` says.
+/// Parses the resident memory from `/proc/ID/statm`.
 pub(crate) fn resident_bytes(statm: &str) -> Option<u64> {
     let pages: u64 = statm.split(' ').nth(1)?.parse().ok()?;
     Some(pages * rustix::param::page_size() as u64)
 }
 
-/// A number behind the name of a process, which may hold anything.
+/// Parses a numeric field after the process name, which can contain any character.
 fn stat_field(stat: &str, index: usize) -> Option<u64> {
     let (_, fields) = stat.rsplit_once(") ")?;
     fields.split(' ').nth(index)?.parse().ok()

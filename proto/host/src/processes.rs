@@ -1,4 +1,4 @@
-//! The processes of this machine, as far as this user may look into them.
+//! Inspects the processes of this machine, as far as this user is permitted to.
 
 use std::ffi::{OsStr, OsString};
 use std::fs;
@@ -8,42 +8,39 @@ use std::time::Duration;
 
 use crate::process::{cpu_time, resident_bytes};
 
-/// A process, which may have ended since: every answer is then none.
+/// A process id. If the process has exited, all queries return nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Process(u32);
 
-/// What begins a process again. It has no `Debug`: variables may be secrets.
+/// Everything needed to start a process again. It has no `Debug`, because environment variables may be secrets.
 #[derive(Clone)]
 pub struct LaunchSpec {
-    /// Its program.
     pub program: PathBuf,
-    /// What follows the name of that.
+    /// The arguments after the program name.
     pub args: Vec<OsString>,
-    /// Its environment.
     pub env: Vec<(OsString, OsString)>,
-    /// Where it works.
     pub working_dir: PathBuf,
 }
 
 impl Process {
-    /// Those that run.
+    /// Returns all running processes.
     pub fn all() -> Vec<Process> {
         let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
         let number = |entry: fs::DirEntry| entry.file_name().to_str()?.parse().ok();
         entries.filter_map(number).map(Process).collect()
     }
 
-    /// The one with this number.
+    /// Returns the process with this id.
     pub const fn from_pid(pid: u32) -> Process {
         Process(pid)
     }
 
-    /// Its number.
+    /// Returns the process id.
     pub const fn pid(self) -> u32 {
         self.0
     }
 
-    /// The files of this name on which it holds a lock, by paths that lead there from here, whichever mounts it sees.
+    /// Returns the files with this name that the process has locked, as paths that work from any mount namespace.
     pub fn locked_files(self, name: &str) -> Vec<PathBuf> {
         let fds = fs::read_dir(self.proc_path("fd")).into_iter().flatten().flatten();
         let is_locked = |entry: &fs::DirEntry| {
@@ -55,7 +52,7 @@ impl Process {
         fds.filter(is_locked).map(|entry| entry.path()).collect()
     }
 
-    /// Whether it holds one of these sockets, as [`listening_sockets`] numbers them.
+    /// Returns true if the process owns one of these sockets, given as inodes from [`listening_sockets`].
     pub fn owns_any_socket(self, sockets: &[u64]) -> bool {
         let fds = fs::read_dir(self.proc_path("fd")).into_iter().flatten().flatten();
         let number = |entry: fs::DirEntry| -> Option<u64> {
@@ -66,14 +63,15 @@ impl Process {
         fds.filter_map(number).any(|number| sockets.contains(&number))
     }
 
-    /// Processor time of all its threads since it began, and its memory in RAM, in bytes.
+    /// Returns the total CPU time of all threads, and the resident memory in bytes.
     pub fn cpu_and_memory(self) -> Option<(Duration, u64)> {
         let time = cpu_time(&fs::read_to_string(self.proc_path("stat")).ok()?)?;
         let memory = resident_bytes(&fs::read_to_string(self.proc_path("statm")).ok()?)?;
         Some((time, memory))
     }
 
-    /// Its share of the memory in RAM, in bytes: of a page that several have, as of their program, each has a part. So it adds up.
+    /// Returns the proportional set size in bytes. Shared pages are divided among their users, so the values can be
+    /// summed.
     pub fn pss_bytes(self) -> Option<u64> {
         let rollup = fs::read_to_string(self.proc_path("smaps_rollup")).ok()?;
         let share = rollup.lines().find_map(|line| line.strip_prefix("Pss:"))?;
@@ -81,7 +79,7 @@ impl Process {
         Some(kib * 1024)
     }
 
-    /// How it was begun.
+    /// Returns the program, arguments, environment and working directory of the process.
     pub fn launch_spec(self) -> Option<LaunchSpec> {
         let words = |name| -> Option<Vec<OsString>> {
             let bytes = fs::read(self.proc_path(name)).ok()?;
@@ -100,7 +98,7 @@ impl Process {
                 OsStr::from_bytes(&value[1..]).to_owned(),
             ))
         };
-        // A program that was built anew since is the one that is there now.
+        // If the binary was rebuilt since the start, use the new file at the same path.
         let program = fs::read_link(self.proc_path("exe"))
             .ok()?
             .into_os_string()
@@ -119,7 +117,7 @@ impl Process {
     }
 }
 
-/// The sockets that listen at one of these ports, by their numbers.
+/// Returns the inodes of the sockets that listen on one of these ports.
 pub fn listening_sockets(ports: &[u16]) -> Vec<u64> {
     let tables = ["/proc/net/tcp", "/proc/net/tcp6"].map(fs::read_to_string);
     let lines = tables.iter().flatten().flat_map(|table| table.lines().skip(1));
@@ -128,7 +126,7 @@ pub fn listening_sockets(ports: &[u16]) -> Vec<u64> {
         .collect()
 }
 
-/// The number of the socket in a line of the kernel's table, if it listens at one of the ports.
+/// Returns the socket inode from a line of the kernel's table, if it listens on one of the ports.
 fn parse_listening_socket(line: &str, ports: &[u16]) -> Option<u64> {
     const TCP_LISTEN: &str = "0A";
     let fields: Vec<&str> = line.split_whitespace().collect();

@@ -1,4 +1,4 @@
-//! What the machine tells a process at its start: a configuration file and the environment.
+//! Reads a process's startup inputs: the configuration file and the environment.
 //!
 //! Must not: interpret either.
 
@@ -7,13 +7,13 @@ use std::path::Path;
 
 use crate::text::decode_text;
 
-/// Largest configuration file that is read: far above any real one, far below what would hurt.
+/// The maximum size of a configuration file: far above any real one, and far below a harmful size.
 pub const MAX_CONFIG_FILE_BYTES: u64 = 16 * 1024 * 1024;
 
-/// The text of a configuration file.
+/// Reads a configuration file as text.
 ///
 /// # Errors
-/// The operating system's error; `InvalidData` if it is larger than [`MAX_CONFIG_FILE_BYTES`] or no text.
+/// I/O errors, or `InvalidData` if the file is larger than [`MAX_CONFIG_FILE_BYTES`] or is not text.
 pub fn read_config_file(path: &Path) -> io::Result<String> {
     let mut bytes = Vec::new();
     let read = std::fs::File::open(path)?
@@ -28,12 +28,13 @@ pub fn read_config_file(path: &Path) -> io::Result<String> {
     decode_text(&bytes)
 }
 
-/// The value of a variable. Service managers hand on what is not filled in as an empty text: that is none.
+/// Returns the value of a variable. A blank value counts as unset, because service managers pass unset values as empty
+/// strings.
 pub fn env_var(name: impl AsRef<std::ffi::OsStr>) -> Option<String> {
     Some(lossy_string(&std::env::var_os(name)?)).filter(|value| !value.trim().is_empty())
 }
 
-/// The environment variables, sorted by name.
+/// Returns the environment variables, sorted by name.
 pub fn env_vars() -> Vec<(String, String)> {
     let mut pairs: Vec<_> = std::env::vars_os()
         .map(|(name, value)| (lossy_string(&name), lossy_string(&value)))
@@ -42,7 +43,7 @@ pub fn env_vars() -> Vec<(String, String)> {
     pairs
 }
 
-/// What is no text becomes one that no number and no name is: a setting must not be passed over because of it.
+/// Converts lossily, so that an invalid value fails validation later instead of being ignored.
 fn lossy_string(value: &std::ffi::OsStr) -> String {
     value.to_string_lossy().into_owned()
 }

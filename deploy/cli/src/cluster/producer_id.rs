@@ -1,4 +1,4 @@
-//! The id of an idempotent producer.
+//! Obtains the id of an idempotent producer.
 
 use std::time::Duration;
 
@@ -10,17 +10,17 @@ use super::errors::check_error;
 use super::retry::{RETRY_BACKOFF, Retry};
 use crate::error::CliError;
 
-/// How long a new cluster may take until it has ids to give.
+/// Maximum wait for a new cluster to have producer ids available.
 const INIT_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What this code says here: there is no coordinator in it.
+/// The meaning of `COORDINATOR_LOAD_IN_PROGRESS` for an idempotent producer, which has no coordinator.
 const NO_ID_BLOCK_HINT: &str = "the broker has run out of producer ids and cannot get more; run `millrace status` to check that \
      the controllers have a quorum";
 
-/// A new id and its epoch.
+/// Returns a new producer id and its epoch.
 ///
 /// # Errors
-/// When no broker answers, or refuses for good.
+/// Fails if no broker responds, or on a non-retriable error.
 pub async fn init(cluster: &mut Cluster) -> Result<(i64, i16), CliError> {
     let request = InitProducerIdRequest {
         transactional_id: None,

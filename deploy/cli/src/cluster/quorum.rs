@@ -1,4 +1,4 @@
-//! The controllers of a cluster, found and asked how they are, for what only they can tell.
+//! Discovers the controllers and queries their status, for information that brokers do not have.
 
 use ids::ControllerId;
 use metadata::feature_update::ControllerFeatures;
@@ -11,20 +11,20 @@ use super::{controllers, describe};
 use crate::address::Address;
 use crate::error::CliError;
 
-/// Those that answered.
+/// The controllers that responded.
 #[derive(Debug)]
 pub struct Quorum {
-    /// How they are reached.
     pub conn_config: ConnectionConfig,
-    /// At least one; the active one first, then who has the most.
+    /// Never empty. Sorted with the active controller first, then by highest committed offset.
     pub members: Vec<(Address, StatusReply)>,
 }
 
 impl Quorum {
-    /// Those that are named, else those that a broker is configured with; and whom they know.
+    /// Queries the given controllers, or those in a broker's configuration if none are given, and any others that they
+    /// report.
     ///
     /// # Errors
-    /// When none answers.
+    /// Fails if no controller responds.
     pub async fn discover(
         conn_config: &ConnectionConfig,
         mut addresses: Vec<Address>,
@@ -58,7 +58,7 @@ impl Quorum {
         }
     }
 
-    /// Where the active one is.
+    /// Returns the address of the active controller.
     pub fn active(&self) -> Option<&Address> {
         self.members
             .iter()
@@ -66,7 +66,8 @@ impl Quorum {
             .map(|(address, _)| address)
     }
 
-    /// What everybody runs who has a vote or is to get one: as it says now, else as it told the active one last.
+    /// Returns the feature levels that each voter and learner supports: from its own response if there is one,
+    /// otherwise as it last reported them to the active controller.
     pub fn supported_features(&self) -> ControllerFeatures {
         let (_, best) = &self.members[0];
         let levels = |it: &VoterStatus| match self.members.iter().find(|(_, reply)| reply.id == it.id) {

@@ -1,13 +1,13 @@
-//! The one way in which this command asks again: after which pause, until when, and what a person is told meanwhile.
+//! The CLI's retry policy: backoff, limit and progress messages.
 //!
-//! What an answer means is for whoever asks. A loop looks like this:
+//! The caller decides which responses are retriable. A typical loop:
 //!
 //! ```text
-//! let mut again = Again::every(PAUSE).within(LIMIT);
+//! let mut retry = Retry::every(BACKOFF).with_timeout(TIMEOUT);
 //! loop {
-//!     let answer = …;
-//!     if answer is good || again.is_over() { return answer }
-//!     again.after(async || "why it is not there yet").await;
+//!     let response = …;
+//!     if response is good || retry.is_exhausted() { return response }
+//!     retry.backoff_with_reason(async || "why it is not ready yet").await;
 //! }
 //! ```
 
@@ -19,16 +19,16 @@ use tokio::time::sleep;
 
 use crate::terminal::progress::WaitReporter;
 
-/// The usual pause. An election, or a topic that was just made, takes a few of them.
+/// The default backoff. A leader election or a new topic takes a few retries.
 pub const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
-/// Something that is asked for again and again.
+/// The state of a retry loop.
 #[derive(Debug)]
 pub struct Retry {
     backoff: Duration,
     backoff_max: Duration,
     limit: RetryLimit,
-    /// What a person waits for. Nothing as long as no reason to wait came up.
+    /// Reports the wait to the user. `None` until there is a reason to wait.
     progress: Option<WaitReporter>,
 }
 
@@ -40,7 +40,7 @@ enum RetryLimit {
 }
 
 impl Retry {
-    /// After such a pause each time, without end.
+    /// Retries forever with a fixed backoff.
     pub const fn every(backoff: Duration) -> Self {
         Self {
             backoff,
@@ -50,19 +50,19 @@ impl Retry {
         }
     }
 
-    /// With twice the pause each time, up to this one.
+    /// Doubles the backoff after each retry, up to `backoff_max`.
     pub const fn with_max_backoff(mut self, backoff_max: Duration) -> Self {
         self.backoff_max = backoff_max;
         self
     }
 
-    /// At most so many times.
+    /// Limits the number of retries.
     pub const fn max_retries(mut self, count: usize) -> Self {
         self.limit = RetryLimit::Attempts(count);
         self
     }
 
-    /// For so long at most, from now on.
+    /// Limits the total time, counted from this call.
     pub fn with_timeout(mut self, timeout: Duration) -> Self {
         let clock = OsClock::new();
         let end = clock.now().after(timeout);
@@ -70,13 +70,13 @@ impl Retry {
         self.with_progress()
     }
 
-    /// A person waits from now on, and not only from the first reason on.
+    /// Starts the progress timer now instead of at the first reported reason.
     pub fn with_progress(mut self) -> Self {
         self.progress = Some(WaitReporter::start());
         self
     }
 
-    /// Whether it is not to be asked again: what came last is the answer.
+    /// Returns true if no retries are left, so the last response is final.
     pub fn is_exhausted(&self) -> bool {
         match &self.limit {
             RetryLimit::Unlimited => false,
@@ -85,24 +85,24 @@ impl Retry {
         }
     }
 
-    /// Whether the next reason will be told, for whoever knows an older one.
+    /// Returns true if the next reason will be printed, so a caller with a cached reason should refresh it.
     pub fn is_report_due(&self) -> bool {
         self.progress.as_ref().is_some_and(WaitReporter::is_due)
     }
 
-    /// It is waited for, for this reason, which is told when it is time to.
+    /// Prints the reason for the wait if a progress message is due.
     pub fn report_waiting(&mut self, reason: &str) {
         self.progress
             .get_or_insert_with(WaitReporter::start)
             .maybe_report(reason);
     }
 
-    /// Nothing is waited for any more. The next reason begins another wait.
+    /// Ends the current wait. The next reason starts a new one.
     pub fn reset_progress(&mut self) {
         self.progress = None;
     }
 
-    /// Lets the pause pass.
+    /// Sleeps for the backoff.
     pub async fn backoff(&mut self) {
         if let RetryLimit::Attempts(left) = &mut self.limit {
             *left = left.saturating_sub(1);
@@ -111,14 +111,15 @@ impl Retry {
         self.backoff = (self.backoff * 2).min(self.backoff_max);
     }
 
-    /// Lets the pause pass, for this reason: it is looked for only when it is time to tell it.
+    /// Sleeps for the backoff. Computes and prints `reason` only if a progress message is due.
     pub async fn backoff_with_reason(&mut self, reason: impl AsyncFnOnce() -> String) {
         let progress = self.progress.get_or_insert_with(WaitReporter::start);
         progress.maybe_report_with(reason).await;
         self.backoff().await;
     }
 
-    /// What is seen at the first look that leaves nothing open, or at the last one. Nobody is told of it.
+    /// Polls until the result is no longer pending or the retries are exhausted, and returns the last result. Prints no
+    /// progress.
     pub async fn poll_while<T>(
         mut self,
         mut poll: impl AsyncFnMut() -> T,

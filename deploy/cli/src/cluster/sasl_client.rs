@@ -1,6 +1,7 @@
-//! Logging in at a listener that wants it: what is said, and what the answers mean. Whoever has the connection sends it.
+//! Client side of SASL authentication: builds the requests and interprets the responses. The owner of the connection
+//! sends them.
 //!
-//! What must never be in it: a connection, or a secret in a text.
+//! Must not: hold a connection, or put a secret in a message.
 
 use std::time::Duration;
 
@@ -10,41 +11,41 @@ use wire::messages::{
 };
 use wire::{ApiVersion, ErrorCode};
 
-/// The version in which tokens follow as requests.
+/// The first handshake version in which tokens are sent as SaslAuthenticate requests.
 pub const HANDSHAKE_VERSION: ApiVersion = ApiVersion(1);
 
-/// The newest.
+/// The latest SaslAuthenticate version.
 pub const AUTHENTICATE_VERSION: ApiVersion = ApiVersion(2);
 
-/// A login that goes on.
+/// A SASL authentication in progress.
 #[derive(Debug)]
 #[doc(alias = "SaslClientAuthenticator")]
 pub struct SaslAuthentication {
     exchange: ClientExchange,
-    /// What is to be sent next.
     pub next_request: SaslAuthenticateRequest,
 }
 
-/// What an answer leads to.
+/// The result of processing a SaslAuthenticate response.
 #[derive(Debug)]
 pub enum AuthStep {
-    /// More is to be sent.
+    /// The exchange needs another request.
     Continue(SaslAuthentication),
-    /// The login is done, and lasts so long where it does not last for ever.
+    /// Authentication succeeded. Holds the session lifetime, if it is limited.
     Done(Option<Duration>),
 }
 
-/// The first question.
+/// Builds the SaslHandshake request that opens the exchange.
 pub fn handshake_request(sasl: &SaslClient) -> SaslHandshakeRequest {
     SaslHandshakeRequest {
         mechanism: sasl.mechanism().to_owned(),
     }
 }
 
-/// Begins, where the listener takes the mechanism.
+/// Starts the exchange if the listener supports the mechanism.
 ///
 /// # Errors
-/// Why it does not, with the next step; or why there is nothing to log in with.
+/// Returns the reason and the next step if the listener rejects the handshake, or the reason if no credentials are
+/// available.
 pub async fn start(
     sasl: &SaslClient,
     response: &SaslHandshakeResponse,
@@ -76,10 +77,10 @@ pub async fn start(
 }
 
 impl SaslAuthentication {
-    /// Takes an answer.
+    /// Processes a SaslAuthenticate response.
     ///
     /// # Errors
-    /// Why the login is refused, in the broker's words, or why the broker is not trusted.
+    /// Returns the broker's message if it rejects the credentials, or the reason if the broker cannot be trusted.
     pub fn on_response(mut self, response: &SaslAuthenticateResponse) -> Result<AuthStep, String> {
         if response.error_code.is_error() {
             let reason = response

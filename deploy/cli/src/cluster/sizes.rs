@@ -1,4 +1,4 @@
-//! How much lies on the disks of all brokers, and how much of it retention would delete.
+//! Queries how much disk space topics use on all brokers, and how much of it retention would delete.
 
 use std::collections::BTreeMap;
 
@@ -10,16 +10,17 @@ use super::describe::TopicView;
 use super::errors::check_error;
 use crate::error::CliError;
 
-/// Bytes by topic, all replicas together.
+/// Bytes per topic, summed over all replicas.
 #[derive(Debug, Default)]
 pub struct TopicSizes {
-    /// Of those that were told of.
+    /// Covers only the replicas that brokers reported.
     pub by_topic: BTreeMap<String, u64>,
     /// Brokers with replicas that are not counted.
     pub unreported_brokers: Vec<i32>,
 }
 
-/// What the logs hold; with `retention.ms` and `retention.bytes`, what these would delete now. `only` leaves out the other brokers.
+/// Returns the log sizes or, given `retention` (`retention.ms`, `retention.bytes`), the bytes that these limits would
+/// delete now. `only_broker` restricts the query to one broker.
 pub async fn query(
     cluster: &mut Cluster,
     topics: &[&TopicView],

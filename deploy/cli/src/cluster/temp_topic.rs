@@ -1,4 +1,4 @@
-//! The topic of a load: made with all its replicas in sync, deleted afterwards.
+//! A temporary topic for a load: created with all replicas in sync, and deleted afterwards.
 
 use std::time::Duration;
 
@@ -14,13 +14,13 @@ use super::errors::check_error;
 use super::retry::{RETRY_BACKOFF, Retry};
 use crate::error::CliError;
 
-/// How long a topic may take to be made, and then to be in sync.
+/// Timeout for creating the topic, and again for its replicas to join the ISR.
 const TOPIC_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A new topic for a command, named after it.
+/// Creates a topic named after `command` and returns its name.
 ///
 /// # Errors
-/// When it cannot be made, or its replicas do not come in sync.
+/// Fails if the topic cannot be created or its replicas do not join the ISR in time.
 pub async fn create(
     conn_config: &ConnectionConfig,
     command: &str,
@@ -29,7 +29,7 @@ pub async fn create(
 ) -> Result<String, CliError> {
     let clock = OsClock::new();
     let name = format!("millrace-{command}-{}", clock.wall());
-    // What is deleted should give its disk back at once, also where that takes a minute by default.
+    // Free the disk space promptly after deletion; the default delay is a minute.
     let config = |key: &str, value: &str| CreatableTopicConfig {
         name: key.to_owned(),
         value: Some(value.to_owned()),
@@ -66,7 +66,7 @@ pub async fn create(
     }
 }
 
-/// Whether every partition has its leader and all its replicas, as every broker would say.
+/// Returns true if every partition has a leader and a full ISR.
 async fn is_fully_replicated(cluster: &mut Cluster, name: &str, partitions: i32) -> bool {
     let Ok(response) = cluster.metadata(&[name]).await else {
         return false;
@@ -82,10 +82,10 @@ async fn is_fully_replicated(cluster: &mut Cluster, name: &str, partitions: i32)
             .all(|item| 0 <= item.leader_id && item.isr_nodes.len() == item.replica_nodes.len())
 }
 
-/// Deletes it.
+/// Deletes the topic.
 ///
 /// # Errors
-/// When the cluster refuses.
+/// Fails if the cluster rejects the request.
 pub async fn delete(conn_config: &ConnectionConfig, name: &str) -> Result<(), CliError> {
     let request = DeleteTopicsRequest {
         topics: vec![DeleteTopicState {

@@ -1,4 +1,4 @@
-//! Why a partition takes no writes: nobody leads it, or too few of its replicas are in sync; and who is missing.
+//! Explains why a partition rejects writes (no leader, or too few in-sync replicas) and which brokers are missing.
 
 use metadata::feature::MIN_ISR_CONFIG;
 
@@ -6,9 +6,9 @@ use super::Cluster;
 use super::describe::{self, PartitionView};
 use crate::terminal::table::{format_ids, pluralize};
 
-/// In a sentence, with the next step; `None` where nothing is wrong with it, or it cannot be asked.
+/// Returns a message with the cause and the next step, or `None` if the partition is healthy or cannot be queried.
 pub async fn diagnose(cluster: &mut Cluster, topic: &str, partition: i32) -> Option<String> {
-    // Whoever answered until now may have died; this finds somebody else.
+    // The current broker may have died; refreshing the metadata switches to another one.
     cluster.metadata(&[topic]).await.ok()?;
     let names = [topic.to_owned()];
     let topics = describe::describe_topics(cluster.any(), &names).await.ok()?;
@@ -29,7 +29,7 @@ pub async fn diagnose(cluster: &mut Cluster, topic: &str, partition: i32) -> Opt
     describe_unavailable(topic, partition_view, min_isr().unwrap_or(1))
 }
 
-/// Why nothing can be asked of a partition, and who knows more.
+/// Returns the message for a leaderless partition, with the command that explains it.
 pub fn no_leader_message(topic: &str, partition: i32) -> String {
     format!(
         "{topic}-{partition} has no leader; run `millrace explain partition {topic}-{partition}` for the cause"
@@ -40,7 +40,7 @@ fn describe_unavailable(topic: &str, partition_view: &PartitionView, min_isr: us
     if partition_view.leader.is_none() {
         return Some(no_leader_message(topic, partition_view.partition));
     }
-    // As in Kafka, all of the replicas suffice where a topic has fewer than the limit.
+    // As in Kafka, a full ISR is enough if the topic has fewer replicas than `min.insync.replicas`.
     if min_isr.min(partition_view.replicas.len()) <= partition_view.in_sync.len() {
         return None;
     }

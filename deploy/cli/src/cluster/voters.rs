@@ -1,4 +1,5 @@
-//! Who has a vote, and changes of that: through a broker as Kafka's tools do it, or at the controllers themselves.
+//! Describes and changes the quorum's voters, either through a broker like Kafka's tools or directly at the
+//! controllers.
 
 use std::time::Duration;
 
@@ -20,12 +21,12 @@ use crate::error::CliError;
 
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Why the voters are as they were.
+/// The reason why a voter change was not made.
 #[derive(Debug)]
 pub enum VoterChangeError {
-    /// It may be possible soon.
+    /// The change may succeed soon.
     Retriable(String),
-    /// Asking again does not help.
+    /// Retrying does not help.
     Fatal(CliError),
 }
 
@@ -35,10 +36,10 @@ impl<E: Into<CliError>> From<E> for VoterChangeError {
     }
 }
 
-/// What the active controller knows of the quorum, and where the voters are.
+/// Returns the active controller's view of the quorum, and the voters' addresses.
 ///
 /// # Errors
-/// When the broker does not answer or refuses.
+/// Fails if the broker does not respond or rejects the request.
 pub async fn describe_quorum(client: &mut Client) -> Result<(ResponsePartitionData, Vec<Node>), CliError> {
     const ERROR_CONTEXT: &str = "cannot describe the quorum";
     let topics = vec![RequestTopicData {
@@ -62,10 +63,10 @@ pub async fn describe_quorum(client: &mut Client) -> Result<(ResponsePartitionDa
     Ok((log, response.nodes))
 }
 
-/// Asks until a change is made or refused.
+/// Retries until the change is made or rejected.
 ///
 /// # Errors
-/// The refusal, or what was waited for when the time was over.
+/// Returns the rejection, or the last retriable reason after the timeout.
 pub async fn retry_change(
     mut retry: Retry,
     mut send: impl AsyncFnMut() -> Result<(), VoterChangeError>,
@@ -82,11 +83,11 @@ pub async fn retry_change(
     }
 }
 
-/// Asks the active one of these controllers, or of those that they know. Only with `validate_only` is a change refused that was
-/// made already.
+/// Sends the change to the active controller, found among these controllers or those they report. A change that was
+/// already made is rejected only with `validate_only`.
 ///
 /// # Errors
-/// [`VoterChangeError`].
+/// Returns a [`VoterChangeError`].
 pub async fn change_via_controllers(
     config: &ConnectionConfig,
     change: VoterChange,
@@ -139,10 +140,10 @@ fn not_a_voter(id: i32) -> VoterChangeError {
     .into()
 }
 
-/// Asks a broker.
+/// Sends the change through a broker.
 ///
 /// # Errors
-/// [`VoterChangeError`].
+/// Returns a [`VoterChangeError`].
 pub async fn change_via_broker(
     client: &mut Client,
     change: VoterChange,
@@ -157,7 +158,7 @@ pub async fn change_via_broker(
             "controller {voter_id} is not replicating the metadata log; start it with \
              controller.quorum.bootstrap.servers"
         );
-        // Where it listens it has said itself.
+        // Only listener names are needed: the controller has already reported its own address.
         let listeners = nodes.into_iter().take(1).flat_map(|node| node.listeners);
         let request = AddRaftVoterRequest {
             cluster_id: None,

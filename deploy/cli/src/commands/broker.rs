@@ -13,38 +13,38 @@ use crate::reassignment::{drain, proposal};
 use crate::terminal::table::{format_ids, pluralize};
 use crate::terminal::{Style, print, print_json};
 
-/// What to do with brokers.
+/// Broker subcommands.
 #[derive(Debug, Subcommand)]
 pub enum BrokerCommand {
-    /// Move every replica off brokers, whether they run or not, and unregister them.
+    /// Move all replicas off the given brokers, whether they are running or not, and unregister the brokers.
     ///
-    /// Refused when the others cannot hold it all. If it is interrupted, the moves in progress go on, and the same command does the
-    /// rest.
+    /// Fails if the remaining brokers cannot hold all replicas. If the command is interrupted, reassignments in
+    /// progress continue; run it again to finish.
     Drain(DrainArgs),
 }
 
 /// Options of `drain`.
 #[derive(Debug, Args)]
 pub struct DrainArgs {
-    /// Their node.id; name all that are to go, so that nothing is copied twice.
+    /// The node.id of each broker. List all brokers to be removed, so that no replica is copied twice.
     #[arg(value_name = "ID", required = true)]
     ids: Vec<CommaList<i32>>,
     #[command(flatten)]
     bootstrap: BootstrapArgs,
     #[command(flatten)]
     pace: ThrottleArgs,
-    /// Only show what would move.
+    /// Show the planned moves without making them.
     #[arg(long)]
     dry_run: bool,
-    /// Give up a drain that was interrupted: the brokers keep what they still have, and take replicas again.
+    /// Cancel an interrupted drain: the brokers keep their remaining replicas and accept new ones again.
     #[arg(long, conflicts_with = "dry_run")]
     cancel: bool,
 }
 
-/// Carries out a command on brokers.
+/// Runs a `broker` subcommand.
 ///
 /// # Errors
-/// When it is refused, or the cluster does not answer.
+/// Fails if the drain is rejected or the cluster does not respond.
 pub async fn run(BrokerCommand::Drain(args): &BrokerCommand, style: Style) -> Result<(), CliError> {
     let (conn_config, mut ids) = (args.bootstrap.conn_config()?, flatten_lists(&args.ids));
     ids.sort_unstable();

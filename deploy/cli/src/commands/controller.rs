@@ -1,4 +1,4 @@
-//! `millrace controller`: who has a vote. The controllers decide whether a change is safe.
+//! `millrace controller`: changes the quorum's voters. The controllers decide whether a change is safe.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -17,35 +17,37 @@ use crate::parse::{CommaList, flatten_lists, parse_duration};
 use crate::terminal::table::format_ids;
 use crate::terminal::{Style, print, print_json};
 
-/// It asks all the others before it answers.
+/// A controller queries all other controllers before it responds.
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What to do with controllers.
+/// Controller subcommands.
 #[derive(Debug, Subcommand)]
 pub enum ControllerCommand {
-    /// Give a vote to a controller that runs, once it has caught up.
+    /// Make a running controller a voter, once it has caught up.
     Add(VoterArgs),
-    /// Take the vote from a controller, whether it runs or not. It stays without one until it is added again.
+    /// Remove a controller from the voters, whether it is running or not. It remains a non-voter until it is added
+    /// again.
     Remove(VoterArgs),
-    /// Go on with the best log that is left, when most controllers have lost their data for good.
+    /// Recover the quorum from the best remaining log, after a majority of controllers have permanently lost their
+    /// data.
     ///
-    /// All controllers must run, those that lost their data on empty directories. Changes of the metadata that only those held
-    /// are given up, and their old directories must never come back.
+    /// All controllers must be running; start those that lost their data with empty directories. Metadata changes that
+    /// only they held are lost, and their old directories must never be used again.
     Recover(RecoverQuorumArgs),
 }
 
 /// Options of `add` and `remove`.
 #[derive(Debug, Args)]
 pub struct VoterArgs {
-    /// Its node.id.
+    /// The controller's node.id.
     #[arg(value_name = "ID", value_parser = clap::value_parser!(i32).range(0..))]
     id: i32,
     #[command(flatten)]
     bootstrap: BootstrapArgs,
-    /// Ask these controllers instead of a broker, HOST:PORT, separated by commas.
+    /// Contact these controllers directly instead of a broker: comma-separated HOST:PORT.
     #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
     controllers: Vec<CommaList<Address>>,
-    /// How long to wait until the change is safe.
+    /// Maximum time to wait until the change is safe.
     #[arg(long, value_name = "SECONDS", default_value = "20", value_parser = parse_duration)]
     timeout: Duration,
 }
@@ -53,21 +55,22 @@ pub struct VoterArgs {
 /// Options of `recover`.
 #[derive(Debug, Args)]
 pub struct RecoverQuorumArgs {
-    /// The controllers, HOST:PORT, separated by commas.
+    /// The controllers: comma-separated HOST:PORT.
     #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS", required = true)]
     controllers: Vec<CommaList<Address>>,
-    /// For controllers that speak TLS: a client.properties with the certificate of a node, or of one of super.users.
+    /// For controllers that use TLS: a client.properties with the certificate of a node or of a principal in
+    /// super.users.
     #[arg(long, value_name = "FILE", env = "MILLRACE_COMMAND_CONFIG")]
     command_config: Option<PathBuf>,
-    /// Do it; otherwise it is only shown.
+    /// Perform the recovery; without this flag, only show the plan.
     #[arg(long)]
     execute: bool,
 }
 
-/// Carries out a command on controllers.
+/// Runs a `controller` subcommand.
 ///
 /// # Errors
-/// What each controller has against it.
+/// Returns the controllers' reasons for rejecting the change.
 pub async fn run(command: &ControllerCommand, style: Style) -> Result<(), CliError> {
     match command {
         ControllerCommand::Add(args) => change_voter(VoterChange::Add, args, style).await,
@@ -105,7 +108,7 @@ async fn change_voter(change: VoterChange, args: &VoterArgs, style: Style) -> Re
              to list the voters"
         ))
     };
-    // The last question begins in time, and says what was waited for.
+    // The extra time lets the last attempt finish and report what it was waiting for.
     tokio::time::timeout(args.timeout + RPC_TIMEOUT, retry_change(change, args))
         .await
         .map_err(timed_out)??;

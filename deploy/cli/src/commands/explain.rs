@@ -1,4 +1,4 @@
-//! `millrace explain`: why something is as it is, and the cheapest next step.
+//! `millrace explain`: explains why a resource is in its current state, and the cheapest next step.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ use crate::terminal::origin::OriginView;
 use crate::terminal::table::pluralize;
 use crate::terminal::{Style, escape_control, print, print_json};
 
-/// How long a coordinator may take to tell of a group.
+/// Timeout for describing a group.
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Options of `explain`.
@@ -28,10 +28,10 @@ const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct ExplainArgs {
     #[command(flatten)]
     at: ControllerArgs,
-    /// What; left out, whatever is worst in the cluster.
+    /// The kind of resource; by default, the cluster's most severe problem is explained.
     #[arg(requires = "name")]
     kind: Option<ExplainKind>,
-    /// Which: a name, TOPIC-NUMBER of a partition, or the id of a broker.
+    /// The resource: a name, a partition as TOPIC-NUMBER, or a broker id.
     name: Option<String>,
 }
 
@@ -44,7 +44,7 @@ enum ExplainKind {
     Feature,
 }
 
-/// An explanation, as it is told.
+/// An explanation in its output form.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ExplanationView {
     health: &'static str,
@@ -94,7 +94,7 @@ impl ExplanationView {
         }
     }
 
-    /// The state, a line for each cause, and the step.
+    /// Returns the state, one line per cause, and the next step.
     pub fn lines(&self) -> Vec<String> {
         let next = self
             .next
@@ -106,7 +106,7 @@ impl ExplanationView {
             .collect()
     }
 
-    /// The causes alone.
+    /// Returns only the cause lines.
     pub fn cause_lines(&self) -> impl Iterator<Item = String> {
         self.causes.iter().map(|cause| format!("  - {}", cause.line()))
     }
@@ -134,19 +134,19 @@ async fn load_history(quorum: &Quorum) -> Result<(Image, EventIndex), CliError> 
     Ok((image, trail))
 }
 
-/// What is worst in a cluster.
+/// Explains the cluster's most severe problem.
 ///
 /// # Errors
-/// When no controller tells its metadata.
+/// Fails if no controller serves the metadata.
 pub async fn explain_cluster(quorum: &Quorum) -> Result<ExplanationView, CliError> {
     let (image, trail) = load_history(quorum).await?;
     Ok(ExplanationView::new(quorum, explain::cluster(&image, &trail)))
 }
 
-/// Explains.
+/// Prints the explanation.
 ///
 /// # Errors
-/// When no controller tells its metadata, or the name names nothing.
+/// Fails if no controller serves the metadata or the name is invalid.
 pub async fn run(args: &ExplainArgs, style: Style) -> Result<(), CliError> {
     let quorum = args.at.quorum().await?;
     let view = match args.kind.zip(args.name.as_deref()) {
@@ -200,7 +200,7 @@ async fn explain_resource(
     }
 }
 
-/// The metadata says who coordinates it, and that one the rest.
+/// The metadata identifies the group's coordinator, and the coordinator reports the rest.
 async fn explain_group(
     args: &ExplainArgs,
     image: &Image,

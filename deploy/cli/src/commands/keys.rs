@@ -1,4 +1,4 @@
-//! `millrace keys`: the catalogue of configuration keys, as a page or as JSON.
+//! `millrace keys`: prints the catalogue of configuration keys as a reference page or as JSON.
 
 use metadata::config::{Key, KeyState, NodeRoles, Scope, catalogue, render_reference_page};
 use serde::Serialize;
@@ -10,9 +10,9 @@ struct KeyView {
     key: &'static str,
     of: &'static str,
     state: &'static str,
-    /// Which nodes act on it; absent where none does, and for topics.
+    /// The node role that uses the key. `None` for unused keys and topic keys.
     role: Option<&'static str>,
-    /// Absent where there is none, or where a value must be given.
+    /// `None` if there is no default or a value is required.
     default: Option<String>,
     allowed: String,
     documentation: &'static str,

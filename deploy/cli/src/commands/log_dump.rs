@@ -1,4 +1,4 @@
-//! `millrace log dump`: what stands in segment files, without a broker. Reads, and changes nothing.
+//! `millrace log dump`: prints the contents of segment files without a broker. It never modifies them.
 
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
@@ -14,43 +14,43 @@ use crate::error::CliError;
 use crate::terminal::table::pluralize;
 use crate::terminal::{self, Style, TrackedStdout};
 
-/// What to do with the files of a log.
+/// Subcommands for log files.
 #[derive(Debug, Subcommand)]
 pub enum LogCommand {
-    /// Print the batches and records of segments; exit code 1 when one is damaged.
+    /// Print the batches and records of segment files. Exits with code 1 if a segment is corrupt.
     Dump(DumpArgs),
 }
 
 /// Options of `log dump`.
 #[derive(Debug, Args)]
 pub struct DumpArgs {
-    /// Segments: files whose names end in .log, or .log.deleted.
+    /// Segment files, with names that end in .log or .log.deleted.
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// How much is told.
+    /// Level of detail.
     #[arg(long, value_enum, default_value_t = DumpDetail::Records)]
     pub detail: DumpDetail,
 }
 
-/// How much a dump tells.
+/// The level of detail of a dump.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum DumpDetail {
-    /// Batches.
+    /// Batch headers only.
     Batches,
-    /// And their records.
+    /// Batch headers and record metadata.
     Records,
-    /// And keys and values, as text.
+    /// Batch headers, record metadata, and keys and values as text.
     Contents,
 }
 
-/// Far above any batch that a log accepts.
+/// Far larger than any batch that a log accepts.
 const BODY_BYTES_MAX: usize = 1 << 30;
 
-/// Prints segments: lines as Kafka's own tool writes them, or one JSON object for each batch.
+/// Prints segments in the format of Kafka's dump tool, or as one JSON object per batch.
 ///
 /// # Errors
-/// With exit code 2 where a file is no segment by its name, and nothing is printed; when a file cannot be read, or
-/// something in it is damaged, after what could be read was printed.
+/// Returns a usage error (exit code 2) without printing anything if a file name is not that of a segment. Fails after
+/// printing the readable part if a file is unreadable or corrupt.
 pub fn run(args: &DumpArgs, style: Style) -> Result<(), CliError> {
     let errors: Vec<String> = args
         .files
@@ -66,7 +66,7 @@ pub fn run(args: &DumpArgs, style: Style) -> Result<(), CliError> {
             Style::Text => dump_text(file, args.detail),
             Style::Json => dump_json(file, args.detail),
         };
-        // What could not be written is no fault of the file.
+        // Check this first, so that an output error is not blamed on the file.
         terminal::check_stdout()?;
         let displayed = file.display();
         let summary = summary.map_err(|error| CliError::io(&displayed.to_string(), &error))?;
@@ -89,8 +89,8 @@ pub fn run(args: &DumpArgs, style: Style) -> Result<(), CliError> {
     }
 }
 
-/// What is wrong with a name. Other files of a log hold no batches: read as if they did, an empty index looks sound and
-/// a database damaged.
+/// Returns an error message if the name is not that of a segment. Other files hold no batches: parsed as a segment, an
+/// empty index would look valid and a database corrupt.
 fn file_name_error(file: &Path) -> Option<String> {
     const SEGMENTS: [&str; 2] = [".log", ".log.deleted"];
     let name = file.file_name().unwrap_or_default().to_string_lossy();
@@ -170,7 +170,7 @@ fn header_json(batch: &Batch, position: u64, intact: bool) -> Value {
     })
 }
 
-/// The records; an error where they cannot be read.
+/// Returns the records, or an error if they cannot be decoded.
 fn records_json(batch: &Batch, detail: DumpDetail) -> Result<Vec<Value>, ()> {
     let mut records = batch.stream(BODY_BYTES_MAX).map_err(drop)?;
     let mut displayed = Vec::new();
@@ -205,7 +205,7 @@ fn record_json(batch: &Batch, record: &Record<'_>, detail: DumpDetail) -> Value 
     displayed
 }
 
-/// How a control record ends a transaction, where it does. Key and value each begin with a version of two bytes.
+/// Decodes a transaction marker. Its key and value each start with a two-byte version.
 fn marker_json(record: &Record<'_>) -> Option<Value> {
     let ends = match i16::from_be_bytes(*record.key?.get(2..)?.first_chunk()?) {
         0 => "ABORT",

@@ -1,5 +1,5 @@
-//! The commands, a file or a folder for each, with its arguments. Whatever several of them need from a cluster or say to a
-//! person stands in [`crate::cluster`] and [`crate::terminal`].
+//! The commands, each in its own file or directory with its arguments. Shared code for cluster access is in
+//! [`crate::cluster`], and for output in [`crate::terminal`].
 
 pub mod acl;
 pub mod bench;

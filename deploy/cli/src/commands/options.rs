@@ -1,4 +1,4 @@
-//! Options that several commands have.
+//! Options shared by several commands.
 
 use std::path::{Path, PathBuf};
 
@@ -14,17 +14,17 @@ use crate::cluster::quorum::Quorum;
 use crate::error::CliError;
 use crate::parse::{CommaList, flatten_lists};
 
-/// Where brokers are unless somebody says it.
+/// The default broker address.
 const DEFAULT_BOOTSTRAP: (&str, u16) = ("127.0.0.1", 9092);
 
-/// How variables begin that say what a line of `--command-config` would.
+/// Prefix of the environment variables that override `--command-config` settings.
 const CLIENT_ENV_PREFIX: &str = "MILLRACE_CLIENT_";
 
-/// Where the cluster is, and how it is spoken to.
+/// Options for connecting to the cluster.
 #[derive(Debug, Args)]
 pub struct BootstrapArgs {
-    /// Brokers to ask, HOST:PORT, separated by commas; the first that answers is taken. bootstrap.servers of --command-config
-    /// comes before the default [default: 127.0.0.1:9092]
+    /// Brokers to contact, as comma-separated HOST:PORT; the first that responds is used. bootstrap.servers in
+    /// --command-config overrides the default [default: 127.0.0.1:9092]
     #[arg(
         long,
         value_name = "HOST:PORT",
@@ -32,17 +32,17 @@ pub struct BootstrapArgs {
         env = "MILLRACE_BOOTSTRAP"
     )]
     pub bootstrap: Vec<CommaList<Address>>,
-    /// A client.properties as Kafka's own tools take it, for brokers that speak TLS or want a login: security.protocol, ssl.*,
-    /// sasl.*. A variable such as MILLRACE_CLIENT_SASL_JAAS_CONFIG is stronger than its line
+    /// A client.properties file as used by the Kafka tools, for brokers that require TLS or SASL: security.protocol,
+    /// ssl.*, sasl.*. A variable such as MILLRACE_CLIENT_SASL_JAAS_CONFIG overrides the matching setting
     #[arg(long, value_name = "FILE", env = "MILLRACE_COMMAND_CONFIG")]
     pub command_config: Option<PathBuf>,
 }
 
 impl BootstrapArgs {
-    /// How the cluster is reached.
+    /// Returns the connection configuration.
     ///
     /// # Errors
-    /// Everything that is wrong with the file, or with those that it names.
+    /// Lists every problem with the configuration file and the files that it references.
     pub fn conn_config(&self) -> Result<ConnectionConfig, CliError> {
         let mut conn_config = load_client_config(self.command_config.as_deref(), &host::env_vars())?;
         if !self.bootstrap.is_empty() {
@@ -56,39 +56,39 @@ impl BootstrapArgs {
     }
 }
 
-/// Where the cluster is, for what only its controllers can tell.
+/// Connection options for commands that query the controllers.
 #[derive(Debug, Args)]
 pub struct ControllerArgs {
-    /// Its brokers, and how it is spoken to.
+    /// Connection options.
     #[command(flatten)]
     pub bootstrap: BootstrapArgs,
-    /// Controllers to ask, HOST:PORT, separated by commas; left out, a broker is asked where they are.
+    /// Controllers to contact, as comma-separated HOST:PORT; by default, their addresses are obtained from a broker.
     #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
     controllers: Vec<CommaList<Address>>,
 }
 
 impl ControllerArgs {
-    /// Finds them.
+    /// Discovers the controllers.
     ///
     /// # Errors
-    /// When none answers.
+    /// Fails if no controller responds.
     pub async fn quorum(&self) -> Result<Quorum, CliError> {
         self.quorum_with(&self.bootstrap.conn_config()?).await
     }
 
-    /// The same where the way to the brokers was found otherwise.
+    /// Discovers the controllers using the given broker connection.
     ///
     /// # Errors
-    /// When none answers.
+    /// Fails if no controller responds.
     pub async fn quorum_with(&self, conn_config: &ConnectionConfig) -> Result<Quorum, CliError> {
         Quorum::discover(conn_config, flatten_lists(&self.controllers)).await
     }
 }
 
-/// `orders-3`, or `orders:3`: no name of a topic has a colon.
+/// Parses `orders-3` or `orders:3`. Topic names cannot contain a colon.
 ///
 /// # Errors
-/// A sentence, where it is neither.
+/// Returns a message with the expected form.
 pub fn parse_partition(text: &str) -> Result<(String, i32), String> {
     let split = text
         .trim()
@@ -98,18 +98,18 @@ pub fn parse_partition(text: &str) -> Result<(String, i32), String> {
     named.ok_or_else(|| format!("invalid partition {text:?}; expected TOPIC-PARTITION, such as orders-3"))
 }
 
-/// By a file alone, or in plain text where there is none.
+/// Loads a client configuration from a file only, or returns plaintext settings without a file.
 ///
 /// # Errors
-/// Everything that is wrong with the file, or with those that it names.
+/// Lists every problem with the file and the files that it references.
 pub fn config_from_file(path: Option<&Path>) -> Result<ConnectionConfig, CliError> {
     load_client_config(path, &[])
 }
 
-/// By a file and variables of the environment, which suit secrets that come from elsewhere.
+/// Loads a client configuration from a file and environment variables, which suit secrets that are managed elsewhere.
 ///
 /// # Errors
-/// As [`config_from_file`].
+/// Same as [`config_from_file`].
 pub fn load_client_config(
     path: Option<&Path>,
     environment: &[(String, String)],
@@ -147,22 +147,22 @@ pub fn load_client_config(
     })
 }
 
-/// Who must have a record before it counts as written.
+/// Acknowledgements required before a record counts as written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Acks {
-    /// Every in-sync replica.
+    /// All in-sync replicas.
     #[value(alias = "-1")]
     All,
-    /// The leader.
+    /// The leader only.
     #[value(name = "1")]
     Leader,
-    /// Nobody: what gets lost is not noticed.
+    /// No acknowledgement: lost records go unnoticed.
     #[value(name = "0")]
     None,
 }
 
 impl Acks {
-    /// The number on the wire.
+    /// Returns the `acks` value on the wire.
     pub const fn wire_value(self) -> i16 {
         match self {
             Self::All => -1,
@@ -172,10 +172,10 @@ impl Acks {
     }
 }
 
-/// `KEY=VALUE`, as it is written on the command line.
+/// Parses a `KEY=VALUE` argument.
 ///
 /// # Errors
-/// A sentence, where there is no equals sign.
+/// Returns a message if there is no equals sign.
 pub fn parse_key_value(text: &str) -> Result<(String, String), String> {
     let (key, value) = text
         .split_once('=')

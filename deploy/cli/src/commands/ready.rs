@@ -1,4 +1,5 @@
-//! `millrace ready`: what a node tells its readiness probe. Kubernetes keeps the reason to itself, and the image has no curl.
+//! `millrace ready`: prints a node's readiness probe response. Kubernetes does not show the reason, and the image has
+//! no curl.
 
 use std::time::Duration;
 
@@ -10,10 +11,10 @@ use crate::terminal::{Style, print, print_json};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Prints the node's answer.
+/// Prints the node's response.
 ///
 /// # Errors
-/// [`CliError::Negative`] while it is not ready; why it cannot be asked.
+/// Returns [`CliError::Negative`] if the node is not ready. Also fails if the node is unreachable.
 pub async fn run(node: &Address, style: Style) -> Result<(), CliError> {
     let failed = |reason: String| {
         CliError::Failed(format!(

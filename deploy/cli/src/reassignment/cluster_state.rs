@@ -1,4 +1,4 @@
-//! Where every replica lies and how large it is, as the brokers tell it at one moment.
+//! A snapshot of the placement and size of every replica, as reported by the brokers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,68 +13,65 @@ use crate::cluster::describe::{self, BrokerView, CHANGE_TIMEOUT_MS};
 use crate::cluster::errors::check_error;
 use crate::error::CliError;
 
-/// A broker that is silent for longer gets no replicas.
+/// A broker that does not respond within this time gets no replicas.
 const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Topic and partition.
 pub type PartitionKey = (String, i32);
 
-/// A cluster.
+/// A snapshot of a cluster's brokers and partitions.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterState {
-    /// Those that are registered.
+    /// The registered brokers.
     pub brokers: BTreeMap<i32, BrokerState>,
-    /// Every partition.
     pub partitions: BTreeMap<PartitionKey, Placement>,
-    /// A topic that lies on some disk and is not among them: whoever asks may not see it, or it has just come or gone.
+    /// A topic that is on a broker's disk but not in `partitions`. Either the caller may not describe it, or it was
+    /// just created or deleted.
     pub hidden_topic: Option<String>,
 }
 
-/// A broker.
+/// The state of one broker.
 #[derive(Clone, Debug, Default)]
 pub struct BrokerState {
-    /// Its rack.
     pub rack: Option<String>,
-    /// How it is reached, if it is not fenced and answers.
+    /// `None` if the broker is fenced or unresponsive.
     pub conn_config: Option<ConnectionConfig>,
-    /// Whether it takes new replicas.
     pub accepts_replicas: bool,
-    /// Bytes that are free on its disks.
+    /// The total free space of its disks, in bytes.
     pub free_bytes: u64,
 }
 
-/// A partition.
+/// The placement of one partition.
 #[derive(Clone, Debug, Default)]
 pub struct Placement {
-    /// Its replicas once a move in progress is over, the preferred leader first.
+    /// The replicas after any reassignment in progress, with the preferred leader first.
     pub target: Vec<i32>,
-    /// Those of them that are being copied.
+    /// The replicas that are being added.
     pub adding_replicas: Vec<i32>,
-    /// Those that go then.
+    /// The replicas that will be removed when the reassignment completes.
     pub removing_replicas: Vec<i32>,
-    /// Who leads.
     pub leader: Option<i32>,
-    /// Bytes, at each broker that says it.
+    /// The log size in bytes on each broker that reports it.
     pub sizes: BTreeMap<i32, u64>,
 }
 
 impl Placement {
-    /// Bytes of a whole replica.
+    /// Returns the size of a complete replica in bytes.
     pub fn size(&self) -> u64 {
         self.sizes.values().copied().max().unwrap_or(0)
     }
 
-    /// Bytes that a broker has still to copy.
+    /// Returns the bytes that a broker still has to copy.
     pub fn bytes_to_copy(&self, broker: i32) -> u64 {
         self.size() - self.sizes.get(&broker).copied().unwrap_or(0)
     }
 
-    /// Whether a move is in progress.
+    /// Returns true if a reassignment is in progress.
     pub fn is_reassigning(&self) -> bool {
         !self.adding_replicas.is_empty() || !self.removing_replicas.is_empty()
     }
 
-    /// Whether one of these brokers has a replica, be it on its way in or out.
+    /// Returns true if one of these brokers has a replica, including one that is being added or removed.
     pub fn has_replica_on(&self, brokers: &[i32]) -> bool {
         self.target
             .iter()
@@ -84,10 +81,10 @@ impl Placement {
 }
 
 impl ClusterState {
-    /// Looks at the cluster of a broker.
+    /// Fetches the cluster state through a broker.
     ///
     /// # Errors
-    /// When that one does not answer or refuses.
+    /// Fails if that broker does not respond or rejects a request.
     pub async fn fetch(client: &mut Client) -> Result<ClusterState, CliError> {
         let mut state = ClusterState {
             partitions: fetch_placements(client).await?,
@@ -133,7 +130,7 @@ impl ClusterState {
 }
 
 async fn fetch_placements(client: &mut Client) -> Result<BTreeMap<PartitionKey, Placement>, CliError> {
-    // First: after this answer the broker knows all that was decided before.
+    // Send this first: after its response, the broker has seen all earlier metadata changes.
     let request = ListPartitionReassignmentsRequest {
         timeout_ms: CHANGE_TIMEOUT_MS,
         topics: None,

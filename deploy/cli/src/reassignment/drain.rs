@@ -1,6 +1,6 @@
-//! Empties brokers: they are cordoned, so that nothing new comes, everything is moved off, and they are unregistered.
+//! Drains brokers: cordons them so that they get no new replicas, moves all replicas off, and unregisters them.
 //!
-//! Must not: change anything before it is known that the others can hold it all.
+//! Must not: change anything before it is known that the other brokers can hold all replicas.
 
 use metadata::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
 use wire::messages::UnregisterBrokerRequest;
@@ -15,18 +15,18 @@ use crate::cluster::errors::check_write_error;
 use crate::error::CliError;
 use crate::terminal::eprint;
 
-/// The moves that are still to begin.
+/// Returns the reassignments that still have to be started.
 ///
 /// # Errors
-/// Why the other brokers cannot hold it all.
+/// Explains why the other brokers cannot hold all replicas.
 pub fn plan_targets(state: &ClusterState, leaving: &[i32]) -> Result<TargetAssignments, CliError> {
     plan::drain(state, leaving).map_err(|reason| CliError::Failed(format!("cannot drain: {reason}")))
 }
 
-/// Drains, and unregisters in this order. How many partitions were moved.
+/// Drains the brokers and unregisters them in the given order. Returns the number of moved partitions.
 ///
 /// # Errors
-/// When it is refused, or the cluster does not answer for long.
+/// Fails if the drain is rejected or the cluster stays unresponsive.
 pub async fn run(
     conn_config: &ConnectionConfig,
     leaving: &[i32],
@@ -35,7 +35,7 @@ pub async fn run(
     let mut executor = ReassignmentExecutor::new(pace);
     let round = async |client: &mut Client, state: ClusterState| {
         let pending = plan_targets(&state, leaving)?;
-        // A partition may have been created between the picture and the cordon.
+        // A partition may have been created between the snapshot and the cordon.
         let newly_cordoned = set_cordoned(&state, leaving, true).await?;
         executor::cancel(client, &state, |placement| {
             placement.adding_replicas.iter().any(|id| leaving.contains(id))
@@ -56,10 +56,10 @@ pub async fn run(
     Ok(executor.moved.len())
 }
 
-/// Gives a drain up: what has moved stays where it is, and the brokers take replicas again.
+/// Cancels a drain. Moved replicas stay where they are, and the brokers accept replicas again.
 ///
 /// # Errors
-/// When the cluster does not answer or refuses.
+/// Fails if the cluster does not respond or rejects a request.
 pub async fn cancel(conn_config: &ConnectionConfig, staying: &[i32]) -> Result<(), CliError> {
     let round = async |client: &mut Client, state: ClusterState| {
         if executor::cancel(client, &state, |placement| {
@@ -76,7 +76,8 @@ pub async fn cancel(conn_config: &ConnectionConfig, staying: &[i32]) -> Result<(
     reconcile_until_done(conn_config, round).await
 }
 
-/// Closes or opens those of the brokers that run: each takes its own configuration alone. False if all were so already.
+/// Cordons or uncordons the running brokers, contacting each directly because a broker accepts only its own
+/// configuration. Returns false if nothing changed.
 async fn set_cordoned(state: &ClusterState, brokers: &[i32], cordoned: bool) -> Result<bool, CliError> {
     let mut changed = false;
     for (id, broker) in state

@@ -1,5 +1,5 @@
-//! Carries moves out, some at a time, and says how far it is. It looks at the cluster anew for each round: brokers and topics come
-//! and go meanwhile.
+//! Executes reassignments in limited batches and reports progress. Fetches the cluster state again in every round,
+//! because brokers and topics can come and go.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,35 +23,34 @@ use crate::error::CliError;
 use crate::terminal::eprint;
 use crate::terminal::table::{format_bytes, format_ids, pluralize};
 
-/// Between two rounds.
+/// The interval between rounds.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// So many rounds in a row may fail, once one has not: a broker that is restarted is back by then.
+/// The number of consecutive failed rounds tolerated after a successful one. This is enough for a broker restart.
 const FAILURES_MAX: usize = 120;
-/// Between two lines of progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
-/// Partitions in one request.
 const PARTITIONS_PER_REQUEST: usize = 1_000;
-/// What leaves nothing to be done for a partition.
+/// Errors that mean there is nothing left to do for the partition.
 const IGNORED_ERRORS: [ErrorCode; 2] = [
     ErrorCode::NO_REASSIGNMENT_IN_PROGRESS,
     ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
 ];
 
-/// How fast replicas move.
+/// Options that limit the speed of reassignments.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct ThrottleArgs {
-    /// Bytes a second that each broker sends and fetches for the moves; more than is written to the partitions that move.
+    /// Replication limit in bytes per second that each broker sends and fetches for the moves. It must exceed the write
+    /// rate of the partitions being moved.
     #[arg(long, value_name = "BYTES", default_value_t = 50_000_000, value_parser = clap::value_parser!(u64).range(1..1 << 62))]
     pub throttle: u64,
-    /// How many partitions are copied at a time.
+    /// Maximum number of partitions to copy at a time.
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u16).range(1..=500))]
     pub at_once: u16,
 }
 
-/// Looks and acts until a round says that all is done.
+/// Fetches the state and runs `round` until it returns true.
 ///
 /// # Errors
-/// That of the first round, or of the last of many.
+/// Returns the error of the first round, or the last of too many consecutive errors.
 pub async fn reconcile_until_done(
     conn_config: &ConnectionConfig,
     mut round: impl AsyncFnMut(&mut Client, ClusterState) -> Result<bool, CliError>,
@@ -62,7 +61,7 @@ pub async fn reconcile_until_done(
         let done = async {
             let mut client = Client::connect(&conn_config).await?;
             let state = ClusterState::fetch(&mut client).await?;
-            // The broker that was named may be one that goes.
+            // Remember all brokers, because the bootstrap broker may be one that is being removed.
             for address in state
                 .brokers
                 .values()
@@ -91,19 +90,19 @@ pub async fn reconcile_until_done(
     }
 }
 
-/// The moves of one command.
+/// Executes the reassignments of one command.
 #[derive(Debug)]
 pub struct ReassignmentExecutor {
     limits: ThrottleArgs,
     throttles: Throttles,
-    /// What it has begun, or found in progress.
+    /// The reassignments that it has started or found in progress.
     pub moved: BTreeSet<PartitionKey>,
     clock: OsClock,
     reported_at: Option<Moment>,
 }
 
 impl ReassignmentExecutor {
-    /// One that has moved nothing yet.
+    /// Creates an executor.
     pub fn new(limits: ThrottleArgs) -> ReassignmentExecutor {
         ReassignmentExecutor {
             limits,
@@ -114,11 +113,11 @@ impl ReassignmentExecutor {
         }
     }
 
-    /// Begins as many of the open moves as may run beside those in progress that are `awaited`. True when nothing is left of
-    /// either, and the throttles are lifted.
+    /// Starts as many pending reassignments as the limit allows, counting the `awaited` ones in progress. Returns true
+    /// once none of either kind is left and the throttles are removed.
     ///
     /// # Errors
-    /// When the broker does not answer or refuses.
+    /// Fails if the broker does not respond or rejects a request.
     pub async fn step(
         &mut self,
         client: &mut Client,
@@ -209,10 +208,10 @@ pub fn bytes_to_copy(state: &ClusterState, targets: &TargetAssignments) -> u64 {
     missing_bytes.sum()
 }
 
-/// Cancels the moves in progress that are meant; false if there are none.
+/// Cancels the selected reassignments in progress. Returns false if there are none.
 ///
 /// # Errors
-/// When the broker does not answer or refuses.
+/// Fails if the broker does not respond or rejects the request.
 pub async fn cancel(
     client: &mut Client,
     state: &ClusterState,
@@ -242,7 +241,7 @@ async fn reassign(
     for chunk in topics.collect::<Vec<_>>().chunks(PARTITIONS_PER_REQUEST) {
         let request = AlterPartitionReassignmentsRequest {
             timeout_ms: CHANGE_TIMEOUT_MS,
-            // Somebody else may have begun a move since the picture was taken.
+            // Another client may have started a reassignment since the snapshot.
             allow_replication_factor_change: false,
             topics: chunk.to_vec(),
         };

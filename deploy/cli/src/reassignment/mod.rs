@@ -1,8 +1,8 @@
-//! Replicas that go to other brokers, by nothing but Kafka's own requests. All that is in progress stands in the cluster, so a
-//! command that was interrupted is simply run again.
+//! Moves replicas between brokers, using only standard Kafka requests. All progress is stored in the cluster, so an
+//! interrupted command can simply be run again.
 //!
-//! [`picture`] is where everything lies, [`plan`] decides where it is to go, [`throttles`] sets the pace, [`mover`] carries a plan
-//! out, [`proposal`] shows one, and [`drain`] empties brokers.
+//! [`cluster_state`] is the current placement, [`plan`] computes the target, [`throttles`] limits the rate,
+//! [`executor`] applies a plan, [`proposal`] prints one, and [`drain`] empties brokers.
 
 pub mod cluster_state;
 pub mod drain;

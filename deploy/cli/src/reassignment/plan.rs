@@ -1,7 +1,8 @@
-//! Where replicas are to go. Decides, and asks nobody.
+//! Computes target replica assignments. Pure logic: it does no I/O.
 //!
-//! Partitions that hold next to nothing are spread by their number and the others by their bytes, each kind by itself: what is empty
-//! today may be written to tomorrow. No partition ends up in fewer racks where that can be helped, and no disk is filled up.
+//! Nearly empty partitions are balanced by count and the others by size, separately, because a partition that is empty
+//! today may be written to tomorrow. A plan never fills a disk, and avoids reducing the number of racks that a
+//! partition spans.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -9,20 +10,20 @@ use std::collections::BTreeMap;
 use super::cluster_state::{ClusterState, PartitionKey, Placement};
 use crate::terminal::table::{format_bytes, format_ids};
 
-/// A partition holds next to nothing when the average one is so many times as large.
+/// A partition is nearly empty if the average partition is this many times larger.
 const SMALL_DIVISOR: u64 = 16;
-/// Brokers are even when they differ by less than this part of what the fuller one holds.
+/// Two brokers are balanced if they differ by less than this fraction (1/n) of the larger load.
 const TOLERANCE_DIVISOR: u64 = 20;
-/// This part of what is free on a disk is left free.
+/// This fraction (1/n) of a broker's free disk space is left unused.
 const HEADROOM_DIVISOR: u64 = 10;
 
-/// The replicas that partitions are to have, the preferred leader first; only of those that have others now.
+/// The target replicas of each partition that changes, with the preferred leader first.
 pub type TargetAssignments = BTreeMap<PartitionKey, Vec<i32>>;
 
-/// Takes every replica off these brokers, but for those of partitions that move already.
+/// Moves every replica off these brokers, except for partitions that are already being reassigned.
 ///
 /// # Errors
-/// The first partition that the other brokers cannot hold.
+/// Names the first partition that the other brokers cannot hold.
 pub fn drain(state: &ClusterState, leaving: &[i32]) -> Result<TargetAssignments, String> {
     let mut balancer = Balancer::new(state, leaving);
     if balancer.loads.is_empty() {
@@ -50,13 +51,13 @@ pub fn drain(state: &ClusterState, leaving: &[i32]) -> Result<TargetAssignments,
     Ok(changed(all))
 }
 
-/// Evens out what the brokers that take replicas hold, then what they lead.
+/// Balances replicas, then leaders, across the brokers that accept replicas.
 pub fn balance(state: &ClusterState) -> TargetAssignments {
     let mut balancer = Balancer::new(state, &[]);
     let mut all = largest_first(state);
     all.retain(|(_, placement, _)| placement.leader.is_some());
-    // One replica of a partition in each pass, so that a new broker gets some of every topic. Each change leaves two brokers
-    // nearer to each other than they were, so it ends.
+    // Move one replica per partition in each pass, so that a new broker gets part of every topic. Each change narrows
+    // the gap between two brokers, so the loop terminates.
     for improve in [Balancer::rebalance_replica, Balancer::rebalance_leader] {
         while 0 < all
             .iter_mut()
@@ -90,10 +91,10 @@ fn changed(all: Planned<'_>) -> TargetAssignments {
         .collect()
 }
 
-/// What the brokers that take replicas will hold.
+/// Tracks the planned load of the brokers that accept replicas.
 struct Balancer<'a> {
     picture: &'a ClusterState,
-    /// Up to so many bytes a partition is only counted.
+    /// Partitions up to this size are balanced by count.
     small_bytes: u64,
     loads: BTreeMap<i32, BrokerLoad>,
 }
@@ -130,7 +131,7 @@ impl<'a> Balancer<'a> {
         balancer
     }
 
-    /// Of which kind a partition is, and how much of it.
+    /// Returns the partition's class (an index into `weights`) and its weight.
     fn weight(&self, placement: &Placement) -> (usize, u64) {
         match placement.size() {
             size if size <= self.small_bytes => (0, 1),
@@ -147,7 +148,7 @@ impl<'a> Balancer<'a> {
         }
     }
 
-    /// The room that it leaves is not counted on: the order of the moves is open.
+    /// The freed disk space is not counted, because the moves can run in any order.
     fn move_replica(&mut self, placement: &Placement, replicas: &mut [i32], index: usize, to: i32) {
         let (kind, weight) = self.weight(placement);
         if let Some(load) = self.loads.get_mut(&replicas[index]) {
@@ -158,7 +159,7 @@ impl<'a> Balancer<'a> {
         replicas[index] = to;
     }
 
-    /// How many of the other replicas are in the rack of a broker.
+    /// Returns the number of other replicas in the broker's rack.
     fn same_rack_count(&self, broker: i32, replicas: &[i32], index: usize) -> usize {
         let rack = |id: i32| self.picture.brokers.get(&id)?.rack.as_ref();
         let others = replicas.iter().filter(|id| **id != replicas[index]);
@@ -167,7 +168,7 @@ impl<'a> Balancer<'a> {
             .count()
     }
 
-    /// The best other place for one replica.
+    /// Returns the best other broker for one replica.
     fn best_broker(&self, placement: &Placement, replicas: &[i32], index: usize) -> Option<i32> {
         let (kind, _) = self.weight(placement);
         let fit = self
@@ -196,7 +197,7 @@ impl<'a> Balancer<'a> {
         }
     }
 
-    /// Moves the replica that evens out most, if any does.
+    /// Moves the replica that improves the balance most, if any does.
     fn rebalance_replica(&mut self, placement: &Placement, replicas: &mut [i32]) -> Option<()> {
         let (kind, weight) = self.weight(placement);
         let gain = |index: usize| {
@@ -215,7 +216,7 @@ impl<'a> Balancer<'a> {
         Some(())
     }
 
-    /// Prefers the replica that leads least, if that evens out.
+    /// Makes the replica with the fewest leaderships the preferred leader, if that improves the balance.
     fn rebalance_leader(&mut self, _: &Placement, replicas: &mut [i32]) -> Option<()> {
         let led = |index: usize| Some((self.loads.get(replicas.get(index)?)?.leader_count, index));
         let (most, _) = led(0)?;

@@ -1,4 +1,4 @@
-//! A plan as a person or a script reads it. Its JSON is also a file for `kafka-reassign-partitions`.
+//! Formats a reassignment plan as text or JSON. The JSON is also valid input for `kafka-reassign-partitions`.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use super::executor::bytes_to_copy;
 use super::plan::TargetAssignments;
 use crate::terminal::table::{format_bytes, format_ids, pluralize, table};
 
-/// Moves that are listed for a person.
+/// The maximum number of moves in the text output.
 const LISTED_MAX: usize = 20;
 
 #[derive(Clone, Copy, Default, Serialize)]
@@ -20,7 +20,7 @@ struct BrokerSummary {
     bytes: u64,
 }
 
-/// What each broker holds before and after.
+/// Returns each broker's load before and after the plan.
 fn summaries(state: &ClusterState, targets: &TargetAssignments) -> BTreeMap<i32, [BrokerSummary; 2]> {
     let mut by_broker: BTreeMap<i32, [BrokerSummary; 2]> =
         state.brokers.keys().map(|id| (*id, Default::default())).collect();
@@ -44,7 +44,7 @@ fn summaries(state: &ClusterState, targets: &TargetAssignments) -> BTreeMap<i32,
     by_broker
 }
 
-/// For a person.
+/// Formats the plan as text lines.
 pub fn lines(state: &ClusterState, targets: &TargetAssignments) -> Vec<String> {
     let rows = summaries(state, targets)
         .into_iter()
@@ -82,7 +82,7 @@ pub fn lines(state: &ClusterState, targets: &TargetAssignments) -> Vec<String> {
     lines
 }
 
-/// For a script.
+/// Formats the plan as JSON.
 pub fn json(state: &ClusterState, targets: &TargetAssignments, executed: bool) -> Value {
     let brokers = summaries(state, targets).into_iter();
     let brokers = brokers.map(|(id, [before, after])| json!({ "id": id, "before": before, "after": after }));

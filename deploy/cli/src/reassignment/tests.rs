@@ -1,4 +1,4 @@
-//! Plans for clusters that are made up.
+//! Tests of plans for synthetic clusters.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use super::cluster_state::{BrokerState, ClusterState, Placement};
 use super::executor::bytes_to_copy;
 use super::plan::{TargetAssignments, balance, drain};
 
-/// Brokers from 0 on, of which the first three hold everything and the first leads it.
+/// Builds a cluster with broker ids from 0. The first three brokers hold all replicas, and the first leads them.
 fn cluster(brokers: i32, sizes: impl IntoIterator<Item = u64>) -> ClusterState {
     let broker = BrokerState {
         accepts_replicas: true,
@@ -42,7 +42,7 @@ fn apply(state: &ClusterState, targets: TargetAssignments) -> ClusterState {
     state
 }
 
-/// The least and the most that a broker has of something.
+/// Returns the minimum and maximum of a measure across the brokers.
 fn min_max(state: &ClusterState, measure: impl Fn(&Placement, i32) -> u64) -> (u64, u64) {
     let sum = |id: &i32| {
         state

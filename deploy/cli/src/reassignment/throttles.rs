@@ -1,6 +1,7 @@
-//! Kafka's throttles around moves: one rate for all brokers, and in each topic the replicas that are being copied.
+//! Manages Kafka's replication throttles during reassignments: one cluster-wide rate, and per topic the replicas being
+//! copied.
 //!
-//! Must not: touch a rate of a single broker, or a topic that is throttled with `*`. Those are an operator's.
+//! Must not: touch a per-broker rate, or a topic that is throttled with `*`. Those belong to the operator.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +17,7 @@ use crate::cluster::describe;
 use crate::cluster::errors::check_write_error;
 use crate::error::CliError;
 
-/// Kafka's number for the configuration of a broker; without a name it is that of all.
+/// Kafka's resource type for broker configuration. An empty name means cluster-wide.
 pub const BROKER_RESOURCE: i8 = 4;
 const TOPIC_RESOURCE: i8 = 2;
 const RATE_KEYS: [&str; 2] = [LEADER.rate, FOLLOWER.rate];
@@ -25,15 +26,15 @@ const REPLICA_KEYS: [&str; 2] = [LEADER.replicas, FOLLOWER.replicas];
 /// The throttles of one command.
 #[derive(Debug, Default)]
 pub struct Throttles {
-    /// The rates before it set its own.
+    /// The rates from before this command set its own.
     previous_rates: Option<[Option<String>; 2]>,
 }
 
 impl Throttles {
-    /// Throttles moves that begin, beside those that are in progress.
+    /// Throttles the reassignments in `batch` and those in progress.
     ///
     /// # Errors
-    /// When the broker does not answer or refuses.
+    /// Fails if the broker does not respond or rejects the request.
     pub async fn set(
         &mut self,
         client: &mut Client,
@@ -56,10 +57,10 @@ impl Throttles {
         alter(client, changes).await
     }
 
-    /// Lifts them from all that does not move, also those of a command that was interrupted.
+    /// Removes the throttles from everything that is not moving, including those left by an interrupted command.
     ///
     /// # Errors
-    /// When the broker does not answer or refuses.
+    /// Fails if the broker does not respond or rejects the request.
     pub async fn clear(&self, client: &mut Client, state: &ClusterState) -> Result<(), CliError> {
         let requested = throttled_replicas(state, &TargetAssignments::new());
         let topics: BTreeSet<&String> = state.partitions.keys().map(|(topic, _)| topic).collect();
@@ -75,7 +76,7 @@ impl Throttles {
     }
 }
 
-/// By topic: who may be copied from, and who copies.
+/// The throttled leader (source) and follower (destination) replicas, by topic.
 type ThrottledReplicas = BTreeMap<String, [Vec<String>; 2]>;
 
 fn throttled_replicas(state: &ClusterState, batch: &TargetAssignments) -> ThrottledReplicas {
@@ -108,7 +109,8 @@ fn throttled_replicas(state: &ClusterState, batch: &TargetAssignments) -> Thrott
     lists
 }
 
-/// What gives these topics the wanted lists, and whether one of them is throttled for good.
+/// Returns the changes that give these topics the requested lists, and whether a topic is permanently throttled with
+/// `*`.
 async fn list_changes(
     client: &mut Client,
     topics: Vec<String>,
@@ -148,7 +150,7 @@ async fn fetch_rates(client: &mut Client) -> Result<[Option<String>; 2], CliErro
     Ok(RATE_KEYS.map(|key| current().find(|config| config.name == key)?.value.clone()))
 }
 
-/// Sets keys of one resource; those without a value are deleted.
+/// Builds the changes for one resource. Keys without a value are deleted.
 pub fn alter_resource(
     kind: i8,
     name: &str,
@@ -168,12 +170,12 @@ pub fn alter_resource(
     }
 }
 
-/// Makes such changes.
+/// Applies configuration changes.
 ///
 /// # Errors
-/// When the broker does not answer, or refuses one.
+/// Fails if the broker does not respond or rejects a change.
 pub async fn alter(client: &mut Client, changes: Vec<AlterConfigsResource>) -> Result<(), CliError> {
-    /// Fewer than one request may write.
+    /// Stays below the number of records that one request may write.
     const RESOURCES_PER_REQUEST: usize = 1_000;
     for chunk in changes.chunks(RESOURCES_PER_REQUEST) {
         let request = IncrementalAlterConfigsRequest {

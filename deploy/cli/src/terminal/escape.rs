@@ -1,6 +1,6 @@
-//! Words that others chose: in a command line that is shown to be pasted into a shell, and on a screen.
+//! Escapes untrusted text, for pasting into a shell and for display on a terminal.
 
-/// A word as a shell takes it for itself.
+/// Quotes a word so that a shell takes it literally.
 pub fn shell_quote(word: &str) -> String {
     let is_plain = |ch: char| ch.is_alphanumeric() || "/._-+@:,".contains(ch);
     match !word.is_empty() && word.chars().all(is_plain) {
@@ -9,7 +9,7 @@ pub fn shell_quote(word: &str) -> String {
     }
 }
 
-/// A name that a client chose, with line ends and whatever else steers a terminal spelt out.
+/// Escapes line breaks and other control characters in a name that a client chose.
 pub fn escape_control(name: &str) -> String {
     let displayed = |ch: char| match ch.is_control() {
         true => ch.escape_default().to_string(),

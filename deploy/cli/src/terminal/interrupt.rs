@@ -1,26 +1,26 @@
-//! The signals that tell a command to stop, for commands that go on until then.
+//! Stop signals, for commands that run until interrupted.
 
 use observe::Signals;
 
 use crate::error::CliError;
 
-/// What tells a command to stop.
+/// A receiver of stop signals.
 #[derive(Debug)]
 pub struct Interrupt(Signals);
 
 impl Interrupt {
-    /// From now on a signal that asks to stop does not end the process.
+    /// Installs handlers, so that stop signals no longer terminate the process.
     ///
     /// # Errors
-    /// When the machine does not deliver signals.
+    /// Fails if the handlers cannot be installed.
     pub fn new() -> Result<Self, CliError> {
         Self::from_signals(Signals::install_stop_only())
     }
 
-    /// For a command that others depend on: no signal ends the process that people send out of habit.
+    /// Also handles the other signals that users commonly send, for a command that other processes depend on.
     ///
     /// # Errors
-    /// As [`Self::new`].
+    /// Same as [`Self::new`].
     pub fn for_supervisor() -> Result<Self, CliError> {
         Self::from_signals(Signals::install())
     }
@@ -30,7 +30,7 @@ impl Interrupt {
         Ok(Self(signals))
     }
 
-    /// Comes back when the next signal has come.
+    /// Waits for the next stop signal.
     pub async fn recv(&mut self) {
         self.0.wait_for_stop().await;
     }

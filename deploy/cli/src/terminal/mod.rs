@@ -1,8 +1,9 @@
-//! What a person or a script reads: answers on standard output, complaints and progress on standard error.
+//! Terminal output: results on standard output, and errors and progress on standard error.
 //!
-//! Nobody may take an answer: its reader has gone away (`millrace keys | head -1`), or its disk is full. What cannot be
-//! written is dropped, and remembered: whoever has more to do asks [`check_stdout`] whether anybody still listens, and so
-//! does the end of every command. A command that others depend on waits for no reader either, see [`set_non_blocking`].
+//! Writing a result can fail because the reader has exited (`millrace keys | head -1`) or the disk is full. The output
+//! is then dropped and the error is remembered. Long-running commands call [`check_stdout`] to detect this, and so does
+//! the end of every command. A command that other processes depend on never blocks on its reader, see
+//! [`set_non_blocking`].
 
 mod escape;
 pub mod interrupt;
@@ -21,28 +22,28 @@ use crate::error::CliError;
 
 pub use escape::{escape_control, shell_quote};
 
-/// How an answer is written.
+/// The output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Style {
-    /// For people.
+    /// Human-readable text.
     Text,
     /// One JSON document.
     Json,
 }
 
-/// Why standard output takes nothing any more.
+/// The first error from writing to standard output.
 static STDOUT_ERROR: OnceLock<io::Error> = OnceLock::new();
 
-/// Whether this command goes on, whoever reads what it says.
+/// True if output must never block.
 static NON_BLOCKING: AtomicBool = AtomicBool::new(false);
 
-/// From now on nothing that is said waits for a reader: one that sleeps must not keep the nodes of a cluster from being
-/// watched and stopped. Whoever calls this lets [`settle`] be the last thing.
+/// Makes all further output non-blocking, so that a stalled reader cannot keep a cluster's nodes from being supervised
+/// and stopped. The caller must call [`flush`] before exiting.
 pub fn set_non_blocking() {
     NON_BLOCKING.store(true, Ordering::Relaxed);
 }
 
-/// Lets out what was said and not waited for.
+/// Writes out the output that was queued in non-blocking mode.
 pub fn flush() {
     if NON_BLOCKING.load(Ordering::Relaxed) {
         observe::stdout().drain();
@@ -50,7 +51,7 @@ pub fn flush() {
     }
 }
 
-/// A line of the answer.
+/// Prints a line to standard output.
 pub fn print(line: &str) {
     if NON_BLOCKING.load(Ordering::Relaxed) {
         return observe::stdout().write_line(format!("{line}\n").as_bytes());
@@ -58,7 +59,7 @@ pub fn print(line: &str) {
     let _ = writeln!(TrackedStdout, "{line}");
 }
 
-/// A line about what goes on or what is wrong.
+/// Prints a progress or error line to standard error.
 pub fn eprint(line: &str) {
     if NON_BLOCKING.load(Ordering::Relaxed) {
         return observe::stderr().write_line(format!("{line}\n").as_bytes());
@@ -66,14 +67,14 @@ pub fn eprint(line: &str) {
     let _ = writeln!(io::stderr(), "{line}");
 }
 
-/// The answer as one JSON document.
+/// Prints a value as one JSON document.
 pub fn print_json(value: &impl Serialize) {
     let text =
         serde_json::to_string_pretty(value).expect("the output contains only strings, numbers and lists");
     print(&text);
 }
 
-/// An empty screen, where there is a screen; a line between two answers elsewhere.
+/// Clears the screen on a terminal, or prints a separator line otherwise.
 pub fn clear_screen() {
     if io::stdout().is_terminal() {
         let _ = write!(TrackedStdout, "\x1b[2J\x1b[H");
@@ -82,10 +83,10 @@ pub fn clear_screen() {
     }
 }
 
-/// Whether everything that was said until now was taken.
+/// Checks that all output so far was written.
 ///
 /// # Errors
-/// [`CliError::StdoutClosed`] where the reader has gone away, else with what is wrong with standard output.
+/// Returns [`CliError::StdoutClosed`] if the reader has exited, or the I/O error otherwise.
 pub fn check_stdout() -> Result<(), CliError> {
     match STDOUT_ERROR.get() {
         None => Ok(()),
@@ -94,7 +95,7 @@ pub fn check_stdout() -> Result<(), CliError> {
     }
 }
 
-/// Standard output, for answers that are more than lines. What it cannot take is remembered for [`check_stdout`].
+/// A writer for standard output that records errors for [`check_stdout`].
 #[derive(Debug, Clone, Copy)]
 pub struct TrackedStdout;
 
@@ -112,7 +113,7 @@ fn record_error<T>(result: io::Result<T>) -> io::Result<T> {
     match result {
         Err(error) if error.kind() != ErrorKind::Interrupted => {
             let copy = io::Error::from(error.kind());
-            // The first one says why.
+            // Keep only the first error, which is the cause.
             let _ = STDOUT_ERROR.set(error);
             Err(copy)
         }

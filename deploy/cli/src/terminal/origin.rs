@@ -1,4 +1,4 @@
-//! Who changed something of the metadata, from where and when.
+//! Formats who made a metadata change, from where and when.
 
 use metadata::history::Origin;
 use serde::Serialize;
@@ -6,18 +6,17 @@ use serde::Serialize;
 use super::escape::escape_control;
 use super::times::format_time;
 
-/// An origin, as it is told.
+/// The origin of a change, in its output form.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct OriginView {
-    /// In the metadata log.
+    /// The offset in the metadata log.
     pub offset: i64,
-    /// By the clock of the active controller.
+    /// The time by the active controller's clock.
     pub time: String,
     /// A principal, a broker, or the controller.
     pub by: String,
-    /// Of a client.
     pub client_id: Option<String>,
-    /// Where that came from.
+    /// The client's host.
     pub host: Option<String>,
     pub reason: Option<String>,
 }
@@ -42,7 +41,7 @@ impl From<&Origin> for OriginView {
 }
 
 impl OriginView {
-    /// `User:alice (millrace from 10.0.0.7)`.
+    /// Formats the actor, as in `User:alice (millrace from 10.0.0.7)`.
     pub fn actor(&self) -> String {
         let client = [&self.client_id, &self.host]
             .into_iter()
@@ -54,7 +53,7 @@ impl OriginView {
         })
     }
 
-    /// With the reason behind it.
+    /// Formats the actor, followed by the reason if there is one.
     pub fn actor_and_reason(&self) -> String {
         (self.reason.as_ref()).map_or_else(
             || self.actor(),

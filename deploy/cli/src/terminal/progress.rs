@@ -1,5 +1,5 @@
-//! What a command waits for, told after a few seconds and then rarely: who waits in silence looks dead, and who speaks all
-//! the time is not listened to.
+//! Reports what a command is waiting for: first after a few seconds, then rarely. A silent command looks hung, and
+//! frequent messages get ignored.
 
 use std::time::Duration;
 
@@ -9,14 +9,14 @@ use tokio::time::sleep;
 
 use super::eprint;
 
-/// After how long it is told first: what is on its way comes sooner, also the answer of a new group, which waits 3 s for
-/// more members.
+/// The delay before the first report. Normal responses arrive sooner, including that of a new group, which waits 3 s
+/// for more members.
 const FIRST_REPORT_DELAY: Duration = Duration::from_secs(4);
 
-/// After how long it is told again.
+/// The interval between later reports.
 const REPORT_INTERVAL: Duration = Duration::from_secs(60);
 
-/// A wait for something.
+/// Rate-limits the progress messages of one wait.
 #[derive(Debug)]
 pub struct WaitReporter {
     clock: OsClock,
@@ -24,7 +24,7 @@ pub struct WaitReporter {
 }
 
 impl WaitReporter {
-    /// Begins now.
+    /// Starts the timer.
     pub fn start() -> Self {
         let clock = OsClock::new();
         Self {
@@ -33,26 +33,26 @@ impl WaitReporter {
         }
     }
 
-    /// It goes on, for this reason, which is told when it is time to.
+    /// Prints `reason` if a report is due.
     pub fn maybe_report(&mut self, reason: &str) {
         if self.take_due(self.clock.now()) {
             print_waiting(reason);
         }
     }
 
-    /// It goes on, for a reason that is looked for only when it is time to tell it.
+    /// Computes and prints `reason` only if a report is due.
     pub async fn maybe_report_with(&mut self, reason: impl AsyncFnOnce() -> String) {
         if self.take_due(self.clock.now()) {
             print_waiting(&reason().await);
         }
     }
 
-    /// Whether it is time to tell.
+    /// Returns true if a report is due.
     pub fn is_due(&self) -> bool {
         self.due <= self.clock.now()
     }
 
-    /// What comes of `work`. As long as nothing does, the reason is told when it is time to.
+    /// Runs `work`, and prints `reason` whenever a report is due.
     pub async fn report_during<T>(mut self, reason: impl Fn() -> String, work: impl Future<Output = T>) -> T {
         tokio::pin!(work);
         loop {
@@ -63,7 +63,7 @@ impl WaitReporter {
         }
     }
 
-    /// Whether it is time to tell, which is then done.
+    /// Returns true if a report is due, and schedules the next one.
     fn take_due(&mut self, now: Moment) -> bool {
         let is_due = self.due <= now;
         if is_due {

@@ -1,8 +1,8 @@
-//! Rows of text in columns that line up.
+//! Formats aligned text tables and their values.
 
 use std::fmt::Display;
 
-/// The rows under their heading, two blanks between columns, nothing behind the last.
+/// Formats a heading and rows, with two spaces between columns and no trailing spaces.
 pub fn table(heading: &[&str], rows: &[Vec<String>]) -> Vec<String> {
     let heading: Vec<String> = heading.iter().map(|cell| (*cell).to_owned()).collect();
     let all: Vec<&Vec<String>> = std::iter::once(&heading).chain(rows).collect();
@@ -23,7 +23,7 @@ pub fn table(heading: &[&str], rows: &[Vec<String>]) -> Vec<String> {
     all.into_iter().map(line).collect()
 }
 
-/// Numbers with commas between them; a dash for none.
+/// Joins ids with commas, or returns a dash for an empty list.
 pub fn format_ids(list: &[i32]) -> String {
     if list.is_empty() {
         return "-".to_owned();
@@ -31,7 +31,7 @@ pub fn format_ids(list: &[i32]) -> String {
     list.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
-/// A size as people read it: `12.3 GiB`.
+/// Formats a size, such as `12.3 GiB`.
 pub fn format_bytes(bytes: u64) -> String {
     const UNITS: [&str; 5] = ["KiB", "MiB", "GiB", "TiB", "PiB"];
     if bytes < 1024 {
@@ -49,7 +49,7 @@ pub fn format_bytes(bytes: u64) -> String {
     format!("{size:.1} {unit}")
 }
 
-/// So many of something, in words: `1 partition`, `2 partitions`.
+/// Formats a count with its noun: `1 partition`, `2 partitions`.
 pub fn pluralize<N: Display + PartialEq + From<u8>>(count: N, what: &str) -> String {
     let plural = if count == N::from(1) { "" } else { "s" };
     format!("{count} {what}{plural}")

@@ -1,8 +1,8 @@
-//! Moments and spans of time as people read them.
+//! Formats times and durations.
 
 use chrono::{DateTime, SecondsFormat};
 
-/// Milliseconds since 1970 in UTC, to the second, as options take it.
+/// Formats ms since 1970 as a UTC time in whole seconds, in a form that options accept.
 pub fn format_time(millis: i64) -> String {
     DateTime::from_timestamp_millis(millis).map_or_else(
         || format!("{millis} ms after 1970"),
@@ -10,7 +10,8 @@ pub fn format_time(millis: i64) -> String {
     )
 }
 
-/// Milliseconds in their two largest units: `3 min 20 s`. Less than none, by clocks that differ, is none.
+/// Formats milliseconds in the two largest units: `3 min 20 s`. A negative value, caused by clock skew, is shown as
+/// zero.
 pub fn format_duration(millis: i64) -> String {
     match millis.max(0) / 1000 {
         seconds @ ..60 => format!("{seconds} s"),

@@ -1,11 +1,11 @@
-//! What is said of names that do not exist, and of keys that are kept and do nothing.
+//! Tests of the messages for unknown names and for keys that have no effect.
 
 use wire::ApiKey;
 
 use crate::err;
 use crate::fake_broker::FakeBroker;
 
-/// They ended with what was wrong, and not with what to do.
+/// An error must say what to do, not only what is wrong.
 #[tokio::test]
 async fn unknown_names_fail_with_a_next_step() {
     const APIS: &[ApiKey] = &[

@@ -1,4 +1,4 @@
-//! A broker made up here, which answers with what tests expect it to.
+//! A fake broker with canned responses.
 
 use std::process::Output;
 use std::sync::{Arc, Mutex};
@@ -38,20 +38,19 @@ use wire::{ApiKey, ErrorCode, Message, Reader, RequestHeader, frame};
 
 use crate::{records, security};
 
-/// A broker that serves these APIs and remembers what it was asked.
+/// A fake broker that serves the given APIs and records the requests.
 pub struct FakeBroker {
-    /// Where it listens.
     pub address: String,
     requests: Arc<Mutex<Vec<String>>>,
 }
 
 impl FakeBroker {
-    /// Begins.
+    /// Starts a plaintext broker.
     pub async fn serving(apis: &'static [ApiKey]) -> Self {
         Self::start(apis, None).await
     }
 
-    /// Begins, and speaks TLS only.
+    /// Starts a broker that accepts only TLS.
     pub async fn serving_tls(apis: &'static [ApiKey], tls: Arc<Tls>) -> Self {
         Self::start(apis, Some(tls)).await
     }
@@ -82,7 +81,7 @@ impl FakeBroker {
         }
     }
 
-    /// What comes of this command line.
+    /// Runs a `millrace` command against this broker.
     pub async fn command(&self, line: &[&str]) -> Output {
         let mut command = Command::new(env!("CARGO_BIN_EXE_millrace"));
         command
@@ -94,7 +93,7 @@ impl FakeBroker {
             .unwrap()
     }
 
-    /// What it was asked.
+    /// Returns the recorded requests.
     pub fn requests(&self) -> Vec<String> {
         self.requests.lock().unwrap().clone()
     }
@@ -109,7 +108,7 @@ async fn serve(mut stream: Stream, apis: &'static [ApiKey], request: Arc<Mutex<V
         stream.read_exact(&mut body).await.unwrap();
         let mut reader = Reader::new(Bytes::from(body));
         let header = RequestHeader::decode(&mut reader).unwrap();
-        // As Kafka does it with whoever has not logged in.
+        // Like Kafka, close the connection of an unauthenticated client.
         let is_pre_auth = [ApiKey::ApiVersions, ApiKey::SaslHandshake].contains(&header.api_key);
         is_authenticated |= header.api_key == ApiKey::SaslAuthenticate;
         if !is_authenticated && !is_pre_auth {
@@ -117,7 +116,7 @@ async fn serve(mut stream: Stream, apis: &'static [ApiKey], request: Arc<Mutex<V
         }
         let sent = handle_request(&header, &mut reader, (apis, port), &request);
         if sent.is_empty() {
-            // Never: what is asked next on this connection waits as well.
+            // Never respond, which also blocks later requests on this connection.
             std::future::pending::<()>().await;
         }
         stream.write_all(&sent).await.unwrap();
@@ -125,7 +124,7 @@ async fn serve(mut stream: Stream, apis: &'static [ApiKey], request: Arc<Mutex<V
     }
 }
 
-/// Nothing where it does not answer.
+/// Returns the response, or empty bytes if the request gets none.
 fn handle_request(
     header: &RequestHeader,
     reader: &mut Reader,
@@ -200,7 +199,7 @@ fn quorum_timeout() -> DescribeQuorumResponse {
     }
 }
 
-/// A group that gives partition 0 to whoever comes, and answers no commit.
+/// Simulates a group that assigns partition 0 to any member and never responds to a commit.
 fn handle_group_request(header: &RequestHeader, reader: &mut Reader, note: impl Fn(String)) -> Bytes {
     use wire::messages::{HeartbeatResponse, JoinGroupResponse, OffsetFetchResponse, SyncGroupResponse};
 
@@ -234,7 +233,7 @@ fn handle_group_request(header: &RequestHeader, reader: &mut Reader, note: impl 
 fn handle_alter_configs(header: &RequestHeader, reader: &mut Reader) -> Bytes {
     let request = IncrementalAlterConfigsRequest::decode(header.api_version, reader).unwrap();
     match request.resources[0].resource_name.as_str() {
-        // A frame without an answer in it.
+        // An empty frame.
         "lost" => Bytes::from_static(&[0; 4]),
         _ => reply(header, &alter_configs(&request)),
     }
@@ -351,8 +350,8 @@ fn delete_topics(names: &[String]) -> DeleteTopicsResponse {
     }
 }
 
-/// Broker 2 leads partition 0, and is the one that is asked where it keeps records. Where there are groups, their partition
-/// has lost broker 1.
+/// Broker 2 leads partition 0, and is this fake broker if it serves records. If it serves groups, broker 1 is offline
+/// for their partition.
 fn metadata_response(apis: &[ApiKey], port: u16) -> MetadataResponse {
     let partition = |index, leader| MetadataResponsePartition {
         partition_index: index,
@@ -390,7 +389,7 @@ fn metadata_response(apis: &[ApiKey], port: u16) -> MetadataResponse {
     }
 }
 
-/// Two partitions on two pages.
+/// Returns one of two pages, each with one partition.
 fn partitions_page(second: bool) -> DescribeTopicPartitionsResponse {
     let partition = DescribeTopicPartitionsResponsePartition {
         partition_index: i32::from(second),
@@ -415,7 +414,7 @@ fn partitions_page(second: bool) -> DescribeTopicPartitionsResponse {
     }
 }
 
-/// Whoever serves groups keeps them; else nobody does.
+/// Names this broker as the coordinator if it serves groups. Otherwise there is no coordinator.
 fn find_coordinator(apis: &[ApiKey], port: u16) -> FindCoordinatorResponse {
     let keeps = [ApiKey::DescribeGroups, ApiKey::JoinGroup];
     let found = match keeps.iter().any(|api| apis.contains(api)) {
@@ -435,7 +434,7 @@ fn find_coordinator(apis: &[ApiKey], port: u16) -> FindCoordinatorResponse {
     }
 }
 
-/// There is none, which is known once the log is read.
+/// Reports that the group does not exist, but only after the coordinator has loaded its log.
 fn group_not_found(is_ready: bool) -> DescribeGroupsResponse {
     let error_code = match is_ready {
         true => ErrorCode::GROUP_ID_NOT_FOUND,
@@ -462,7 +461,7 @@ fn alter_configs(request: &IncrementalAlterConfigsRequest) -> IncrementalAlterCo
     }
 }
 
-/// One that is full, one that has room, one that is dead.
+/// Returns one full directory, one with free space and one that is offline.
 fn log_dirs() -> DescribeLogDirsResponse {
     let dir = |log_dir: &str, usable_bytes, error_code| DescribeLogDirsResult {
         error_code,
@@ -481,7 +480,7 @@ fn log_dirs() -> DescribeLogDirsResponse {
     }
 }
 
-/// Broker 1, which is the one that is asked, and broker 2, which is fenced.
+/// Lists broker 1, which is this fake broker, and broker 2, which is fenced.
 fn describe_cluster(port: u16) -> DescribeClusterResponse {
     let broker = |id, fenced| DescribeClusterBroker {
         broker_id: id,
@@ -497,7 +496,7 @@ fn describe_cluster(port: u16) -> DescribeClusterResponse {
     }
 }
 
-/// The key that is asked for, where it is one of those that may do nothing.
+/// Returns the requested key if it is one that may have no effect.
 fn documented_key(resource: &DescribeConfigsResource) -> Option<&str> {
     match resource.configuration_keys.as_deref() {
         Some([key]) if ["preallocate", "cleanup.policy"].contains(&key.as_str()) => Some(key),
@@ -510,7 +509,7 @@ fn requests_key(resource: &DescribeConfigsResource, key: &str) -> bool {
     keys.into_iter().any(|request| request == key)
 }
 
-/// Broker 1, which describes itself only and names a controller that is gone; topics want two in sync.
+/// Broker 1 describes only itself and names an unreachable controller. Topics have `min.insync.replicas=2`.
 fn describe_configs(request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
     let config = |name: &str, value: &str| DescribeConfigsResourceResult {
         name: name.to_owned(),
@@ -528,7 +527,7 @@ fn describe_configs(request: &DescribeConfigsRequest) -> DescribeConfigsResponse
             }
             (4, _) => (ErrorCode::INVALID_REQUEST, vec![]),
             (2, name) if documented_key(resource).is_some() => {
-                // A topic of ours, and one of a cluster that acts on the key.
+                // The topic `ours` simulates Millrace; other topics simulate a cluster that uses the key.
                 let key = documented_key(resource).unwrap();
                 let known = catalogue().find(Scope::Topic, key).unwrap();
                 let message = match name {

@@ -1,4 +1,4 @@
-//! The command against a broker made up here: what is asked, what is shown, and how it ends.
+//! Runs the CLI against a fake broker, and checks its requests, output and exit codes.
 
 mod errors;
 mod fake_broker;
@@ -240,7 +240,7 @@ async fn status_discovers_the_controllers_through_a_broker() {
     }
 }
 
-/// A broker with a full disk serves reads, so nothing else was wrong, and the check was content.
+/// A broker with a full disk still serves reads, so no other check detects the problem.
 #[tokio::test]
 async fn status_check_reports_full_and_offline_log_directories() {
     let apis = &[
@@ -267,7 +267,7 @@ async fn status_check_reports_full_and_offline_log_directories() {
     );
 }
 
-/// Without a quorum a broker cannot describe it, and nothing at all was shown.
+/// Without a quorum the broker cannot describe it, but the rest of the status must still be shown.
 #[tokio::test]
 async fn status_without_a_quorum_shows_what_the_broker_knows() {
     let apis = &[
@@ -323,7 +323,7 @@ async fn status_without_brokers_or_controllers_fails_and_lists_the_addresses_tri
     }
 }
 
-/// A stopped process still accepts connections; only its answers do not come.
+/// A paused process still accepts connections, but never responds.
 #[tokio::test]
 async fn unresponsive_bootstrap_broker_is_skipped() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -443,7 +443,7 @@ async fn log_dump_reports_a_corrupt_segment_and_exits_with_1() {
     );
 }
 
-/// A dump complained of a broken pipe, a completion panicked, and a status went on for nobody.
+/// No command may complain about the broken pipe, panic, or keep running without a reader.
 #[tokio::test]
 async fn closed_stdout_exits_quietly_with_141() {
     let apis = &[ApiKey::ApiVersions, ApiKey::DescribeCluster, ApiKey::Metadata];
@@ -478,7 +478,7 @@ async fn closed_stdout_exits_quietly_with_141() {
     }
 }
 
-/// It ended with 0, and what was asked for was nowhere.
+/// Exit code 0 would hide that the output was lost.
 #[tokio::test]
 async fn stdout_write_error_fails_the_command() {
     let broker = FakeBroker::serving(TOPICS).await;
@@ -494,7 +494,7 @@ async fn stdout_write_error_fails_the_command() {
     }
 }
 
-/// What comes of a command line whose answer goes there.
+/// Runs a command with `response` as its standard output.
 async fn run_with_stdout(broker: &FakeBroker, line: &[&str], response: Stdio) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_millrace"));
     let child = command
@@ -533,7 +533,8 @@ async fn log_dump_rejects_files_that_are_not_segments() {
     }
 }
 
-/// A lone broker that keeps the default never gets its offsets topic; the reader was silent for half a minute.
+/// A single broker with the default replication factor can never create its offsets topic, and the consumer must say
+/// so.
 #[tokio::test]
 async fn consumer_waiting_for_a_coordinator_prints_the_likely_cause() {
     let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::FindCoordinator]).await;
@@ -556,7 +557,7 @@ async fn consumer_waiting_for_a_coordinator_prints_the_likely_cause() {
     assert!(line.contains("offsets.topic.replication.factor"), "{line}");
 }
 
-/// On a fresh cluster the answer was COORDINATOR_LOAD_IN_PROGRESS and no more.
+/// A new cluster first responds with COORDINATOR_LOAD_IN_PROGRESS.
 #[tokio::test]
 async fn loading_coordinator_is_retried() {
     let apis = &[
@@ -573,8 +574,8 @@ async fn loading_coordinator_is_retried() {
     assert_eq!(broker.requests(), ["DescribeGroups ", "DescribeGroups "]);
 }
 
-/// It began to count when records were asked for, and what comes before that may take half a minute: a coordinator, or a
-/// leader whose log's bounds are needed.
+/// The timeout must also cover the waits before the first fetch, which can take half a minute: finding the coordinator,
+/// or a leader for the offset lookup.
 #[tokio::test]
 async fn consume_timeout_covers_coordinator_and_leader_waits() {
     let apis = &[
@@ -611,7 +612,7 @@ async fn consume_timeout_covers_coordinator_and_leader_waits() {
     );
 }
 
-/// It was silent, then gave up; with an offset it was silent for ever.
+/// The consumer must neither give up nor wait silently, with or without an explicit offset.
 #[tokio::test]
 async fn consumer_reports_a_leaderless_partition_and_waits() {
     let apis = &[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::ListOffsets];
@@ -657,7 +658,7 @@ async fn up_starts_nothing_without_the_node_binaries() {
     assert!(!fixture.exists(), "a mistake leaves nothing behind");
 }
 
-/// "Connection reset by peer" was all that was said at a controller's address.
+/// "Connection reset by peer" alone does not tell the user that the address is a controller's.
 #[tokio::test]
 async fn immediate_disconnect_hints_at_a_controller_address() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -677,7 +678,7 @@ async fn immediate_disconnect_hints_at_a_controller_address() {
     );
 }
 
-/// The first bytes were taken for a length, and the complaint was about a frame of 1213486160 bytes.
+/// Otherwise the first bytes are read as a length, and the error is about a frame of 1213486160 bytes.
 #[tokio::test]
 async fn http_and_tls_servers_are_recognized_by_their_first_bytes() {
     for (greeting, part) in [
@@ -689,7 +690,7 @@ async fn http_and_tls_servers_are_recognized_by_their_first_bytes() {
         tokio::spawn(async move {
             let (mut stream, _) = listener.accept().await.unwrap();
             stream.write_all(greeting).await.unwrap();
-            // Read to the end, so that closing does not take back what was sent.
+            // Read to the end, so that closing does not reset the connection and discard the greeting.
             let _ = stream.read_to_end(&mut Vec::new()).await;
         });
         let output = Command::new(env!("CARGO_BIN_EXE_millrace"))

@@ -1,4 +1,4 @@
-//! The command against brokers that speak TLS: what a `client.properties` may say, and what is told when it does not fit.
+//! Runs the CLI against TLS brokers: the supported `client.properties` settings, and the errors when they do not match.
 
 use std::path::Path;
 use std::process::Output;
@@ -24,7 +24,7 @@ const APIS: &[ApiKey] = &[
     ApiKey::DescribeGroups,
 ];
 
-/// Somebody who makes certificates.
+/// A CA for tests.
 struct TestCa {
     issuer: Issuer<'static, KeyPair>,
     pem: String,
@@ -47,7 +47,7 @@ impl TestCa {
         Self { issuer, pem }
     }
 
-    /// For somebody at this address, for so many days from now on.
+    /// Issues a certificate for `address` that is valid for `days` from now.
     fn issue(&self, name: &str, address: &str, days: u64) -> KeyAndChain {
         let mut params = CertificateParams::new([address.to_owned()]).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
@@ -81,7 +81,7 @@ fn server(base: &KeyAndChain, trusted: Option<&TestCa>) -> Arc<Tls> {
     Tls::open(&settings).unwrap()
 }
 
-/// A folder in which the command runs, with its `client.properties`.
+/// The command's working directory, with its `client.properties`.
 struct Client(TempDir);
 
 impl Client {
@@ -97,7 +97,7 @@ impl Client {
         self.0.path()
     }
 
-    /// What comes of a command line that names the file.
+    /// Runs a command with `--command-config client.properties`.
     async fn command(&self, line: &[&str]) -> Output {
         let mut command = Command::new(env!("CARGO_BIN_EXE_millrace"));
         command
@@ -108,7 +108,7 @@ impl Client {
         command.output().await.unwrap()
     }
 
-    /// Runs another program there.
+    /// Runs another program in the directory.
     async fn run(&self, line: &str) {
         let args: Vec<&str> = line.split_whitespace().collect();
         let exited = Command::new(args[0])
@@ -120,14 +120,14 @@ impl Client {
         assert!(exited.status.success(), "{line}: {exited:?}");
     }
 
-    /// What is complained of, and the exit code.
+    /// Returns the exit code and standard error of a command.
     async fn run_failing(&self, line: &[&str]) -> (Option<i32>, String) {
         let refused = self.command(line).await;
         (refused.status.code(), err(&refused))
     }
 }
 
-/// A text as one value of a properties file.
+/// Escapes a PEM text as one value of a properties file.
 fn property_value(pem: &str) -> String {
     pem.trim().replace('\n', "\\n")
 }
@@ -155,7 +155,8 @@ async fn truststore_can_be_a_file_or_inline() {
     }
 }
 
-/// The file's `bootstrap.servers` count, and every connection is made in the same way: here to the group's coordinator.
+/// The file's `bootstrap.servers` applies, and every connection uses its settings, including the one to the group
+/// coordinator.
 #[tokio::test]
 async fn bootstrap_servers_and_tls_from_the_file_apply_to_every_connection() {
     let ca = TestCa::new("ca");
@@ -175,7 +176,7 @@ async fn bootstrap_servers_and_tls_from_the_file_apply_to_every_connection() {
     assert!(reason.contains("there is no such group"), "{reason}");
 }
 
-/// As people have them who use Kafka's own tools: made with keytool and openssl.
+/// Uses stores created with keytool and openssl, as users of the Kafka tools have them.
 #[tokio::test]
 async fn pkcs12_and_jks_stores_are_read_with_their_passwords() {
     let ca = TestCa::new("ca");

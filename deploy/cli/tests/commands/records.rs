@@ -1,5 +1,5 @@
-//! What the made-up broker answers about records: partition 0 of `orders` holds one, partition 1 has no leader, and nothing
-//! can be written.
+//! The fake broker's responses about records: partition 0 of `orders` holds one record, partition 1 has no leader, and
+//! all writes fail.
 
 use bytes::Bytes;
 use wire::batch::BatchBuilder;
@@ -13,7 +13,7 @@ use wire::messages::{
 };
 use wire::{ErrorCode, Records};
 
-/// Nobody may join, as where the coordinator cannot write.
+/// Rejects every join, as when the coordinator cannot write.
 pub fn join_failure() -> JoinGroupResponse {
     JoinGroupResponse {
         error_code: ErrorCode::COORDINATOR_NOT_AVAILABLE,
@@ -21,7 +21,7 @@ pub fn join_failure() -> JoinGroupResponse {
     }
 }
 
-/// Too few replicas are in sync.
+/// Rejects every write with NOT_ENOUGH_REPLICAS.
 pub fn produce_failure(request: &ProduceRequest) -> ProduceResponse {
     let partition = |partition: &PartitionProduceData| PartitionProduceResponse {
         index: partition.index,
@@ -60,7 +60,7 @@ pub fn list_offsets(request: &ListOffsetsRequest) -> ListOffsetsResponse {
     }
 }
 
-/// The one record, whose value is `v`, from offset 0; nothing from behind it. At offset 7 the disk fails.
+/// Returns the single record `v` at offset 0 and nothing after it. A fetch at offset 7 fails with a storage error.
 pub fn fetch(request: &FetchRequest) -> FetchResponse {
     let partition = |partition: &FetchPartition| {
         let mut batch = BatchBuilder::new(Codec::None);

@@ -1,5 +1,5 @@
-//! The command about who may do what, and as somebody who must log in. The made-up broker has five rules, and knows alice by her
-//! password; a login lasts no time at all.
+//! Tests of the ACL commands and of SASL authentication. The fake broker has five ACLs and knows alice's password, and
+//! its sessions expire immediately.
 
 use std::process::Output;
 
@@ -111,7 +111,7 @@ pub fn describe_acls(request: DescribeAclsRequest) -> DescribeAclsResponse {
     }
 }
 
-/// Bob gets nothing.
+/// Rejects ACLs for bob.
 pub fn create_acls(request: &CreateAclsRequest) -> CreateAclsResponse {
     let result = request.creations.iter().map(|one| AclCreationResult {
         error_code: match one.principal.as_str() {
@@ -151,7 +151,7 @@ pub fn delete_acls(request: DeleteAclsRequest) -> DeleteAclsResponse {
     }
 }
 
-/// What the nodes were started with.
+/// Returns the brokers' static authorizer settings.
 pub fn authorizer_configs() -> Vec<DescribeConfigsResourceResult> {
     let config = |name: &str, value: &str| DescribeConfigsResourceResult {
         name: name.to_owned(),
@@ -370,7 +370,7 @@ async fn acl_explain_denial_exits_with_3_and_suggests_a_command() {
     assert!(err(&open).contains("specify --from ADDRESS"), "{}", err(&open));
 }
 
-/// A `topic list` by somebody who logs in with this line of a JAAS configuration.
+/// Runs `topic list` with a SASL mechanism and these environment variables.
 async fn list_topics(broker: &FakeBroker, mechanism: &str, variables: &[(&str, &str)]) -> Output {
     let dir = tempfile::tempdir().unwrap();
     let text = format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\n");
@@ -391,7 +391,7 @@ fn jaas(module: &str, password: &str) -> String {
     format!("org.apache.kafka.common.security.{module} required username=\"alice\" password=\"{password}\";")
 }
 
-/// The secret comes from the environment, and the login is over before the first question.
+/// The secret comes from the environment, and the session expires before the first request.
 #[tokio::test]
 async fn sasl_client_authenticates_and_reauthenticates() {
     let broker = FakeBroker::serving(SASL_APIS).await;

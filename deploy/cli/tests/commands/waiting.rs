@@ -1,4 +1,4 @@
-//! What is told while a command waits, and what it says when it has waited long enough.
+//! Tests of the progress messages while a command waits, and of its timeout errors.
 
 use std::process::Stdio;
 
@@ -9,7 +9,7 @@ use wire::ApiKey;
 use crate::fake_broker::FakeBroker;
 use crate::{err, out};
 
-/// A command that goes on, and the lines of its answer and of its complaints.
+/// A running command, with its standard output and standard error as lines.
 struct Running {
     child: Child,
     stdout: Lines<BufReader<ChildStdout>>,
@@ -39,7 +39,7 @@ impl Running {
     }
 }
 
-/// It asked again and again, and said nothing.
+/// The member must not retry silently.
 #[tokio::test]
 async fn member_that_cannot_join_names_the_unavailable_partition_and_keeps_waiting() {
     const APIS: &[ApiKey] = &[
@@ -60,7 +60,7 @@ async fn member_that_cannot_join_names_the_unavailable_partition_and_keeps_waiti
     assert_eq!(member.child.try_wait().unwrap(), None, "it waits");
 }
 
-/// It had said that it was joining, and not what kept it from that.
+/// The error must say what prevented the join, not only that the member was joining.
 #[tokio::test]
 async fn member_that_times_out_reports_why_it_could_not_join() {
     const APIS: &[ApiKey] = &[
@@ -89,7 +89,7 @@ async fn member_that_times_out_reports_why_it_could_not_join() {
     );
 }
 
-/// Nothing of the others was shown as long as one had no leader.
+/// One leaderless partition must not block the others.
 #[tokio::test]
 async fn consumer_reads_led_partitions_and_reports_leaderless_ones() {
     const APIS: &[ApiKey] = &[
@@ -121,7 +121,7 @@ async fn consumer_reads_led_partitions_and_reports_leaderless_ones() {
     assert_eq!((led.status.code(), out(&led)), (Some(0), "v\n".to_owned()));
 }
 
-/// A leader that goes on refusing was asked again and again in silence.
+/// A fetch that keeps failing must not be retried silently.
 #[tokio::test]
 async fn consumer_reports_a_persistent_fetch_error() {
     const APIS: &[ApiKey] = &[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::Fetch];
@@ -135,7 +135,7 @@ async fn consumer_reports_a_persistent_fetch_error() {
     assert_eq!(reader.child.try_wait().unwrap(), None, "it waits");
 }
 
-/// Without controllers it was silent for half a minute.
+/// Without controllers, the command must not be silent until its timeout.
 #[tokio::test]
 async fn slow_request_is_reported_with_what_it_waits_for() {
     let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::CreateTopics]).await;
@@ -151,7 +151,7 @@ async fn slow_request_is_reported_with_what_it_waits_for() {
     assert_eq!(command.child.try_wait().unwrap(), None, "it waits");
 }
 
-/// The broker's own words took the place of what to do.
+/// The broker's message must not replace the next step.
 #[tokio::test]
 async fn timed_out_change_reports_the_next_step() {
     let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::CreateTopics]).await;
@@ -164,7 +164,7 @@ async fn timed_out_change_reports_the_next_step() {
     );
 }
 
-/// The answer was NOT_ENOUGH_REPLICAS and no more.
+/// NOT_ENOUGH_REPLICAS alone does not say which broker is missing.
 #[tokio::test]
 async fn produce_timeout_on_too_few_replicas_names_the_missing_broker() {
     const APIS: &[ApiKey] = &[
@@ -199,7 +199,7 @@ async fn produce_timeout_on_too_few_replicas_names_the_missing_broker() {
     );
 }
 
-/// The time was looked at between attempts only, and the connection's own limit ended the first.
+/// The timeout must apply during an attempt, not only between attempts.
 #[tokio::test]
 async fn produce_times_out_when_the_leader_never_responds() {
     let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::Metadata, ApiKey::Produce]).await;
@@ -217,7 +217,7 @@ async fn produce_times_out_when_the_leader_never_responds() {
     );
 }
 
-/// It was called failed, and carried out when the controllers came back.
+/// A change that timed out may still be applied when the controllers return.
 #[tokio::test]
 async fn change_without_a_response_is_reported_as_indeterminate() {
     let broker = FakeBroker::serving(&[
@@ -254,7 +254,7 @@ async fn encode_error_is_not_retried_as_a_connection_failure() {
     );
 }
 
-/// The last commit went by another connection, and an older one that was still on its way took the group back.
+/// If the final commit used another connection, an older commit still in flight could move the offsets back.
 #[tokio::test]
 async fn commit_does_not_overtake_a_pending_commit() {
     use ApiKey::*;
@@ -286,7 +286,7 @@ async fn commit_does_not_overtake_a_pending_commit() {
     assert_eq!(broker.requests(), ["OffsetCommit "]);
 }
 
-/// Standard input of one line.
+/// Returns a standard input with one line.
 fn one_line() -> Stdio {
     let (reader, mut writer) = std::io::pipe().unwrap();
     std::io::Write::write_all(&mut writer, b"v\n").unwrap();

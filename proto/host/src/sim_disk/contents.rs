@@ -1,15 +1,16 @@
-//! What one file holds: what readers see, what a power loss leaves, and how the one becomes the other.
+//! The contents of one simulated file: what readers see, what survives a power loss, and how data moves between the
+//! two.
 //!
-//! As Linux does it with ext4. What is written lies in the page cache, page by page. When the disk refuses a page, the error
-//! is told once to each handle that was open then, or to the first that is opened later if nobody has heard of it; the page
-//! counts as clean from then on. Readers go on seeing what was written, also after the process has ended, and no later sync
-//! writes it out: only what touches the page again does. A sync that tells of an error makes nothing durable.
+//! It models Linux with ext4. Writes go to the page cache, page by page. If writing a page back fails, the error is
+//! reported once to each handle that was open at the time, or to the first handle opened later if none has seen it. The
+//! page is then marked clean. Readers still see the written data, even after the process exits, but no later sync
+//! writes it out unless the page is modified again. A sync that reports an error makes nothing durable.
 
 use std::collections::BTreeSet;
 
 use crate::WallMs;
 
-/// What the kernel writes out as one.
+/// The unit of writeback.
 const PAGE_SIZE: usize = 4096;
 
 #[derive(Clone, Debug, Default)]
@@ -17,15 +18,15 @@ pub(super) struct FileContents {
     live: Vec<u8>,
     durable: Vec<u8>,
     unsynced: Vec<PendingWrite>,
-    /// Pages that the disk refused, and that nobody has written to since.
+    /// Pages whose writeback failed and that have not been modified since.
     failed_pages: BTreeSet<usize>,
     errors: ErrSeq,
-    /// How many handles are open: as long as there is one, a file without a name takes room.
+    /// The number of open handles. An unlinked file uses disk space while any is open.
     pub handles: usize,
     pub modified: WallMs,
 }
 
-/// Which errors of a file were told, as the kernel's `errseq_t` keeps it.
+/// Tracks which write errors were reported, like the kernel's `errseq_t`.
 #[derive(Clone, Copy, Debug, Default)]
 struct ErrSeq {
     count: u64,
@@ -61,6 +62,7 @@ impl PendingWrite {
 }
 
 impl FileContents {
+    /// Creates an empty file.
     pub fn new(modified: WallMs) -> Self {
         Self {
             modified,
@@ -68,10 +70,12 @@ impl FileContents {
         }
     }
 
+    /// Returns the contents as readers see them.
     pub fn live(&self) -> &[u8] {
         &self.live
     }
 
+    /// Writes to the page cache. The data is not durable until it is synced.
     pub fn write(&mut self, at: usize, bytes: Vec<u8>) {
         let write = PendingWrite::Bytes { at, bytes };
         write.apply(&mut self.live);
@@ -83,7 +87,7 @@ impl FileContents {
         }
     }
 
-    /// Whole pages are to be written out, whoever wrote what in them.
+    /// Marks whole pages dirty again, including bytes from earlier writes.
     fn redirty_pages(&mut self, pages: std::ops::Range<usize>) {
         self.failed_pages.retain(|page| !pages.contains(page));
         let at = pages.start * PAGE_SIZE;
@@ -92,6 +96,7 @@ impl FileContents {
         self.unsynced.push(PendingWrite::Bytes { at, bytes });
     }
 
+    /// Truncates the file or extends it with zeros.
     pub fn set_len(&mut self, to: usize) {
         let shorter = to < self.live.len();
         self.live.resize(to, 0);
@@ -104,7 +109,7 @@ impl FileContents {
         self.failed_pages.retain(|page| page * PAGE_SIZE < to);
     }
 
-    /// Everything becomes durable, apart from what counts as clean and never was.
+    /// Makes everything durable, except the pages that are marked clean after a failed writeback.
     pub fn sync(&mut self) {
         self.unsynced.clear();
         if self.failed_pages.is_empty() {
@@ -116,8 +121,8 @@ impl FileContents {
         }
     }
 
-    /// The disk refuses every page that is to be written out. How long the file is, and which blocks it has, is written
-    /// down elsewhere, and gets there.
+    /// Fails the writeback of every dirty page. The file's length and block map are stored separately and still reach
+    /// the disk.
     pub fn fail_writeback(&mut self) {
         let unsynced = std::mem::take(&mut self.unsynced);
         if unsynced.is_empty() {
@@ -127,7 +132,7 @@ impl FileContents {
         let pages = unsynced.iter().flat_map(PendingWrite::pages);
         self.failed_pages
             .extend(pages.filter(|page| page * PAGE_SIZE < len));
-        // Blocks that were cut off are not the file's any more.
+        // Truncated blocks no longer belong to the file.
         let truncations = unsynced.iter().filter_map(|write| match write {
             PendingWrite::SetLen(to) => Some(to.next_multiple_of(PAGE_SIZE)),
             PendingWrite::Bytes { .. } => None,
@@ -144,7 +149,7 @@ impl FileContents {
         }
     }
 
-    /// Which errors a handle that is opened now need not be told of.
+    /// Returns the error count that a newly opened handle treats as already seen.
     pub fn seen_errors(&self) -> u64 {
         match self.errors.is_reported {
             true => self.errors.count,
@@ -152,7 +157,7 @@ impl FileContents {
         }
     }
 
-    /// Whether there is an error that a handle does not know of; it does then.
+    /// Returns true if there is an error that the handle has not seen, and marks it as seen.
     pub fn report_error(&mut self, seen: &mut u64) -> bool {
         if *seen == self.errors.count {
             return false;
@@ -162,14 +167,15 @@ impl FileContents {
         true
     }
 
-    /// The page cache has no room: what counts as clean is read from the disk again.
+    /// Simulates memory pressure: clean pages are evicted and read from the disk again.
     pub fn evict_clean_pages(&mut self) {
         for page in std::mem::take(&mut self.failed_pages) {
             copy_page(page, &self.durable, &mut self.live);
         }
     }
 
-    /// A power loss: `below` chooses how many of the unsynced writes reached the disk, and how much of the next one.
+    /// Simulates a power loss. `random_below` chooses how many unsynced writes reached the disk, and how much of the
+    /// next one.
     pub fn crash(&mut self, random_below: impl Fn(u64) -> u64) {
         let unsynced = std::mem::take(&mut self.unsynced);
         let kept = random_below(unsynced.len() as u64 + 1) as usize;
@@ -189,7 +195,7 @@ impl FileContents {
         self.handles = 0;
     }
 
-    /// Flips a bit wherever the byte is; false behind the end.
+    /// Flips a bit in every copy of a byte. Returns false if `at` is past the end.
     pub fn flip_bit(&mut self, at: usize, bit: u8) -> bool {
         let flip = |byte: &mut u8| *byte ^= 1 << (bit % 8);
         let Some(byte) = self.live.get_mut(at) else {
@@ -197,7 +203,7 @@ impl FileContents {
         };
         flip(byte);
         self.durable.get_mut(at).into_iter().for_each(flip);
-        // What is written out later is what readers see.
+        // Pending writes must match what readers see.
         for write in &mut self.unsynced {
             if let PendingWrite::Bytes { at: start, bytes } = write
                 && let Some(byte) = at.checked_sub(*start).and_then(|at| bytes.get_mut(at))
@@ -209,7 +215,7 @@ impl FileContents {
     }
 }
 
-/// What `from` does not have is zero.
+/// Bytes past the end of `from` are zero.
 fn copy_page(page: usize, from: &[u8], buf: &mut [u8]) {
     let start = page * PAGE_SIZE;
     for (at, byte) in buf.iter_mut().enumerate().skip(start).take(PAGE_SIZE) {

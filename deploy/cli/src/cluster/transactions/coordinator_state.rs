@@ -1,4 +1,4 @@
-//! What coordinators know of transactions.
+//! Queries transaction coordinators for the state of transactions.
 
 use std::collections::BTreeSet;
 
@@ -15,48 +15,42 @@ use crate::cluster::retry::Retry;
 use crate::error::CliError;
 use crate::terminal::escape_control;
 
-/// So many ids are asked about at once, so that no answer is very large.
+/// Limits the transactional ids per request, to keep responses small.
 const IDS_PER_REQUEST: usize = 1000;
 
-/// A transactional id, and its last transaction.
+/// A transactional id and its most recent transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(alias = "TransactionDescription")]
 pub struct TxnDescription {
-    /// The id.
     pub id: String,
-    /// As Kafka calls it; a later one may know more than [`TxnPhase`].
+    /// Kafka's name for the state. Later versions may have states that [`TxnPhase`] lacks.
     pub state: String,
-    /// Of the producer that has the id now.
+    /// The producer that currently owns the transactional id.
     pub producer_id: i64,
-    /// Whoever has an older one is fenced.
+    /// Producers with an older epoch are fenced.
     pub producer_epoch: i16,
-    /// After how long its coordinator aborts it.
+    /// Time after which the coordinator aborts the transaction.
     pub timeout_ms: i32,
-    /// When it began, in ms since 1970; it stays when it has ended.
+    /// Start time in ms since 1970. It remains set after the transaction ends.
     pub started_ms: Option<i64>,
-    /// Those that will get a marker, as far as whoever asks may know of them.
+    /// The partitions that will get a marker, limited to those the caller may describe.
     pub partitions: BTreeSet<TopicPartition>,
 }
 
-/// What a state means.
+/// The phase of a transaction. `Committing` and `Aborting` mean that the outcome is decided and markers are still being
+/// written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TxnPhase {
-    /// Nothing is decided.
     Ongoing,
-    /// Decided; markers are being written.
     Committing,
-    /// Decided; markers are being written.
     Aborting,
-    /// All markers are written.
     Committed,
-    /// All markers are written.
     Aborted,
-    /// There is no transaction.
     Idle,
 }
 
 impl TxnDescription {
-    /// How far it is.
+    /// Maps the state name to a phase.
     pub fn phase(&self) -> TxnPhase {
         match self.state.as_str() {
             "Ongoing" => TxnPhase::Ongoing,
@@ -68,7 +62,7 @@ impl TxnDescription {
         }
     }
 
-    /// When it began, as long as it has not ended.
+    /// Returns the start time if the transaction has not ended.
     pub fn open_since_ms(&self) -> Option<i64> {
         let is_open = matches!(
             self.phase(),
@@ -77,16 +71,17 @@ impl TxnDescription {
         self.started_ms.filter(|_| is_open)
     }
 
-    /// Whether a coordinator outside of the cluster decides it. The protocol says so by a timeout that never comes.
+    /// Returns true if a coordinator outside the cluster decides the outcome. The protocol signals this with an
+    /// infinite timeout.
     pub const fn is_two_phase(&self) -> bool {
         self.timeout_ms == i32::MAX
     }
 }
 
-/// Those of one broker that fit the question. While it reads its log it is asked `again`.
+/// Returns one broker's transactions that match `request`. Retries while the coordinator is loading its log.
 ///
 /// # Errors
-/// When it does not answer or refuses.
+/// Fails if the broker does not respond or rejects the request.
 pub async fn list_on_broker(
     client: &mut Client,
     request: &ListTransactionsRequest,
@@ -109,7 +104,7 @@ pub async fn list_on_broker(
         .map(|item| item.transactional_id);
     let mut found = Vec::new();
     for state in describe_states(client, &Vec::from_iter(ids)).await? {
-        // It has expired since it was listed.
+        // The id has expired since it was listed.
         if state.error_code != ErrorCode::TRANSACTIONAL_ID_NOT_FOUND {
             found.push(parse_description(state)?);
         }
@@ -117,7 +112,7 @@ pub async fn list_on_broker(
     Ok(found)
 }
 
-/// What one broker says of these ids, refusals too.
+/// Returns one broker's states for these ids, including per-id errors.
 pub(super) async fn describe_states(
     client: &mut Client,
     ids: &[String],
@@ -132,12 +127,12 @@ pub(super) async fn describe_states(
     Ok(states)
 }
 
-/// What its coordinator says of an id, and where that is.
+/// Returns the coordinator's description of a transactional id, and the coordinator's address.
 ///
 /// # Errors
-/// When there is no such id, or its coordinator cannot be asked or refuses.
+/// Fails if the id does not exist, or the coordinator is unreachable or rejects the request.
 pub async fn describe(cluster: &mut Cluster, id: &str) -> Result<(TxnDescription, String), CliError> {
-    // Asking for a coordinator would make the topic.
+    // FindCoordinator would create the topic, so check first that it exists.
     let topics = cluster.metadata(&[TXN_STATE_TOPIC]).await?.topics;
     if (topics.iter()).any(|topic| topic.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) {
         check_error(ErrorCode::TRANSACTIONAL_ID_NOT_FOUND, None, &escape_control(id))?;
@@ -160,10 +155,10 @@ pub async fn describe(cluster: &mut Cluster, id: &str) -> Result<(TxnDescription
     Ok((parse_description(state)?, reply.coordinator.to_string()))
 }
 
-/// As [`check_error`], whose advice on coordinators is for those of groups.
+/// Like [`check_error`], but with advice for transaction coordinators instead of group coordinators.
 ///
 /// # Errors
-/// When `code` is an error.
+/// Fails if `code` is an error.
 pub fn check_coordinator_error(code: ErrorCode, what: &str) -> Result<(), CliError> {
     match coordinator::is_unavailable(code) {
         true => Err(CliError::Failed(format!(

@@ -1,4 +1,4 @@
-//! The same question to several brokers at once.
+//! Sends the same request to several brokers concurrently.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,21 +10,22 @@ use crate::cluster::client::Client;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::error::CliError;
 
-/// The brokers of a cluster, for one look at it.
+/// Connections to all brokers, for one inspection of a cluster.
 #[derive(Debug)]
 pub struct BrokerFanOut {
-    /// For what any of them can answer.
+    /// For requests that any broker can serve.
     pub cluster: Cluster,
     timeout: Duration,
-    /// Who did not answer, and why. A look takes several rounds, and waits for each of these once.
+    /// Brokers that did not respond, with the error. An inspection takes several rounds, and waits for each such broker
+    /// only once.
     unreachable: BTreeMap<i32, String>,
 }
 
 impl BrokerFanOut {
-    /// Connects, and asks who is there. Each answer may take as long as `patience`.
+    /// Connects and fetches the broker list. `timeout` applies to each request.
     ///
     /// # Errors
-    /// When no broker answers.
+    /// Fails if no broker responds.
     pub async fn connect(conn_config: &ConnectionConfig, timeout: Duration) -> Result<Self, CliError> {
         let mut cluster = Cluster::connect(conn_config).await?;
         cluster.any().set_request_timeout(timeout);
@@ -36,12 +37,12 @@ impl BrokerFanOut {
         })
     }
 
-    /// Their numbers.
+    /// Returns the ids of all brokers.
     pub fn broker_ids(&self) -> Vec<i32> {
         self.cluster.brokers().keys().copied().collect()
     }
 
-    /// By broker: what it answers, or why it does not.
+    /// Runs `send` against each broker and returns the results by broker id.
     pub async fn call_each<T>(
         &mut self,
         brokers: impl IntoIterator<Item = i32>,

@@ -1,8 +1,8 @@
-//! Whether somebody will end what holds a partition.
+//! Decides whether an open transaction is hanging, meaning that no coordinator will end it.
 //!
-//! A coordinator has a partition on its list from before the first record until the leader has the marker. So a transaction
-//! hangs when its leader shows it, *then* no coordinator has it, and *then* its leader still shows it. Without the last look
-//! every transaction that ends between the first two would seem to hang.
+//! A coordinator lists a partition from before the first record until the leader has the marker. So a transaction is
+//! hanging if the leader reports it, *then* no coordinator lists it, and *then* the leader still reports it. Without
+//! the last check, every transaction that ends between the first two would appear to hang.
 
 use std::collections::BTreeSet;
 
@@ -11,18 +11,18 @@ use super::coordinator_state::TxnDescription;
 use super::open::{self, OpenTransaction, OpenTransactions};
 use super::probe::{self, CoordinatorProbe};
 
-/// Who ends a transaction that holds a partition.
+/// The classification of a transaction that is open in a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HangingStatus {
-    /// Its coordinator will write a marker there.
+    /// The coordinator will write a marker to the partition.
     Tracked(TxnDescription),
-    /// Nobody. With the transactional id of its producer, where that still has one.
+    /// No coordinator will end the transaction. Holds the producer's transactional id, if it still has one.
     Hanging(Option<String>),
-    /// It cannot be told, for this reason.
+    /// The status cannot be determined, for the given reason.
     Undetermined(String),
 }
 
-/// A verdict on each; those that have ended meanwhile are left out.
+/// Classifies each transaction. Omits those that have ended in the meantime.
 pub async fn classify(
     brokers: &mut BrokerFanOut,
     open_txns: Vec<OpenTransaction>,
@@ -38,7 +38,7 @@ pub async fn classify(
             None => suspects.push(txn),
         }
     }
-    // Most have just ended, and are not worth a roll call.
+    // Most suspects have just ended, so recheck them before the expensive probe.
     if !suspects.is_empty() {
         let later = requery(brokers, &suspects).await;
         suspects.retain(|txn| !has_ended(txn, &later));
@@ -67,7 +67,7 @@ async fn requery(brokers: &mut BrokerFanOut, open_txns: &[OpenTransaction]) -> O
     open::find_in_partitions(brokers, &open_txns.iter().map(|txn| txn.at.clone()).collect()).await
 }
 
-/// Epochs do not count: the marker of a later transaction ends all that its producer has open in that partition.
+/// Ignores epochs: the marker of a later transaction ends everything that the producer has open in the partition.
 fn find_tracking_txn<'a>(txn: &OpenTransaction, tracked: &'a [TxnDescription]) -> Option<&'a TxnDescription> {
     (tracked.iter()).find(|item| item.producer_id == txn.producer_id && item.partitions.contains(&txn.at))
 }
@@ -76,7 +76,7 @@ fn has_ended(txn: &OpenTransaction, later: &OpenTransactions) -> bool {
     !later.failures.contains_key(&txn.at) && !later.found.iter().any(|other| other.is_same(txn))
 }
 
-/// `hold` was seen before `roll` was called, and `later` after it.
+/// `txn` must have been observed before `probe` ran, and `later` after it.
 fn classify_one(
     txn: &OpenTransaction,
     probe: &CoordinatorProbe,
@@ -101,13 +101,13 @@ fn classify_one(
     })
 }
 
-/// What the tests of all commands about transactions begin with.
+/// Fixtures shared by the tests of the transaction commands.
 #[cfg(test)]
 pub mod examples {
     use super::open::TopicPartition;
     use super::{OpenTransaction, TxnDescription};
 
-    /// Producer 7 holds `orders-0` from this offset on, and wrote last at 2 s.
+    /// Returns a transaction of producer 7 that is open in `orders-0` from `start_offset`, last written at 2 s.
     pub fn open_txn(start_offset: i64) -> OpenTransaction {
         OpenTransaction {
             at: TopicPartition::new("orders", 0),
@@ -121,7 +121,7 @@ pub mod examples {
         }
     }
 
-    /// Producer 7 began at 1 s, as `billing`, in these partitions of `orders`.
+    /// Returns the transaction `billing` of producer 7, started at 1 s, in these partitions of `orders`.
     pub fn billing(state: &str, partitions: &[i32]) -> TxnDescription {
         TxnDescription {
             id: "billing".to_owned(),

@@ -1,8 +1,8 @@
-//! Transactions, from both of their sides: what holds a partition, and what coordinators know. Nothing here changes a
-//! cluster, not even by making `__transaction_state`.
+//! Inspects transactions from both sides: partition leaders and coordinators. Nothing here changes the cluster, not
+//! even by creating `__transaction_state`.
 //!
-//! Imports run down this list: `brokers` asks several at once; `holds` are what leaders say, `known` what coordinators say;
-//! `roll_call` makes sure that no coordinator and no id was missed; `verdict` puts both sides together.
+//! From the bottom layer up: `fan_out` queries several brokers at once; `open` queries leaders and `coordinator_state`
+//! queries coordinators; `probe` verifies that no coordinator or id was missed; `hanging` combines both sides.
 
 pub mod coordinator_state;
 mod fan_out;

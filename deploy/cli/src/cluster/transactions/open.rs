@@ -1,4 +1,4 @@
-//! Which transactions are open in partitions, as their leaders say.
+//! Queries partition leaders for open transactions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -19,14 +19,12 @@ use crate::error::CliError;
 /// A partition of a topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct TopicPartition {
-    /// Its topic.
     pub topic: String,
-    /// Its number.
     pub partition: i32,
 }
 
 impl TopicPartition {
-    /// This one of that topic.
+    /// Creates a topic-partition pair.
     pub fn new(topic: &str, partition: i32) -> Self {
         let topic = topic.to_owned();
         Self { topic, partition }
@@ -39,50 +37,47 @@ impl fmt::Display for TopicPartition {
     }
 }
 
-/// A transaction that is open in a partition: readers of committed records get nothing from its first offset on.
+/// A transaction that is open in a partition. `read_committed` consumers cannot read from its first offset onwards.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct OpenTransaction {
-    /// Where.
     #[serde(flatten)]
     pub at: TopicPartition,
-    /// Who said so.
+    /// The leader that reported the transaction.
     pub leader: i32,
-    /// Whose it is.
     pub producer_id: i64,
-    /// With which it wrote last.
+    /// The epoch of the producer's last write.
     pub producer_epoch: i32,
-    /// Of the coordinator that last ended a transaction of this producer here.
+    /// The epoch of the coordinator that last ended a transaction of this producer in this partition.
     pub coordinator_epoch: Option<i32>,
-    /// Its first record.
+    /// The offset of the transaction's first record.
     pub start_offset: i64,
-    /// How many offsets lie from there to the end, also those of other producers.
+    /// The number of offsets from `start_offset` to the end of the partition, including other producers' records.
     pub waiting: i64,
-    /// The time that its producer gave its last record, in ms since 1970.
+    /// The producer's timestamp on its last record, in ms since 1970.
     pub last_written_ms: Option<i64>,
 }
 
 impl OpenTransaction {
-    /// Whether both are one transaction, seen at two moments.
+    /// Returns true if both values are observations of the same transaction.
     pub fn is_same(&self, other: &Self) -> bool {
         (&self.at, self.producer_id, self.start_offset) == (&other.at, other.producer_id, other.start_offset)
     }
 }
 
-/// Why nothing can be said of who holds a partition.
+/// The reason why a partition's open transactions could not be determined.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LookupFailure {
-    /// In words.
     pub reason: String,
-    /// From where on somebody holds it, where that much is known.
+    /// The offset from which the partition is blocked, if known.
     pub blocked_from: Option<i64>,
 }
 
-/// What was found.
+/// The result of a search for open transactions.
 #[derive(Debug, Default)]
 pub struct OpenTransactions {
-    /// By partition and offset.
+    /// Sorted by partition and offset.
     pub found: Vec<OpenTransaction>,
-    /// Where there may be more.
+    /// Partitions that may have more open transactions.
     pub failures: BTreeMap<TopicPartition, LookupFailure>,
 }
 
@@ -92,15 +87,16 @@ impl OpenTransactions {
     }
 }
 
-/// In which partitions producers are asked for.
+/// The partitions for which DescribeProducers is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum SearchScope {
-    /// Where readers wait. A list of all producers of all partitions may be very long.
+    /// Only partitions that block consumers. Listing the producers of all partitions can be very large.
     BlockedOnly,
     All,
 }
 
-/// All that readers wait for in these topics: two small questions to each leader, and a third where somebody waits.
+/// Finds the transactions that block consumers in these topics. Sends two small requests to each leader, and a third
+/// only if a partition is blocked.
 pub async fn find_blocking(brokers: &mut BrokerFanOut, topics: &[TopicView]) -> OpenTransactions {
     let led = topics.iter().flat_map(|topic| {
         let partitions = topic.partitions.iter();
@@ -109,7 +105,7 @@ pub async fn find_blocking(brokers: &mut BrokerFanOut, topics: &[TopicView]) -> 
     query_leaders(brokers, led, SearchScope::BlockedOnly).await
 }
 
-/// All that are open in these partitions, by those who lead them now.
+/// Finds all open transactions in these partitions, by querying their current leaders.
 pub async fn find_in_partitions(
     brokers: &mut BrokerFanOut,
     partitions: &BTreeSet<TopicPartition>,
@@ -125,7 +121,7 @@ pub async fn find_in_partitions(
     }
     let led = partitions.iter().map(|tp| (tp.clone(), leaders.get(tp).copied()));
     let mut open_txns = query_leaders(brokers, led, SearchScope::All).await;
-    // These do not lack a leader; they were not told of.
+    // These partitions are not leaderless: their metadata could not be fetched.
     let metadata_error = response.as_ref().err().map(ToString::to_string);
     for (tp, failure) in &mut open_txns.failures {
         if let Some(reason) = rejected.get(tp.topic.as_str()).or(metadata_error.as_ref()) {
@@ -176,8 +172,8 @@ async fn query_leader(
     scope: SearchScope,
 ) -> Result<OpenTransactions, CliError> {
     let mut open_txns = OpenTransactions::default();
-    // Every replica tells of producers, also one that is behind; only the leader tells an end. That end comes first: what
-    // is written between the two questions must not look as if it were held back.
+    // Any replica answers DescribeProducers, even a lagging one, but only the leader answers ListOffsets. Fetch the end
+    // offset first, so that records written between the two requests do not look blocked.
     let mut ends = end_offsets(client, led, IsolationLevel::ReadUncommitted, &mut open_txns).await?;
     let mut stable = BTreeMap::new();
     if scope == SearchScope::BlockedOnly {
@@ -211,7 +207,7 @@ async fn query_leader(
     Ok(open_txns)
 }
 
-/// Where partitions end for such readers; those of which it is not told are noted in `holds`.
+/// Returns the end offsets at this isolation level. Records partitions that fail in `open_txns`.
 async fn end_offsets(
     client: &mut Client,
     partitions: &[TopicPartition],

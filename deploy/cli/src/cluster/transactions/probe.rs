@@ -1,8 +1,8 @@
-//! Asks coordinators for the transactions of producers, so that silence means that there are none.
+//! Queries coordinators for producers' transactions in such a way that an empty result proves there are none.
 //!
-//! A list leaves out without a word what a coordinator that is moving knows, and ids that whoever asks may not describe.
-//! A question about one id is refused in both cases. So ids are asked about that nobody has: one for each partition of
-//! `__transaction_state`, and one for each rule.
+//! ListTransactions silently omits the transactions of a coordinator that is moving, and ids that the caller may not
+//! describe. DescribeTransactions fails in both cases. So the probe describes unused ids: one for each partition of
+//! `__transaction_state`, and one for each ACL.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,29 +19,29 @@ use crate::cluster::errors::check_error;
 use crate::cluster::retry::{RETRY_BACKOFF, Retry};
 use crate::error::CliError;
 
-/// How the ids begin that are asked about; operators meet them in the log of refusals.
+/// Prefix of the probe ids. Operators see these ids in the log of denied requests.
 const PROBE_ID_PREFIX: &str = "~millrace-probe-";
 
 const HIDDEN_IDS_MESSAGE: &str = "the caller is not authorized to describe every transactional id; an operator can run `millrace acl \
  explain` to find the missing ACL";
 
-/// What coordinators said.
+/// The result of probing all coordinators.
 #[derive(Debug, Default)]
 pub struct CoordinatorProbe {
-    /// The transactions of those producers.
+    /// The transactions of the requested producers.
     pub transactions: Vec<TxnDescription>,
-    /// Why there may be more.
+    /// Set if the list may be incomplete.
     pub incomplete_reason: Option<String>,
 }
 
-/// What coordinators list of these producers. It may be less than they know.
+/// Returns the transactions that coordinators list for these producers. The list may be incomplete.
 pub async fn list_best_effort(brokers: &mut BrokerFanOut, producers: &[i64]) -> Vec<TxnDescription> {
     let send = async |_, client: &mut Client| list_for_producers(client, producers).await;
     let reported = brokers.call_each(brokers.broker_ids(), send).await;
     reported.into_values().flatten().flatten().collect()
 }
 
-/// All that coordinators know of these producers, or a doubt.
+/// Returns all transactions of these producers, or a reason why the list may be incomplete.
 pub async fn probe_coordinators(brokers: &mut BrokerFanOut, producers: &[i64]) -> CoordinatorProbe {
     let count = match txn_partition_count(brokers).await {
         Ok(count) => count,
@@ -93,7 +93,7 @@ async fn list_for_producers(client: &mut Client, producers: &[i64]) -> Result<Ve
     coordinator_state::list_on_broker(client, &request, Retry::every(RETRY_BACKOFF).max_retries(0)).await
 }
 
-/// How many partitions `__transaction_state` has; none before the first transactional id.
+/// Returns the partition count of `__transaction_state`, which is 0 until the first transactional id is used.
 async fn txn_partition_count(brokers: &mut BrokerFanOut) -> Result<i32, CliError> {
     let response = brokers.cluster.metadata(&[TXN_STATE_TOPIC]).await?;
     let empty = || {
@@ -108,7 +108,7 @@ async fn txn_partition_count(brokers: &mut BrokerFanOut) -> Result<i32, CliError
     Ok(i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX))
 }
 
-/// For which partitions of `__transaction_state` a broker answers now.
+/// Returns the partitions of `__transaction_state` that a broker currently serves.
 async fn served_partitions(
     client: &mut Client,
     probes: &[String],
@@ -129,7 +129,7 @@ async fn served_partitions(
     Ok(served)
 }
 
-/// An id for each of so many partitions. Endings that count in base 31 have hashes that follow one another.
+/// Returns one id for each of `count` partitions. Suffixes that count in base 31 have consecutive hashes.
 fn probe_ids(count: i32) -> Vec<String> {
     let id = |number: u32| {
         let digit = |index| char::from(b'A' + (number / 31_u32.pow(index) % 31) as u8);
@@ -156,7 +156,7 @@ async fn check_no_hidden_ids(client: &mut Client) -> Result<(), CliError> {
     }
 }
 
-/// An id for which this rule holds, and no narrower one.
+/// Returns an id that matches this ACL and no narrower one.
 fn id_matching_acl(acl: &Acl) -> String {
     match acl.pattern_type {
         PatternType::Prefixed => format!("{}{PROBE_ID_PREFIX}", acl.name),

@@ -11,10 +11,10 @@ use crate::cluster::{Cluster, acls};
 use crate::error::CliError;
 use crate::terminal::{Style, eprint, print, print_json};
 
-/// The rules that are to be added.
+/// Returns the ACLs to add.
 ///
 /// # Errors
-/// With exit code 2, also for rules that could never hold.
+/// Returns a usage error (exit code 2), including for ACLs that could never match.
 pub fn validated_acls(acl_args: &AclArgs) -> Result<Vec<Acl>, CliError> {
     let errors = acl_args.validation_errors();
     if !errors.is_empty() {
@@ -23,10 +23,10 @@ pub fn validated_acls(acl_args: &AclArgs) -> Result<Vec<Acl>, CliError> {
     Ok(acl_args.to_acls()?.into_iter().collect())
 }
 
-/// Adds them, and shows them.
+/// Adds the ACLs and prints them.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(cluster: &mut Cluster, added: Vec<Acl>, style: Style) -> Result<(), CliError> {
     let restricted = newly_restricted(cluster, &added).await;
     let results = acls::create(cluster.any(), &added).await?;
@@ -61,7 +61,8 @@ pub async fn run(cluster: &mut Cluster, added: Vec<Acl>, style: Style) -> Result
     }
 }
 
-/// Resources that lose everybody else with the first rule about them. That it cannot be seen is no reason to fail.
+/// Returns the resources that are open to all principals until they get their first ACL. Best effort: a failed lookup
+/// does not fail the command.
 async fn newly_restricted(cluster: &mut Cluster, added: &[Acl]) -> BTreeSet<ResourcePattern> {
     let mut patterns: BTreeSet<ResourcePattern> = added.iter().map(ResourcePattern::from_acl).collect();
     if !authorizer_config::fetch(cluster)

@@ -1,6 +1,6 @@
-//! Rules as people say them: who, what, on which resources, from where.
+//! ACLs as command-line arguments: principals, operations, resources and hosts.
 //!
-//! Must not: ask a cluster.
+//! Must not: query a cluster.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -12,41 +12,43 @@ use metadata::security::{Acl, AclFilter, Operation, PatternFilter, Permission, R
 use super::pattern::{ResourceArgs, ResourcePattern};
 use crate::error::CliError;
 
-/// Everybody that logs in, and whoever does not.
+/// The principal type of every client, authenticated or not.
 const USER_TYPE: &str = "User";
 
-/// One or more rules.
+/// Arguments that describe one or more ACLs.
 #[derive(Debug, Clone, Default, Args)]
 pub struct AclArgs {
-    /// Who may: User:alice, User:CN=orders for a certificate, 'User:*' for everybody. May be repeated.
+    /// Principal to allow: User:alice, User:CN=orders for a certificate, or 'User:*' for all. May be repeated.
     #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal, conflicts_with = "deny")]
     pub allow: Vec<Principal>,
-    /// Who may not, whatever other rules allow.
+    /// Principal to deny, even if other ACLs allow it.
     #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
     pub deny: Vec<Principal>,
-    /// What: read, write, create, delete, alter, describe, describe-configs, alter-configs and others, or all.
+    /// Operations: read, write, create, delete, alter, describe, describe-configs, alter-configs and others, or all.
     #[arg(long, value_name = "OPERATION,…", value_delimiter = ',', value_parser = parse_operation,
         conflicts_with_all = ["producer", "consumer"])]
     pub to: Vec<Operation>,
-    /// What a producer needs: to write, describe and create its topics, and its transactional ids where it has some.
+    /// Allow what a producer needs: write, describe and create on its topics, and write and describe on any
+    /// transactional ids.
     #[arg(long, conflicts_with = "deny")]
     pub producer: bool,
-    /// What a consumer needs: to read and describe its topics, and to read its groups.
+    /// Allow what a consumer needs: read and describe on its topics, and read on its groups.
     #[arg(long, conflicts_with = "deny")]
     pub consumer: bool,
-    /// On which resources.
+    /// The resources that the ACLs apply to.
     #[command(flatten)]
     pub on: ResourceArgs,
-    /// Only from this address, or from a range such as 10.0.0.0/8; from everywhere unless given. May be repeated.
+    /// Apply only to clients from this IP address or range, such as 10.0.0.0/8; by default, to all addresses. May be
+    /// repeated.
     #[arg(long, value_name = "ADDRESS")]
     pub from: Vec<String>,
 }
 
 impl AclArgs {
-    /// Every rule that is named, one for each operation.
+    /// Expands the arguments into ACLs, one per operation.
     ///
     /// # Errors
-    /// With exit code 2, where something is missing or does not fit together.
+    /// Returns a usage error (exit code 2) if arguments are missing or conflict.
     pub fn to_acls(&self) -> Result<BTreeSet<Acl>, CliError> {
         let missing = self.missing_args();
         if !missing.is_empty() {
@@ -78,10 +80,10 @@ impl AclArgs {
         }
     }
 
-    /// Whatever says at least this, one filter for each combination.
+    /// Returns filters that match every ACL with at least these attributes, one filter per combination.
     ///
     /// # Errors
-    /// With exit code 2, where nothing is said of whom or what the rules are about.
+    /// Returns a usage error (exit code 2) if neither a principal nor a resource is given.
     pub fn to_filters(&self) -> Result<Vec<AclFilter>, CliError> {
         if self.producer || self.consumer {
             let line = "--all removes ACLs regardless of their operations; omit --producer and --consumer";
@@ -109,7 +111,7 @@ impl AclArgs {
         Ok(filters)
     }
 
-    /// Why rules like these would never hold, or for something else than is meant.
+    /// Returns the reasons why these ACLs would never match, or would match something unintended.
     pub fn validation_errors(&self) -> Vec<String> {
         let patterns = self.on.patterns();
         let patterns = patterns.iter().filter_map(ResourcePattern::validation_error);
@@ -170,7 +172,7 @@ impl AclArgs {
         }
     }
 
-    /// What is to be allowed or denied on such a resource; for clients what `kafka-acls` gives them.
+    /// Returns the operations for a resource type. `--producer` and `--consumer` expand as in `kafka-acls`.
     fn operations(&self, on: ResourceType) -> Vec<Operation> {
         use Operation::{Create, Describe, Read, Write};
         let mut all = self.to.clone();
@@ -192,7 +194,7 @@ impl AclArgs {
     }
 }
 
-/// Each filter once for each of these; as it is where there are none.
+/// Returns the cross product of `filters` and `over`, or `filters` unchanged if `over` is empty.
 fn expand_filters<T>(
     filters: &[AclFilter],
     over: &[T],
@@ -218,7 +220,7 @@ fn restrict_to_resource(filter: &mut AclFilter, pattern: &ResourcePattern) {
     filter.name = Some(pattern.name.clone());
 }
 
-/// Only this rule.
+/// Returns a filter that matches only this ACL.
 pub fn exact_filter(acl: &Acl) -> AclFilter {
     AclFilter {
         resource_type: Some(acl.resource_type),
@@ -231,7 +233,7 @@ pub fn exact_filter(acl: &Acl) -> AclFilter {
     }
 }
 
-/// Why an operation means nothing for a kind of resource.
+/// Returns an error message if the operation does not apply to the resource type.
 pub fn unsupported_operation(operation: Operation, on: &ResourcePattern) -> Option<String> {
     let supported = on.resource_type.operations();
     let is_supported = operation == Operation::All || supported.contains(&operation);
@@ -244,21 +246,21 @@ pub fn unsupported_operation(operation: Operation, on: &ResourcePattern) -> Opti
     })
 }
 
-/// An operation, as it is written here: `describe-configs`.
+/// Returns the command-line spelling of an operation, such as `describe-configs`.
 pub fn operation_name(operation: Operation) -> String {
     operation.name().to_lowercase().replace('_', "-")
 }
 
-/// Several, as `--to` takes them.
+/// Formats operations as a list for `--to`.
 pub fn format_operations(operations: &[Operation]) -> String {
     let words: Vec<String> = operations.iter().map(|item| operation_name(*item)).collect();
     words.join(",")
 }
 
-/// Reads an operation, also as Kafka's tools write it: `DescribeConfigs`, `DESCRIBE_CONFIGS`.
+/// Parses an operation. Also accepts the spellings of Kafka's tools: `DescribeConfigs`, `DESCRIBE_CONFIGS`.
 ///
 /// # Errors
-/// With all that there are.
+/// Returns a message that lists the valid operations.
 pub fn parse_operation(text: &str) -> Result<Operation, String> {
     let normalize = |text: &str| -> String {
         let plain = text.chars().filter(|ch| !"-_ ".contains(*ch));
@@ -275,16 +277,16 @@ pub fn parse_operation(text: &str) -> Result<Operation, String> {
     })
 }
 
-/// Reads who somebody is.
+/// Parses a principal.
 ///
 /// # Errors
-/// With how it is written.
+/// Returns a message that shows the expected form.
 pub fn parse_principal(text: &str) -> Result<Principal, String> {
     text.parse()
         .map_err(|()| format!("{text:?} is not a valid principal; did you mean {USER_TYPE}:{text}?"))
 }
 
-/// Why nobody is ever called so.
+/// Returns an error message if no client could have this principal.
 fn principal_error(principal: &Principal) -> Option<String> {
     if principal.kind != USER_TYPE {
         return Some(format!(
@@ -298,7 +300,7 @@ fn principal_error(principal: &Principal) -> Option<String> {
     })
 }
 
-/// Why nobody ever comes from there.
+/// Returns an error message if no client could have this address.
 fn host_error(text: &str) -> Option<String> {
     let is_range = || {
         let (base, bits) = text.split_once('/')?;
@@ -325,7 +327,7 @@ mod tests {
     use crate::commands::acl::AclCommand;
     use clap::Parser as _;
 
-    /// The rules of a command line without the words in front.
+    /// Parses the arguments that follow `millrace acl add`.
     fn parse_args(line: &str) -> AclArgs {
         let words = ["millrace", "acl", "add"].into_iter().chain(line.split(' '));
         match Cli::try_parse_from(words).unwrap().command {
@@ -350,7 +352,7 @@ mod tests {
         );
     }
 
-    /// As `kafka-acls --producer` and `--consumer` do it.
+    /// Matches `kafka-acls --producer` and `--consumer`.
     #[test]
     fn producer_and_consumer_shorthands_expand_like_kafka_acls() {
         assert_eq!(
@@ -420,7 +422,7 @@ mod tests {
         }
     }
 
-    /// `kafka-acls` asks before it does so; here it cannot be said.
+    /// `kafka-acls` asks for confirmation before it removes every ACL; this command cannot express that at all.
     #[test]
     fn remove_all_requires_a_principal_or_resource() {
         assert!(AclArgs::default().to_filters().is_err());

@@ -1,4 +1,4 @@
-//! How a cluster decides beside its rules, as its brokers describe their configuration.
+//! Reads the authorizer settings that apply in addition to ACLs from a broker's configuration.
 
 use metadata::security::Authorizer;
 use wire::messages::DescribeConfigsRequest;
@@ -12,16 +12,16 @@ use crate::error::CliError;
 const SUPER_USERS: &str = "super.users";
 const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
 
-/// What could be seen of it.
+/// The authorizer settings, as far as they could be read.
 #[derive(Debug, Default)]
 pub struct AuthorizerConfig {
-    /// As far as it was told; what was not is as if it were not set.
+    /// Settings that could not be read are treated as unset.
     pub authorizer: Authorizer,
-    /// What was not told, and why; none where all was.
+    /// Names the settings that could not be read, and why. `None` if all were read.
     pub unknown_reason: Option<String>,
 }
 
-/// Asks one broker: all of them should be started alike.
+/// Reads the settings from one broker; all brokers should have the same values.
 pub async fn fetch(cluster: &mut Cluster) -> AuthorizerConfig {
     match config_entries(cluster).await {
         Ok(values) => parse_entries(&values),
@@ -34,7 +34,7 @@ pub async fn fetch(cluster: &mut Cluster) -> AuthorizerConfig {
     }
 }
 
-/// A key with its value, which is absent where it is kept secret.
+/// A key and its value, which is `None` if it is hidden as sensitive.
 type ConfigEntry = (String, Option<String>);
 
 async fn config_entries(cluster: &mut Cluster) -> Result<Vec<ConfigEntry>, CliError> {
@@ -65,7 +65,7 @@ async fn config_entries(cluster: &mut Cluster) -> Result<Vec<ConfigEntry>, CliEr
         .collect())
 }
 
-/// A key that is not told is not set. Apache Kafka tells that these two are set, and not to what.
+/// A key missing from `entries` is unset. Apache Kafka reports that these two keys are set, but hides their values.
 fn parse_entries(entries: &[ConfigEntry]) -> AuthorizerConfig {
     let value = |key: &str| {
         let entries = entries.iter().find(|(name, _)| name == key);

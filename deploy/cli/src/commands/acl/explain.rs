@@ -1,4 +1,5 @@
-//! `millrace acl explain`: whether somebody may do something, and what decides it. Decided by the same function as in brokers.
+//! `millrace acl explain`: reports whether a principal may perform an operation, and why. Uses the same authorizer code
+//! as the brokers.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -17,31 +18,31 @@ use crate::cluster::{Cluster, acls};
 use crate::error::CliError;
 use crate::terminal::{Style, eprint, print, print_json};
 
-/// Whom a rule for everybody names.
+/// The principal of an ACL that applies to all users.
 const WILDCARD_PRINCIPAL: &str = "User:*";
 
-/// What is asked.
+/// Arguments of `acl explain`.
 #[derive(Debug, Args)]
 pub struct ExplainAclArgs {
-    /// Who: User:alice, User:CN=orders for a certificate.
+    /// The principal: User:alice, or User:CN=orders for a certificate.
     #[arg(value_parser = args::parse_principal)]
     pub principal: Principal,
-    /// What he wants to do: read, write, create, delete, alter, describe and others.
+    /// The operation: read, write, create, delete, alter, describe and others.
     #[arg(value_parser = args::parse_operation)]
     pub operation: Operation,
-    /// With which resource.
+    /// The resource to check.
     #[command(flatten)]
     pub on: ResourceArgs,
-    /// From where; needed only where a rule is about addresses.
+    /// The client's IP address; needed only if a matching ACL is restricted to certain addresses.
     #[arg(long, value_name = "ADDRESS")]
     pub from: Option<IpAddr>,
 }
 
 impl ExplainAclArgs {
-    /// One question that can be answered.
+    /// Checks that the arguments name one principal, operation and resource.
     ///
     /// # Errors
-    /// With exit code 2, where it cannot.
+    /// Returns a usage error (exit code 2) otherwise.
     pub fn validate(&self) -> Result<AuthorizationQuery, CliError> {
         let invalid = |line: String| Err(CliError::Usage(vec![line]));
         let patterns = self.on.patterns();
@@ -76,7 +77,7 @@ impl ExplainAclArgs {
     }
 }
 
-/// A question that can be answered.
+/// A validated authorization query.
 #[derive(Debug)]
 pub struct AuthorizationQuery {
     principal: Principal,
@@ -85,23 +86,23 @@ pub struct AuthorizationQuery {
     host: Option<IpAddr>,
 }
 
-/// The answer.
+/// The result of a query.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct AuthorizationView {
     allowed: bool,
     because: String,
-    /// The rule that decides, where one does.
+    /// The deciding ACL, if any.
     rule: Option<AclView>,
-    /// What would change the answer from no to yes.
+    /// The command that would turn a denial into an approval.
     command: Option<String>,
-    /// What could not be seen, and might change it.
+    /// Settings that could not be read and might change the result.
     unseen: Option<String>,
 }
 
-/// Answers.
+/// Evaluates the query and prints the result.
 ///
 /// # Errors
-/// [`CliError::Negative`] where he may not; else when the cluster refuses or cannot be asked.
+/// Returns [`CliError::Negative`] if access is denied. Also fails if the cluster is unreachable or rejects the request.
 pub async fn run(cluster: &mut Cluster, query: &AuthorizationQuery, style: Style) -> Result<(), CliError> {
     let view = match fetch_acls(cluster, query).await? {
         None => AuthorizationView {
@@ -141,7 +142,7 @@ pub async fn run(cluster: &mut Cluster, query: &AuthorizationQuery, style: Style
     }
 }
 
-/// Every rule that holds for the resource; `None` where rules do not count.
+/// Returns every ACL that matches the resource, or `None` if the cluster has no authorizer.
 async fn fetch_acls(cluster: &mut Cluster, query: &AuthorizationQuery) -> Result<Option<Acls>, CliError> {
     let filter = AclFilter {
         resource_type: Some(query.resource.resource_type),
@@ -208,13 +209,13 @@ fn evaluate(
         because,
         rule: deciding_acl.map(format::view),
         command,
-        // A yes stays one, whatever else is configured.
+        // Unknown settings cannot turn an approval into a denial.
         unseen: config.unknown_reason.filter(|_| !allowed),
     })
 }
 
 impl AuthorizationQuery {
-    /// From where he comes. Any address is as good as another where no rule that counts for him is about one.
+    /// Returns the client address to evaluate. Any address will do if no applicable ACL is restricted by address.
     fn client_address(&self, acls: &Acls) -> Result<IpAddr, CliError> {
         if let Some(from) = self.host {
             return Ok(from);
@@ -236,7 +237,7 @@ impl AuthorizationQuery {
         }
     }
 
-    /// The rule that would allow it.
+    /// Returns the ACL that would allow the operation.
     fn missing_acl(&self) -> Acl {
         Acl {
             resource_type: self.resource.resource_type,

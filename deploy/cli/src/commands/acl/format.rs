@@ -1,4 +1,4 @@
-//! Rules as rows, sentences, JSON and command lines. Those that differ only in what they are about to do stand together.
+//! Formats ACLs as table rows, sentences, JSON and command lines. ACLs that differ only in their operation are grouped.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use super::pattern::ResourcePattern;
 use crate::terminal::shell_quote;
 use crate::terminal::table::table;
 
-/// A rule in Kafka's words.
+/// An ACL with Kafka's names for its values.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct AclView {
     resource_type: &'static str,
@@ -22,12 +22,12 @@ pub struct AclView {
     permission: &'static str,
 }
 
-/// Rules for JSON.
+/// Converts ACLs for JSON output.
 pub fn views<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<AclView> {
     acls.into_iter().map(view).collect()
 }
 
-/// One rule for JSON.
+/// Converts one ACL for JSON output.
 pub fn view(acl: &Acl) -> AclView {
     AclView {
         resource_type: acl.resource_type.name(),
@@ -40,7 +40,7 @@ pub fn view(acl: &Acl) -> AclView {
     }
 }
 
-/// Rules that differ in their operation alone.
+/// The fields shared by ACLs that differ only in their operation.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AclGroupKey {
     resource: ResourcePattern,
@@ -49,7 +49,7 @@ pub struct AclGroupKey {
     host: String,
 }
 
-/// Rules, those that are alike together.
+/// Groups ACLs that differ only in their operation.
 pub fn group_operations<'a>(
     acls: impl IntoIterator<Item = &'a Acl>,
 ) -> BTreeMap<AclGroupKey, BTreeSet<Operation>> {
@@ -66,7 +66,7 @@ pub fn group_operations<'a>(
     all
 }
 
-/// Rules as a table.
+/// Formats ACLs as a table.
 pub fn table_lines<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
     let row = |(key, operations): (AclGroupKey, BTreeSet<Operation>)| {
         let grant = format!(
@@ -80,7 +80,7 @@ pub fn table_lines<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
     table(&["resource", "principal", "rule", "from"], &rows)
 }
 
-/// Rules as sentences: `allow User:alice read,write on topic orders`.
+/// Formats ACLs as sentences: `allow User:alice read,write on topic orders`.
 pub fn summaries<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
     let summary = |(key, operations): (AclGroupKey, BTreeSet<Operation>)| {
         let from = match key.host == WILDCARD {
@@ -93,7 +93,7 @@ pub fn summaries<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
     group_operations(acls).into_iter().map(summary).collect()
 }
 
-/// What is said to `millrace acl add` and `remove` of one rule.
+/// Returns the arguments that name this ACL in `millrace acl add` and `remove`.
 pub fn cli_args(acl: &Acl) -> String {
     let from = match acl.host == WILDCARD {
         true => String::new(),

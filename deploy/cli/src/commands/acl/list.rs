@@ -14,21 +14,21 @@ use crate::error::CliError;
 use crate::terminal::table::pluralize;
 use crate::terminal::{Style, eprint, print, print_json};
 
-/// Which rules to list.
+/// Filters of `acl list`.
 #[derive(Debug, Args)]
 pub struct ListFilter {
-    /// Only those that name him; rules for everybody name User:*.
+    /// List only ACLs for this principal; ACLs for all users have the principal User:*.
     #[arg(long, value_name = "PRINCIPAL", value_parser = parse_principal)]
     pub principal: Option<Principal>,
-    /// Only those that hold for these resources, also by how their names begin.
+    /// List only ACLs that match these resources, including by prefix.
     #[command(flatten)]
     pub on: ResourceArgs,
 }
 
-/// Lists them.
+/// Lists the matching ACLs.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(cluster: &mut Cluster, list_filter: &ListFilter, style: Style) -> Result<(), CliError> {
     let mut found: BTreeSet<Acl> = BTreeSet::new();
     let mut unrecognized = 0;

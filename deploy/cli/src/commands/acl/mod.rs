@@ -1,7 +1,7 @@
-//! `millrace acl`: who may do what, in the rules that Kafka calls ACLs.
+//! `millrace acl`: manages ACLs.
 //!
-//! Imports run down this list: the commands; `policy`, how brokers decide beside rules; `show`, rules as sentences and rows;
-//! `words`, rules as they are said on a command line; `pattern`, the resources in them.
+//! From the top layer down: the subcommands; `authorizer_config` reads the brokers' other authorizer settings; `format`
+//! renders ACLs; `args` parses ACLs from the command line; `pattern` parses their resources.
 
 mod add;
 mod args;
@@ -42,63 +42,64 @@ Examples:
   millrace acl explain User:alice read --topic orders
   millrace acl explain User:alice create --cluster --from 10.1.2.3";
 
-/// What to do with rules.
+/// ACL subcommands.
 #[derive(Debug, Subcommand)]
 pub enum AclCommand {
-    /// List rules: all of them, or those about somebody or a resource.
+    /// List all ACLs, or those of a principal or resource.
     List {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
-        /// Which.
+        /// Filters.
         #[command(flatten)]
         wanted: ListFilter,
     },
-    /// Allow or deny somebody something.
+    /// Add ACLs that allow or deny operations.
     #[command(after_help = ADD_EXAMPLES)]
     Add {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
-        /// What.
+        /// The ACLs to add.
         #[command(flatten)]
         rules: AclArgs,
     },
-    /// Remove rules: exactly those that `acl add` adds with the same words, or with --all whatever fits.
+    /// Remove the ACLs that `acl add` creates with the same arguments, or with --all every matching ACL.
     #[command(after_help = REMOVE_EXAMPLES)]
     Remove {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
-        /// What.
+        /// The ACLs to remove.
         #[command(flatten)]
         rules: AclArgs,
-        /// Every rule that says this, whatever it says besides: of somebody, or on a resource.
+        /// Remove every ACL that matches the given principal or resource, regardless of fields that are not specified.
         #[arg(long, conflicts_with = "if_exists")]
         all: bool,
-        /// Succeed where there is no such rule.
+        /// Succeed even if the ACL does not exist.
         #[arg(long)]
         if_exists: bool,
-        /// Only show what would be removed.
+        /// Show what would be removed, without removing it.
         #[arg(long)]
         validate_only: bool,
     },
-    /// Say whether somebody may do something, and which rule decides it or is missing.
+    /// Check whether a principal may perform an operation, and show the ACL that decides it or is missing.
     #[command(after_help = EXPLAIN_EXAMPLES)]
     Explain {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
-        /// What is asked.
+        /// The access to check.
         #[command(flatten)]
         question: ExplainAclArgs,
     },
 }
 
-/// Carries out a command on rules.
+/// Runs an `acl` subcommand.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked; [`CliError::Negative`] where somebody may not do what was asked about.
+/// Fails if the cluster is unreachable or rejects the request. Returns [`CliError::Negative`] if `explain` finds that
+/// access is denied.
 pub async fn run(command: &AclCommand, style: Style) -> Result<(), CliError> {
     match command {
         AclCommand::List {

@@ -1,6 +1,6 @@
-//! Resources as people write them: `orders`, `orders-*` for all that begin so, `*` for all.
+//! Resource patterns on the command line: `orders` for one name, `orders-*` for a prefix, `*` for all.
 //!
-//! Must not: ask whether anything of that name exists.
+//! Must not: check whether the resource exists.
 
 use std::fmt;
 
@@ -9,31 +9,31 @@ use metadata::security::{Acl, CLUSTER_NAME, PatternType, ResourceType, WILDCARD}
 
 use crate::terminal::shell_quote;
 
-/// The longest name that a topic can have.
+/// The maximum length of a topic name.
 const TOPIC_BYTES_MAX: usize = 249;
 
-/// What rules are about.
+/// The resources of an ACL.
 #[derive(Debug, Clone, Default, Args)]
 pub struct ResourceArgs {
-    /// A topic; 'orders-*' is every topic whose name begins so, '*' every topic. May be repeated.
+    /// A topic; 'orders-*' matches every topic with that prefix, and '*' every topic. May be repeated.
     #[arg(long = "topic", value_name = "NAME")]
     pub topics: Vec<String>,
-    /// A group, written like a topic.
+    /// A consumer group; patterns work as for --topic.
     #[arg(long = "group", value_name = "NAME")]
     pub groups: Vec<String>,
-    /// A transactional id, written like a topic.
+    /// A transactional id; patterns work as for --topic.
     #[arg(long = "transactional-id", value_name = "ID")]
     pub transactional_ids: Vec<String>,
-    /// The cluster as a whole.
+    /// The cluster resource.
     #[arg(long)]
     pub cluster: bool,
-    /// Names are taken as they stand: a star at their end is part of them.
+    /// Treat names literally: a trailing '*' is part of the name.
     #[arg(long)]
     pub literal: bool,
 }
 
 impl ResourceArgs {
-    /// All of them.
+    /// Returns the patterns of all named resources.
     pub fn patterns(&self) -> Vec<ResourcePattern> {
         let named = [
             (ResourceType::Topic, &self.topics),
@@ -53,14 +53,12 @@ impl ResourceArgs {
     }
 }
 
-/// One resource, or several by how their names begin.
+/// One resource, or all resources with a name prefix.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ResourcePattern {
-    /// What kind.
     pub resource_type: ResourceType,
-    /// How it is named.
     pub pattern_type: PatternType,
-    /// Its name, or how names begin.
+    /// The name or prefix.
     pub name: String,
 }
 
@@ -86,7 +84,7 @@ impl ResourcePattern {
         }
     }
 
-    /// That of a rule.
+    /// Returns the resource pattern of an ACL.
     pub fn from_acl(acl: &Acl) -> Self {
         Self {
             resource_type: acl.resource_type,
@@ -95,12 +93,12 @@ impl ResourcePattern {
         }
     }
 
-    /// Whether it is one resource, and not several.
+    /// Returns true if the pattern names exactly one resource.
     pub fn is_single(&self) -> bool {
         self.pattern_type == PatternType::Literal && self.name != WILDCARD
     }
 
-    /// Why a rule about it would never hold, or hold for something else than is meant.
+    /// Returns an error message if an ACL with this pattern would never match, or would match something unintended.
     pub fn validation_error(&self) -> Option<String> {
         let name = &self.name;
         if name.is_empty() {
@@ -115,7 +113,7 @@ impl ResourcePattern {
                  '-'; '*' is allowed only at the end, to match a prefix"
             ));
         }
-        // Groups and transactional ids may be called anything, so that it can only be asked.
+        // Group names and transactional ids can contain any character, so only an ambiguous `*` is flagged.
         let is_ambiguous = self.pattern_type == PatternType::Prefixed && name.contains(WILDCARD);
         is_ambiguous.then(|| {
             format!(
@@ -124,7 +122,7 @@ impl ResourcePattern {
         })
     }
 
-    /// What names it on a command line.
+    /// Returns the command-line arguments for this pattern.
     pub fn cli_args(&self) -> String {
         if self.resource_type == ResourceType::Cluster {
             return "--cluster".to_owned();
@@ -148,14 +146,14 @@ impl ResourcePattern {
         }
     }
 
-    /// Whether its name would be taken for a beginning of names.
+    /// Returns true if the literal name would be mistaken for a prefix pattern.
     fn ends_like_a_prefix(&self) -> bool {
         self.pattern_type == PatternType::Literal && self.name != WILDCARD && self.name.ends_with(WILDCARD)
     }
 }
 
 impl fmt::Display for ResourcePattern {
-    /// `topic orders-*`. A name with a star of its own is marked: such a rule is often a mistake.
+    /// Formats as `topic orders-*`. Marks a literal name that ends in `*`, because such an ACL is often a mistake.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.resource_type == ResourceType::Cluster {
             return f.write_str("cluster");

@@ -1,4 +1,4 @@
-//! `millrace acl remove`: no more than was named, and what it was is shown.
+//! `millrace acl remove`: removes only the named ACLs, and prints what it removed.
 
 use std::collections::BTreeSet;
 
@@ -10,19 +10,19 @@ use crate::cluster::{Cluster, acls};
 use crate::error::CliError;
 use crate::terminal::{Style, print, print_json};
 
-/// What is to be removed.
+/// A validated request to remove ACLs.
 #[derive(Debug)]
 pub struct AclRemoval {
     filters: Vec<AclFilter>,
-    /// Rules that must be there.
+    /// ACLs that must exist for the command to succeed.
     expected: BTreeSet<Acl>,
 }
 
 impl AclRemoval {
-    /// Exactly the rules that are named, or with `all` whatever says at least this.
+    /// Selects exactly the named ACLs or, with `all`, every ACL with at least these attributes.
     ///
     /// # Errors
-    /// With exit code 2, where too little is named.
+    /// Returns a usage error (exit code 2) if arguments are missing.
     pub fn from_args(acl_args: &AclArgs, all: bool, if_exists: bool) -> Result<Self, CliError> {
         if all {
             let filters = acl_args.to_filters()?;
@@ -36,10 +36,10 @@ impl AclRemoval {
         })
     }
 
-    /// Removes them.
+    /// Removes the ACLs.
     ///
     /// # Errors
-    /// When the cluster refuses, or a rule is not there that should be.
+    /// Fails if the cluster rejects the request or an expected ACL does not exist.
     pub async fn execute(&self, cluster: &mut Cluster, style: Style) -> Result<(), CliError> {
         let mut removed = BTreeSet::new();
         let mut rejected = BTreeSet::new();
@@ -58,10 +58,10 @@ impl AclRemoval {
         ))
     }
 
-    /// Shows what would be removed.
+    /// Prints the ACLs that would be removed.
     ///
     /// # Errors
-    /// As [`Self::execute`].
+    /// Same as [`Self::execute`].
     pub async fn dry_run(&self, cluster: &mut Cluster, style: Style) -> Result<(), CliError> {
         let mut found = BTreeSet::new();
         for filter in &self.filters {

@@ -12,66 +12,69 @@ use crate::parse::CommaList;
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct BenchArgs {
-    /// Something else than one load on one cluster.
+    /// An alternative benchmark, instead of one load on one cluster.
     #[command(subcommand)]
     pub command: Option<BenchCommand>,
-    /// The load.
+    /// Load options.
     #[command(flatten)]
     pub run: RunArgs,
 }
 
-/// What else can be measured.
+/// Benchmark subcommands.
 #[derive(Debug, Subcommand)]
 pub enum BenchCommand {
-    /// Start Millrace, Apache Kafka and the floor in turn on this machine, and compare them in named cells.
+    /// Start Millrace, Apache Kafka and the benchmark floor in turn on this machine, and compare them in named
+    /// scenarios (cells).
     Compare(CompareArgs),
-    /// Put a load on a program that only takes the requests, writes their bytes and answers: the least that this machine needs.
+    /// Measure the benchmark floor: the minimum cost on this machine, using a server that only receives requests,
+    /// writes their bytes and responds.
     Floor(FloorArgs),
-    /// That program.
+    /// Run the server of the benchmark floor.
     #[command(hide = true)]
     Sink(SinkArgs),
 }
 
-/// Options of one load on a cluster that runs.
+/// Options for one load on a running cluster.
 #[derive(Debug, Args)]
 pub struct RunArgs {
-    /// Where the cluster is.
+    /// Connection options.
     #[command(flatten)]
     pub at: BootstrapArgs,
-    /// A topic to use; left out, one is made and deleted again.
+    /// An existing topic to use; by default, a temporary topic is created and deleted afterwards.
     #[arg(long, value_name = "NAME")]
     pub topic: Option<String>,
-    /// The load.
+    /// Load options.
     #[command(flatten)]
     pub load: LoadArgs,
-    /// Read nothing, neither beside the writing nor afterwards.
+    /// Only produce; do not consume during or after the load.
     #[arg(long)]
     pub write_only: bool,
-    /// Processes whose CPU and memory count as the brokers'; left out, those on this machine that listen where the
-    /// brokers are.
+    /// Broker processes whose CPU and memory are measured; by default, the local processes that listen on the brokers'
+    /// ports.
     #[arg(long = "pid", value_name = "PID")]
     pub pids: Vec<CommaList<u32>>,
-    /// Where brokers elsewhere give their CPU, memory and stages, HOST:PORT of their metrics.
+    /// Metrics endpoints (HOST:PORT) from which to read the CPU, memory and stage timings of remote brokers.
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "pids")]
     pub metrics: Vec<CommaList<crate::address::Address>>,
 }
 
-/// What is written, and where to.
+/// Options for the records and the topic.
 #[derive(Debug, Args)]
 pub struct LoadArgs {
-    /// Partitions of the topic that is made.
+    /// Number of partitions of the temporary topic.
     #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(i32).range(1..=10_000))]
     pub partitions: i32,
-    /// Replicas of the topic that is made.
+    /// Replication factor of the temporary topic.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(i16).range(1..=9))]
     pub replication_factor: i16,
-    /// How the load looks.
+    /// Producer and timing options.
     #[command(flatten)]
     pub shape: LoadShapeArgs,
-    /// Records a second, whatever the cluster answers; left out, as many as it takes.
+    /// Records per second, sent regardless of how fast the cluster responds; by default, as fast as the cluster accepts
+    /// them.
     #[arg(long, value_name = "RECORDS", value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
     pub rate: Option<u64>,
-    /// Bytes of a record's value.
+    /// Size of each record's value in bytes.
     #[arg(long, value_name = "BYTES", default_value_t = 1024, value_parser = clap::value_parser!(u32).range(32..=900_000))]
     pub record_size: u32,
 }
@@ -79,49 +82,49 @@ pub struct LoadArgs {
 /// Options of `bench floor`.
 #[derive(Debug, Args)]
 pub struct FloorArgs {
-    /// The load.
+    /// Load options.
     #[command(flatten)]
     pub load: LoadArgs,
-    /// Where the files are written, on the disk that is to be measured; they are removed at the end.
+    /// Directory for the files, on the disk to be measured; the files are deleted afterwards.
     #[arg(long, value_name = "DIR", default_value = "./millrace-bench")]
     pub dir: PathBuf,
 }
 
-/// What the program of the floor is told.
+/// Arguments of the benchmark floor server.
 #[derive(Debug, Args)]
 pub struct SinkArgs {
-    /// Where it writes.
+    /// Directory to write to.
     pub dir: PathBuf,
-    /// How many partitions each connection has.
+    /// Number of partitions per connection.
     pub partitions: usize,
-    /// How often each byte is written.
+    /// Number of times each byte is written.
     pub copies: usize,
-    /// Bytes of a full batch.
+    /// Size of a full batch in bytes.
     pub batch_bytes: usize,
 }
 
-/// How a load looks: what a stock Java producer of Kafka 4.4 does by default.
+/// Producer and timing options. The defaults match the Kafka 4.4 Java producer.
 #[derive(Debug, Clone, Args)]
 pub struct LoadShapeArgs {
-    /// Seconds that are measured.
+    /// Duration of the measurement in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 12, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub seconds: u64,
-    /// Seconds of the same load before.
+    /// Duration of the warm-up in seconds, under the same load.
     #[arg(long, value_name = "SECONDS", default_value_t = 8, value_parser = clap::value_parser!(u64).range(0..=3600))]
     pub warm_up: u64,
-    /// Bytes of a full batch.
+    /// Size of a full batch in bytes.
     #[arg(long, value_name = "BYTES", default_value_t = 16_384, value_parser = clap::value_parser!(u32).range(200..=1_000_000))]
     pub batch_size: u32,
-    /// How long a record waits for others in its batch, at a given rate.
+    /// Time that a record waits for its batch to fill, when the rate is fixed.
     #[arg(long, value_name = "MS", default_value_t = 5.0, value_parser = parse_linger)]
     pub linger_ms: f64,
-    /// Requests to one broker that may be unanswered.
+    /// Maximum number of unacknowledged requests per broker.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=5))]
     pub in_flight: u8,
-    /// Who must have a record before it counts as written.
+    /// Acknowledgements required before a record counts as written.
     #[arg(long, value_enum, default_value_t = Acks::All)]
     pub acks: Acks,
-    /// Without a producer id.
+    /// Disable idempotence: produce without a producer id.
     #[arg(long)]
     pub no_idempotence: bool,
 }
@@ -137,22 +140,23 @@ fn parse_linger(text: &str) -> Result<f64, String> {
 /// Options of `bench compare`.
 #[derive(Debug, Args)]
 pub struct CompareArgs {
-    /// A cell, or the beginning of the names of several; may be repeated; left out, all.
+    /// A scenario (cell) to run, or a prefix of several names; may be repeated. By default, all are run.
     #[arg(long = "cell", value_name = "NAME", value_delimiter = ',', value_parser = super::compare::cells::by_prefix)]
     pub cells: Vec<&'static [Scenario]>,
-    /// How the loads look.
+    /// Producer and timing options.
     #[command(flatten)]
     pub shape: LoadShapeArgs,
-    /// How often each cell is measured on each system; their order changes from round to round.
+    /// Number of times each cell is measured on each system; the order of the systems rotates every round.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=30))]
     pub rounds: u8,
-    /// The folder with Apache Kafka's jars; left out, the cache that `mvn` fills, as the message says where they are missing.
+    /// Directory with the Apache Kafka jars; by default, a cache directory. If the jars are missing, the error shows
+    /// the `mvn` command that downloads them.
     #[arg(long, value_name = "DIR", env = "KAFKA_LIB")]
     pub kafka_lib: Option<PathBuf>,
-    /// Where the clusters keep their files; emptied before each and at the end.
+    /// Directory for the clusters' files; they are deleted before each cluster starts and at the end.
     #[arg(long, value_name = "DIR", default_value = "./millrace-bench")]
     pub dir: PathBuf,
-    /// The first of the ports that the clusters use.
+    /// First port of the range that the clusters use.
     #[arg(long, value_name = "PORT", default_value_t = 19_092, value_parser = clap::value_parser!(u16).range(1024..=65_000))]
     pub port: u16,
 }

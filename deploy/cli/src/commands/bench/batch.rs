@@ -1,38 +1,39 @@
-//! A batch that is built once and sent for ever: only its header and one stamp are written anew.
+//! A record batch that is built once and reused: only its header and one stamp are rewritten for each send.
 //!
-//! The stamp stands in the first record's value and says when each record of the batch was due, so that a reader in
-//! the same process knows how long every one of them took.
+//! The stamp is in the first record's value and holds the due time of each record, so that a reader in the same process
+//! can compute every record's latency.
 
 use bytes::Bytes;
 use wire::batch::{Batch, BatchBuilder, HEADER_SIZE, ProducerState, update_checksum};
 use wire::codec::Codec;
 
-/// What a stamp begins with, to be found again: no text.
+/// Non-text bytes that mark the start of a stamp.
 const STAMP_MAGIC: [u8; 8] = [0xf1, 0x9a, 0x02, 0xc7, 0x5e, 0xb3, 0x88, 0x6d];
 
-/// When the records of a batch were due.
+/// The times at which the records of a batch were scheduled to be sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DueTimes {
-    /// The first one, in ns on the generator's clock.
+    /// Due time of the first record, in ns on the generator's clock.
     pub first_ns: u64,
-    /// Between one and the next, in ns.
+    /// Interval between records, in ns.
     pub step_ns: u64,
 }
 
-/// The smallest value that has room for a stamp, in bytes.
+/// The smallest value size that can hold a stamp, in bytes.
 pub const VALUE_BYTES_MIN: usize = STAMP_MAGIC.len() + 16;
 
-/// A full batch and where each of its records ends.
+/// A full batch and the position at which each record ends.
 #[derive(Debug, Clone)]
 pub struct BatchTemplate {
     bytes: Vec<u8>,
-    /// The size of a batch with so many records, by count; the first is that of none.
+    /// The batch size for each record count, starting at zero records.
     sizes: Vec<usize>,
     stamp_at: usize,
 }
 
 impl BatchTemplate {
-    /// Batches of at most `batch_size` bytes with values of `record_size` bytes; at least one record fits.
+    /// Creates a template of at most `batch_size` bytes with values of `record_size` bytes. It always holds at least
+    /// one record.
     pub fn new(record_size: usize, batch_size: usize) -> Self {
         assert!(
             VALUE_BYTES_MIN <= record_size,
@@ -65,17 +66,17 @@ impl BatchTemplate {
         }
     }
 
-    /// How many records a full batch has.
+    /// Returns the number of records in a full batch.
     pub fn records_max(&self) -> usize {
         self.sizes.len() - 1
     }
 
-    /// How many bytes a full batch has.
+    /// Returns the size of a full batch in bytes.
     pub fn bytes_max(&self) -> usize {
         self.bytes.len()
     }
 
-    /// A batch of the first `count` records.
+    /// Builds a batch of the first `count` records.
     pub fn build(
         &self,
         count: usize,
@@ -105,7 +106,7 @@ impl BatchTemplate {
     }
 }
 
-/// The stamp of a batch, where it is one of ours.
+/// Returns the stamp of a batch, if this load generator produced it.
 pub fn read_stamp(batch: &Batch) -> Option<DueTimes> {
     let body = batch.body(usize::MAX).ok()?;
     let value = batch.records(&body).next()?.ok()?.value?;
@@ -117,7 +118,7 @@ pub fn read_stamp(batch: &Batch) -> Option<DueTimes> {
     })
 }
 
-/// Letters that do not repeat soon.
+/// Returns pseudo-random letters.
 fn random_letters(count: usize) -> Vec<u8> {
     let mut state = 0x2545_f491_4f6c_dd1d_u64;
     let mut next = || {

@@ -1,4 +1,4 @@
-//! Time in the load generator: nanoseconds since the process began, the same on every thread.
+//! The load generator's clock: nanoseconds since its creation, consistent across threads.
 
 use std::time::Duration;
 
@@ -10,22 +10,22 @@ use ids::Moment;
 pub struct BenchClock(OsClock);
 
 impl BenchClock {
-    /// Begins at zero.
+    /// Creates a clock that starts at zero.
     pub fn new() -> Self {
         Self(OsClock::new())
     }
 
-    /// Nanoseconds since it began.
+    /// Returns the nanoseconds since the clock was created.
     pub fn now(&self) -> u64 {
         self.0.now().as_nanos()
     }
 
-    /// Milliseconds since 1970, for the time of records.
+    /// Returns the milliseconds since 1970, for record timestamps.
     pub fn wall_ms(&self) -> i64 {
         self.0.wall().0
     }
 
-    /// Sleeps until a point, or returns at once where it has passed.
+    /// Sleeps until `at`, or returns immediately if that time has passed.
     pub fn sleep_until(&self, at: u64) {
         let left = Moment::from_nanos(at).since(Moment::from_nanos(self.now()));
         if left > Duration::ZERO {

@@ -1,4 +1,4 @@
-//! One blocking connection of the load generator: requests out on one thread, answers in on another.
+//! A blocking connection of the load generator. One thread sends requests while another reads responses.
 
 use std::io::{self, IoSlice, Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -14,47 +14,47 @@ use crate::address::Address;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::sasl_client::{self, AuthStep};
 
-/// The largest answer that is read.
+/// The maximum response size.
 const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
-/// A broker that says nothing for so long is not measured any more.
+/// The benchmark fails if a broker is unresponsive for this long.
 const IO_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long each address of a broker may take to accept a connection.
+/// Connect timeout for each address of a broker.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Makes connections for threads that belong to no runtime.
+/// Opens connections for threads outside the async runtime.
 #[derive(Debug, Clone)]
 pub struct Connector {
     conn_config: ConnectionConfig,
     runtime: Handle,
 }
 
-/// Where requests go out.
+/// The sending half of a connection.
 pub struct RequestWriter {
     out: Box<dyn Write + Send>,
-    /// The same connection, to end it.
+    /// A handle to the same socket, for closing it.
     stream: TcpStream,
 }
 
-/// Where answers come in, in order.
+/// The receiving half of a connection. Responses arrive in order.
 pub struct ResponseReader {
     stream: Box<dyn Read + Send>,
-    /// The memory of the last answer, used again.
+    /// The buffer of the previous response, kept for reuse.
     buffer: Vec<u8>,
 }
 
 impl Connector {
-    /// To brokers that are reached so. Inside a runtime only.
+    /// Creates a connector. Must be called inside a runtime.
     pub fn new(conn_config: ConnectionConfig) -> Self {
         let runtime = Handle::current();
         Self { conn_config, runtime }
     }
 
-    /// Connects. Outside of a runtime only.
+    /// Connects to a broker. Must be called outside a runtime.
     ///
     /// # Errors
-    /// The machine's, and why there is no TLS or no login.
+    /// I/O, TLS and authentication errors.
     pub fn connect(&self, address: &Address) -> io::Result<(RequestWriter, ResponseReader)> {
         let dialled = net::dial(&address.host, address.port, CONNECT_TIMEOUT);
         let stream = self.runtime.block_on(dialled)?.into_std()?;
@@ -78,7 +78,8 @@ impl Connector {
         Ok((requests, responses))
     }
 
-    /// Logs in once, where that is wanted: a load should be over before the login is.
+    /// Authenticates once if SASL is configured. There is no re-authentication: a load should end before the session
+    /// expires.
     fn authenticate(&self, requests: &mut RequestWriter, responses: &mut ResponseReader) -> io::Result<()> {
         let Some(sasl) = &self.conn_config.sasl else {
             return Ok(());
@@ -105,10 +106,10 @@ impl Connector {
 }
 
 impl RequestWriter {
-    /// Sends a request; the records in it are not copied.
+    /// Sends a request without copying its records.
     ///
     /// # Errors
-    /// The machine's, and when the request cannot be written in this version.
+    /// I/O errors, or the request cannot be encoded in this version.
     pub fn send<R: Request>(
         &mut self,
         version: ApiVersion,
@@ -138,17 +139,17 @@ impl RequestWriter {
         Ok(())
     }
 
-    /// Nothing more will be sent or read: whoever waits for an answer stops.
+    /// Shuts the socket down in both directions, which unblocks the reader.
     pub fn close(&self) {
         let _ = self.stream.shutdown(Shutdown::Both);
     }
 }
 
 impl ResponseReader {
-    /// The next answer, to a request of type `R`. Give it back with [`ResponseReader::recycle`] where it is large.
+    /// Reads the next response, to a request of type `R`. Pass a large frame to [`ResponseReader::recycle`] afterwards.
     ///
     /// # Errors
-    /// The machine's, and when the bytes are no such answer.
+    /// I/O errors, or the response cannot be decoded.
     pub fn read_response<R: Request>(&mut self, version: ApiVersion) -> io::Result<(R::Response, Bytes)> {
         let mut prefix = [0; frame::PREFIX];
         self.stream.read_exact(&mut prefix)?;
@@ -164,7 +165,7 @@ impl ResponseReader {
         Ok((response, frame))
     }
 
-    /// The memory of an answer of which nothing is held any more.
+    /// Keeps a response's buffer for reuse if nothing else references it.
     pub fn recycle(&mut self, frame: Bytes) {
         if frame.is_unique() {
             self.buffer = frame.into();

@@ -1,32 +1,32 @@
-//! What was measured, as numbers.
+//! Latency histograms and quantiles.
 
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-/// The longest time that is told apart, and the exactness: three digits from a microsecond to a minute.
+/// The largest recorded latency. Histograms keep three significant digits from a microsecond to a minute.
 const LATENCY_MAX_NS: u64 = 60_000_000_000;
 
-/// Times in ns, each kept to three digits.
+/// Latencies in ns, with three significant digits.
 #[derive(Debug, Clone)]
 pub struct LatencyHistogram(Histogram<u64>);
 
 impl LatencyHistogram {
-    /// None yet.
+    /// Creates an empty histogram.
     pub fn new() -> Self {
         Self(Histogram::new_with_bounds(1_000, LATENCY_MAX_NS, 3).expect("the histogram bounds are valid"))
     }
 
-    /// Takes a time in ns; one beyond the longest counts as the longest.
+    /// Records a latency in ns, capped at the maximum.
     pub fn record(&mut self, ns: u64) {
         self.0.saturating_record(ns);
     }
 
-    /// Takes over the times of another.
+    /// Adds the values of another histogram.
     pub fn merge(&mut self, other: &Self) {
         self.0.add(&other.0).expect("all histograms have the same bounds");
     }
 
-    /// The usual figures; none where nothing was recorded.
+    /// Returns the standard quantiles, or `None` if the histogram is empty.
     pub fn quantiles(&self) -> Option<Quantiles> {
         let at = |quantile| self.0.value_at_quantile(quantile) as f64 / 1e6;
         (!self.0.is_empty()).then(|| Quantiles {
@@ -38,16 +38,12 @@ impl LatencyHistogram {
     }
 }
 
-/// Times in ms.
+/// Latency quantiles in ms.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 pub struct Quantiles {
-    /// Half took less.
     pub p50_ms: f64,
-    /// One in a hundred took longer.
     pub p99_ms: f64,
-    /// One in a thousand took longer.
     pub p999_ms: f64,
-    /// The longest.
     pub max_ms: f64,
 }
 

@@ -1,4 +1,4 @@
-//! One load on one cluster: who sends and reads what, from when to when it counts, and what comes out.
+//! Runs one load on one cluster: the writer and reader threads, the measurement window and the result.
 
 use std::collections::BTreeMap;
 use std::thread;
@@ -23,21 +23,19 @@ use crate::cluster::{Cluster, TopicLeaders, producer_id};
 use crate::commands::options::Acks;
 use crate::error::CliError;
 
-/// What is done to a cluster.
+/// The parameters of a load.
 #[derive(Debug, Clone)]
 pub struct LoadSpec {
-    /// Bytes of a record's value.
+    /// Value size in bytes.
     pub record_size: usize,
-    /// Records a second, read as they come; none for as many as it takes, read afterwards.
+    /// Records per second, with concurrent reads. `None` means the maximum rate, with reads afterwards.
     pub rate: Option<u64>,
-    /// Whether anything is read.
     pub reads: bool,
-    /// Everything else.
     pub shape: LoadShapeArgs,
 }
 
 impl LoadSpec {
-    /// As a command line says.
+    /// Creates a spec from command-line arguments.
     pub fn from_args(args: &LoadArgs, reads: bool) -> LoadSpec {
         LoadSpec {
             record_size: args.record_size as usize,
@@ -48,74 +46,70 @@ impl LoadSpec {
     }
 }
 
-/// What is looked at during a load.
+/// The processes and endpoints that are monitored during a load.
 #[derive(Debug, Clone)]
 pub struct Monitors {
-    /// Whose CPU and memory count as the brokers'.
+    /// The source of the brokers' CPU and memory usage.
     pub brokers: UsageSource,
-    /// Where the brokers show their stage clocks, if they do.
+    /// Endpoints with the brokers' stage timings, if available.
     pub metrics_endpoints: Vec<Address>,
-    /// All processes of the cluster, where they are known.
+    /// All processes of the cluster, if known.
     pub all_processes: Vec<Process>,
 }
 
-/// What came out.
+/// The result of a load.
 #[derive(Debug, Clone)]
 pub struct LoadResult {
-    /// Seconds that were measured.
     pub seconds: f64,
-    /// Records acknowledged in them.
+    /// Records acknowledged within the measurement window.
     pub records: u64,
-    /// From when a record was due, or was sent where there is no rate, to its acknowledgement.
+    /// Latency from a record's due time (or send time, without a fixed rate) to its acknowledgement.
     pub ack: Option<Quantiles>,
-    /// From when a record was due to when a reader had it.
+    /// Latency from a record's due time until a reader received it.
     pub end_to_end: Option<Quantiles>,
-    /// What writing, and reading where it went on beside it, cost.
+    /// The cost of the writes and any concurrent reads.
     pub cost: ResourceCost,
-    /// Where the brokers' time went, if they tell.
+    /// The brokers' stage timings, if available.
     pub stages: Option<ProduceStages>,
-    /// Memory of all processes of the cluster together at the end of the writing, in bytes.
+    /// Total memory of all cluster processes at the end of the writes, in bytes.
     pub total_memory: Option<u64>,
-    /// Reading afterwards.
+    /// The read-back phase, if there was one.
     pub read: Option<ReadBackResult>,
 }
 
-/// Reading what was written.
+/// The result of reading the written records back.
 #[derive(Debug, Clone)]
 pub struct ReadBackResult {
-    /// Seconds that it took.
     pub seconds: f64,
-    /// Records that came.
     pub records: u64,
-    /// What it cost.
     pub cost: ResourceCost,
 }
 
-/// What was used meanwhile.
+/// The resources used during a measurement.
 #[derive(Debug, Clone, Copy)]
 pub struct ResourceCost {
-    /// CPU of the brokers in seconds, where it is known.
+    /// The brokers' CPU time in seconds, if known.
     pub brokers_cpu: Option<f64>,
-    /// Memory of the brokers in bytes at the end.
+    /// The brokers' resident memory at the end, in bytes.
     pub brokers_rss: Option<u64>,
-    /// CPU of this process in seconds.
+    /// This process's CPU time in seconds.
     pub client_cpu: Option<f64>,
 }
 
-/// Where the brokers of a cluster are.
+/// Returns the addresses of all brokers.
 ///
 /// # Errors
-/// When none answers.
+/// Fails if no broker responds.
 pub async fn broker_addresses(conn_config: &ConnectionConfig) -> Result<Vec<Address>, CliError> {
     let mut cluster = Cluster::connect(conn_config).await?;
     cluster.metadata(&[]).await?;
     Ok(cluster.brokers().values().cloned().collect())
 }
 
-/// Puts the load on and measures.
+/// Runs the load and returns the measurements.
 ///
 /// # Errors
-/// When the cluster cannot be asked, or a record is refused or lost.
+/// Fails if the cluster is unreachable, or a record is rejected or lost.
 pub async fn run(
     conn_config: &ConnectionConfig,
     topic: &str,
@@ -144,10 +138,10 @@ pub async fn run(
     Ok(result)
 }
 
-/// Whether the load can be measured.
+/// Checks that the load can be measured.
 ///
 /// # Errors
-/// Where nothing is acknowledged.
+/// Fails with `acks=0`.
 pub fn require_acks(load: &LoadSpec) -> Result<(), CliError> {
     let line = "--acks 0 cannot be benchmarked: without acknowledgements there is no latency to measure";
     match load.shape.acks {
@@ -156,10 +150,10 @@ pub fn require_acks(load: &LoadSpec) -> Result<(), CliError> {
     }
 }
 
-/// Writes, and reads beside it from `starts` on where the load does.
+/// Runs the writers and, if the load has concurrent reads, readers from `starts`.
 ///
 /// # Errors
-/// When a record is refused or lost.
+/// Fails if a record is rejected or lost.
 pub async fn write(
     target: &LoadTarget,
     load: &LoadSpec,
@@ -282,7 +276,8 @@ fn measure(
     })
 }
 
-/// Looks when it begins to count, and when it ends. What a look at the stages costs the brokers falls outside.
+/// Samples usage at the start and end of the measurement window. Scrapes the stage timings outside the window, so that
+/// the scrapes are not measured.
 fn sample_window(
     run_state: &RunState,
     monitors: &Monitors,
@@ -302,7 +297,7 @@ fn sample_window(
     (cost, stages, memory)
 }
 
-/// Reads everything that was written, from all leaders at once.
+/// Reads all written records back, from all leaders concurrently.
 fn read_back(
     target: &LoadTarget,
     load: &LoadSpec,

@@ -1,7 +1,7 @@
-//! `millrace bench`: how fast a cluster is and what it costs.
+//! `millrace bench`: measures a cluster's throughput, latency and resource use.
 //!
-//! The load generator shares the machine with the brokers, so it must cost little: batches are built once and only
-//! their headers and one stamp are written anew. Nothing here knows which system it talks to.
+//! The load generator shares the machine with the brokers, so it must be cheap: batches are built once, and only their
+//! headers and one stamp are rewritten. It does not know which system it is talking to.
 
 pub mod args;
 mod batch;
@@ -32,10 +32,10 @@ use args::{BenchArgs, BenchCommand, RunArgs};
 use load::{LoadResult, LoadSpec, Monitors};
 use process::UsageSource;
 
-/// Measures and shows.
+/// Runs the benchmark and prints the results.
 ///
 /// # Errors
-/// When the cluster cannot be asked, or refuses or loses a record of the load.
+/// Fails if the cluster is unreachable, or rejects or loses a record.
 pub async fn run(args: &BenchArgs, style: Style) -> Result<(), CliError> {
     match &args.command {
         None => run_single(&args.run, style).await,

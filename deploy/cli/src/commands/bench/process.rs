@@ -1,4 +1,4 @@
-//! What processes use: CPU time and memory, of processes on this machine or as metrics tell it.
+//! CPU time and memory of local processes, or as reported by metrics endpoints.
 
 use std::net::{SocketAddr, ToSocketAddrs as _, UdpSocket};
 use std::time::Duration;
@@ -8,29 +8,29 @@ use net::http;
 
 use crate::address::Address;
 
-/// How long a metrics page may take.
+/// Timeout for fetching a metrics page.
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What was used up to now, by all that is watched.
+/// The cumulative usage of all monitored processes.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Usage {
-    /// CPU time, in user and kernel, in seconds.
+    /// User and kernel CPU time in seconds.
     pub cpu_seconds: f64,
-    /// Memory at this moment, in bytes.
+    /// Current resident memory in bytes.
     pub rss_bytes: u64,
 }
 
-/// Whose use is counted.
+/// The source of usage data.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UsageSource {
-    /// Processes of this machine.
+    /// Local processes.
     Processes(Vec<Process>),
-    /// Pages in the Prometheus format.
+    /// Prometheus metrics endpoints.
     Metrics(Vec<Address>),
 }
 
 impl UsageSource {
-    /// The processes of this machine that listen at these addresses; none where they are elsewhere.
+    /// Finds the local processes that listen on these addresses. Remote addresses are ignored.
     pub fn listening_on(brokers: &[Address]) -> Self {
         let ports: Vec<u16> = brokers
             .iter()
@@ -43,7 +43,7 @@ impl UsageSource {
         Self::Processes(found)
     }
 
-    /// What they have used; none where that cannot be known, or nobody is watched.
+    /// Returns the total usage, or `None` if it is unavailable or nothing is monitored.
     pub fn usage(&self) -> Option<Usage> {
         let usages: Option<Vec<Usage>> = match self {
             Self::Processes(processes) => processes.iter().map(|item| process_usage(*item)).collect(),
@@ -57,12 +57,12 @@ impl UsageSource {
     }
 }
 
-/// What this process has used.
+/// Returns the usage of this process.
 pub fn own_usage() -> Option<Usage> {
     process_usage(Process::from_pid(std::process::id()))
 }
 
-/// The memory of these processes together, in bytes: what they share is counted once.
+/// Returns the total memory of these processes in bytes, counting shared pages once.
 pub fn total_memory(processes: &[Process]) -> Option<u64> {
     let shares = processes.iter().map(|process| process.pss_bytes());
     shares.sum::<Option<u64>>().filter(|bytes| 0 < *bytes)
@@ -70,7 +70,7 @@ pub fn total_memory(processes: &[Process]) -> Option<u64> {
 
 fn is_local(address: &Address) -> bool {
     let resolved = (address.host.as_str(), address.port).to_socket_addrs();
-    // An address is this machine's if a socket can be bound to it.
+    // An address is local if a socket can be bound to it.
     let is_bindable = |mut address: SocketAddr| {
         address.set_port(0);
         UdpSocket::bind(address).is_ok()
@@ -90,7 +90,7 @@ fn scrape_usage(address: &Address) -> Option<Usage> {
     parse_usage(&scrape(address)?)
 }
 
-/// The metrics that are served there.
+/// Fetches the metrics page at `address`.
 pub fn scrape(address: &Address) -> Option<String> {
     let response = http::block_on(http::get(
         (&address.host, address.port),
@@ -100,14 +100,14 @@ pub fn scrape(address: &Address) -> Option<String> {
     Some(response.ok()?.1)
 }
 
-/// The value of a series, named with its labels, in a page in the Prometheus format.
+/// Returns the value of a series, given with its labels, from a Prometheus text page.
 pub fn metric_value(page: &str, series: &str) -> Option<f64> {
     let mut lines = page.lines();
     let line = lines.find_map(|line| line.strip_prefix(series)?.strip_prefix(' '))?;
     line.split_whitespace().next()?.parse().ok()
 }
 
-/// What a page in the Prometheus format says under the names that every client library uses.
+/// Reads the standard process metrics that all Prometheus client libraries export.
 fn parse_usage(text: &str) -> Option<Usage> {
     Some(Usage {
         cpu_seconds: metric_value(text, "process_cpu_seconds_total")?,

@@ -1,4 +1,4 @@
-//! The reading half of a load, for one broker: fetches as a stock consumer does, and looks at the stamps.
+//! The reading half of a load, for one broker. Fetches like a default consumer and computes latencies from the stamps.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,15 +13,15 @@ use super::latency::LatencyHistogram;
 use super::run_state::RunState;
 use super::target::{LeaderPartitions, LoadTarget};
 
-/// What a stock consumer of Kafka 4.4 asks for: wait half a second for the first byte, 1 MiB of a partition, 50 in all.
+/// The Kafka 4.4 consumer defaults: wait up to 500 ms for the first byte, 1 MiB per partition, 50 MiB per response.
 const FETCH_MAX_WAIT_MS: i32 = 500;
 const PARTITION_FETCH_BYTES: i32 = 1 << 20;
 const FETCH_MAX_BYTES: i32 = 50 << 20;
 
-/// What was read beside the writing.
+/// Statistics of the reads that ran concurrently with the writes.
 #[derive(Debug)]
 pub struct ReadStats {
-    /// From when each record was due to when it was here.
+    /// Latency from each record's due time until it was received.
     pub latencies: LatencyHistogram,
 }
 
@@ -34,7 +34,7 @@ struct Reader<'a> {
     correlation_id: i32,
 }
 
-/// Reads what is written as it comes, until all is written and read.
+/// Reads records as they are written, until all writes are done and read.
 pub fn tail(
     run_state: &RunState,
     target: &LoadTarget,
@@ -46,7 +46,7 @@ pub fn tail(
     };
     let done = Reader::new(run_state, target, leader, from).and_then(|mut reader| {
         loop {
-            // Asked before the fetch: what it then does not give is not there.
+            // Check before the fetch, so that an empty fetch proves that nothing is left.
             let all_written = run_state.all_written();
             if reader.fetch(Some(&mut stats.latencies))? == 0 && all_written {
                 return Ok(());
@@ -59,7 +59,7 @@ pub fn tail(
     stats
 }
 
-/// Reads up to these offsets, or until the time is over, and gives the number of records.
+/// Reads up to `ends` or until the time `limit`, and returns the number of records.
 pub fn read_to_end(
     run_state: &RunState,
     target: &LoadTarget,
@@ -105,7 +105,7 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// One question and its answer; gives the number of records.
+    /// Sends one fetch request and returns the number of records received.
     fn fetch(&mut self, latencies: Option<&mut LatencyHistogram>) -> io::Result<u64> {
         self.correlation_id += 1;
         self.requests.send(

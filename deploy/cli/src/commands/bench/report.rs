@@ -1,4 +1,4 @@
-//! What was measured, for people and for scripts.
+//! Formats benchmark results as text and JSON.
 
 use serde_json::{Value, json};
 
@@ -7,29 +7,26 @@ use super::load::{LoadResult, LoadSpec, ResourceCost};
 use super::stages::ProduceStages;
 use crate::terminal::table::table;
 
-/// The figure that the floor is there for.
+/// The measurement that is compared with the benchmark floor.
 pub const BROKERS_CPU: &str = "brokers' CPU s per million records";
 
-/// Which way a figure is good.
+/// The direction in which a measurement improves.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Better {
-    /// The more the better.
     Higher,
-    /// The less the better.
     Lower,
 }
 
-/// One figure.
+/// One named measurement.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Measurement {
-    /// What it is, with its unit.
+    /// The name, including the unit.
     pub name: &'static str,
     pub value: f64,
-    /// Which way it is good.
     pub better: Better,
 }
 
-/// The figures of a load, those that people ask for first in front.
+/// Returns the measurements of a load, the most important first.
 pub fn measurements(load: &LoadSpec, result: &LoadResult) -> Vec<Measurement> {
     let mut all = vec![measurement(
         "records/s acknowledged",
@@ -80,7 +77,7 @@ pub fn measurements(load: &LoadSpec, result: &LoadResult) -> Vec<Measurement> {
     all
 }
 
-/// One figure.
+/// Creates a measurement.
 pub const fn measurement(name: &'static str, value: f64, better: Better) -> Measurement {
     Measurement { name, value, better }
 }
@@ -102,7 +99,7 @@ fn cpu_measurements(names: [&'static str; 2], cost: &ResourceCost, records: u64)
         .collect()
 }
 
-/// So many bytes, where they are known.
+/// Creates a measurement in MiB, if `bytes` is known.
 pub fn memory_measurement(name: &'static str, bytes: Option<u64>) -> Option<Measurement> {
     Some(measurement(
         name,
@@ -111,7 +108,7 @@ pub fn memory_measurement(name: &'static str, bytes: Option<u64>) -> Option<Meas
     ))
 }
 
-/// What was done, in words.
+/// Describes the load parameters in words.
 pub fn describe_load(load: &LoadSpec) -> Vec<String> {
     let shape = &load.shape;
     let rate = load.rate.map_or_else(
@@ -147,7 +144,7 @@ pub fn describe_load(load: &LoadSpec) -> Vec<String> {
     ]
 }
 
-/// As lines.
+/// Formats the results as text lines.
 pub fn lines(load: &LoadSpec, result: &LoadResult) -> Vec<String> {
     let mut lines = describe_load(load);
     let rows: Vec<Vec<String>> = measurements(load, result)
@@ -166,7 +163,7 @@ pub fn lines(load: &LoadSpec, result: &LoadResult) -> Vec<String> {
     lines
 }
 
-/// As JSON.
+/// Formats the results as JSON.
 pub fn json(load: &LoadSpec, result: &LoadResult) -> Value {
     let all = measurements(load, result);
     let figures: serde_json::Map<String, Value> = all
@@ -182,7 +179,7 @@ pub fn json(load: &LoadSpec, result: &LoadResult) -> Value {
     })
 }
 
-/// Three digits that matter, and thousands told apart.
+/// Formats a number with about three significant digits and thousands separators.
 pub fn format_number(value: f64) -> String {
     match value.abs() {
         small if small < 0.1 => format!("{value:.4}"),

@@ -1,4 +1,4 @@
-//! What all threads of a load look at: the time, and whether there is enough.
+//! State shared by all threads of a load.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -8,14 +8,13 @@ use super::args::LoadShapeArgs;
 use super::clock::BenchClock;
 use crate::error::CliError;
 
-/// What all threads of a load look at.
+/// The clock, measurement window and stop flags of a load.
 #[derive(Debug)]
 pub struct RunState {
-    /// The clock of all times here.
     pub clock: BenchClock,
-    /// When records are due from.
+    /// The due time of the first record.
     pub started: u64,
-    /// When it counts, from and up to.
+    /// The start (inclusive) and end (exclusive) of the measurement window.
     pub window: (u64, u64),
     should_stop: AtomicBool,
     writes_done: AtomicBool,
@@ -23,10 +22,10 @@ pub struct RunState {
 }
 
 impl RunState {
-    /// Of a load that begins now and looks so.
+    /// Creates the state of a load that starts now.
     pub fn new(shape: &LoadShapeArgs) -> Self {
         let clock = BenchClock::new();
-        // All connections stand by then.
+        // Leave time for all connections to open.
         let started = clock.now() + 100_000_000;
         let from = started + shape.warm_up * 1_000_000_000;
         Self {
@@ -39,42 +38,42 @@ impl RunState {
         }
     }
 
-    /// Whether what is due or done at this time counts.
+    /// Returns true if `at` is within the measurement window.
     pub const fn in_window(&self, at: u64) -> bool {
         self.window.0 <= at && at < self.window.1
     }
 
-    /// Whether nothing more is to be sent.
+    /// Returns true if the writers must stop.
     pub fn should_stop(&self) -> bool {
         self.should_stop.load(Ordering::Relaxed)
     }
 
-    /// Whether everything that was sent is acknowledged.
+    /// Returns true if all sent records are acknowledged.
     pub fn all_written(&self) -> bool {
         self.writes_done.load(Ordering::Relaxed)
     }
 
-    /// Nothing more is to be sent.
+    /// Tells the writers to stop.
     pub fn stop_writing(&self) {
         self.should_stop.store(true, Ordering::Relaxed);
     }
 
-    /// Everything that was sent is acknowledged.
+    /// Records that all sent records are acknowledged.
     pub fn mark_writes_done(&self) {
         self.writes_done.store(true, Ordering::Relaxed);
     }
 
-    /// Ends the load, which then came to nothing.
+    /// Aborts the load with an error.
     pub fn fail(&self, reason: String) {
         self.failed.lock().get_or_insert(reason);
         self.stop_writing();
         self.mark_writes_done();
     }
 
-    /// Whether it came to something.
+    /// Returns the outcome of the load.
     ///
     /// # Errors
-    /// With the first thing that went wrong.
+    /// Returns the first failure.
     pub fn outcome(&self) -> Result<(), CliError> {
         self.failed
             .lock()

@@ -1,13 +1,13 @@
-//! When records are due, and which batches are ready: an open loop. What is late stays due when it was, so that a
-//! cluster that stalls is charged for every record that waited. Decides, and looks at no clock.
+//! An open-loop schedule of record due times and ready batches. Late records keep their original due time, so a stalled
+//! cluster is charged for every record that waited. Pure logic: it reads no clock.
 
 use super::batch::DueTimes;
 
-/// The records of one broker, one after the other.
+/// The schedule of the records for one broker.
 #[derive(Debug, Clone)]
 pub struct Schedule {
     started: u64,
-    /// Between two records, in ns.
+    /// Interval between records, in ns.
     step: f64,
     /// How long a record waits for its batch to fill, in ns.
     linger: u64,
@@ -16,7 +16,7 @@ pub struct Schedule {
 }
 
 impl Schedule {
-    /// `rate` records a second from `began` on, in ns on the generator's clock.
+    /// Schedules `rate` records per second from `started`, in ns on the generator's clock.
     pub fn new(started: u64, rate: f64, linger: u64, batch_records: usize) -> Self {
         assert!(0.0 < rate, "the rate is positive");
         Self {
@@ -54,7 +54,7 @@ impl Schedule {
         ))
     }
 
-    /// When there is a batch to take.
+    /// Returns the time at which the next batch is ready.
     pub fn ready_at(&self) -> u64 {
         let full = self.due(self.next + self.batch_records - 1);
         full.min(self.due(self.next) + self.linger)

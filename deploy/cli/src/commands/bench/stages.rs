@@ -1,4 +1,5 @@
-//! The brokers' stage clock during a load: how long acknowledgements spent in each stage, and where the slow ones waited.
+//! The brokers' produce stage timings during a load: time spent in each stage, and the stage in which slow requests
+//! waited.
 
 use metadata::config::split_host_port;
 use serde_json::{Value, json};
@@ -19,10 +20,10 @@ const STAGES: [&str; 6] = [
     "replicated",
     "answered",
 ];
-/// What brokers count as slow, in ms.
+/// The brokers' thresholds for slow requests, in ms.
 const SLOW_MS: [u32; 3] = [1, 10, 100];
 
-/// What brokers have counted, by stage.
+/// The brokers' counters, by stage.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct ProduceStages([StageStats; STAGES.len()]);
 
@@ -34,14 +35,14 @@ struct StageStats {
     slow: [f64; SLOW_MS.len()],
 }
 
-/// Where the brokers serve their metrics, if all of them say so and can be reached there.
+/// Returns the brokers' metrics endpoints if all of them report one and are reachable there.
 pub async fn metrics_endpoints(conn_config: &ConnectionConfig) -> Vec<Address> {
     let found = async {
         let mut cluster = Cluster::connect(conn_config).await.ok()?;
         cluster.metadata(&[]).await.ok()?;
         let mut endpoints = Vec::new();
         for (id, broker) in cluster.brokers().clone() {
-            // It may listen at all of its addresses.
+            // The metrics listener may bind all addresses, so use the broker's own host.
             let port = metrics_port(&mut cluster, id).await?;
             endpoints.push(Address { port, ..broker });
         }
@@ -73,7 +74,7 @@ async fn metrics_port(cluster: &mut Cluster, broker: i32) -> Option<u16> {
 }
 
 impl ProduceStages {
-    /// Of all these brokers together; nothing unless each has a stage clock.
+    /// Returns the sum over these brokers, or `None` unless every broker exports stage timings.
     pub fn scrape(endpoints: &[Address]) -> Option<ProduceStages> {
         let each: Option<Vec<ProduceStages>> = endpoints
             .iter()
@@ -100,12 +101,12 @@ impl ProduceStages {
         Some(stages)
     }
 
-    /// What was counted since then.
+    /// Returns the increase since `before`.
     pub fn since(self, before: &ProduceStages) -> ProduceStages {
         self.add_scaled(before, -1.0)
     }
 
-    /// With what was counted at another time, or elsewhere.
+    /// Adds the counters of another period or broker.
     pub fn merge(self, other: &ProduceStages) -> ProduceStages {
         self.add_scaled(other, 1.0)
     }
@@ -121,7 +122,7 @@ impl ProduceStages {
         self
     }
 
-    /// As lines.
+    /// Formats the results as text lines.
     pub fn lines(&self) -> Vec<String> {
         let row = |(name, stage): (&str, &StageStats)| {
             let begin = [name.to_owned(), format!("{:.3}", stage.mean_ms())];
@@ -140,7 +141,7 @@ impl ProduceStages {
         lines
     }
 
-    /// As JSON.
+    /// Formats the results as JSON.
     pub fn json(&self) -> Value {
         let item = |(name, stage): (&str, &StageStats)| {
             let [over_1, over_10, over_100] = stage.slow.map(|count| count as u64);

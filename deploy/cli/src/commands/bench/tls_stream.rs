@@ -1,7 +1,7 @@
-//! A blocking connection by TLS in two halves: one thread seals and sends while another receives and opens.
+//! A blocking TLS connection split in two halves: one thread encrypts and sends while another receives and decrypts.
 //!
-//! The state of the connection is shared. It is held only while bytes are sealed or opened, never while the socket is waited
-//! for, so that neither half waits for the other end of the other.
+//! The halves share the TLS state. They lock it only to encrypt or decrypt, never while waiting for the socket, so that
+//! neither half blocks the other.
 
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::net::TcpStream;
@@ -12,32 +12,32 @@ use rustls::ClientConnection;
 use rustls::pki_types::ServerName;
 use tls::Tls;
 
-/// How many bytes are sealed before they are sent.
+/// The maximum number of bytes encrypted per send.
 const ENCRYPT_BYTES_MAX: usize = 256 << 10;
-/// How many bytes are received before they are opened.
+/// The maximum number of bytes received before they are decrypted.
 const RECEIVED_BYTES_MAX: usize = 256 << 10;
 
-/// What goes out. Every write is sent at once.
+/// The sending half. Every write is sent immediately.
 pub struct TlsWriter {
     stream: TcpStream,
     state: Arc<Mutex<ClientConnection>>,
-    /// What is sealed and not sent.
+    /// Encrypted bytes that are not sent yet.
     ciphertext: Vec<u8>,
 }
 
-/// What comes in.
+/// The receiving half.
 pub struct TlsReader {
     stream: TcpStream,
     state: Arc<Mutex<ClientConnection>>,
     received: Vec<u8>,
-    /// What of it is not opened yet.
+    /// The range of `received` that is not decrypted yet.
     pending: std::ops::Range<usize>,
 }
 
-/// Shakes hands with the broker of this name.
+/// Performs the TLS handshake with the broker `name`.
 ///
 /// # Errors
-/// Why it is not trusted, or does not trust this client.
+/// Fails if either side does not trust the other.
 pub fn connect_split(mut stream: TcpStream, name: &str, tls: &Tls) -> io::Result<(TlsWriter, TlsReader)> {
     let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
     let mut state = ClientConnection::new(tls.client(), name).map_err(io::Error::other)?;

@@ -1,4 +1,4 @@
-//! The writing half of a load, for one broker: one thread sends, one takes the acknowledgements.
+//! The writing half of a load, for one broker. One thread sends and another receives the acknowledgements.
 
 use std::collections::VecDeque;
 use std::{io, thread};
@@ -17,44 +17,39 @@ use super::run_state::RunState;
 use super::schedule::Schedule;
 use super::target::{LeaderPartitions, LoadTarget};
 
-/// What one request may hold: `max.request.size` of Kafka's producer.
+/// The maximum request size: the default `max.request.size` of Kafka's producer.
 const REQUEST_BYTES_MAX: usize = 1 << 20;
 
 /// How long a broker may wait for replicas.
 const PRODUCE_TIMEOUT_MS: i32 = 30_000;
 
-/// How long a sender without work sleeps at most, so that it sees that there is enough.
+/// The longest sleep of an idle sender, so that it notices the end of the load.
 const IDLE_SLEEP_NS: u64 = 20_000_000;
 
-/// Sends to one broker.
+/// Sends the load to one broker.
 pub struct LoadWriter<'a> {
-    /// What all look at.
     pub run_state: &'a RunState,
-    /// The topic.
     pub target: &'a LoadTarget,
-    /// The broker.
     pub leader: &'a LeaderPartitions,
-    /// The batches.
     pub template: &'a BatchTemplate,
-    /// How the load looks.
     pub shape: &'a LoadShapeArgs,
-    /// Records a second to this broker; none for as many as it takes.
+    /// Records per second to this broker. `None` means the maximum rate.
     pub rate: Option<f64>,
 }
 
-/// What a broker acknowledged.
+/// Statistics of one broker's acknowledgements.
 #[derive(Debug)]
 pub struct WriteStats {
-    /// How long each record took.
+    /// The latency of each record.
     pub acks: LatencyHistogram,
-    /// How many were acknowledged while it counted.
+    /// The number of records acknowledged within the measurement window.
     pub records: u64,
 }
 
-/// One request that is not answered: its batches.
+/// The batches of one in-flight request.
 type SentBatches = Vec<(usize, DueTimes)>;
 
-/// The requests of a connection that are not answered.
+/// The in-flight requests of a connection.
 #[derive(Default)]
 struct InFlight {
     state: Mutex<(VecDeque<SentBatches>, bool)>,
@@ -62,7 +57,7 @@ struct InFlight {
 }
 
 impl InFlight {
-    /// Waits until there are fewer than so many; false where nobody answers any more.
+    /// Waits until fewer than `count` requests are in flight. Returns false if the connection is closed.
     fn wait_below(&self, count: usize) -> bool {
         let mut state = self.state.lock();
         while count <= state.0.len() && !state.1 {
@@ -88,7 +83,7 @@ impl InFlight {
 }
 
 impl LoadWriter<'_> {
-    /// Sends until there is enough, and waits for every acknowledgement.
+    /// Sends until the load stops, and waits for every acknowledgement.
     pub fn run(&self) -> WriteStats {
         let (mut requests, responses) = match self.target.connector.connect(&self.leader.address) {
             Ok(connection) => connection,
@@ -173,7 +168,7 @@ impl LoadWriter<'_> {
         Ok(())
     }
 
-    /// The batches that are due; none after a while without any.
+    /// Returns the batches that are due, or none after a short wait.
     fn due_batches(&self, schedule: &mut Schedule, max_batches: usize) -> SentBatches {
         let now = self.run_state.clock.now();
         let ready = schedule.ready_at();

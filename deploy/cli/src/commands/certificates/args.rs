@@ -10,43 +10,44 @@ use super::pattern::{self, NodeSpec};
 use super::subject::Subject;
 use crate::parse::parse_validity;
 
-/// What to do with certificates.
+/// Certificate subcommands.
 #[derive(Debug, Subcommand)]
 pub enum CertificatesCommand {
-    /// Make keys and certificates of nodes and clients, and first the authority that signs them. Given again with others, it
-    /// adds them.
+    /// Create keys and certificates for nodes and clients, and the CA if there is none yet. Run it again to add more.
     Create(CreateCertificatesArgs),
-    /// Show whose certificate ends when, soonest first.
+    /// List certificates by expiry date, soonest first.
     List(ListCertificatesArgs),
-    /// Make new keys and certificates, with the same names, for those that end soon.
+    /// Issue new keys and certificates with the same names for those that expire soon.
     Renew(RenewArgs),
-    /// Exchange the authority in three steps, without an interruption; without a step it shows which one is next.
+    /// Rotate the CA in three steps, without downtime. Without a step, show which step is next.
     Exchange(ExchangeArgs),
 }
 
 /// Options of `create`.
 #[derive(Debug, Args)]
 pub struct CreateCertificatesArgs {
-    /// Where they are kept, each in a folder of its own.
+    /// Directory for the certificates, with one folder per node or client.
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
-    /// A node with all names and addresses at which others dial it: broker-1=broker-1.example,10.0.0.5. In quotes, several at
-    /// once: 'broker-{1..3}=broker-{0..2}.brokers.shop.svc'. `localhost` is also 127.0.0.1 and ::1.
+    /// A node with all host names and addresses that others use to reach it: broker-1=broker-1.example,10.0.0.5. Quote
+    /// a range for several nodes: 'broker-{1..3}=broker-{0..2}.brokers.shop.svc'. `localhost` includes 127.0.0.1 and
+    /// ::1.
     #[arg(value_name = "NODE=NAME,...", required_unless_present = "clients")]
     pub nodes: Vec<NodeSpecs>,
-    /// A client; may be repeated.
+    /// A client name; may be repeated.
     #[arg(long = "client", value_name = "NAME", value_parser = parse_client)]
     pub clients: Vec<Subject>,
-    /// Where each folder will lie on the machine that uses it, such as /etc/millrace/tls; without it, where it is made.
+    /// Path at which each folder will be installed on its host, such as /etc/millrace/tls; by default, where it is
+    /// created.
     #[arg(long, value_name = "PATH")]
     pub at: Option<PathBuf>,
-    /// For how long the certificates hold: 365d, 12h.
+    /// Validity period of the certificates, such as 365d or 12h.
     #[arg(long, value_name = "TIME", default_value = "365d", value_parser = parse_validity)]
     pub valid: Duration,
-    /// For how long a new authority holds.
+    /// Validity period of a newly created CA.
     #[arg(long, value_name = "TIME", default_value = "3650d", value_parser = parse_validity)]
     pub authority_valid: Duration,
-    /// Make new keys also for those who have one, as when a node gets other names.
+    /// Also replace existing keys and certificates, for example when a node's names change.
     #[arg(long)]
     pub replace: bool,
 }
@@ -54,13 +55,13 @@ pub struct CreateCertificatesArgs {
 /// Options of `list`.
 #[derive(Debug, Args)]
 pub struct ListCertificatesArgs {
-    /// Where they are kept.
+    /// Directory that holds the certificates.
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
-    /// End with exit code 1 if something ends soon.
+    /// Exit with code 1 if a certificate expires soon.
     #[arg(long)]
     pub check: bool,
-    /// What is soon.
+    /// A certificate expires soon if it expires within this time.
     #[arg(long, value_name = "TIME", default_value = "30d", value_parser = parse_validity)]
     pub within: Duration,
 }
@@ -68,19 +69,19 @@ pub struct ListCertificatesArgs {
 /// Options of `renew`.
 #[derive(Debug, Args)]
 pub struct RenewArgs {
-    /// Where they are kept.
+    /// Directory that holds the certificates.
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
-    /// Nodes and clients, whenever their certificates end.
+    /// Nodes and clients to renew, regardless of their expiry dates.
     #[arg(value_name = "NAME")]
     pub names: Vec<Subject>,
-    /// All nodes and clients.
+    /// Renew all nodes and clients.
     #[arg(long, conflicts_with = "names")]
     pub all: bool,
-    /// What is soon.
+    /// A certificate expires soon if it expires within this time.
     #[arg(long, value_name = "TIME", default_value = "30d", value_parser = parse_validity)]
     pub within: Duration,
-    /// For how long the new ones hold.
+    /// Validity period of the new certificates.
     #[arg(long, value_name = "TIME", default_value = "365d", value_parser = parse_validity)]
     pub valid: Duration,
 }
@@ -88,31 +89,31 @@ pub struct RenewArgs {
 /// Options of `exchange`.
 #[derive(Debug, Args)]
 pub struct ExchangeArgs {
-    /// Where they are kept.
+    /// Directory that holds the certificates.
     #[arg(value_name = "DIR")]
     pub dir: PathBuf,
-    /// What to do.
+    /// The step to perform.
     pub step: Option<RotationStep>,
-    /// For how long the new certificates hold.
+    /// Validity period of the new certificates.
     #[arg(long, value_name = "TIME", default_value = "365d", value_parser = parse_validity)]
     pub valid: Duration,
-    /// For how long the new authority holds.
+    /// Validity period of the new CA.
     #[arg(long, value_name = "TIME", default_value = "3650d", value_parser = parse_validity)]
     pub authority_valid: Duration,
 }
 
-/// A step of an exchange.
+/// A step of a CA rotation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum RotationStep {
-    /// First: make a new authority, and let everybody trust both.
+    /// Step 1: create a new CA and add it to every truststore.
     TrustBoth,
-    /// Second: make all certificates anew, signed by the new one.
+    /// Step 2: reissue all certificates, signed by the new CA.
     UseNew,
-    /// Third: trust the old one no more.
+    /// Step 3: remove the old CA from every truststore.
     ForgetOld,
 }
 
-/// The nodes of one word.
+/// The nodes of one command-line argument.
 #[derive(Debug, Clone)]
 pub struct NodeSpecs(pub Vec<NodeSpec>);
 

@@ -1,6 +1,6 @@
-//! What signs: a key with a certificate of its own, and the certificates that it makes for others.
+//! A certificate authority (CA): its key, its own certificate and the certificates that it issues.
 //!
-//! Must not: know where anything is kept.
+//! Must not: know where files are stored.
 
 use std::time::Duration;
 
@@ -14,23 +14,24 @@ use super::certificate::CertificateInfo;
 use super::san::SubjectAltName;
 use super::subject::Subject;
 
-/// How far back a certificate begins: where a clock is behind, or in another time zone by mistake, it holds already.
+/// Certificates are backdated by this much, so that they are already valid on a host whose clock is behind or in the
+/// wrong time zone.
 const BACKDATE: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A certificate authority.
 #[derive(Debug)]
 pub struct CertificateAuthority {
-    /// What its own certificate says.
+    /// The CA's own certificate.
     pub certificate: CertificateInfo,
     certificate_pem: String,
     issuer: Issuer<'static, KeyPair>,
 }
 
 impl CertificateAuthority {
-    /// A new one. `mark` tells it from others: clients choose a certificate by the name of who signed it.
+    /// Creates a CA. `suffix` makes its name unique, because clients select a certificate by the issuer's name.
     ///
     /// # Errors
-    /// What the library for cryptography says.
+    /// Returns the error of the cryptography library.
     pub fn new(suffix: u32, now: WallMs, validity: Duration) -> Result<Self, String> {
         let mut params = base_params(
             &format!("millrace-authority-{suffix:08x}"),
@@ -44,10 +45,10 @@ impl CertificateAuthority {
         Self::from_pem(&format!("{}{}", key.serialize_pem(), own.pem()))
     }
 
-    /// The one whose key and certificate these are.
+    /// Loads a CA from its key and certificate.
     ///
     /// # Errors
-    /// What is wrong with the text.
+    /// Fails if the PEM text is invalid.
     pub fn from_pem(pem: &str) -> Result<Self, String> {
         let (certificate, der) = CertificateInfo::parse_pem(pem)?;
         let key = KeyPair::from_pem(pem).map_err(|error| format!("cannot parse the private key: {error}"))?;
@@ -60,20 +61,21 @@ impl CertificateAuthority {
         })
     }
 
-    /// Key and certificate. A secret.
+    /// Returns the key and certificate as PEM. The result is secret.
     pub fn pem(&self) -> String {
         format!("{}{}", self.issuer.key().serialize_pem(), self.certificate_pem)
     }
 
-    /// What others must have to trust it.
+    /// Returns the certificate that goes into truststores.
     pub fn certificate_pem(&self) -> &str {
         &self.certificate_pem
     }
 
-    /// A new key and its certificate, in one text. A secret. It ends with this authority at the latest.
+    /// Issues a new key and certificate as one PEM text, which is secret. The certificate expires no later than this
+    /// CA.
     ///
     /// # Errors
-    /// What the library for cryptography says.
+    /// Returns the error of the cryptography library.
     pub fn issue(
         &self,
         subject: &Subject,

@@ -1,6 +1,6 @@
-//! What a certificate says: whose it is, who signed it, for which machines, until when.
+//! Parses the fields of a certificate: subject, issuer, host names and validity.
 //!
-//! Must not: decide whether that is good.
+//! Must not: decide whether the certificate is acceptable.
 
 use std::net::IpAddr;
 
@@ -12,26 +12,22 @@ use x509_parser::time::ASN1Time;
 
 use super::san::SubjectAltName;
 
-/// The facts of a certificate.
+/// The parsed fields of a certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CertificateInfo {
-    /// Whose it is, such as `CN=broker-1`.
+    /// The subject, such as `CN=broker-1`.
     pub subject: String,
-    /// Who signed it.
     pub issuer: String,
-    /// The names and addresses that it is for.
     pub sans: Vec<SubjectAltName>,
-    /// From when on it holds.
     pub not_before: WallMs,
-    /// Until when.
     pub not_after: WallMs,
 }
 
 impl CertificateInfo {
-    /// The first certificate of a text, and its bytes.
+    /// Parses the first certificate in a PEM text, and also returns its DER bytes.
     ///
     /// # Errors
-    /// What is wrong with the text.
+    /// Fails if the text has no valid certificate.
     pub fn parse_pem(pem: &str) -> Result<(Self, Vec<u8>), String> {
         let blocks = Pem::iter_from_buffer(pem.as_bytes());
         let found = blocks
@@ -70,7 +66,7 @@ fn parse_san(name: &GeneralName<'_>) -> Option<SubjectAltName> {
     }
 }
 
-/// A time as people and programs read it: `2027-12-24T10:30:00Z`.
+/// Formats a time as `2027-12-24T10:30:00Z`.
 pub fn format_timestamp(time: WallMs) -> String {
     let Ok(time) = ASN1Time::from_timestamp(time.0.div_euclid(1_000)) else {
         return "never".to_owned();
@@ -80,7 +76,7 @@ pub fn format_timestamp(time: WallMs) -> String {
     format!("{}T{hour:02}:{minute:02}:{second:02}Z", time.date())
 }
 
-/// Its day alone.
+/// Formats only the date of a time.
 pub fn format_date(time: WallMs) -> String {
     let text = format_timestamp(time);
     text.split('T').next().unwrap_or_default().to_owned()

@@ -1,4 +1,4 @@
-//! `certificates create`: the authority, and whoever needs a certificate of it.
+//! `certificates create`: creates the CA and issues certificates.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +13,10 @@ use super::subject::Subject;
 use crate::error::CliError;
 use crate::terminal::Style;
 
-/// Makes what is missing.
+/// Creates the CA and certificates that do not exist yet.
 ///
 /// # Errors
-/// When a key would have to be replaced, or nothing can be written.
+/// Fails if a key would have to be replaced, or a file cannot be written.
 pub fn run(args: &CreateCertificatesArgs, style: Style) -> Result<(), CliError> {
     let requested = requested_subjects(args)?;
     let now = OsClock::new().wall();
@@ -49,7 +49,7 @@ pub fn run(args: &CreateCertificatesArgs, style: Style) -> Result<(), CliError> 
     Ok(())
 }
 
-/// Everybody who is asked for, once.
+/// Returns each requested subject once, with its names.
 fn requested_subjects(
     args: &CreateCertificatesArgs,
 ) -> Result<BTreeMap<Subject, Vec<SubjectAltName>>, CliError> {
@@ -59,7 +59,7 @@ fn requested_subjects(
             .insert(node.subject.clone(), node.sans.clone())
             .is_some()
         {
-            // What a shell makes of `broker-{1..3}=broker-{1..3}.example` is nine words.
+            // A shell expands an unquoted `broker-{1..3}=broker-{1..3}.example` to nine arguments.
             let line = format!(
                 "{0} is given more than once: list all its names in one argument, and put a pattern in \
                  quotes, as in '{0}=…' or 'broker-{{1..3}}=…'",
@@ -72,7 +72,7 @@ fn requested_subjects(
     Ok(requested)
 }
 
-/// Before anything is written: names stand in a certificate, and that goes with its key.
+/// Runs before anything is written: changing the names requires a new certificate and key.
 fn check_sans_unchanged(
     pki: &PkiDir,
     requested: &BTreeMap<Subject, Vec<SubjectAltName>>,
@@ -103,7 +103,7 @@ fn check_sans_unchanged(
     }
 }
 
-/// What remains to be done with what was made.
+/// Adds the operator's next steps to the output.
 fn add_next_steps(pki: &PkiDir, created: &[Subject], changed: &SyncChanges, output: &mut CommandOutput) {
     let (nodes, clients): (Vec<&Subject>, Vec<&Subject>) =
         created.iter().partition(|subject| subject.role().is_some());

@@ -1,13 +1,13 @@
-//! `certificates exchange`: another authority, while everybody goes on talking to everybody.
+//! `certificates exchange`: rotates the CA without interrupting connections.
 //!
 //! ```text
-//! trust-both   a new authority is made; everybody trusts the old and the new one
-//! use-new      everybody gets a certificate of the new one
-//! forget-old   nobody trusts the old one any more
+//! trust-both   create a new CA; all truststores contain the old and the new CA
+//! use-new      reissue all certificates with the new CA
+//! forget-old   remove the old CA from all truststores
 //! ```
 //!
-//! Between two steps the folders must reach those who use them. What a step would break is refused; a step that was done is
-//! done again without harm.
+//! The folders must be distributed to their hosts between steps. A step that would break connections is rejected, and
+//! repeating a step is harmless.
 
 use host::{Clock as _, OsClock};
 
@@ -18,16 +18,16 @@ use super::renew::copy_instructions;
 use crate::error::CliError;
 use crate::terminal::Style;
 
-/// How far an exchange is.
+/// The progress of a CA rotation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RotationStage {
-    /// There is one authority.
+    /// There is one CA.
     Idle,
-    /// There are two, and the old one signs.
+    /// There are two CAs, and the old one signs.
     BothTrusted,
-    /// The new one has signed for some.
+    /// Some certificates are signed by the new CA.
     Reissuing,
-    /// Nobody has a certificate of the old one.
+    /// No certificate is signed by the old CA.
     Reissued,
 }
 
@@ -56,7 +56,7 @@ impl RotationStage {
         }
     }
 
-    /// Why a step cannot be taken yet, if so.
+    /// Returns the reason if `step` is not allowed yet.
     const fn rejection_reason(self, step: RotationStep) -> Option<&'static str> {
         match (step, self) {
             (RotationStep::UseNew, Self::Idle) => Some(
@@ -72,16 +72,16 @@ impl RotationStage {
     }
 }
 
-/// Those whose certificates end with the trust in the old authority.
+/// Returns the certificates that become invalid when the old CA is no longer trusted.
 fn issued_by_old_ca(pki: &PkiDir) -> Vec<IssuedCertificate> {
     let is_old = |issued: &&IssuedCertificate| issued.certificate.issuer == pki.ca.certificate.subject;
     pki.issued.iter().filter(is_old).cloned().collect()
 }
 
-/// Takes a step, or shows which one is next.
+/// Performs a step, or shows which step is next.
 ///
 /// # Errors
-/// When it would break connections; nothing is changed then.
+/// Fails without changing anything if the step would break connections.
 pub fn run(args: &ExchangeArgs, style: Style) -> Result<(), CliError> {
     let mut pki = PkiDir::open(&args.dir)?;
     let now = OsClock::new().wall();
@@ -139,7 +139,7 @@ fn add_next_steps(args: &ExchangeArgs, pki: &PkiDir, output: &mut CommandOutput)
 mod tests {
     use super::*;
 
-    /// Each row is a stage: which steps may be taken there, and which one is next.
+    /// Each row gives a stage, the steps allowed in it, and the next step.
     #[test]
     fn rotation_steps_are_rejected_out_of_order() {
         let steps = [

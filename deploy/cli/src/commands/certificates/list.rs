@@ -1,4 +1,4 @@
-//! `certificates list`: what ends when.
+//! `certificates list`: shows expiry dates.
 
 use std::time::Duration;
 
@@ -28,10 +28,10 @@ struct Row {
     at: WallMs,
 }
 
-/// Shows all certificates, soonest end first.
+/// Lists all certificates, soonest expiry first.
 ///
 /// # Errors
-/// When they cannot be read, and with `--check` when one ends soon.
+/// Fails if they cannot be read or, with `--check`, if one expires soon.
 pub fn run(args: &ListCertificatesArgs, style: Style) -> Result<(), CliError> {
     let pki = PkiDir::open_read_only(&args.dir)?;
     let now = OsClock::new().wall();
@@ -70,7 +70,7 @@ pub fn run(args: &ListCertificatesArgs, style: Style) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Whether something ends within a time from now, or has ended.
+/// Returns true if `not_after` has passed or is within `within` from now.
 pub fn expires_within(not_after: WallMs, now: WallMs, within: Duration) -> bool {
     let within = i64::try_from(within.as_millis()).unwrap_or(i64::MAX);
     not_after.0 <= now.0.saturating_add(within)

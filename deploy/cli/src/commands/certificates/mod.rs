@@ -1,7 +1,7 @@
-//! `millrace certificates`: an authority of one's own, and keys and certificates of nodes and clients, for whoever has none.
+//! `millrace certificates`: a private CA and certificates for nodes and clients, for operators without a PKI.
 //!
-//! Nobody is asked and nothing is sent: all of it is files in one directory, see [`folders`]. Where there is an authority
-//! already, as in most companies, nothing here is needed: nodes and clients take what that one makes.
+//! It uses no network: everything is files in one directory, see [`pki_dir`]. With an existing CA, as in most
+//! companies, this command is not needed, because nodes and clients accept that CA's certificates.
 
 pub mod args;
 pub(crate) mod ca;
@@ -22,10 +22,10 @@ use crate::terminal::Style;
 
 use args::CertificatesCommand;
 
-/// Carries out a command on certificates.
+/// Runs a `certificates` subcommand.
 ///
 /// # Errors
-/// When files cannot be read or written, or something would be lost or broken.
+/// Fails if files cannot be read or written, or the command would lose a key or break connections.
 pub fn run(command: &CertificatesCommand, style: Style) -> Result<(), CliError> {
     match command {
         CertificatesCommand::Create(args) => create::run(args, style),

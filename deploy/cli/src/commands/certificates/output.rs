@@ -1,4 +1,4 @@
-//! What a command on certificates did, and what remains for a person to do.
+//! The output of a `certificates` command: what it did and what the operator must do next.
 
 use serde::Serialize;
 
@@ -7,16 +7,16 @@ use super::pki_dir::{IssuedCertificate, SyncChanges};
 use super::subject::Subject;
 use crate::terminal::{Style, print, print_json};
 
-/// The answer of a command that changes something.
+/// The output of a command that changes files.
 #[derive(Debug, Default, Serialize)]
 pub struct CommandOutput {
     /// New keys and certificates.
     made: Vec<CreatedView>,
-    /// Those that were asked for and there already.
+    /// Requested subjects that already existed.
     kept: Vec<String>,
-    /// The folders in which something is new.
+    /// The folders whose files changed.
     changed: Vec<String>,
-    /// What to do now, in this order.
+    /// The operator's next steps, in order.
     next: Vec<String>,
 }
 
@@ -27,7 +27,7 @@ struct CreatedView {
 }
 
 impl CommandOutput {
-    /// A new key and certificate.
+    /// Records a new key and certificate.
     pub fn record_created(&mut self, issued: &IssuedCertificate) {
         self.made.push(CreatedView {
             name: issued.subject.to_string(),
@@ -36,12 +36,12 @@ impl CommandOutput {
         self.record_changed(std::slice::from_ref(&issued.subject));
     }
 
-    /// It was there already.
+    /// Records a subject that already existed.
     pub fn record_kept(&mut self, subject: &Subject) {
         self.kept.push(subject.to_string());
     }
 
-    /// What followed.
+    /// Records the derived files that changed.
     pub fn record_synced(&mut self, changed: &SyncChanges) {
         self.record_changed(&changed.truststores);
         self.record_changed(&changed.properties);
@@ -55,12 +55,12 @@ impl CommandOutput {
         }
     }
 
-    /// Something to do now.
+    /// Appends a next step for the operator.
     pub fn add_next_step(&mut self, what: impl Into<String>) {
         self.next.push(what.into());
     }
 
-    /// Says it.
+    /// Prints the output.
     pub fn print(&self, style: Style) {
         if style == Style::Json {
             return print_json(self);
@@ -88,7 +88,7 @@ impl CommandOutput {
     }
 }
 
-/// Names with commas between them.
+/// Joins the subjects' names with commas.
 pub fn join_names<'a>(subjects: impl IntoIterator<Item = &'a Subject>) -> String {
     let names: Vec<&str> = subjects.into_iter().map(Subject::name).collect();
     names.join(", ")

@@ -1,26 +1,26 @@
-//! Nodes as they are written on a command line, one or several in one word:
+//! Parses node arguments, each of which can describe several nodes:
 //! `broker-{1..3}=broker-{0..2}.brokers.shop.svc,kafka.example`.
 //!
-//! Must not: know which nodes there are already.
+//! Must not: know which nodes already exist.
 
 use super::san::SubjectAltName;
 use super::subject::Subject;
 
-/// More than any cluster has, and soon written.
+/// Larger than any cluster, yet quick to generate.
 const NODES_MAX: u32 = 1_000;
 
-/// A node and how it is dialled.
+/// A node and the names under which it is reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeSpec {
     pub subject: Subject,
-    /// Its names and addresses; never empty.
+    /// Host names and addresses; never empty.
     pub sans: Vec<SubjectAltName>,
 }
 
-/// The nodes of one word, `NODE=NAME,ADDRESS,…`.
+/// Parses one `NODE=NAME,ADDRESS,…` argument.
 ///
 /// # Errors
-/// A sentence that says what is wrong with it.
+/// Returns a message that describes the problem.
 pub fn parse_nodes(word: &str) -> Result<Vec<NodeSpec>, String> {
     let (node_pattern, sans) = word.split_once('=').ok_or_else(|| {
         format!(
@@ -60,7 +60,7 @@ pub fn parse_nodes(word: &str) -> Result<Vec<NodeSpec>, String> {
     Ok(nodes)
 }
 
-/// The words that `a{1..3}b` stands for; a word without braces stands for itself.
+/// Expands `a{1..3}b`. Text without braces is returned unchanged.
 fn expand_braces(text: &str) -> Result<Vec<String>, String> {
     let Some((before, rest)) = text.split_once('{') else {
         return Ok(vec![text.to_owned()]);

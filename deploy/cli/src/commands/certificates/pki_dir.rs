@@ -1,14 +1,14 @@
-//! The directory of an authority and of everybody whose certificate it signed.
+//! The directory of a CA and the certificates that it has issued.
 //!
 //! ```text
 //! DIR/
-//!   authority/         authority.pem signs; next.pem is the one that follows it, while they are exchanged
+//!   authority/         authority.pem is the CA; next.pem is its successor during a rotation
 //!   broker-1/          keystore.pem, truststore.pem, tls.properties: all that a node needs
 //!   orders/            keystore.pem, truststore.pem, client.properties: all that a client needs
 //! ```
 //!
-//! What is in these files says where everything stands; there is no other record of it. Keys are made when they are asked
-//! for, and [`PkiDir::sync_derived_files`] makes all else follow, so that a command that was interrupted is given again and goes on.
+//! These files are the only state. Keys are created on request, and [`PkiDir::sync_derived_files`] derives everything
+//! else from them, so an interrupted command can be run again to finish.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -26,7 +26,7 @@ use super::san::SubjectAltName;
 use super::subject::{CA_DIR, Subject};
 use crate::error::CliError;
 
-/// Far above any chain of certificates.
+/// Far larger than any certificate chain.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 const CA_FILE: &str = "authority.pem";
@@ -36,39 +36,38 @@ const NEXT_CA_FILE: &str = "next.pem";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IssuedCertificate {
     pub subject: Subject,
-    /// What it says.
     pub certificate: CertificateInfo,
-    /// Where its folder lies for whoever uses it.
+    /// The path of the folder on the host that uses it.
     pub install_dir: PathBuf,
 }
 
-/// What followed from a change.
+/// The derived files that were rewritten.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct SyncChanges {
-    /// Whom others trust is new for these.
+    /// Subjects whose truststore changed.
     pub truststores: Vec<Subject>,
-    /// The lines of these are new.
+    /// Subjects whose properties file changed.
     pub properties: Vec<Subject>,
 }
 
-/// All of it, for one command at a time.
+/// The contents of the directory. Only one command at a time may change it.
 #[derive(Debug)]
 pub struct PkiDir {
     dir: PathBuf,
-    /// What signs, until an exchange has begun to use the next one.
+    /// The CA that signs until a rotation starts using the next one.
     pub ca: CertificateAuthority,
-    /// What follows it.
+    /// The successor CA during a rotation.
     pub next_ca: Option<CertificateAuthority>,
-    /// Everybody, nodes before clients.
+    /// Sorted with nodes before clients.
     pub issued: Vec<IssuedCertificate>,
     _lock: Option<LockGuard>,
 }
 
 impl PkiDir {
-    /// Reads a directory without keeping others from changing it.
+    /// Reads the directory without locking it.
     ///
     /// # Errors
-    /// When there is none, or what is wrong with it.
+    /// Fails if it has no CA or a file is invalid.
     pub fn open_read_only(dir: &Path) -> Result<Self, CliError> {
         let dir = absolute(dir)?;
         let read = |name: &str| -> Result<Option<CertificateAuthority>, CliError> {
@@ -91,7 +90,7 @@ impl PkiDir {
         let mut issued = Vec::new();
         let entries = OsDisk.list(&dir).map_err(|error| io_error(&dir, &error))?;
         for entry in entries.iter().filter(|entry| entry.kind == EntryKind::Directory) {
-            // A folder of another name is somebody else's.
+            // Folders with other names do not belong to this tool.
             if let Ok(subject) = entry.name.parse::<Subject>() {
                 issued.extend(read_issued(&dir, subject)?);
             }
@@ -106,12 +105,12 @@ impl PkiDir {
         })
     }
 
-    /// Reads a directory, and keeps other commands from changing it meanwhile.
+    /// Locks and reads the directory.
     ///
     /// # Errors
-    /// As [`Self::open_read_only`], and when another command is at it.
+    /// Same as [`Self::open_read_only`]. Also fails if another command holds the lock.
     pub fn open(dir: &Path) -> Result<Self, CliError> {
-        // So that nothing is made where nothing is.
+        // Check first, so that no lock file is created in a directory without a CA.
         Self::open_read_only(dir)?;
         let lock = lock_dir(&absolute(dir)?)?;
         let mut pki = Self::open_read_only(dir)?;
@@ -119,25 +118,25 @@ impl PkiDir {
         Ok(pki)
     }
 
-    /// Whether a directory has an authority.
+    /// Returns true if the directory has a CA.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn has_ca(dir: &Path) -> Result<bool, CliError> {
         let path = dir.join(CA_DIR).join(CA_FILE);
         OsDisk.exists(&path).map_err(|error| io_error(&path, &error))
     }
 
-    /// Makes an authority where there is none, then as [`Self::open`].
+    /// Creates a CA if there is none, then calls [`Self::open`].
     ///
     /// # Errors
-    /// As [`Self::open`], and when nothing can be made there.
+    /// Same as [`Self::open`]. Also fails if the CA cannot be created.
     pub fn open_or_create(dir: &Path, now: WallMs, validity: Duration) -> Result<Self, CliError> {
         let dir = absolute(dir)?;
         if !Self::has_ca(&dir)? {
             make_dir(&dir.join(CA_DIR))?;
             let _lock = lock_dir(&dir)?;
-            // Another command may have been quicker.
+            // Another command may have created the CA in the meantime.
             if !Self::has_ca(&dir)? {
                 create_ca(&dir, CA_FILE, now, validity)?;
             }
@@ -145,28 +144,29 @@ impl PkiDir {
         Self::open(&dir)
     }
 
-    /// Where it is, as an absolute path.
+    /// Returns the absolute path of the directory.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// What is known of somebody.
+    /// Returns the certificate of a subject.
     pub fn find(&self, subject: &Subject) -> Option<&IssuedCertificate> {
         self.issued.iter().find(|issued| issued.subject == *subject)
     }
 
-    /// Whether the next authority has signed this.
+    /// Returns true if the next CA signed the certificate.
     pub fn is_signed_by_next_ca(&self, certificate: &CertificateInfo) -> bool {
         let next = self.next_ca.as_ref();
         next.is_some_and(|next| next.certificate.subject == certificate.issuer)
     }
 
-    /// Whether it was signed here.
+    /// Returns true if a CA in this directory signed the certificate.
     pub fn has_signed(&self, certificate: &CertificateInfo) -> bool {
         certificate.issuer == self.ca.certificate.subject || self.is_signed_by_next_ca(certificate)
     }
 
-    /// What signs now: the next authority as soon as it has signed anything, for that was not done before everybody trusted it.
+    /// Returns the CA that signs now. The next CA takes over once it has signed any certificate, because that happens
+    /// only after all parties trust it.
     pub fn signer(&self) -> &CertificateAuthority {
         let started = self
             .issued
@@ -175,10 +175,10 @@ impl PkiDir {
         self.next_ca.as_ref().filter(|_| started).unwrap_or(&self.ca)
     }
 
-    /// Makes a key and its certificate by what signs now, instead of those that there are.
+    /// Issues a key and certificate with the current signer, replacing existing ones.
     ///
     /// # Errors
-    /// When it cannot be made or written.
+    /// Fails if they cannot be created or written.
     pub fn issue(
         &mut self,
         subject: &Subject,
@@ -200,10 +200,10 @@ impl PkiDir {
         self.store(subject, &pem)
     }
 
-    /// As [`Self::issue`], by the next authority.
+    /// Like [`Self::issue`], but signs with the next CA.
     ///
     /// # Errors
-    /// As [`Self::issue`], and when there is none.
+    /// Same as [`Self::issue`]. Also fails if there is no next CA.
     pub fn issue_by_next_ca(
         &mut self,
         issued: &IssuedCertificate,
@@ -230,19 +230,19 @@ impl PkiDir {
         Ok(())
     }
 
-    /// Begins an exchange of the authority.
+    /// Starts a CA rotation.
     ///
     /// # Errors
-    /// When it cannot be made or written.
+    /// Fails if the new CA cannot be created or written.
     pub fn create_next_ca(&mut self, now: WallMs, validity: Duration) -> Result<(), CliError> {
         self.next_ca = Some(create_ca(&self.dir, NEXT_CA_FILE, now, validity)?);
         Ok(())
     }
 
-    /// Ends an exchange: the next authority is the only one.
+    /// Completes a rotation: the next CA becomes the only one.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn promote_next_ca(&mut self) -> Result<(), CliError> {
         let Some(next) = self.next_ca.take() else {
             return Ok(());
@@ -256,10 +256,10 @@ impl PkiDir {
         Ok(())
     }
 
-    /// Makes everything that is no key say what it should, and tells where it did not.
+    /// Rewrites outdated truststores and properties files, and returns which ones changed.
     ///
     /// # Errors
-    /// The disk's.
+    /// I/O errors.
     pub fn sync_derived_files(&self) -> Result<SyncChanges, CliError> {
         let cas = std::iter::once(&self.ca).chain(&self.next_ca);
         let trust: String = cas.map(CertificateAuthority::certificate_pem).collect();
@@ -283,7 +283,7 @@ impl PkiDir {
     }
 }
 
-/// What a folder holds; nothing, where there is no key in it.
+/// Reads a subject's folder. Returns `None` if it has no keystore.
 fn read_issued(dir: &Path, subject: Subject) -> Result<Option<IssuedCertificate>, CliError> {
     let folder = dir.join(subject.name());
     let path = folder.join(properties::KEYSTORE);
@@ -332,7 +332,7 @@ fn lock_dir(dir: &Path) -> Result<LockGuard, CliError> {
     })
 }
 
-/// Makes a folder that survives a loss of power.
+/// Creates a directory durably.
 fn make_dir(dir: &Path) -> Result<(), CliError> {
     let created = OsDisk.create_dir_all(dir).and_then(|()| match dir.parent() {
         Some(parent) => OsDisk.sync_dir(parent),
@@ -341,7 +341,7 @@ fn make_dir(dir: &Path) -> Result<(), CliError> {
     created.map_err(|error| io_error(dir, &error))
 }
 
-/// Whether a file did not say this yet.
+/// Writes the file if its contents differ, and returns true if it did.
 fn write_if_changed(path: &Path, text: &str) -> Result<bool, CliError> {
     let is_new = read_optional(path)?.as_deref() != Some(text);
     if is_new {
@@ -385,7 +385,7 @@ mod tests {
         WallMs(1_800_000_000_000 + days * 24 * 60 * 60 * 1_000)
     }
 
-    /// It would have been refused by everybody who checks the whole chain, from the first day on.
+    /// Peers that validate the whole chain would reject such a certificate from its first day.
     #[test]
     fn certificate_never_outlives_its_ca() {
         let dir = tempfile::tempdir().unwrap();

@@ -1,6 +1,6 @@
-//! The lines that a node or a client is told with: Kafka's own keys, for the files of one folder.
+//! Renders the TLS settings of a node or client, with Kafka's configuration keys, for the files of one folder.
 //!
-//! Must not: hold a secret, so that they can be copied anywhere.
+//! Must not: include a secret, so that the settings can be copied anywhere.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -10,16 +10,16 @@ use metadata::config::Role;
 
 use super::subject::Subject;
 
-/// The key and the certificate of a folder, in one file: it is replaced in one step, and the two always fit.
+/// The key and certificate share one file, so that they are replaced atomically and always match.
 pub const KEYSTORE: &str = "keystore.pem";
 
-/// Whom a folder trusts.
+/// The file with the trusted CA certificates.
 pub const TRUSTSTORE: &str = "truststore.pem";
 
-/// The key that says where a folder lies.
+/// The configuration key from which a folder's install path is read back.
 pub const KEYSTORE_LOCATION_KEY: &str = "ssl.keystore.location";
 
-/// The name of the file with the lines.
+/// Returns the name of the subject's properties file.
 pub fn file_name(subject: &Subject) -> &'static str {
     match subject.role() {
         Some(_) => "tls.properties",
@@ -27,7 +27,7 @@ pub fn file_name(subject: &Subject) -> &'static str {
     }
 }
 
-/// What protects a node whose folder lies at `place`, and lets all these be nodes.
+/// Returns the TLS settings of a node installed in `install_dir`, with all `nodes` as super users.
 pub fn node_properties(
     subject: &Subject,
     install_dir: &Path,
@@ -55,7 +55,7 @@ fn store_properties(install_dir: &Path) -> Vec<(&'static str, String)> {
     ]
 }
 
-/// The whole file for a node or a client.
+/// Renders the properties file of a node or client.
 pub fn render_file(subject: &Subject, install_dir: &Path, nodes: &[Subject]) -> String {
     let mut text = String::new();
     let mut line = |line: &str| writeln!(text, "{line}").expect("writing to a string cannot fail");
@@ -104,7 +104,7 @@ mod tests {
         ["broker-1", "controller-101", "orders"].map(|name| name.parse().unwrap())
     }
 
-    /// As an operator does it: the lines behind a configuration that was in plain text.
+    /// Appends the settings to a plaintext configuration, as an operator would.
     #[test]
     fn generated_properties_are_valid_for_brokers_and_controllers() {
         let [broker, controller, _] = test_subjects();

@@ -11,10 +11,10 @@ use super::subject::Subject;
 use crate::error::CliError;
 use crate::terminal::{Style, print};
 
-/// Renews those that are named, all, or those that end soon.
+/// Renews the named certificates, all of them, or those that expire soon.
 ///
 /// # Errors
-/// When somebody has no certificate, or one of another authority; then nothing is renewed.
+/// Fails without renewing anything if a subject has no certificate or one from another CA.
 pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
     let mut pki = PkiDir::open(&args.dir)?;
     let now = OsClock::new().wall();
@@ -63,7 +63,7 @@ pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
     Ok(())
 }
 
-/// What to do with folders in which a key is new.
+/// Returns the instructions for distributing folders with new keys.
 pub fn copy_instructions<'a>(subjects: impl Iterator<Item = &'a Subject>) -> String {
     format!(
         "Copy these folders to their hosts again: {}. Nodes reload the files within seconds, without a \

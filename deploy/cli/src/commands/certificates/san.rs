@@ -1,25 +1,24 @@
-//! Names and addresses under which a node is dialled, as its certificate has them.
+//! Subject alternative names: the host names and addresses in a node's certificate.
 //!
-//! Must not: ask anybody whether they exist.
+//! Must not: resolve them.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
-/// A name or an address.
+/// A host name or IP address.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SubjectAltName {
-    /// A name, in small letters; `*` may stand for its first part.
+    /// A lowercase host name. The first label may be `*`.
     Dns(String),
-    /// An address.
     Ip(IpAddr),
 }
 
 impl SubjectAltName {
-    /// All that is meant by one word: `localhost` is also what it stands for.
+    /// Parses a name. `localhost` also expands to the loopback addresses.
     ///
     /// # Errors
-    /// A sentence, where it is neither a name nor an address.
+    /// Returns a message if `text` is neither a host name nor an address.
     pub fn expand(text: &str) -> Result<Vec<Self>, String> {
         let item: Self = text.parse()?;
         let is_local = item == Self::Dns("localhost".to_owned());
@@ -53,7 +52,7 @@ impl FromStr for SubjectAltName {
             let edge = part.starts_with('-') || part.ends_with('-');
             !part.is_empty() && part.len() <= 63 && !edge && part.bytes().all(plain)
         };
-        // A name that ends in a number is an address that was mistyped: nothing resolves it.
+        // A name that ends in a number is a mistyped address and cannot be resolved.
         let is_number = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
         let has_valid_end = parts.rsplit('.').next().is_some_and(|last| !is_number(last));
         if name.len() <= 253 && parts.split('.').all(is_label) && has_valid_end {

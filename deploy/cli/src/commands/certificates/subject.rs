@@ -1,6 +1,6 @@
-//! Whom a certificate stands for: a node or a client. One word is its folder, its subject and the user that others see.
+//! The subject of a certificate: a node or a client. One name serves as its folder, common name and principal.
 //!
-//! Must not: know where anything lies, or what a certificate looks like.
+//! Must not: know where files are stored or how certificates are encoded.
 
 use std::fmt;
 use std::str::FromStr;
@@ -8,10 +8,10 @@ use std::str::FromStr;
 use metadata::config::{NodeId, Role};
 use metadata::principal::Principal;
 
-/// The longest name that a subject can carry.
+/// The maximum length of a common name.
 const NAME_LEN_MAX: usize = 64;
 
-/// Where the authority is kept: nobody else can be called so.
+/// The CA's folder. No subject may have this name.
 pub const CA_DIR: &str = "authority";
 
 /// A node or a client.
@@ -21,7 +21,7 @@ pub struct Subject {
     name: String,
 }
 
-/// Nodes stand before clients wherever both are listed.
+/// The variant order sorts nodes before clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum SubjectKind {
     Node(Role, NodeId),
@@ -30,7 +30,7 @@ enum SubjectKind {
 }
 
 impl Subject {
-    /// A node: `broker-1`, `controller-101`.
+    /// Creates a node subject, such as `broker-1` or `controller-101`.
     pub fn node(role: Role, id: NodeId) -> Self {
         let word = match role {
             Role::Broker => "broker",
@@ -42,7 +42,7 @@ impl Subject {
         }
     }
 
-    /// All nodes of a role together, as the pods of a StatefulSet, which mount one Secret.
+    /// Creates a subject shared by all nodes of a role, such as the pods of a StatefulSet that mount one Secret.
     pub const fn any_node(role: Role, name: String) -> Self {
         Self {
             kind: SubjectKind::AnyNode(role),
@@ -50,12 +50,12 @@ impl Subject {
         }
     }
 
-    /// Its name.
+    /// Returns the name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Whether it is a node, and which part of a cluster.
+    /// Returns the role of a node, or `None` for a client.
     pub const fn role(&self) -> Option<Role> {
         match self.kind {
             SubjectKind::Node(role, _) | SubjectKind::AnyNode(role) => Some(role),
@@ -63,13 +63,13 @@ impl Subject {
         }
     }
 
-    /// What its certificate says besides the names of machines: a node may claim to be no other.
+    /// Returns the URI that binds a node's certificate to its id, so that it cannot pose as another node.
     pub fn uri(&self) -> Option<String> {
         matches!(self.kind, SubjectKind::Node(..))
             .then(|| format!("millrace:{}", self.name.replace('-', ":")))
     }
 
-    /// Whom it is for others.
+    /// Returns the principal that this subject authenticates as.
     pub fn principal(&self) -> Principal {
         Principal::user(format!("CN={}", self.name))
     }
@@ -84,11 +84,11 @@ impl fmt::Display for Subject {
 impl FromStr for Subject {
     type Err = String;
 
-    /// `broker-1` and `controller-101` are nodes, everybody else is a client.
+    /// Names like `broker-1` and `controller-101` are nodes; all other names are clients.
     fn from_str(text: &str) -> Result<Self, String> {
         let id = |rest: &str| {
             let id: Option<i32> = rest.parse().ok();
-            // Only as it is written back, so that nobody else is called nearly the same.
+            // Accept only the canonical spelling, so that there are no look-alike names.
             id.filter(|id| 0 <= *id && id.to_string() == rest).map(NodeId)
         };
         for (word, role) in [("broker", Role::Broker), ("controller", Role::Controller)] {
@@ -141,7 +141,7 @@ mod tests {
         assert_eq!(orders.principal().to_string(), "User:CN=orders");
     }
 
-    /// A folder outside, an option, a second spelling of a node, a subject that must be escaped.
+    /// Covers paths outside the directory, options, alternative spellings of a node, and subjects that need escaping.
     #[test]
     fn ambiguous_or_unsafe_names_are_rejected() {
         for text in [

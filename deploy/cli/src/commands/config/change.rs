@@ -1,22 +1,22 @@
-//! What is to change of one resource, as it is typed.
+//! Command-line arguments for changing the configuration of one resource.
 
 use clap::Args;
 
 use crate::commands::options::parse_key_value;
 
-/// Changes to configurations.
+/// Configuration changes.
 #[derive(Debug, Args)]
 pub struct ConfigChangeArgs {
-    /// New values.
+    /// Values to set.
     #[arg(value_name = "KEY=VALUE", value_parser = parse_key_value)]
     pub set: Vec<(String, String)>,
-    /// A key that falls back to what holds otherwise; may be repeated.
+    /// Remove an override, so that the key reverts to its inherited or default value; may be repeated.
     #[arg(long, value_name = "KEY")]
     pub delete: Vec<String>,
-    /// Values to add to a list; may be repeated.
+    /// Add values to a list-valued key; may be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_key_value)]
     pub append: Vec<(String, String)>,
-    /// Values to take out of a list; may be repeated.
+    /// Remove values from a list-valued key; may be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_key_value)]
     pub subtract: Vec<(String, String)>,
 }

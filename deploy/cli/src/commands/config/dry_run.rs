@@ -1,4 +1,4 @@
-//! What a change of configurations would do to the topics as they are now.
+//! Computes the effect that a configuration change would have on the existing topics.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,25 +16,25 @@ use crate::cluster::{Cluster, sizes};
 use crate::error::CliError;
 use crate::terminal::table::{format_bytes, format_ids, pluralize};
 
-/// So many are named in a line.
+/// The maximum number of names per output line.
 const LISTED_MAX: usize = 5;
 
 type ConfigValues = BTreeMap<String, String>;
 
-/// What would be different.
+/// The effect of a configuration change.
 #[derive(Debug, Default, Serialize)]
 pub struct ConfigImpact {
-    /// Partitions that would refuse writes with acks=all, and do not now.
+    /// Partitions that would start rejecting writes with acks=all.
     under_min_in_sync: Vec<String>,
-    /// Partitions without a leader that would get an unclean election.
+    /// Leaderless partitions that would get an unclean election.
     elected_uncleanly: Vec<String>,
-    /// By topic, all replicas together: what retention would delete beyond what it does anyway.
+    /// Additional bytes that retention would delete, per topic and summed over all replicas.
     deleted_bytes: BTreeMap<String, u64>,
-    /// Brokers whose replicas are not counted in that.
+    /// Brokers whose replicas are missing from `deleted_bytes`.
     uncounted_brokers: BTreeSet<i32>,
 }
 
-/// What a broker goes by, below the overrides of a topic.
+/// The broker-level configuration layers, below the topic overrides.
 #[derive(Clone, Default)]
 struct BrokerConfigLayers {
     node_dynamic: ConfigValues,
@@ -61,10 +61,10 @@ impl BrokerConfigLayers {
 }
 
 impl ConfigImpact {
-    /// Of a change that the cluster would take.
+    /// Computes the effect of a change that the cluster has validated.
     ///
     /// # Errors
-    /// When the cluster cannot be asked.
+    /// Fails if the cluster cannot be queried.
     pub async fn compute(
         cluster: &mut Cluster,
         target: &ConfigTarget,
@@ -143,7 +143,7 @@ impl ConfigImpact {
                 {
                     self.under_min_in_sync.push(name())
                 }
-                // What one broker says of elections is not asked (R4.21).
+                // Per-broker settings do not affect elections (R4.21).
                 None if broker.is_none() && new.unclean_election && !old.unclean_election => {
                     self.elected_uncleanly.push(name())
                 }
@@ -152,7 +152,7 @@ impl ConfigImpact {
         }
     }
 
-    /// A line for each kind of effect.
+    /// Returns one line for each kind of effect.
     pub fn lines(&self) -> Vec<String> {
         let join_first = |names: Vec<String>| {
             let rest = (LISTED_MAX < names.len()).then(|| format!("and {} more", names.len() - LISTED_MAX));
@@ -211,7 +211,7 @@ impl ConfigImpact {
     }
 }
 
-/// `retention.ms` and `retention.bytes` as far as they count.
+/// Returns the effective `retention.ms` and `retention.bytes`, with -1 for a limit that does not apply.
 fn retention_limits(settings: &TopicSettings) -> (i64, i64) {
     let limit = |provided: Option<u128>| {
         provided
@@ -225,7 +225,7 @@ fn retention_limits(settings: &TopicSettings) -> (i64, i64) {
     )
 }
 
-/// As the controller does it (R4.10).
+/// Applies the change as the controller does (R4.10).
 fn apply(change: &ConfigChangeArgs, target: &ConfigTarget, values: &mut ConfigValues) {
     values.extend(change.set.iter().cloned());
     values.retain(|key, _| !change.delete.contains(key));
@@ -252,7 +252,7 @@ fn apply(change: &ConfigChangeArgs, target: &ConfigTarget, values: &mut ConfigVa
     }
 }
 
-/// Of this broker; else of any, for all.
+/// Fetches the layers of `broker`, or the shared layers from any broker.
 async fn fetch_layers(cluster: &mut Cluster, broker: Option<i32>) -> Result<BrokerConfigLayers, CliError> {
     let any = cluster.brokers().keys().next().copied();
     let target = ConfigTarget::Broker(broker.or(any).unwrap_or_default());

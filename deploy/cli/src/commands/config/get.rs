@@ -13,23 +13,23 @@ use crate::error::CliError;
 use crate::terminal::table::table;
 use crate::terminal::{Style, eprint, print, print_json};
 
-/// One key.
+/// One configuration entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 struct ConfigEntryView {
     key: String,
-    /// Absent where nothing holds, or where it is secret.
+    /// `None` if the key has no value or is sensitive.
     value: Option<String>,
     source: &'static str,
-    /// Whether the resource that was asked for says so itself.
+    /// True if the value is set on the requested resource itself.
     own: bool,
     read_only: bool,
     sensitive: bool,
 }
 
-/// Asks and shows: what the resource itself says; with `all`, or with keys, everything that holds.
+/// Prints the resource's own settings or, with `all` or explicit keys, the effective values.
 ///
 /// # Errors
-/// When the cluster refuses, or a key does not exist.
+/// Fails if the cluster rejects the request or a key does not exist.
 pub async fn run(
     cluster: &mut Cluster,
     target: &ConfigTarget,
@@ -63,7 +63,7 @@ pub async fn run(
         )));
     }
     if all && *target == ConfigTarget::AllBrokers {
-        // Brokers name no defaults here, as Kafka's do not: each may have been started with other values.
+        // As in Kafka, brokers report no defaults here, because each may have been started with different values.
         eprint(
             "brokers: only cluster-wide settings are listed; use config get broker:ID --all to list every key",
         );
@@ -82,7 +82,7 @@ pub async fn run(
     Ok(())
 }
 
-/// Where a value comes from that perhaps nobody has set.
+/// Returns a note that explains a value which the operator may not have set.
 fn origin_note(target: &ConfigTarget, values: &[ConfigEntryView]) -> Option<&'static str> {
     let is_shown = values.iter().any(|value| value.key == MIN_ISR_CONFIG);
     (*target == ConfigTarget::AllBrokers && is_shown).then_some(
@@ -104,7 +104,7 @@ fn view(target: &ConfigTarget, item: &DescribeConfigsResourceResult) -> ConfigEn
         (1, "topic"),
         (2, "broker"),
         (3, "all brokers"),
-        // Kafka has one number for all that a broker is started with: its file, the environment, --set.
+        // Kafka has one source code for all static settings: the file, the environment and --set.
         (4, "start"),
         (5, "default"),
         (6, "logger"),
@@ -168,7 +168,7 @@ mod tests {
         assert!(lines(&[view(&ConfigTarget::Broker(1), &of(4, true))])[1].contains("(secret)  start"));
     }
 
-    /// People asked who had set it.
+    /// Without the note, operators wonder who set the value.
     #[test]
     fn cluster_wide_min_isr_gets_an_origin_note() {
         let minimum = DescribeConfigsResourceResult {

@@ -1,4 +1,4 @@
-//! `millrace config`: what is configured for topics and brokers, and changes to it.
+//! `millrace config`: shows and changes the configuration of topics and brokers.
 
 mod change;
 mod dry_run;
@@ -19,45 +19,46 @@ use change::ConfigChangeArgs;
 use set::ApplyMode;
 use target::ConfigTarget;
 
-/// What to do with configurations.
+/// Configuration subcommands.
 #[derive(Debug, Subcommand)]
 pub enum ConfigCommand {
-    /// Show what a topic or broker sets itself; with --all, or with keys, what holds.
+    /// Show the overrides of a topic or broker; with --all or explicit keys, show the effective values.
     Get {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
-        /// topic:NAME, broker:ID, brokers for all of them, group:NAME or client-metrics:NAME.
+        /// The resource: topic:NAME, broker:ID, brokers (cluster-wide), group:NAME or client-metrics:NAME.
         target: ConfigTarget,
-        /// Keys; none means all.
+        /// Keys to show; by default, all.
         keys: Vec<String>,
-        /// Also what the resource does not set itself: for a topic or a broker, every key and its default.
+        /// Also show inherited values: for a topic or broker, every key with its default.
         #[arg(long)]
         all: bool,
     },
-    /// Change configurations: all of them or, where one is refused, none.
+    /// Change configuration values atomically: if one change is rejected, none is applied.
     Set {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
-        /// topic:NAME, broker:ID, brokers for all of them, group:NAME or client-metrics:NAME.
+        /// The resource: topic:NAME, broker:ID, brokers (cluster-wide), group:NAME or client-metrics:NAME.
         target: ConfigTarget,
-        /// What to change.
+        /// The changes.
         #[command(flatten)]
         change: ConfigChangeArgs,
-        /// Only ask whether it would be taken.
+        /// Validate the change without applying it.
         #[arg(long)]
         validate_only: bool,
-        /// The same, and show the effect: partitions that would be under their minimum, bytes that retention would delete.
+        /// Validate the change and show its effect: partitions that would fall below min.insync.replicas, and bytes
+        /// that retention would delete.
         #[arg(long)]
         dry_run: bool,
     },
 }
 
-/// Carries out a command on configurations.
+/// Runs a `config` subcommand.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(command: &ConfigCommand, style: Style) -> Result<(), CliError> {
     match command {
         ConfigCommand::Get {

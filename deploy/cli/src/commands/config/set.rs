@@ -1,4 +1,4 @@
-//! `millrace config set`: all changes of one command together, or none.
+//! `millrace config set`: applies all changes of one command atomically.
 
 use serde::Serialize;
 use wire::messages::IncrementalAlterConfigsRequest;
@@ -15,14 +15,14 @@ use crate::error::CliError;
 use crate::terminal::table::pluralize;
 use crate::terminal::{Style, eprint, print, print_json};
 
-/// How far a change goes.
+/// The mode of `config set`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ApplyMode {
-    /// It is made.
+    /// Apply the change.
     Apply,
-    /// The cluster says whether it would take it.
+    /// Only validate the change.
     ValidateOnly,
-    /// And what it would do is worked out.
+    /// Validate the change and compute its effect.
     DryRun,
 }
 
@@ -36,10 +36,10 @@ struct AlterResultView {
     effect: Option<ConfigImpact>,
 }
 
-/// Changes, or only asks whether it could be changed.
+/// Applies or validates the change.
 ///
 /// # Errors
-/// With exit code 2 where nothing is to be changed; else when the cluster refuses.
+/// Returns a usage error (exit code 2) if there is nothing to change. Also fails if the cluster rejects the change.
 pub async fn run(
     cluster: &mut Cluster,
     target: &ConfigTarget,
@@ -112,7 +112,7 @@ pub async fn run(
 /// The keys and values that the change sets.
 fn provided_values(change: &ConfigChangeArgs) -> Vec<(String, String)> {
     let mut provided = [change.set.clone(), change.append.clone()].concat();
-    // What is taken out of a list is not asked for.
+    // Values that are removed from a list are not being set, so only their key matters.
     provided.extend(
         change
             .subtract

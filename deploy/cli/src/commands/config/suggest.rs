@@ -1,11 +1,11 @@
-//! Which key was perhaps meant by one that does not exist.
+//! Suggests the intended key for a misspelled one.
 
 use metadata::config::{Scope, catalogue};
 
 use super::target::ConfigTarget;
 use crate::error::CliError;
 
-/// Whose keys they are.
+/// Returns the catalogue scope of the target's keys.
 pub(super) const fn scope(target: &ConfigTarget) -> Scope {
     match target {
         ConfigTarget::Topic(_) => Scope::Topic,
@@ -15,7 +15,7 @@ pub(super) const fn scope(target: &ConfigTarget) -> Scope {
     }
 }
 
-/// `; perhaps KEY is meant`, where this one does not exist and another is near.
+/// Returns `; did you mean KEY?` if `key` is unknown and a similar key exists.
 pub(super) fn suggestion(target: &ConfigTarget, key: &str) -> Option<String> {
     let scope = scope(target);
     let unknown = catalogue().find(scope, key).is_none();
@@ -23,10 +23,10 @@ pub(super) fn suggestion(target: &ConfigTarget, key: &str) -> Option<String> {
     Some(format!("; did you mean {suggestion}?"))
 }
 
-/// A refusal with the key that was perhaps meant, where one that was given does not exist.
+/// Appends a suggestion to a rejection if one of `keys` is unknown.
 ///
 /// # Errors
-/// When it was refused.
+/// Returns the rejection.
 pub fn with_suggestion<'a>(
     rejected: Result<(), CliError>,
     target: &ConfigTarget,

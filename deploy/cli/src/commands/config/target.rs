@@ -1,4 +1,4 @@
-//! Whose configuration is asked for or changed, and who is to be asked.
+//! The resource whose configuration is read or changed, and the broker to contact for it.
 
 use std::collections::BTreeMap;
 
@@ -6,19 +6,16 @@ use crate::cluster::Cluster;
 use crate::cluster::client::Client;
 use crate::error::CliError;
 
-/// Whose configuration.
+/// A configuration resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[doc(alias = "ConfigResource")]
 pub enum ConfigTarget {
-    /// A topic's.
     Topic(String),
-    /// One broker's.
     Broker(i32),
-    /// What holds for every broker that says nothing else.
+    /// The cluster-wide defaults for all brokers.
     AllBrokers,
-    /// A group's.
     Group(String),
-    /// That of a subscription of client metrics.
+    /// A client metrics subscription.
     ClientMetrics(String),
 }
 
@@ -55,7 +52,7 @@ impl std::fmt::Display for ConfigTarget {
     }
 }
 
-/// The number and the name of a resource on the wire.
+/// Returns the resource's type code and name on the wire.
 pub fn wire_resource(target: &ConfigTarget) -> (i8, String) {
     const TOPIC: i8 = 2;
     const BROKER: i8 = 4;
@@ -70,13 +67,13 @@ pub fn wire_resource(target: &ConfigTarget) -> (i8, String) {
     }
 }
 
-/// The only result of an answer about one resource.
+/// Returns the only result of a response about one resource.
 pub fn single_result<'a, R>(target: &ConfigTarget, results: &'a [R]) -> Result<&'a R, CliError> {
     let first = results.first();
     first.ok_or_else(|| CliError::Failed(format!("{target}: the broker returned an empty response")))
 }
 
-/// The one to ask: a broker speaks for itself only, everybody for the rest.
+/// Connects to the right broker: a broker's own configuration needs that broker, and any broker serves the rest.
 pub async fn client_for(cluster: &mut Cluster, target: &ConfigTarget) -> Result<Client, CliError> {
     cluster.metadata(&[]).await?;
     let known: BTreeMap<_, _> = cluster.brokers().clone();

@@ -1,4 +1,4 @@
-//! What is kept and does not do here what it does in Apache Kafka.
+//! Warns about keys that are stored but do not have the effect that they have in Apache Kafka.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -13,26 +13,24 @@ use super::target::{ConfigTarget, wire_resource};
 use crate::cluster::client::Client;
 use crate::cluster::retry::{RETRY_BACKOFF, Retry};
 
-/// How often a topic is asked for again until its broker has heard of it.
+/// The number of retries until the broker has seen a newly created topic.
 const RETRIES_MAX: usize = 20;
 
-/// What a key that was given does not do.
+/// The reason for a warning.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WarningKind {
-    /// Anything.
+    /// The key is known but has no effect.
     WithoutEffect,
-    /// It is no key, and brokers keep it as Kafka's do.
+    /// The key is unknown. Brokers store it anyway, as Kafka's do.
     Unknown,
 }
 
-/// One warning; its display is the sentence.
+/// One warning. `Display` gives the message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigWarning {
-    /// The key.
     pub key: String,
-    /// What it does not do.
     pub kind: WarningKind,
-    /// Which other one is perhaps meant, as the end of a sentence.
+    /// The suggested key, as a suffix of the message.
     suggestion: String,
 }
 
@@ -52,9 +50,9 @@ impl fmt::Display for ConfigWarning {
     }
 }
 
-/// Which of the pairs that were given deserve one. The cluster is asked: what has no effect here has one in Apache Kafka,
-/// and only this cluster describes its keys in our words. That it does not answer is no reason to fail, for the change is
-/// made.
+/// Returns warnings for the given settings. Checks with the cluster, because a key without effect in Millrace may have
+/// one in Apache Kafka, and only Millrace returns Millrace's key documentation. A failed query is not an error, because
+/// the change is already applied.
 pub async fn collect(
     client: &mut Client,
     target: &ConfigTarget,
@@ -76,7 +74,7 @@ pub async fn collect(
     found
 }
 
-/// What the cluster says that it does not act on.
+/// Returns the keys that this cluster documents as having no effect.
 async fn no_effect_warnings(
     client: &mut Client,
     target: &ConfigTarget,
@@ -101,7 +99,7 @@ async fn no_effect_warnings(
         include_documentation: true,
         ..Default::default()
     };
-    // A broker may not have heard yet of a topic that was just created.
+    // The broker may not have seen a newly created topic yet.
     let is_unknown_topic =
         |result: &DescribeConfigsResult| result.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;
     let response = Retry::every(RETRY_BACKOFF).max_retries(RETRIES_MAX).poll_while(

@@ -1,4 +1,5 @@
-//! Which batches of an answer belong to transactions that were aborted. Brokers send them like all others, with a list.
+//! Identifies the batches of aborted transactions in a fetch response. Brokers send these batches like any others,
+//! along with a list of the aborted transactions.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -6,17 +7,17 @@ use std::collections::BTreeSet;
 use wire::batch::BatchHeader;
 use wire::messages::fetch::PartitionData;
 
-/// The aborted transactions of one partition in one answer.
+/// The aborted transactions of one partition in one fetch response.
 #[derive(Debug)]
 pub struct AbortedTransactions {
-    /// First offset and producer of those that are not reached yet, the next one last.
+    /// First offset and producer id of the transactions not reached yet, with the next one last.
     upcoming: Vec<(i64, i64)>,
-    /// The producers of those that have begun, and whose marker has not come.
+    /// Producers whose aborted transaction has started and whose marker has not been seen.
     aborted_producers: BTreeSet<i64>,
 }
 
 impl AbortedTransactions {
-    /// As the leader lists them; it lists none for a reader of everything.
+    /// Reads the leader's list, which is empty for `read_uncommitted`.
     pub fn from_response(response: &PartitionData) -> Self {
         let listed = response.aborted_transactions.iter().flatten();
         let mut upcoming: Vec<_> = listed.map(|item| (item.first_offset, item.producer_id)).collect();
@@ -28,7 +29,7 @@ impl AbortedTransactions {
         }
     }
 
-    /// Whether the records of a batch were aborted. Every batch must be shown here, in order.
+    /// Returns true if the batch was aborted. Must be called for every batch, in order.
     pub fn is_aborted(&mut self, batch: &BatchHeader) -> bool {
         while let Some((_, producer)) = self.upcoming.pop_if(|(first, _)| *first <= batch.last_offset()) {
             self.aborted_producers.insert(producer);

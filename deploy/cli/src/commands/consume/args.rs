@@ -12,44 +12,44 @@ use crate::parse::parse_duration;
 /// Options of `consume`.
 #[derive(Debug, Args)]
 pub struct ConsumeArgs {
-    /// Where the cluster is.
+    /// Connection options.
     #[command(flatten)]
     pub at: BootstrapArgs,
-    /// The topic.
+    /// The topic to read.
     pub topic: String,
-    /// Share the partitions with the other members of this group, and go on where it was.
+    /// Join this consumer group: share the partitions with its other members and resume from its committed offsets.
     #[arg(long, value_name = "GROUP", conflicts_with = "partitions", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub group: Option<String>,
-    /// A partition; may be repeated; left out, all.
+    /// A partition to read; may be repeated. By default, all partitions are read.
     #[arg(long = "partition", value_name = "N")]
     pub partitions: Vec<i32>,
-    /// Where to begin: beginning, end, OFFSET, -COUNT before the end, @MILLISECONDS since 1970, @2026-03-01T14:30 (UTC).
-    /// In a group only where it has committed nothing.
+    /// Start position: beginning, end, OFFSET, -COUNT records before the end, @MILLISECONDS since 1970, or
+    /// @2026-03-01T14:30 (UTC). With --group, it applies only to partitions without a committed offset.
     #[arg(long, value_name = "PLACE", default_value = "end", allow_hyphen_values = true)]
     pub offset: OffsetSpec,
     /// The same as `--offset beginning`.
     #[arg(long, conflicts_with = "offset")]
     pub from_beginning: bool,
-    /// What is read of transactions.
+    /// Isolation level for transactional records.
     #[arg(long, value_name = "LEVEL", value_enum, alias = "isolation-level", ignore_case = true, default_value_t = IsolationLevel::ReadCommitted)]
     pub isolation: IsolationLevel,
-    /// End after so many records.
+    /// Exit after this many records.
     #[arg(long, value_name = "N")]
     pub max_messages: Option<u64>,
-    /// End at what is the end of the partitions when reading begins.
+    /// Exit at the end offsets that the partitions had when reading started.
     #[arg(long)]
     pub exit_at_end: bool,
-    /// End with exit code 1 when no record comes for so long.
+    /// Exit with code 1 if no record arrives for this long.
     #[arg(long, value_name = "SECONDS", value_parser = parse_duration)]
     pub timeout: Option<Duration>,
-    /// How a record is written: %t topic, %p partition, %o offset, %T time, %k key, %v value, %h headers, \n, \t. Left
-    /// out, the value and a line end; with --json, one object a line.
+    /// Output template: %t topic, %p partition, %o offset, %T timestamp, %k key, %v value, %h headers, and backslash
+    /// escapes for newline (n) and tab (t). By default, the value and a newline; with --json, one object per line.
     #[arg(long, value_name = "TEMPLATE")]
     pub format: Option<RecordFormat>,
 }
 
 impl ConsumeArgs {
-    /// Where to begin.
+    /// Returns the start position.
     pub const fn start(&self) -> OffsetSpec {
         if self.from_beginning {
             OffsetSpec::Earliest

@@ -1,4 +1,4 @@
-//! A record as text: by a template, or as JSON.
+//! Formats a record with a template or as JSON.
 
 use std::str::FromStr;
 
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::record::ConsumerRecord;
 
-/// A text with places for the parts of a record.
+/// An output template with placeholders for the fields of a record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordFormat(Vec<Token>);
 
@@ -80,7 +80,7 @@ impl FromStr for RecordFormat {
 }
 
 impl RecordFormat {
-    /// Writes a record. Bytes stay as they are; what is not there is nothing.
+    /// Writes a record. Bytes are copied unchanged, and null fields are written as nothing.
     pub fn write(&self, record: &ConsumerRecord, out: &mut Vec<u8>) {
         for token in &self.0 {
             match token {
@@ -108,7 +108,7 @@ fn write_headers(record: &ConsumerRecord, out: &mut Vec<u8>) {
     }
 }
 
-/// A record as one JSON object. Bytes that are no text are shown with replacement characters.
+/// Formats a record as a JSON object. Invalid UTF-8 becomes replacement characters.
 pub fn json(record: &ConsumerRecord) -> Value {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let headers: Vec<Value> = record

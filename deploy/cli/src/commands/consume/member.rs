@@ -1,4 +1,4 @@
-//! One member of a classic group: joins, shares partitions out when it leads, says that it lives, commits, leaves.
+//! A member of a classic consumer group: joins, assigns partitions if it is the leader, heartbeats, commits and leaves.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -22,38 +22,37 @@ use crate::cluster::retry::{RETRY_BACKOFF, Retry};
 use crate::cluster::{Cluster, coordinator, group_offsets};
 use crate::error::CliError;
 
-/// Kafka's defaults: how long a member may be silent, and how long others may take to join again.
+/// The session and rebalance timeouts of the group.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(45);
 const REBALANCE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A join is answered when all others have joined too; everything else at once.
+/// A join completes only when all other members have joined; all other requests complete immediately.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(75);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What a member asks its group for.
+/// Activity names for progress messages.
 const JOINING: &str = "joining";
 const HEARTBEATING: &str = "sending a heartbeat to";
 const COMMITTING: &str = "committing offsets for";
 
-/// What a member that joins usually waits for.
+/// The usual reason why joining takes time.
 const JOIN_WAIT_HINT: &str = "a new group waits group.initial.rebalance.delay.ms (3 s by default) for more members; an existing \
  group waits until its members have rejoined";
 
 const PROTOCOL_TYPE: &str = "consumer";
 const ASSIGNOR: &str = "range";
 
-/// What a group says to a heartbeat.
+/// The result of a heartbeat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HeartbeatOutcome {
-    /// Go on.
     Stable,
-    /// Join again.
+    /// The member must rejoin.
     Rebalancing,
-    /// Join again, as somebody new.
+    /// The member must rejoin with a new member id.
     UnknownMember,
 }
 
-/// A member.
+/// A consumer group member.
 #[doc(alias = "ConsumerCoordinator")]
 pub struct GroupMember {
     cluster: Cluster,
@@ -62,16 +61,16 @@ pub struct GroupMember {
     topic: String,
     id: String,
     generation: i32,
-    /// How long a coordinator is looked for: without end, once there was one.
+    /// Timeout for finding the coordinator. Unlimited once a coordinator has been found.
     discovery_timeout: Duration,
-    /// What did not come about yet, by what it is.
+    /// The retry state of each pending activity.
     retries: BTreeMap<&'static str, Retry>,
-    /// The last error of the coordinator, and what is behind it.
+    /// The coordinator's last error and its diagnosis.
     last_error: Option<(ErrorCode, String)>,
     read_timeout: Rc<ReadTimeout>,
 }
 
-/// What a question to the group is for.
+/// Returns the activity that a request belongs to.
 const fn activity(key: ApiKey) -> &'static str {
     match key {
         ApiKey::JoinGroup | ApiKey::SyncGroup | ApiKey::OffsetFetch => JOINING,
@@ -86,7 +85,7 @@ fn millis(duration: Duration) -> i32 {
 }
 
 impl GroupMember {
-    /// Of a group, for one topic; it has not joined yet.
+    /// Creates a member that subscribes to one topic and has not joined yet.
     pub fn new(cluster: Cluster, group: &str, topic: &str, read_timeout: Rc<ReadTimeout>) -> Self {
         Self {
             cluster,
@@ -102,23 +101,24 @@ impl GroupMember {
         }
     }
 
-    /// What the group calls it.
+    /// Returns the member id.
     pub fn id(&self) -> &str {
         &self.id
     }
 
-    /// The group's name.
+    /// Returns the group name.
     pub fn group(&self) -> &str {
         &self.group
     }
 
-    /// The group no longer knows it: the next join is that of somebody new.
+    /// Forgets the member id and generation, so that the next join is as a new member.
     pub fn reset_generation(&mut self) {
         self.id.clear();
         self.generation = -1;
     }
 
-    /// Asks the coordinator; `None` where the connection broke, after which another is looked for.
+    /// Sends a request to the coordinator. Returns `None` if the connection failed; the next call looks up the
+    /// coordinator again.
     async fn call<R: Request>(
         &mut self,
         max_version: i16,
@@ -150,7 +150,7 @@ impl GroupMember {
         self.retry_if_transient(activity(R::KEY), response).await
     }
 
-    /// `None`, after a pause, where a broker is away or silent.
+    /// Backs off and returns `None` if the broker is unreachable or unresponsive.
     async fn retry_if_transient<T>(
         &mut self,
         activity: &'static str,
@@ -165,7 +165,7 @@ impl GroupMember {
         }
     }
 
-    /// The coordinator must be looked for and asked again, for this reason. Such a wait has no end of its own.
+    /// Drops the coordinator connection, reports `reason` and backs off. This wait has no timeout of its own.
     async fn rediscover(&mut self, activity: &'static str, reason: &str) {
         self.coordinator = None;
         let reason = format!("{activity} {}: {reason}", self.group);
@@ -181,9 +181,9 @@ impl GroupMember {
             .or_insert_with(|| Retry::every(RETRY_BACKOFF).with_progress())
     }
 
-    /// The group is kept by another broker now, or not kept by anybody yet.
+    /// Handles a coordinator that has moved or is not available yet.
     async fn on_coordinator_error(&mut self, activity: &'static str, code: ErrorCode) {
-        // What is told must be true now.
+        // Diagnose again before printing, so that the message is current.
         let is_due = self.retry_for(activity).is_report_due();
         let known = self
             .last_error
@@ -197,10 +197,10 @@ impl GroupMember {
         self.rediscover(activity, &reason).await;
     }
 
-    /// Joins and gives the partitions of the topic that fall to this member.
+    /// Joins the group and returns the partitions assigned to this member.
     ///
     /// # Errors
-    /// When the group refuses it, or its coordinator cannot be found.
+    /// Fails if the group rejects the member or the coordinator cannot be found.
     pub async fn join(&mut self) -> Result<Vec<i32>, CliError> {
         let what = format!("joining {}: {JOIN_WAIT_HINT}", self.group);
         self.read_timeout.set_wait_reason(Some(what));
@@ -248,7 +248,7 @@ impl GroupMember {
         }
     }
 
-    /// `None` where it must join again.
+    /// Returns `None` if the member must rejoin.
     async fn sync_group(&mut self, joined: &JoinGroupResponse) -> Result<Option<Vec<i32>>, CliError> {
         let assignments = match joined.leader == joined.member_id && !joined.skip_assignment {
             true => self.assign(&joined.members).await,
@@ -326,10 +326,10 @@ impl GroupMember {
             .collect())
     }
 
-    /// Where the group was in these partitions; nothing where it has committed nothing.
+    /// Returns the committed offsets of these partitions. Partitions without one are omitted.
     ///
     /// # Errors
-    /// When the offsets cannot be asked for.
+    /// Fails if the offsets cannot be fetched.
     pub async fn fetch_committed(&mut self, partitions: &[i32]) -> Result<BTreeMap<i32, i64>, CliError> {
         if partitions.is_empty() {
             return Ok(BTreeMap::new());
@@ -355,10 +355,10 @@ impl GroupMember {
             .collect())
     }
 
-    /// Says that it lives.
+    /// Sends a heartbeat.
     ///
     /// # Errors
-    /// When the group refuses it.
+    /// Fails if the group rejects it.
     pub async fn heartbeat(&mut self) -> Result<HeartbeatOutcome, CliError> {
         let request = HeartbeatRequest {
             group_id: self.group.clone(),
@@ -387,11 +387,11 @@ impl GroupMember {
         }
     }
 
-    /// Commits these offsets, wherever the coordinator has gone. A group that is sharing out anew refuses; what was not committed
-    /// is read once more.
+    /// Commits the offsets, following the coordinator if it moves. A rebalancing group rejects the commit, which is not
+    /// an error: the records are read again.
     ///
     /// # Errors
-    /// When the group refuses for another reason.
+    /// Fails if the group rejects the commit for another reason.
     pub async fn commit(&mut self, positions: BTreeMap<i32, i64>) -> Result<(), CliError> {
         if positions.is_empty() || self.id.is_empty() {
             return Ok(());
@@ -403,7 +403,7 @@ impl GroupMember {
             topics: vec![group_offsets::commit_topic(&self.topic, positions)],
             ..Default::default()
         };
-        // An older commit that came later would take the group back.
+        // An older commit that arrived later would move the offsets back.
         if let Some(coordinator) = &mut self.coordinator {
             coordinator.await_pending_response().await;
         }
@@ -412,7 +412,7 @@ impl GroupMember {
         Ok(())
     }
 
-    /// Whether a commit is settled; it has paused where it is not.
+    /// Returns true if the commit is finished, or false after a backoff if it must be retried.
     async fn try_commit(&mut self, request: &OffsetCommitRequest) -> Result<bool, CliError> {
         let Some((_, response)) = self.call(group_offsets::MAX_TOPIC_NAME_VERSION, request).await? else {
             return Ok(false);
@@ -436,7 +436,7 @@ impl GroupMember {
         Ok(true)
     }
 
-    /// Leaves, so that the others need not wait until it is missed. They will, where this fails.
+    /// Leaves the group, so that the other members need not wait for the session timeout. Failures are ignored.
     pub async fn leave(&mut self) {
         if self.id.is_empty() {
             return;

@@ -1,4 +1,4 @@
-//! `millrace consume`: the records of a topic on standard output, alone or as a member of a group.
+//! `millrace consume`: prints the records of a topic to standard output, standalone or as a group member.
 
 mod aborted;
 pub mod args;
@@ -31,22 +31,22 @@ use reader::Fetcher;
 use record::ConsumerRecord;
 use timeout::ReadTimeout;
 
-/// How often a member says that it lives: a third of what others use would still be enough (session timeout 45 s).
+/// The heartbeat interval, well below the session timeout of 45 s.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 
-/// How often a member commits what it has printed.
+/// The interval at which a member commits the records it has printed.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How long the group may take to hear what a member that ends has read.
+/// Timeout for the final commit when a member exits.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The same for one that fails, or whose time is over already.
+/// The same timeout after an error, or after `--timeout` has expired.
 const CLOSE_ON_ERROR_TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// Reads until enough has come, the end is reached, or it is told to stop.
+/// Reads until the record limit or the end is reached, or a signal arrives.
 ///
 /// # Errors
-/// When the cluster refuses, something is damaged, or no record comes for as long as `--timeout` allows.
+/// Fails if the cluster rejects a request, data is corrupt, or no record arrives within `--timeout`.
 pub async fn run(args: &ConsumeArgs, style: Style) -> Result<(), CliError> {
     let mut interrupt = Interrupt::new()?;
     let read_timeout = Rc::new(ReadTimeout::new(args.timeout));
@@ -70,13 +70,13 @@ pub async fn run(args: &ConsumeArgs, style: Style) -> Result<(), CliError> {
     }
     eprint(&format!("{} read", pluralize(read_timeout.printed(), "record")));
     match terminal::check_stdout() {
-        // It has read enough.
+        // The reader of standard output has had enough, which is not an error.
         Err(CliError::StdoutClosed) => Ok(()),
         outcome => outcome,
     }
 }
 
-/// By partition, the offset behind what is printed. It is complete wherever reading is left.
+/// The offset after the last printed record of each partition. It is up to date wherever reading is cancelled.
 type ConsumedOffsets = RefCell<BTreeMap<i32, i64>>;
 
 async fn connect(
@@ -100,7 +100,7 @@ async fn connect(
         return Ok((fetcher, None));
     };
     let mut group_cluster = Cluster::connect(&conn_config).await?;
-    // So that it knows the others when this broker goes.
+    // Learn the other brokers, in case this one goes down.
     group_cluster.metadata(&[]).await?;
     Ok((
         fetcher,
@@ -141,7 +141,8 @@ async fn consume_in_group(
     }
 }
 
-/// Commits what was printed and leaves. A coordinator that is gone is not waited for: the group will miss this member.
+/// Commits the printed records and leaves. Does not wait for an unavailable coordinator: the member's session then
+/// expires.
 async fn commit_and_leave(
     member: &mut GroupMember,
     consumed: &ConsumedOffsets,
@@ -159,17 +160,17 @@ async fn commit_and_leave(
     committed
 }
 
-/// Why a member's share of the partitions ended.
+/// The reason why a member's assignment ended.
 enum GenerationEnd {
-    /// Others came or went.
+    /// Members joined or left.
     Rebalanced,
     /// The group no longer knows this member.
     Lost,
-    /// Nothing more is to be read.
+    /// There is nothing more to read.
     Done,
 }
 
-/// Joins, and reads until others come or go.
+/// Joins the group and reads until the next rebalance.
 async fn run_generation(
     member: &mut GroupMember,
     fetcher: &mut Fetcher,
@@ -183,19 +184,19 @@ async fn run_generation(
         member.group()
     ));
     fetcher.assign(&partitions, &member.fetch_committed(&partitions).await?);
-    // Side by side: a coordinator that is silent holds up no record.
+    // Run concurrently, so that an unresponsive coordinator does not delay records.
     let outcome = tokio::select! {
         printed = print_all(fetcher, printer, consumed) => printed.map(|()| GenerationEnd::Done)?,
         outcome = heartbeat_loop(member, consumed) => outcome?,
     };
     if matches!(outcome, GenerationEnd::Rebalanced) {
-        // Before others take the partitions over; what is refused is read once more.
+        // Commit before other members take over. If that is rejected, the records are read again.
         let _ = member.commit(consumed.clone().into_inner()).await;
     }
     Ok(outcome)
 }
 
-/// Says that it lives, and commits, until others come or go.
+/// Sends heartbeats and commits until the next rebalance.
 async fn heartbeat_loop(
     member: &mut GroupMember,
     consumed: &ConsumedOffsets,
@@ -213,22 +214,22 @@ async fn heartbeat_loop(
     }
 }
 
-/// Reads and prints until it is enough.
+/// Reads and prints records until the printer is done.
 async fn print_all(
     fetcher: &mut Fetcher,
     printer: &mut Printer,
     consumed: &ConsumedOffsets,
 ) -> Result<(), CliError> {
     while !printer.is_done(fetcher) {
-        // Heartbeats and Ctrl-C get their turn also where the output is slow to take a large answer.
+        // Let heartbeats and Ctrl-C run even while a slow output consumes a large response.
         tokio::task::yield_now().await;
         let records = fetcher.poll().await?;
         let printed = printer.print(&records);
         let mut consumed = consumed.borrow_mut();
         match (records.get(printed), records.last()) {
-            // The rest belongs to whoever reads next.
+            // The remaining records are left for the next consumer.
             (Some(next), _) => drop(consumed.insert(next.partition, next.offset)),
-            // All partitions are looked at once an answer, not once a batch.
+            // Update all partitions once per response, not once per batch.
             (None, Some(last)) if fetcher.has_buffered() => {
                 consumed.insert(last.partition, last.offset + 1);
             }
@@ -244,7 +245,7 @@ fn ticker(period: Duration) -> Interval {
     ticks
 }
 
-/// Writes records and knows when there are enough.
+/// Prints records and tracks when to stop.
 struct Printer {
     template: Option<RecordFormat>,
     style: Style,
@@ -272,7 +273,7 @@ impl Printer {
             || fetcher.is_at_end()
     }
 
-    /// Writes as many of these as are wanted, and gives their number; none where nobody reads what is written.
+    /// Prints as many records as the limit allows and returns their number, or 0 if standard output is closed.
     fn print(&mut self, records: &[ConsumerRecord]) -> usize {
         if records.is_empty() {
             return 0;
@@ -301,7 +302,7 @@ impl Printer {
             .and_then(|()| TrackedStdout.flush())
             .is_err()
         {
-            // A reader that has gone away has read enough. What it did not take in must not be committed as read.
+            // A closed output ends the command. Records that it did not accept must not be committed.
             self.stdout_closed = true;
             return 0;
         }

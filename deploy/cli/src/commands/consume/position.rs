@@ -1,4 +1,4 @@
-//! How far one partition is read, and what its leader's answers mean for that. Asks nobody.
+//! The read position of one partition, and how the leader's responses change it. Does no I/O.
 
 use wire::batch::{Batch, Batches};
 use wire::messages::fetch::PartitionData;
@@ -6,35 +6,36 @@ use wire::messages::fetch::PartitionData;
 use crate::cluster::offsets::{OffsetSpec, PartitionOffsets};
 use crate::terminal::table::pluralize;
 
-/// After so many answers in a row with bytes and no batch, those bytes are damaged. Once it may be a watermark that is told late.
+/// After this many consecutive responses with bytes but no batch, the bytes are corrupt. A single one can be caused by
+/// a stale high watermark.
 const STALLS_MAX: u8 = 3;
 
-/// One partition.
+/// The read state of one partition.
 #[derive(Debug, Default)]
 pub struct PartitionPosition {
-    /// The offset that is read next, once it is known.
+    /// The next offset to read, once it is known.
     pub position: Option<i64>,
-    /// Its leader has shown that there is such an offset.
+    /// True once the leader has confirmed that the offset exists.
     pub is_validated: bool,
-    /// Its leader must say what it holds before it is read.
+    /// True if the offset range must be fetched before reading.
     pub needs_offsets: bool,
-    /// Where it ended for this reader when reading began.
+    /// The readable end offset when reading started.
     pub end: Option<i64>,
-    /// The offset that the options name lies past its end.
+    /// True if the offset from the command line is past the end.
     pub is_past_end: bool,
-    /// Why its leader gave nothing last time.
+    /// The reason why the last fetch failed.
     pub last_error: Option<String>,
-    /// From where on an open transaction kept records back when its leader last answered.
+    /// The offset from which an open transaction blocked reads in the last response.
     pub blocked_from: Option<i64>,
-    /// It is not asked for until leaders were looked up again.
+    /// True if fetching is paused until the metadata is refreshed.
     pub awaits_metadata: bool,
-    /// It is read no further.
+    /// True if reading has stopped because of corruption.
     pub is_corrupt: bool,
     stalls: u8,
 }
 
 impl PartitionPosition {
-    /// From where a group was, else from `start`.
+    /// Starts at the committed offset if there is one, otherwise at `start`.
     pub fn new(committed: Option<i64>, start: OffsetSpec, stops_at_end: bool) -> Self {
         let position = committed.or(match start {
             OffsetSpec::Offset(offset) => Some(offset),
@@ -47,17 +48,17 @@ impl PartitionPosition {
         }
     }
 
-    /// Whether everything is read that was there when reading began.
+    /// Returns true if all records that existed when reading started have been read.
     pub fn is_at_end(&self) -> bool {
         self.position.zip(self.end).is_some_and(|(at, end)| end <= at)
     }
 
-    /// Its leader gave nothing, which may pass.
+    /// Records a transient fetch failure.
     pub fn back_off(&mut self, reason: String) {
         (self.last_error, self.awaits_metadata) = (Some(reason), true);
     }
 
-    /// Takes in what the partition holds. Where that is not the place to go on from, says so.
+    /// Validates the position against the partition's offset range. Returns a warning if the position had to move.
     pub fn reset_position(&mut self, range: PartitionOffsets, spec: OffsetSpec) -> Option<String> {
         let PartitionOffsets {
             start,
@@ -88,8 +89,8 @@ impl PartitionPosition {
         ))
     }
 
-    /// The batches in an answer to a fetch from `offset`, up to the first that is none. Offsets and lengths are under no checksum.
-    /// Only the first partition of an answer that has bytes is sure to get a whole batch.
+    /// Returns the batches of a fetch from `offset`, up to the first invalid one. The checksum does not cover offsets
+    /// and lengths. Only the first non-empty partition of a response is guaranteed a whole batch.
     pub fn parse_batches(
         &mut self,
         data: &PartitionData,
@@ -156,7 +157,7 @@ mod tests {
         }
     }
 
-    /// Whoever read everything has committed an offset behind an open transaction.
+    /// A `read_uncommitted` consumer can commit an offset past an open transaction.
     #[test]
     fn committed_offset_past_the_last_stable_offset_is_kept() {
         let mut state = PartitionPosition::new(Some(7), OffsetSpec::Earliest, true);
@@ -170,13 +171,13 @@ mod tests {
         assert_eq!((state.position, state.is_at_end()), (Some(7), true));
     }
 
-    /// It was asked for again and again, as fast as the broker answered.
+    /// Undetected corruption would make the consumer refetch in a tight loop.
     #[test]
     fn corruption_outside_the_checksum_is_detected() {
         let mut sound = BatchBuilder::new(Codec::None);
         sound.append(1, None, Some(b"v"), &[]);
         let sound = sound.build();
-        // The sign of the offset, the offset, the length.
+        // Corrupt the offset's sign, the offset and the length.
         for index in [0, 5, 10] {
             let mut bytes = sound.to_vec();
             bytes[index] ^= 0x80;

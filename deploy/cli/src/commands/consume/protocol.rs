@@ -1,12 +1,12 @@
-//! What members of a group tell each other through the broker: subscriptions and assignments, in the format of
-//! Kafka's consumers, and the range assignor. The broker passes these bytes on unread.
+//! Kafka's consumer protocol: the subscriptions and assignments that group members exchange, and the range assignor.
+//! The broker forwards these bytes without reading them.
 
 use std::collections::BTreeMap;
 
-/// What is read of a subscription or an assignment: as much as every version has.
+/// Only the fields common to all versions are read and written.
 const VERSION: i16 = 0;
 
-/// A subscription to topics.
+/// Encodes a subscription.
 pub fn encode_subscription(topics: &[&str]) -> Vec<u8> {
     let mut out = VERSION.to_be_bytes().to_vec();
     put_length(&mut out, topics.len());
@@ -15,7 +15,7 @@ pub fn encode_subscription(topics: &[&str]) -> Vec<u8> {
     out
 }
 
-/// The topics of a subscription of any version; none where the bytes are none.
+/// Decodes the topics of a subscription of any version. Invalid bytes give no topics.
 pub fn decode_subscription(bytes: &[u8]) -> Vec<String> {
     let read = || -> Option<Vec<String>> {
         let mut left = Cursor(bytes);
@@ -26,7 +26,7 @@ pub fn decode_subscription(bytes: &[u8]) -> Vec<String> {
     read().unwrap_or_default()
 }
 
-/// An assignment of partitions, by topic.
+/// Encodes an assignment.
 pub fn encode_assignment(partitions: &BTreeMap<String, Vec<i32>>) -> Vec<u8> {
     let mut out = VERSION.to_be_bytes().to_vec();
     put_length(&mut out, partitions.len());
@@ -39,7 +39,8 @@ pub fn encode_assignment(partitions: &BTreeMap<String, Vec<i32>>) -> Vec<u8> {
     out
 }
 
-/// The partitions of an assignment of any version, by topic; none where the bytes are none, as for a member that got nothing.
+/// Decodes an assignment of any version. Invalid or empty bytes, as for a member without partitions, give an empty
+/// assignment.
 pub fn decode_assignment(bytes: &[u8]) -> BTreeMap<String, Vec<i32>> {
     let read = || -> Option<BTreeMap<String, Vec<i32>>> {
         let mut left = Cursor(bytes);
@@ -57,8 +58,8 @@ pub fn decode_assignment(bytes: &[u8]) -> BTreeMap<String, Vec<i32>> {
     read().unwrap_or_default()
 }
 
-/// Kafka's range assignor: of each topic, every member that wants it gets a run of neighbours; the first ones get one
-/// more where it does not come out even.
+/// Kafka's range assignor: each subscriber of a topic gets a contiguous range of its partitions, and the first members
+/// get one extra if they do not divide evenly.
 pub fn range_assign(
     members: &BTreeMap<String, Vec<String>>,
     counts: &BTreeMap<String, i32>,
@@ -103,7 +104,7 @@ fn put_string(out: &mut Vec<u8>, text: &str) {
     out.extend(text.as_bytes());
 }
 
-/// What is left of some bytes; nothing is believed that does not fit into them.
+/// A bounds-checked reader over a byte slice.
 struct Cursor<'a>(&'a [u8]);
 
 impl Cursor<'_> {
@@ -121,7 +122,7 @@ impl Cursor<'_> {
         self.take().map(i32::from_be_bytes)
     }
 
-    /// A count, which cannot be more than the bytes that are left.
+    /// Reads a count, which must not exceed the remaining bytes.
     fn length(&mut self) -> Option<usize> {
         let count = usize::try_from(self.i32()?).ok()?;
         (count <= self.0.len()).then_some(count)

@@ -1,5 +1,5 @@
-//! Fetches from the leaders of partitions, one turn with each at a time, and gives records as they come. No leader is waited
-//! for while another has something.
+//! Fetches from partition leaders, with one request in flight per leader, and returns records as they arrive. A slow
+//! leader does not delay the others.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -30,24 +30,24 @@ use crate::cluster::{Cluster, TopicLeaders};
 use crate::error::CliError;
 use crate::terminal::eprint;
 
-/// How long a broker may wait for something to give.
+/// The time that a broker may wait for records.
 const FETCH_MAX_WAIT_MS: i32 = 500;
 
-/// After how long a leader is silent, and others are asked whether it still leads.
+/// After this long without a response, the consumer checks whether the leader has changed.
 const UNRESPONSIVE_AFTER: Duration = Duration::from_millis(1500);
 
-/// How much one partition, and one answer, may give at once.
+/// The fetch size limits per partition and per response.
 const PARTITION_FETCH_BYTES: i32 = 1 << 20;
 const FETCH_MAX_BYTES: i32 = 50 << 20;
 
-/// What a leader is asked in one turn.
+/// The requests in flight to one leader.
 #[derive(Default)]
 struct InFlightFetch {
-    /// How long it was waited for; not while records were printed, which may take any time.
+    /// The time spent waiting for the response, excluding the time spent printing records.
     waited: Duration,
-    /// What these partitions hold.
+    /// Partitions whose offset range is being looked up.
     offset_lookups: Vec<i32>,
-    /// For the records of these, from these offsets.
+    /// Partitions being fetched, with their fetch offsets.
     fetch_offsets: BTreeMap<i32, i64>,
 }
 
@@ -64,19 +64,18 @@ pub struct Fetcher {
     /// By leader.
     in_flight: BTreeMap<i32, InFlightFetch>,
     requests: FuturesUnordered<LocalBoxFuture<'static, (i32, FetchResult)>>,
-    /// Batches that were fetched and are not read to their end, with their partitions.
+    /// Fetched batches that are not fully read yet, with their partitions.
     buffered: VecDeque<(i32, Result<FetchedBatch, String>)>,
-    /// All damage that was met, also in partitions that others read now.
+    /// All corruption found, including in partitions that were since reassigned to other members.
     corruption_errors: Vec<String>,
     clock: OsClock,
-    /// When leaders were last looked up.
     metadata_refreshed_at: Moment,
     retry: Retry,
     read_timeout: Rc<ReadTimeout>,
 }
 
 impl Fetcher {
-    /// Of this topic, from where and how far the options say.
+    /// Creates a fetcher with the start position and limits from `args`.
     pub fn new(
         cluster: Cluster,
         topic: TopicLeaders,
@@ -101,39 +100,40 @@ impl Fetcher {
         }
     }
 
-    /// From now on these partitions, from these offsets; where none is given, from where the options say.
+    /// Replaces the assignment. Partitions without a committed offset use the start position.
     pub fn assign(&mut self, partitions: &[i32], committed: &BTreeMap<i32, i64>) {
         let state =
             |item: &i32| PartitionPosition::new(committed.get(item).copied(), self.start, self.stops_at_end);
         self.partitions = partitions.iter().map(|item| (*item, state(item))).collect();
         self.buffered.clear();
         self.in_flight.clear();
-        // The connections go with the questions on them.
+        // Dropping the requests also closes their connections.
         self.requests.clear();
     }
 
-    /// The offsets that are read next, as far as they may be committed: a typing error must not become a group's place.
+    /// Returns the positions that may be committed. Unvalidated positions are omitted, so that a mistyped offset is
+    /// never committed.
     pub fn positions(&self) -> impl Iterator<Item = (i32, i64)> {
         let known = self.partitions.iter().filter(|(_, state)| state.is_validated);
         known.filter_map(|(partition, state)| Some((*partition, state.position?)))
     }
 
-    /// Whether something is left of the last answer.
+    /// Returns true if batches from the last response remain.
     pub fn has_buffered(&self) -> bool {
         !self.buffered.is_empty()
     }
 
-    /// Whether nothing more is to be read, or can be.
+    /// Returns true if nothing more needs to be read, or can be.
     pub fn is_at_end(&self) -> bool {
         let is_done = |state: &PartitionPosition| state.is_corrupt || self.stops_at_end && state.is_at_end();
-        // A member without partitions may get some.
+        // A member without partitions may be assigned some later.
         (self.stops_at_end || !self.partitions.is_empty()) && self.partitions.values().all(is_done)
     }
 
-    /// Whether everything could be read.
+    /// Checks that no corruption was found.
     ///
     /// # Errors
-    /// With what is damaged.
+    /// Lists the corrupt partitions.
     pub fn check_no_corruption(&self) -> Result<(), CliError> {
         match self.corruption_errors.is_empty() {
             true => Ok(()),
@@ -141,10 +141,10 @@ impl Fetcher {
         }
     }
 
-    /// The next records, of one partition; none where none came for a moment.
+    /// Returns the next records of one partition, or none if nothing arrived within a short wait.
     ///
     /// # Errors
-    /// When the topic is gone, or a leader refuses for good.
+    /// Fails if the topic was deleted or a leader returns a non-retriable error.
     pub async fn poll(&mut self) -> Result<Vec<ConsumerRecord>, CliError> {
         if self.buffered.is_empty() {
             self.maybe_refresh_metadata().await?;
@@ -164,7 +164,7 @@ impl Fetcher {
         Ok(self.drain_buffered())
     }
 
-    /// Says what is waited for, and meanwhile looks now and then who leads.
+    /// Reports what the consumer is waiting for, and periodically refreshes the leaders while it waits.
     async fn maybe_refresh_metadata(&mut self) -> Result<(), CliError> {
         let problem = |(partition, state): (&i32, &PartitionPosition)| {
             let unresponsive = || {
@@ -273,7 +273,7 @@ impl Fetcher {
 
     fn handle_result(&mut self, leader: i32, result: FetchResult) -> Result<(), CliError> {
         let mut in_flight = self.in_flight.remove(&leader).unwrap_or_default();
-        // While it was silent another may have taken its place.
+        // Another leader may have served these partitions while this one was unresponsive.
         in_flight
             .offset_lookups
             .retain(|item| self.partitions[item].needs_offsets);
@@ -393,8 +393,7 @@ impl Fetcher {
         Ok(())
     }
 
-    /// The next records of what was fetched. Nothing is waited for in here: records that were counted as read are given in
-    /// any case.
+    /// Returns the next buffered records. Not async, so that records counted as read cannot be lost to cancellation.
     fn drain_buffered(&mut self) -> Vec<ConsumerRecord> {
         let mut records = Vec::new();
         while records.is_empty()

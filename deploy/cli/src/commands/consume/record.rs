@@ -1,43 +1,37 @@
-//! A record as it was read, and the records of a batch.
+//! Decodes fetched batches into records.
 
 use bytes::Bytes;
 use wire::batch::Batch;
 
-/// How many bytes of records are given at once, or one record that is larger: a batch may hold far more than it seems to.
+/// The maximum bytes of records returned at once, except for a single larger record. A compressed batch can expand
+/// greatly.
 const POLL_BYTES_MAX: usize = 64 << 20;
 
-/// One record.
+/// A consumed record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsumerRecord {
-    /// Its topic.
     pub topic: String,
-    /// Its partition.
     pub partition: i32,
-    /// Its offset.
     pub offset: i64,
-    /// Its time, in ms since 1970.
+    /// In ms since 1970.
     pub timestamp: i64,
-    /// Its key.
     pub key: Option<Bytes>,
-    /// Its value.
     pub value: Option<Bytes>,
-    /// Its headers, in order.
     pub headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
-/// A batch as it came.
+/// A fetched batch.
 #[derive(Debug)]
 pub struct FetchedBatch {
-    /// All of it.
     pub batch: Batch,
-    /// Its transaction was aborted, and the reader wants none such.
+    /// True if the batch belongs to an aborted transaction and must be skipped.
     pub is_aborted: bool,
 }
 
-/// Takes the records from `position` on, until there are enough for once; where reading goes on.
+/// Decodes records from `position`, up to the size limit, and returns the next position.
 ///
 /// # Errors
-/// When the batch is damaged.
+/// Fails if the batch is corrupt.
 pub fn decode_records(
     topic: &str,
     partition: i32,
@@ -47,7 +41,7 @@ pub fn decode_records(
 ) -> Result<i64, wire::batch::BatchError> {
     batch.check()?;
     let next = batch.header.last_offset().saturating_add(1).max(position);
-    // Markers are the cluster's, not a user's.
+    // Transaction markers are not user records.
     if next == position || *is_aborted || batch.header.attributes.is_control() {
         return Ok(next);
     }

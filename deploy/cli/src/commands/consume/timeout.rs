@@ -1,5 +1,4 @@
-//! How long a reader waits: for records as long as `--timeout` says, whatever it is that they wait for, and for nothing
-//! after Ctrl-C.
+//! Enforces `--timeout` for any wait between records, and stops immediately on Ctrl-C.
 
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
@@ -12,13 +11,13 @@ use crate::error::CliError;
 use crate::terminal::interrupt::Interrupt;
 use crate::terminal::table::pluralize;
 
-/// How often the time without records is looked at.
+/// The interval at which the timeout is checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What is left of it, and how many records have come.
+/// Tracks the time since the last record and the number of printed records.
 pub struct ReadTimeout {
     clock: OsClock,
-    /// Endless without it.
+    /// `None` means no timeout.
     limit: Option<Duration>,
     last_record_at: Cell<Moment>,
     printed: Cell<u64>,
@@ -26,7 +25,7 @@ pub struct ReadTimeout {
 }
 
 impl ReadTimeout {
-    /// Begins now.
+    /// Starts the timer.
     pub fn new(limit: Option<Duration>) -> Self {
         let clock = OsClock::new();
         Self {
@@ -38,26 +37,26 @@ impl ReadTimeout {
         }
     }
 
-    /// Records have come, of which so many were printed.
+    /// Resets the timer and adds `printed` to the record count.
     pub fn record_progress(&self, printed: u64) {
         self.last_record_at.set(self.clock.now());
         self.printed.set(self.printed.get() + printed);
     }
 
-    /// What keeps records from coming, which is told when it took too long; nothing where they just do not come.
+    /// Sets the reason to include in a timeout error. `None` means that there are simply no new records.
     pub fn set_wait_reason(&self, what: Option<String>) {
         self.wait_reason.replace(what);
     }
 
-    /// How many records were printed.
+    /// Returns the number of printed records.
     pub fn printed(&self) -> u64 {
         self.printed.get()
     }
 
-    /// What comes of `work`; `None` when Ctrl-C came first. `work` is then left where it stands.
+    /// Runs `work` and returns its result, or cancels it and returns `None` on Ctrl-C.
     ///
     /// # Errors
-    /// When no record came for too long, or `work` failed.
+    /// Fails if the timeout expires or `work` fails.
     pub async fn run<T>(
         &self,
         interrupt: &mut Interrupt,

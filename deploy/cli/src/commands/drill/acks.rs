@@ -1,33 +1,34 @@
-//! What was acknowledged when, and what is found of it afterwards.
+//! Records when batches were acknowledged, and audits the records afterwards.
 //!
-//! The records of a partition are numbered from 0, so each belongs at the offset of its number.
+//! The records of a partition are numbered from 0, so each record's number must equal its offset.
 
 use std::time::Duration;
 
 use serde::Serialize;
 
-/// The acknowledgements of every partition, in order and by the time since the load began. Each stands for one batch.
+/// The acknowledgement times of each partition, in order, measured from the start of the load. Each entry is one batch.
 #[derive(Clone, Debug)]
 pub struct AckLog {
     partitions: Vec<Vec<Duration>>,
     batch_records: u32,
 }
 
-/// What a reader found.
+/// The result of comparing the records read with those acknowledged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct RecordAudit {
     pub acknowledged: u64,
-    /// Acknowledged, and not there.
+    /// Records that were acknowledged but are missing.
     pub lost: u64,
-    /// There more than once.
+    /// Extra copies of records.
     pub doubled: u64,
-    /// Behind a later one.
+    /// Records found after a later record.
     pub out_of_order: u64,
-    /// Never sent.
+    /// Records that were never sent.
     pub foreign: u64,
 }
 
 impl AckLog {
+    /// Creates an empty log.
     pub fn new(partitions: usize, batch_records: u32) -> Self {
         Self {
             partitions: vec![Vec::new(); partitions],
@@ -35,11 +36,12 @@ impl AckLog {
         }
     }
 
+    /// Records the acknowledgement of one batch.
     pub fn record(&mut self, partition: usize, at: Duration) {
         self.partitions[partition].push(at);
     }
 
-    /// When the last partition had its first acknowledgement from this moment on.
+    /// Returns the time by which every partition had an acknowledgement at or after `from`.
     pub fn all_written_since(&self, from: Duration) -> Option<Duration> {
         let first = |acks: &Vec<Duration>| acks.get(acks.partition_point(|at| *at < from)).copied();
         self.partitions
@@ -47,8 +49,8 @@ impl AckLog {
             .try_fold(from, |latest, acks| Some(latest.max(first(acks)?)))
     }
 
-    /// The longest time without an acknowledgement that lasted at some moment between these two, and its partition. One that
-    /// goes on counts up to the second.
+    /// Returns the longest gap between acknowledgements that overlaps `from..to`, and its partition. An ongoing gap is
+    /// counted up to `to`.
     pub fn longest_gap(&self, from: Duration, to: Duration) -> (Duration, usize) {
         let longest = |acks: &Vec<Duration>| {
             let (first, end) = (
@@ -69,7 +71,7 @@ impl AckLog {
             .unwrap_or_default()
     }
 
-    /// How many records were acknowledged from one moment to just before another.
+    /// Returns the number of records acknowledged in `from..to`.
     pub fn records_between(&self, from: Duration, to: Duration) -> u64 {
         let below = |acks: &[Duration], end| acks.partition_point(|at| *at < end);
         let batches: usize = self
@@ -80,12 +82,13 @@ impl AckLog {
         batches as u64 * u64::from(self.batch_records)
     }
 
-    /// How many records of a partition.
+    /// Returns the number of acknowledged records of a partition.
     pub fn acknowledged(&self, partition: usize) -> usize {
         self.partitions[partition].len() * self.batch_records as usize
     }
 
-    /// Adds a partition to an account, by the numbers of its records as they were read. One more batch may have been sent.
+    /// Adds a partition to `audit`, given the record numbers in the order read. One unacknowledged batch may follow the
+    /// acknowledged ones.
     pub fn audit(&self, partition: usize, read: &[Option<u64>], audit: &mut RecordAudit) {
         let (acknowledged, batch) = (self.acknowledged(partition), self.batch_records as usize);
         let (mut is_present, mut highest) = (vec![false; acknowledged + batch], 0);
@@ -111,7 +114,7 @@ impl AckLog {
 }
 
 impl RecordAudit {
-    /// Everything acknowledged is there, once and in order.
+    /// Returns true if every acknowledged record is present exactly once and in order.
     pub fn is_intact(&self) -> bool {
         self.lost + self.doubled + self.out_of_order + self.foreign == 0
     }
@@ -125,7 +128,7 @@ mod tests {
         Duration::from_millis(millis)
     }
 
-    /// Two partitions with an acknowledgement every 10 ms for a second; the second has none from 200 to 700.
+    /// Two partitions with an acknowledgement every 10 ms for one second. The second has a gap from 200 to 700 ms.
     fn sample_acks() -> AckLog {
         let mut acks = AckLog::new(2, 2);
         for at in (10..=1000).step_by(10) {

@@ -1,4 +1,4 @@
-//! What all parts of a drill share: its topic, its clock, and what each broker says of the topic.
+//! State shared by all parts of a drill: the topic, the clock and each broker's view of the topic.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,39 +19,40 @@ use crate::cluster::client::Client;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::error::CliError;
 
-/// How often each broker is asked, and so how exact the later phases are.
+/// The metadata poll interval, which limits the precision of the later phases.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
-/// No answer is waited for longer; it is asked for again.
+/// A request that takes longer is retried.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The same for every task.
+/// State shared by all tasks of a drill.
 pub struct DrillContext {
     conn_config: ConnectionConfig,
     pub brokers: BTreeMap<i32, Address>,
     pub topic: String,
     pub topic_id: Uuid,
-    /// Those that are written. The topic gets more, as changes for controllers to commit.
+    /// The number of partitions that receive writes. The drill adds more to give the controllers changes to commit.
     pub partitions: usize,
     pub acks: Mutex<AckLog>,
-    /// What each broker said last.
+    /// Each broker's latest view of the topic.
     pub views: Mutex<BTreeMap<i32, BrokerTopicView>>,
-    /// By partition, the newest leader epoch that any broker knows, and its leader.
+    /// The highest leader epoch that any broker reports, and its leader, by partition.
     pub leaders: watch::Sender<BTreeMap<i32, (i32, i32)>>,
     clock: OsClock,
     started: Moment,
 }
 
-/// The topic as one broker knows it.
+/// One broker's view of the topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BrokerTopicView {
     pub partitions: usize,
-    /// Who leads a partition or is in sync with it.
+    /// The brokers that lead a partition or are in its ISR.
     pub leaders_and_isr: BTreeSet<i32>,
-    /// Every partition is led by its first replica.
+    /// True if every partition is led by its first replica.
     pub has_preferred_leaders: bool,
 }
 
 impl DrillContext {
+    /// Creates the context and starts the drill's clock.
     pub fn new(
         conn_config: &ConnectionConfig,
         brokers: BTreeMap<i32, Address>,
@@ -73,24 +74,24 @@ impl DrillContext {
         }
     }
 
-    /// Since the load began.
+    /// Returns the time since the load started.
     pub fn now(&self) -> Duration {
         self.clock.now().since(self.started)
     }
 
-    /// Milliseconds since 1970.
+    /// Returns the milliseconds since 1970.
     pub fn wall_ms(&self) -> i64 {
         self.clock.wall().0
     }
 
-    /// How the brokers are reached, but for one that is away.
+    /// Returns a connection configuration for all brokers except `excluded`.
     pub fn conn_config_without(&self, excluded: Option<i32>) -> ConnectionConfig {
         let others = self.brokers.iter().filter(|(id, _)| Some(**id) != excluded);
         self.conn_config
             .with_brokers(others.map(|(_, address)| address.clone()).collect())
     }
 
-    /// A new connection to one broker.
+    /// Opens a new connection to a broker.
     pub async fn connect(&self, broker: i32) -> Result<Client, CliError> {
         let address = self.brokers.get(&broker);
         let address = address.ok_or_else(|| {
@@ -103,13 +104,13 @@ impl DrillContext {
         Ok(client)
     }
 
-    /// Who leads a partition, by the newest word.
+    /// Returns the leader of a partition, according to the latest metadata.
     pub fn leader(&self, partition: i32) -> Option<i32> {
         let (_, leader) = *self.leaders.borrow().get(&partition)?;
         (0 <= leader).then_some(leader)
     }
 
-    /// Whether something holds in the view of every broker but one that is away.
+    /// Returns true if `predicate` holds in the view of every broker except `excluded`.
     pub fn all_views_match(
         &self,
         excluded: Option<i32>,
@@ -120,7 +121,7 @@ impl DrillContext {
         others.all(|id| views.get(id).is_some_and(&predicate))
     }
 
-    /// Asks one broker about the topic again and again, also while it is away.
+    /// Polls one broker for the topic's metadata forever, even while the broker is down.
     pub async fn poll_metadata(self: Arc<Self>, broker: i32) {
         let request = MetadataRequest {
             topics: Some(vec![MetadataRequestTopic {

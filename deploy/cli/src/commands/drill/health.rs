@@ -1,4 +1,4 @@
-//! Whether a cluster can take a blow: every node is there and has caught up, and every partition has all its replicas.
+//! Checks that a cluster can tolerate a fault: all nodes are up and caught up, and every partition has a full ISR.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,25 +15,25 @@ use crate::cluster::voters;
 use crate::error::CliError;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// A healthy cluster answers everything in less.
+/// A healthy cluster completes the whole check faster than this.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 const MIN_ISR_KEY: &str = "min.insync.replicas";
 
-/// A cluster in which all is well.
+/// A snapshot of a cluster that passed the health check.
 #[derive(Clone, Debug)]
 pub struct HealthyCluster {
     pub cluster_id: String,
     pub brokers: BTreeMap<i32, Address>,
-    /// The voters, each with its host.
+    /// The voters and their hosts.
     pub controllers: BTreeMap<i32, String>,
     pub active: i32,
     topics: Vec<TopicView>,
 }
 
-/// Waits until all is well.
+/// Waits until the cluster is healthy.
 ///
 /// # Errors
-/// What is not, when the time is over.
+/// Returns the last problem after the timeout.
 pub async fn wait_healthy(
     conn_config: &ConnectionConfig,
     limit: Duration,
@@ -56,7 +56,8 @@ fn unhealthy(reason: impl Into<String>) -> CliError {
     CliError::Failed(reason.into())
 }
 
-/// `since` is the first look by the active controller's clock: one that has just been stopped had caught up a moment ago.
+/// `since` is the time of the first check, by the active controller's clock. Voters must have caught up after it,
+/// because a controller that was just stopped still looks caught up.
 async fn check_health(
     conn_config: &ConnectionConfig,
     since: &mut Option<i64>,
@@ -121,10 +122,10 @@ async fn check_health(
 }
 
 impl HealthyCluster {
-    /// The topics that cannot be written whole while one of these brokers is away.
+    /// Returns the topics with a partition that rejects writes while one of these brokers is down.
     ///
     /// # Errors
-    /// When their configurations cannot be asked for.
+    /// Fails if the topic configurations cannot be fetched.
     pub async fn topics_requiring(
         &self,
         conn_config: &ConnectionConfig,

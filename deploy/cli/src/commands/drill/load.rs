@@ -1,5 +1,5 @@
-//! The load: one idempotent producer with acks=all that leaves a leader as soon as any broker names another, so that what is
-//! measured is the cluster and not the time limits of a client. And the reading of all of it afterwards.
+//! The drill's load and the read-back afterwards. An idempotent producer with acks=all switches leaders as soon as any
+//! broker reports a new one, so that the drill measures the cluster and not client timeouts.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -22,16 +22,17 @@ use crate::cluster::errors::check_error;
 use crate::cluster::retry::{RETRY_BACKOFF, Retry};
 use crate::error::CliError;
 
-/// Each partition gets a batch so often, unless the last is not acknowledged yet. No gap is shorter.
+/// The interval between batches of a partition, with at most one batch in flight. No gap can be shorter.
 pub const BATCH_INTERVAL: Duration = Duration::from_millis(20);
 const VALUE_BYTES: usize = 100;
 const FETCH_BYTES: i32 = 4 << 20;
-/// How long a partition may refuse to be read.
+/// Timeout for reading a partition back.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
-/// A new leader shows all that was committed only when its followers have fetched. What is missing after this is lost.
+/// A new leader exposes all committed records only after its followers have fetched. Records still missing after this
+/// time are lost.
 const VISIBILITY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Writes one partition until a batch is refused for good.
+/// Writes to one partition until a batch fails with a non-retriable error.
 pub async fn write(
     ctx: Arc<DrillContext>,
     partition: usize,
@@ -72,7 +73,7 @@ pub async fn write(
     }
 }
 
-/// The error and the offset that a leader answers, if it does. Only then is the connection kept.
+/// Returns the error code and offset, or `None` without a response. Keeps the connection only after a response.
 async fn try_produce(
     ctx: &DrillContext,
     leader: i32,
@@ -120,10 +121,10 @@ fn produce_request(ctx: &DrillContext, index: i32, batch: Bytes) -> ProduceReque
     }
 }
 
-/// Reads every partition from its leader, once nothing is written any more.
+/// Reads every partition from its leader, after the writes have stopped.
 ///
 /// # Errors
-/// When one cannot be read.
+/// Fails if a partition cannot be read.
 pub async fn read_back(ctx: &DrillContext) -> Result<RecordAudit, CliError> {
     let mut audit = RecordAudit::default();
     let mut visibility_retry = Retry::every(RETRY_BACKOFF).with_timeout(VISIBILITY_TIMEOUT);
@@ -145,7 +146,7 @@ pub async fn read_back(ctx: &DrillContext) -> Result<RecordAudit, CliError> {
     Ok(audit)
 }
 
-/// The number in each record.
+/// Returns the number stored in each record.
 async fn read_partition(ctx: &DrillContext, index: i32) -> Result<Vec<Option<u64>>, CliError> {
     let what = format!("cannot read {}-{index}", ctx.topic);
     let failed = |reason: &dyn std::fmt::Display| CliError::Failed(format!("{what}: {reason}"));

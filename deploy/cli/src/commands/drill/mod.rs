@@ -1,9 +1,10 @@
-//! `millrace drill`: takes nodes away from a cluster under load, and reports what that cost.
+//! `millrace drill`: injects node failures into a cluster under load and reports their impact.
 //!
-//! `plan` says what is done to whom and `hands` do it; `health` says whether it may be. On the `stage` the `load` is written into the
-//! `ledger`; `play` times one step, with `onlookers` at the controllers; `report` tells it.
+//! `plan` chooses the faults and targets, `health` checks that the cluster can tolerate them, and `injector` applies
+//! them. `load` writes records and logs them in `acks`, sharing state through `context`. `run_step` times one step,
+//! `observers` watches the controllers, and `report` formats the results.
 //!
-//! However a drill ends, every node that it took away is brought back first.
+//! However a drill ends, it first restores every faulted node.
 
 mod acks;
 pub mod args;
@@ -35,25 +36,26 @@ use crate::terminal::interrupt::Interrupt;
 use crate::terminal::{Style, eprint};
 
 const REPLICAS: i16 = 3;
-/// Enough for the controllers to be heard once more.
+/// Long enough for every controller to fetch once more.
 const INITIAL_HEALTH_TIMEOUT: Duration = Duration::from_secs(3);
 const LIMIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// A drill that may begin.
+/// A drill that has passed its checks.
 struct PreparedDrill<'a> {
     args: &'a DrillArgs,
     drill: Drill,
     conn_config: ConnectionConfig,
-    /// Where the controllers tell of themselves.
+    /// The connection to the controllers, if they are reachable.
     controllers: Option<ConnectionConfig>,
     injector: FaultInjector,
     cluster: HealthyCluster,
 }
 
-/// Plays a drill and tells how it went.
+/// Runs a drill and prints the report.
 ///
 /// # Errors
-/// When it is refused, stopped at its limit, finds records that are not as acknowledged, or is slower than its baseline.
+/// Fails if the drill is rejected, exceeds its limit, finds records that differ from those acknowledged, or is slower
+/// than its baseline.
 pub async fn run(args: &DrillArgs, style: Style) -> Result<(), CliError> {
     let drill = Drill {
         kind: args.kind,
@@ -79,7 +81,7 @@ pub async fn run(args: &DrillArgs, style: Style) -> Result<(), CliError> {
 }
 
 impl<'a> PreparedDrill<'a> {
-    /// Changes nothing.
+    /// Checks the preconditions without changing anything.
     async fn check(args: &'a DrillArgs, drill: Drill) -> Result<Self, CliError> {
         let reject = |reason: String| CliError::Failed(format!("the drill was not started: {reason}"));
         let conn_config = FaultInjector::conn_config(args)?;
@@ -101,7 +103,7 @@ impl<'a> PreparedDrill<'a> {
         if let Some(reason) = drill.validate(&topology) {
             return Err(CliError::Usage(vec![reason]));
         }
-        // Which broker is next depends on elections.
+        // Later targets depend on elections, so check every candidate.
         let is_target = |id: &i32| {
             drill.steps(&topology, 0).iter().any(|it| it.broker.is_some())
                 && drill.broker.is_none_or(|it| it == *id)
@@ -238,7 +240,7 @@ impl<'a> PreparedDrill<'a> {
     }
 }
 
-/// Comes back when a partition has had no acknowledgement for too long.
+/// Returns when a partition has had no acknowledgement for longer than `limit`.
 async fn wait_limit_exceeded(ctx: &DrillContext, limit: Duration) -> String {
     let mut checked_at = Duration::ZERO;
     loop {

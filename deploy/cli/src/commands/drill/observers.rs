@@ -1,4 +1,4 @@
-//! What the controllers make of a blow, as they tell it themselves: they are asked how they are, and their log is followed.
+//! Observes how the controllers react to a fault, by polling their status and following the metadata log.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,22 +18,22 @@ use crate::cluster::quorum::Quorum;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// When each thing was seen first.
+/// The time at which each event was first observed.
 #[derive(Clone, Debug, Default)]
 pub struct Observations {
-    /// A controller does not count on the one that was active any more.
+    /// A controller stopped following the previously active controller.
     pub leader_missed: Option<Duration>,
-    /// Who is active in a later term.
+    /// A controller became active in a later term.
     pub successor: Option<(Duration, i32)>,
-    /// The active controller misses the broker.
+    /// The active controller suspects the broker.
     pub suspected: Option<Duration>,
-    /// It has decided to go on without, by its own clock, and why.
+    /// The active controller decided to remove the broker from the ISRs: the time by its own clock, and the reason.
     pub decided: Option<(Duration, String)>,
-    /// That is in the log.
+    /// That decision appeared in the metadata log.
     pub committed: Option<Duration>,
 }
 
-/// They look until this is dropped.
+/// Observer tasks, which run until this value is dropped.
 #[derive(Default)]
 pub struct Observers {
     pub observations: Arc<Mutex<Observations>>,
@@ -41,7 +41,7 @@ pub struct Observers {
 }
 
 impl Observers {
-    /// At the controllers that a step leaves alone, or at all where it leaves none.
+    /// Observes the controllers that the step does not target, or the only controller if there is just one.
     pub fn spawn(mut quorum: Quorum, ctx: &Arc<DrillContext>, step: DrillStep) -> Self {
         let (before, mut observers) = (quorum.members[0].1.clone(), Self::default());
         if 1 < quorum.members.len() {
@@ -92,7 +92,7 @@ impl Observations {
     }
 }
 
-/// Waits for the change after which the topic does not rely on the broker.
+/// Waits for the metadata change that removes the broker from all ISRs of the topic.
 async fn watch_isr_removal(
     quorum: Quorum,
     ctx: Arc<DrillContext>,

@@ -1,4 +1,4 @@
-//! What each drill does to whom, and what it should cost.
+//! The faults, targets and goals of each drill.
 //!
 //! Must not: touch the cluster.
 
@@ -7,27 +7,27 @@ use std::fmt;
 
 use clap::ValueEnum;
 
-/// With fewer controllers, none can be away without the quorum.
+/// With fewer controllers, losing any one of them loses the quorum.
 pub const QUORUM_MIN: usize = 3;
 
-/// A drill.
+/// The kind of drill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum DrillKind {
-    /// SIGKILL for the active controller.
+    /// Kill the active controller with SIGKILL.
     ControllerKill,
-    /// SIGKILL for a broker.
+    /// Kill a broker with SIGKILL.
     BrokerKill,
-    /// SIGKILL for the active controller and a broker at once.
+    /// Kill the active controller and a broker with SIGKILL at the same time.
     NodeLoss,
-    /// Both stand still, with their connections open.
+    /// Pause the active controller and a broker, leaving their connections open.
     Silence,
-    /// A broker is stopped in order.
+    /// Shut down a broker gracefully.
     BrokerTerm,
-    /// Every controller and every broker is restarted in order, one after the other.
+    /// Perform a rolling restart of all controllers and brokers.
     Roll,
 }
 
-/// What a node is.
+/// The role of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum DrillRole {
     /// A controller.
@@ -36,14 +36,14 @@ pub enum DrillRole {
     Broker,
 }
 
-/// A node.
+/// A node that a drill can target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DrillNode {
     pub role: DrillRole,
     pub id: i32,
 }
 
-/// What is done to one.
+/// The fault injected into a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultKind {
     Kill,
@@ -51,7 +51,7 @@ pub enum FaultKind {
     Pause,
 }
 
-/// Who is there, each with the machine that it runs on.
+/// The nodes of a cluster and their hosts.
 #[derive(Clone, Debug)]
 pub struct Topology {
     pub controllers: BTreeMap<i32, String>,
@@ -59,17 +59,17 @@ pub struct Topology {
     pub active: i32,
 }
 
-/// One blow for one or two nodes, which is measured and undone.
+/// One fault on one or two nodes, which is measured and then undone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DrillStep {
     pub fault: FaultKind,
     pub controller: Option<i32>,
     pub broker: Option<i32>,
-    /// A controller that is killed and replaced before.
+    /// The active controller to kill, and wait to be replaced, before the fault.
     pub replaced: Option<i32>,
 }
 
-/// A drill with what is chosen for it.
+/// A drill and its options.
 #[derive(Clone, Copy, Debug)]
 pub struct Drill {
     pub kind: DrillKind,
@@ -79,7 +79,7 @@ pub struct Drill {
 }
 
 impl Drill {
-    /// Why it cannot be played so, or with these.
+    /// Returns an error message if the options are invalid or do not suit the cluster.
     pub fn validate(self, topology: &Topology) -> Option<String> {
         let is_named = self.broker.is_some()
             && (self.kind == DrillKind::Roll || self.steps(topology, 0)[0].broker.is_none());
@@ -100,7 +100,7 @@ impl Drill {
         Some(reason)
     }
 
-    /// The steps of a round; the first round is 0.
+    /// Returns the steps of a round. Rounds are numbered from 0.
     pub fn steps(self, topology: &Topology, round: usize) -> Vec<DrillStep> {
         let step = |fault, controller, broker| DrillStep {
             fault,
@@ -126,7 +126,7 @@ impl Drill {
             DrillKind::Silence if self.only == Some(DrillRole::Controller) => {
                 step(FaultKind::Pause, active, None)
             }
-            // Nobody could fence the broker while a controller is silent that the quorum needs.
+            // No controller could fence the broker while one that the quorum needs is paused.
             DrillKind::Silence if self.only.is_some() || topology.controllers.len() < QUORUM_MIN => {
                 step(FaultKind::Pause, None, single)
             }
@@ -150,7 +150,7 @@ impl Drill {
         }]
     }
 
-    /// The longest time without an acknowledgement that Millrace aims at, in milliseconds.
+    /// Returns Millrace's goal for the longest gap between acknowledgements, in ms.
     pub fn goal_ms(self) -> Option<u64> {
         match self.kind {
             DrillKind::BrokerKill => Some(1500),
@@ -162,7 +162,8 @@ impl Drill {
 }
 
 impl Topology {
-    /// The broker on the machine of the active controller. Where machines do not tell, the one in the same place of its list.
+    /// Returns a broker on the active controller's host. If the hosts do not identify one, picks the broker at the same
+    /// list position.
     fn colocated_broker(&self) -> Option<i32> {
         let host = self.controllers.get(&self.active);
         let present: Vec<i32> = self
@@ -180,7 +181,7 @@ impl Topology {
 }
 
 impl DrillStep {
-    /// Whom it hits.
+    /// Returns the targeted nodes.
     pub fn nodes(self) -> Vec<DrillNode> {
         let (controller, broker) = (
             self.controller.map(DrillNode::controller),
@@ -191,6 +192,7 @@ impl DrillStep {
 }
 
 impl DrillNode {
+    /// Returns the controller with this id.
     pub const fn controller(id: i32) -> Self {
         Self {
             role: DrillRole::Controller,
@@ -198,6 +200,7 @@ impl DrillNode {
         }
     }
 
+    /// Returns the broker with this id.
     pub const fn broker(id: i32) -> Self {
         Self {
             role: DrillRole::Broker,
@@ -207,6 +210,7 @@ impl DrillNode {
 }
 
 impl DrillRole {
+    /// Returns the role's name as used on the command line.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Controller => "controller",
@@ -221,7 +225,7 @@ impl fmt::Display for DrillNode {
     }
 }
 
-/// As on the command line.
+/// Formats the drill as on the command line.
 impl fmt::Display for Drill {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(

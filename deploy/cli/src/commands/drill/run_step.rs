@@ -1,4 +1,5 @@
-//! One step of a drill: all is well, the blow falls, the cluster gets over it, the nodes come back, all is well again.
+//! Runs one drill step: starts from a healthy cluster, injects the fault, waits for recovery, restores the nodes and
+//! waits until the cluster is healthy again.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,26 +25,27 @@ use crate::cluster::retry::{RETRY_BACKOFF, Retry};
 use crate::cluster::voters;
 use crate::error::CliError;
 
-/// How long all is left alone before a blow, and watched after the cluster has got over it.
+/// The quiet time before a fault, and the observation time after recovery.
 const QUIET_PERIOD: Duration = Duration::from_secs(1);
-/// A plot has a point for each.
+/// The interval between points of the throughput plot.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// How long a cluster may take to get over a blow, or to be whole again, while the load is written.
+/// Timeout for the cluster to recover from a fault, or to become healthy again, under load.
 pub const RECOVERY_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// When the brokers knew of a blow, and what followed.
+/// The times at which the recovery milestones were reached.
 struct RecoveryTimes {
-    /// A change that was asked for after it was answered.
+    /// The time at which a metadata change requested after the fault completed.
     changed: Option<Duration>,
     known: Duration,
     written: Duration,
 }
 
-/// Plays a step on a cluster that is well, and leaves it so. `controllers` is where they tell of themselves, if they do.
+/// Runs a step on a healthy cluster and leaves it healthy. `controllers` is the connection for observing them, if
+/// available.
 ///
 /// # Errors
-/// When a node cannot be hit or brought back, or the cluster does not recover.
+/// Fails if a node cannot be faulted or restored, or the cluster does not recover.
 pub async fn run(
     ctx: &Arc<DrillContext>,
     injector: &mut FaultInjector,
@@ -104,7 +106,7 @@ pub async fn run(
     })
 }
 
-/// A controller that the quorum needs is started again at once: nothing can be decided before.
+/// Restarts a controller that the quorum needs immediately, because nothing can be committed without it.
 async fn inject_and_recover(
     ctx: &DrillContext,
     injector: &mut FaultInjector,
@@ -139,7 +141,8 @@ async fn inject_and_recover(
     let (changed, known) = tokio::try_join!(injected, async {
         Ok(poll_until(|| is_known().then(|| ctx.now())).await)
     })?;
-    // Producers need no controller. With a broker, what they were answered before it was given up says nothing.
+    // Producers need no controller. After a broker fault, acknowledgements from before the broker was fenced do not
+    // show recovery.
     let committed = observers.observations.lock().committed;
     let from = step
         .broker
@@ -161,8 +164,8 @@ async fn poll_until<T>(found: impl Fn() -> Option<T>) -> T {
     }
 }
 
-/// Where two nodes are hit, a phase is over when it is for both. What must have come first is not put later for the way it took
-/// to be seen.
+/// With two faulted nodes, a phase ends when it has ended for both. Each time is capped by the next phase, so that
+/// observation delay cannot reorder the phases.
 fn phases(
     observed: &Observations,
     outcome: &RecoveryTimes,
@@ -230,7 +233,7 @@ async fn connect(ctx: &DrillContext) -> Result<Client, CliError> {
     Ok(client)
 }
 
-/// Gives the topic one more partition: something that only an active controller can do, and that every broker shows.
+/// Adds a partition to the topic: a change that needs an active controller and is visible on every broker.
 async fn add_partition(ctx: &DrillContext, partitions: usize) -> Result<(), CliError> {
     let count = i32::try_from(partitions).expect("the partition count fits in an i32");
     let topics = vec![CreatePartitionsTopic {
@@ -246,7 +249,7 @@ async fn add_partition(ctx: &DrillContext, partitions: usize) -> Result<(), CliE
     loop {
         let response = async { Ok::<_, CliError>(connect(ctx).await?.call(3, &request).await?.1) }.await;
         match response.as_ref().map(|response| response.results.first()) {
-            // An attempt before has made it.
+            // An earlier attempt succeeded.
             Ok(Some(it)) if it.error_code == ErrorCode::INVALID_PARTITIONS => return Ok(()),
             Ok(Some(it)) if !it.error_code.is_retriable() => {
                 return check_error(it.error_code, it.error_message.as_deref(), &ctx.topic);
@@ -256,7 +259,7 @@ async fn add_partition(ctx: &DrillContext, partitions: usize) -> Result<(), CliE
     }
 }
 
-/// Comes back as soon as a broker knows of an active controller other than this one.
+/// Waits until a broker reports an active controller other than `old`.
 async fn await_failover(ctx: &DrillContext, old: i32) -> Result<(), CliError> {
     let poll = async || {
         voters::describe_quorum(&mut connect(ctx).await?)
@@ -277,7 +280,7 @@ async fn await_failover(ctx: &DrillContext, old: i32) -> Result<(), CliError> {
     }
 }
 
-/// A broker that is back leads nothing, and the next blow would cost nothing. Other topics are left to the cluster.
+/// A restored broker leads nothing, so the next fault would have no impact. Only the drill's topic is rebalanced.
 async fn restore_preferred_leaders(ctx: &DrillContext) -> Result<(), CliError> {
     let partitions = ctx.leaders.borrow().keys().copied().collect();
     let request = ElectLeadersRequest {
@@ -305,7 +308,7 @@ async fn restore_preferred_leaders(ctx: &DrillContext) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Comes back when every partition has been written once more.
+/// Waits until every partition has a new acknowledgement.
 pub async fn warm_up(ctx: &DrillContext) {
     let from = ctx.now();
     poll_until(|| ctx.acks.lock().all_written_since(from)).await;

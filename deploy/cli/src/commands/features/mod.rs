@@ -1,4 +1,5 @@
-//! `millrace features`: the levels that a cluster runs at. A release is rolled first, and finalised in a step of its own.
+//! `millrace features`: manages the cluster's feature levels. An upgrade is a rolling restart followed by a separate
+//! finalisation step.
 
 mod what_if;
 
@@ -17,19 +18,19 @@ use crate::error::CliError;
 use crate::terminal::table::table;
 use crate::terminal::{Style, print, print_json};
 
-/// Kafka's numbers of the types of an update.
+/// Kafka's codes for the upgrade type.
 const UPGRADE: i8 = 1;
 const SAFE_DOWNGRADE: i8 = 2;
 const UNSAFE_DOWNGRADE: i8 = 3;
 
-/// What to do with feature levels.
+/// Feature subcommands.
 #[derive(Debug, Subcommand)]
 pub enum FeaturesCommand {
-    /// Show the finalised levels, and those that the broker which is asked can run.
+    /// Show the finalised feature levels, and the range that the contacted broker supports.
     Describe(BootstrapArgs),
-    /// Finalise higher levels, all or none; older releases cannot come back afterwards.
+    /// Finalise higher feature levels atomically. Older releases cannot rejoin the cluster afterwards.
     Upgrade(UpgradeArgs),
-    /// Lower levels, all or none; it is refused with what would be lost.
+    /// Lower feature levels atomically. If metadata would be lost, the command fails and lists it.
     Downgrade(DowngradeArgs),
 }
 
@@ -38,14 +39,15 @@ pub enum FeaturesCommand {
 pub struct UpgradeArgs {
     #[command(flatten)]
     at: ControllerArgs,
-    /// Such as metadata.version=4.3; may be repeated. Left out, every feature goes to its newest level.
+    /// A feature and its level, such as metadata.version=4.3; may be repeated. By default, every feature is raised to
+    /// its latest level.
     #[arg(long = "feature", value_name = "NAME=LEVEL", value_parser = parse_feature_arg)]
     levels: Vec<(String, i16)>,
-    /// Change nothing: try it on the live metadata and back, and show who blocks it and what could not be undone. Exit code 3
-    /// while somebody blocks it.
+    /// Change nothing: simulate the upgrade and a downgrade on the live metadata, and show which nodes block it and
+    /// what cannot be undone. Exits with code 3 if a node blocks it.
     #[arg(long)]
     what_if: bool,
-    /// Only ask whether it would be taken.
+    /// Validate the change without applying it.
     #[arg(long, conflicts_with = "what_if")]
     dry_run: bool,
 }
@@ -55,13 +57,13 @@ pub struct UpgradeArgs {
 pub struct DowngradeArgs {
     #[command(flatten)]
     at: BootstrapArgs,
-    /// Such as millrace.version=0; may be repeated.
+    /// A feature and its level, such as millrace.version=0; may be repeated.
     #[arg(long = "feature", value_name = "NAME=LEVEL", value_parser = parse_feature_arg, required = true)]
     levels: Vec<(String, i16)>,
-    /// Remove from the metadata what the lower level cannot say.
+    /// Delete metadata that the lower level cannot represent.
     #[arg(long = "unsafe")]
     is_unsafe: bool,
-    /// Only ask whether it would be taken.
+    /// Validate the change without applying it.
     #[arg(long)]
     dry_run: bool,
 }
@@ -71,10 +73,10 @@ fn parse_feature_arg(text: &str) -> Result<(String, i16), String> {
     parse_level(&name, &level).map(|level| (name, level))
 }
 
-/// Carries out a command on feature levels.
+/// Runs a `features` subcommand.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(command: &FeaturesCommand, style: Style) -> Result<(), CliError> {
     match command {
         FeaturesCommand::Describe(at) => describe(at, style).await,

@@ -1,4 +1,5 @@
-//! `millrace features upgrade --what-if`. It reads what every release tells, so it works in the middle of a roll.
+//! `millrace features upgrade --what-if`. It uses only information that every release provides, so it works during a
+//! rolling restart.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +12,10 @@ use crate::cluster::quorum::Quorum;
 use crate::error::CliError;
 use crate::terminal::{Style, print, print_json};
 
-/// Tries each level that is higher than the finalised one.
+/// Simulates each upgrade to a level above the finalised one.
 ///
 /// # Errors
-/// [`CliError::Negative`] while somebody blocks one.
+/// Returns [`CliError::Negative`] if a node blocks an upgrade.
 pub async fn run(quorum: &Quorum, levels: &BTreeMap<&str, i16>, style: Style) -> Result<(), CliError> {
     let image = MetadataHistory::open(quorum, HistoryDepth::Latest)
         .await?

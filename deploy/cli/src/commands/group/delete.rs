@@ -1,4 +1,4 @@
-//! `millrace group delete` and `delete-offsets`. What can be deleted is, also where something else is refused.
+//! `millrace group delete` and `delete-offsets`. A rejected item does not prevent the others from being deleted.
 
 use clap::Args;
 use serde_json::json;
@@ -20,10 +20,10 @@ use crate::terminal::{Style, print, print_json};
 pub struct DeleteArgs {
     #[command(flatten)]
     at: BootstrapArgs,
-    /// Their names.
+    /// The groups to delete.
     #[arg(required = true)]
     groups: Vec<String>,
-    /// Succeed where a group does not exist.
+    /// Succeed even if a group does not exist.
     #[arg(long)]
     if_exists: bool,
 }
@@ -33,9 +33,9 @@ pub struct DeleteArgs {
 pub struct DeleteOffsetsArgs {
     #[command(flatten)]
     at: BootstrapArgs,
-    /// Its name.
+    /// The group name.
     group: String,
-    /// A topic, or some of its partitions as in orders:0,1; may be repeated.
+    /// A topic, or specific partitions as in orders:0,1; may be repeated.
     #[arg(long = "topic", value_name = "TOPIC[:N,…]", required = true)]
     scopes: Vec<TopicSelector>,
 }
@@ -43,7 +43,7 @@ pub struct DeleteOffsetsArgs {
 /// Deletes groups.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects the request.
 pub async fn delete_groups(args: &DeleteArgs, style: Style) -> Result<(), CliError> {
     let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
     let (mut gone, mut results) = (Vec::new(), Vec::new());
@@ -61,7 +61,7 @@ pub async fn delete_groups(args: &DeleteArgs, style: Style) -> Result<(), CliErr
     collect_errors(results)
 }
 
-/// Whether it was there.
+/// Returns true if the group existed.
 async fn delete_group(cluster: &mut Cluster, group: &str, if_exists: bool) -> Result<bool, CliError> {
     let request = DeleteGroupsRequest {
         groups_names: vec![group.to_owned()],
@@ -79,10 +79,10 @@ async fn delete_group(cluster: &mut Cluster, group: &str, if_exists: bool) -> Re
     }
 }
 
-/// Deletes offsets.
+/// Deletes committed offsets.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects the request.
 pub async fn delete_offsets(args: &DeleteOffsetsArgs, style: Style) -> Result<(), CliError> {
     let (group, mut cluster) = (&args.group, Cluster::connect(&args.at.conn_config()?).await?);
     let partition = |partition_index| OffsetDeleteRequestPartition { partition_index };

@@ -1,4 +1,4 @@
-//! `millrace group describe`: members, what they were given, what is committed, where the logs end, and the lag.
+//! `millrace group describe`: members, assignments, committed offsets, log end offsets and lag.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::error::CliError;
 use crate::terminal::table::{pluralize, table};
 use crate::terminal::{Style, print, print_json};
 
-/// Where a classic group has neither members nor offsets.
+/// The state of a classic group without members or offsets.
 const DEAD: &str = "Dead";
 
 #[derive(Debug, Serialize)]
@@ -27,7 +27,7 @@ struct GroupView {
     coordinator: String,
     members: Vec<MemberView>,
     partitions: Vec<GroupPartitionView>,
-    /// Of all partitions with a committed offset.
+    /// The total over all partitions with a committed offset.
     lag: i64,
 }
 
@@ -49,10 +49,10 @@ struct GroupPartitionView {
     member: Option<String>,
 }
 
-/// Asks for each of these groups and shows.
+/// Describes and prints each group.
 ///
 /// # Errors
-/// When a group does not exist, or cannot be asked for.
+/// Fails if a group does not exist or cannot be queried.
 pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Result<(), CliError> {
     let mut views = Vec::new();
     for group in groups {
@@ -65,10 +65,10 @@ pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Resu
     Ok(())
 }
 
-/// What its coordinator says of a group, a refusal too, and where that is.
+/// Returns the coordinator's description of a group, which may hold an error code, and the coordinator's address.
 ///
 /// # Errors
-/// When no coordinator answers.
+/// Fails if no coordinator responds.
 pub async fn describe_group(
     cluster: &mut Cluster,
     group: &str,
@@ -162,7 +162,7 @@ fn owners(members: &[MemberView]) -> BTreeMap<(String, i32), String> {
     owners
 }
 
-/// Where the logs end, as far as it can be asked: a topic may be gone, a partition without a leader.
+/// Returns the log end offsets that are available. Omits deleted topics and leaderless partitions.
 async fn log_end_offsets(
     cluster: &mut Cluster,
     requested: &BTreeSet<(String, i32)>,

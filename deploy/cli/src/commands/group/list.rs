@@ -1,4 +1,4 @@
-//! `millrace group list`: every broker is asked for the groups that it keeps.
+//! `millrace group list`: queries every broker for the groups that it coordinates.
 
 use serde::Serialize;
 use wire::messages::ListGroupsRequest;
@@ -19,10 +19,10 @@ struct GroupListing {
     coordinator: i32,
 }
 
-/// Asks all brokers and shows.
+/// Lists the groups of all brokers.
 ///
 /// # Errors
-/// When a broker does not answer: groups that it keeps would be missing.
+/// Fails if a broker does not respond, because its groups would be missing.
 pub async fn run(cluster: &mut Cluster, style: Style) -> Result<(), CliError> {
     cluster.metadata(&[]).await?;
     let brokers: Vec<i32> = cluster.brokers().keys().copied().collect();

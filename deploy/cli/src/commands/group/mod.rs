@@ -1,4 +1,4 @@
-//! `millrace group`: which groups there are, who is in them, how far behind they are, and where they go on.
+//! `millrace group`: lists, describes and deletes consumer groups, and resets their offsets.
 
 mod delete;
 mod describe;
@@ -15,36 +15,36 @@ use crate::commands::options::BootstrapArgs;
 use crate::error::CliError;
 use crate::terminal::Style;
 
-/// What to do with groups.
+/// Group subcommands.
 #[derive(Debug, Subcommand)]
 pub enum GroupCommand {
     /// List the groups of all brokers.
     List {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
     },
-    /// Show members, committed offsets, log ends and lag.
+    /// Show members, committed offsets, log end offsets and lag.
     Describe {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
-        /// Their names.
+        /// The groups to describe.
         #[arg(required = true)]
         groups: Vec<String>,
     },
-    /// Move the offsets of a group without members; without --execute it is only shown.
+    /// Reset the offsets of a group that has no members; without --execute, only show the plan.
     ResetOffsets(reset::ResetArgs),
-    /// Delete groups without members, and their offsets.
+    /// Delete groups that have no members, including their offsets.
     Delete(delete::DeleteArgs),
-    /// Delete the offsets of a group in topics that it no longer reads.
+    /// Delete a group's offsets for topics that it no longer consumes.
     DeleteOffsets(delete::DeleteOffsetsArgs),
 }
 
-/// Carries out a command on groups.
+/// Runs a `group` subcommand.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(command: &GroupCommand, style: Style) -> Result<(), CliError> {
     match command {
         GroupCommand::List { at } => {

@@ -1,4 +1,5 @@
-//! `millrace group reset-offsets`, in the words of `kafka-consumer-groups`: shown first, done with `--execute`.
+//! `millrace group reset-offsets`, with the options of `kafka-consumer-groups`. It is a dry run unless `--execute` is
+//! given.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,21 +28,21 @@ use crate::terminal::{Style, eprint, print, print_json};
 pub struct ResetArgs {
     #[command(flatten)]
     at: BootstrapArgs,
-    /// Its name.
+    /// The group name.
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     group: String,
-    /// A topic, or some of its partitions as in orders:0,1; may be repeated.
+    /// A topic, or specific partitions as in orders:0,1; may be repeated.
     #[arg(long = "topic", value_name = "TOPIC[:N,…]")]
     scopes: Vec<TopicSelector>,
-    /// Every partition in which the group has an offset; that is meant without --topic, too.
+    /// Reset every partition in which the group has an offset. This is the default without --topic.
     #[arg(long, conflicts_with = "scopes")]
     all_topics: bool,
     #[command(flatten)]
     goal: ResetTarget,
-    /// Only show it; that is done without --execute, too.
+    /// Only show the new offsets. This is the default without --execute.
     #[arg(long, conflicts_with = "execute")]
     dry_run: bool,
-    /// Do it.
+    /// Reset the offsets.
     #[arg(long)]
     execute: bool,
 }
@@ -49,22 +50,22 @@ pub struct ResetArgs {
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
 struct ResetTarget {
-    /// To the oldest record there is.
+    /// Reset to the oldest available record.
     #[arg(long)]
     to_earliest: bool,
-    /// Behind the newest record.
+    /// Reset to the end of the log.
     #[arg(long)]
     to_latest: bool,
-    /// To this offset.
+    /// Reset to this offset.
     #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
     to_offset: Option<i64>,
-    /// To the first record of this time or later, such as 2026-03-01T14:30; in UTC unless a zone is given.
+    /// Reset to the first record at or after this time, such as 2026-03-01T14:30; UTC unless a zone is given.
     #[arg(long, value_name = "TIME", value_parser = parse_timestamp)]
     to_datetime: Option<i64>,
-    /// To the first record that is no older than this, such as 90m or 2d.
+    /// Reset to the first record that is no older than this, such as 90m or 2d.
     #[arg(long, value_name = "SPAN", value_parser = parse_duration)]
     by_duration: Option<Duration>,
-    /// So many records on from what is committed; back where it is negative.
+    /// Move the committed offset forward by this many records, or back if negative.
     #[arg(long, value_name = "N")]
     shift_by: Option<i64>,
 }
@@ -97,10 +98,10 @@ struct OffsetReset {
     log_end: i64,
 }
 
-/// Shows where a group would go on, or lets it go on there.
+/// Prints the new offsets and, with `--execute`, commits them.
 ///
 /// # Errors
-/// When it has members, or the cluster refuses or cannot be asked.
+/// Fails if the group has members, or the cluster is unreachable or rejects the request.
 pub async fn run(args: &ResetArgs, style: Style) -> Result<(), CliError> {
     let (group, mut cluster) = (&args.group, Cluster::connect(&args.at.conn_config()?).await?);
     let (state, _) = describe_group(&mut cluster, group).await?;
@@ -243,7 +244,7 @@ async fn commit(cluster: &mut Cluster, group: &str, resets: &[OffsetReset]) -> R
     let mut results = Vec::new();
     for topic in &response.topics {
         for item in &topic.partitions {
-            // Somebody has joined since.
+            // A member has joined in the meantime.
             if item.error_code == ErrorCode::UNKNOWN_MEMBER_ID {
                 return check_error(ErrorCode::NON_EMPTY_GROUP, None, group);
             }

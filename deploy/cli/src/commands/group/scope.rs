@@ -1,4 +1,4 @@
-//! Which partitions are meant: `--topic orders`, `--topic orders:0,1`.
+//! Selects partitions with `--topic orders` or `--topic orders:0,1`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
@@ -10,9 +10,8 @@ use crate::parse::CommaList;
 /// Partitions of one topic.
 #[derive(Debug, Clone)]
 pub struct TopicSelector {
-    /// Its name.
     pub topic: String,
-    /// Which; all where none are named.
+    /// `None` means all partitions.
     pub partitions: Option<Vec<i32>>,
 }
 
@@ -31,10 +30,10 @@ impl FromStr for TopicSelector {
     }
 }
 
-/// The topics by name, each with the partitions that are meant, once.
+/// Returns the selected topics, sorted by name, each with its deduplicated partitions.
 ///
 /// # Errors
-/// When one does not exist.
+/// Fails if a topic or partition does not exist.
 pub async fn resolve(
     cluster: &mut Cluster,
     selectors: &[TopicSelector],

@@ -1,14 +1,15 @@
-//! Where a pod is, and where clients outside reach a Service. Nothing, where Kubernetes has not settled it yet.
+//! Looks up a pod's placement and a Service's external address. Lookups return `None` until Kubernetes has assigned the
+//! value.
 
 use serde_json::Value;
 
 use super::api::{ApiError, KubeApi};
 use crate::commands::certificates::san::SubjectAltName;
 
-/// By which the Service of one broker selects it.
+/// The label by which a broker's own Service selects its pod.
 const POD_NAME_LABEL: &str = "statefulset.kubernetes.io/pod-name";
 
-/// The kinds of a machine's addresses, the one that most clients can reach first.
+/// Node address types, starting with the most widely reachable.
 const ADDRESS_TYPES: [&str; 5] = [
     "ExternalIP",
     "ExternalDNS",
@@ -17,7 +18,7 @@ const ADDRESS_TYPES: [&str; 5] = [
     "Hostname",
 ];
 
-/// How many pods a StatefulSet is to have; none when it is deleted.
+/// Returns the desired replica count of a StatefulSet, or 0 if it is deleted.
 pub async fn replicas_of(api: &impl KubeApi, name: &str) -> Result<i32, ApiError> {
     let set = api.get("statefulsets", name).await?.unwrap_or_default();
     let replicas = set["spec"]["replicas"]
@@ -28,7 +29,7 @@ pub async fn replicas_of(api: &impl KubeApi, name: &str) -> Result<i32, ApiError
         .unwrap_or(0))
 }
 
-/// The StatefulSet of a pod and its ordinal, by its name.
+/// Splits a pod name into its StatefulSet and ordinal.
 pub fn parse_pod_name(pod: &str) -> Result<(&str, i32), String> {
     let parsed = pod
         .rsplit_once('-')
@@ -45,7 +46,7 @@ pub async fn node_of(api: &impl KubeApi, pod: &str) -> Result<Option<Value>, Api
     }
 }
 
-/// The address of a Service's load balancer, or of the machine of its one pod.
+/// Returns the address of a Service's load balancer or, for a NodePort, of the worker node that runs its pod.
 pub async fn host_of(api: &impl KubeApi, service: &Value) -> Result<Option<SubjectAltName>, String> {
     let parse_host = |text: &Value| text.as_str()?.parse().ok();
     if !is_node_port(service) {
@@ -62,7 +63,7 @@ pub async fn host_of(api: &impl KubeApi, service: &Value) -> Result<Option<Subje
     }))
 }
 
-/// The port that goes with it.
+/// Returns the external port of a Service.
 pub fn port_of(service: &Value) -> Option<u16> {
     let key = if is_node_port(service) { "nodePort" } else { "port" };
     service["spec"]["ports"][0][key].as_u64()?.try_into().ok()

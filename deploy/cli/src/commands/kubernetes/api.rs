@@ -1,7 +1,7 @@
-//! Kubernetes' API, as a pod reaches it with its service account. Four verbs on five kinds are not worth a client library that
-//! is larger than the broker.
+//! A minimal Kubernetes API client that uses the pod's service account. Four verbs on five kinds do not justify a
+//! client library that is larger than the broker.
 //!
-//! Must not: show what is sent or answered, beyond the reason of a refusal: Secrets pass here.
+//! Must not: print request or response bodies, except the reason for a rejection, because they contain Secrets.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -19,19 +19,20 @@ use crate::error::CliError;
 
 const SERVICE_ACCOUNT_DIR: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// The Services of a thousand brokers take less.
+/// Enough for the Services of a thousand brokers.
 const BYTES_MAX: usize = 8 << 20;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 
-/// Objects of the core group, and StatefulSets. A kind is its plural; all but `nodes` are those of the pod's namespace.
+/// Access to core objects and StatefulSets. Kinds are given in plural, and all except `nodes` are in the pod's
+/// namespace.
 pub trait KubeApi {
-    /// One object, if it is there.
+    /// Returns an object, if it exists.
     async fn get(&self, kind: &str, name: &str) -> Result<Option<Value>, ApiError>;
 
-    /// Those with certain labels.
+    /// Returns the objects that match a label selector.
     async fn list(&self, kind: &str, labels: &str) -> Result<Vec<Value>, ApiError>;
 
-    /// Creates an object, or replaces the version of it that was read. Refused where somebody else came first.
+    /// Creates an object, or replaces the version that was read. Fails if another writer changed it first.
     async fn write(&self, kind: &str, object: &Value) -> Result<(), ApiError>;
 }
 
@@ -63,7 +64,7 @@ impl ApiError {
     }
 }
 
-/// Most callers only show the error.
+/// Most callers only print the error.
 impl From<ApiError> for String {
     fn from(error: ApiError) -> String {
         error.to_string()
@@ -76,17 +77,17 @@ impl From<ApiError> for CliError {
     }
 }
 
-/// One text of a Secret.
+/// Returns a decoded entry of a Secret.
 pub fn secret_entry(secret: &Value, key: &str) -> Option<String> {
     String::from_utf8(STANDARD.decode(secret["data"][key].as_str()?).ok()?).ok()
 }
 
-/// Puts one into it.
+/// Sets an entry of a Secret.
 pub fn set_secret_entry(secret: &mut Value, key: &str, text: &str) {
     secret["data"][key] = STANDARD.encode(text).into();
 }
 
-/// The API server of the cluster that this runs in.
+/// A client for the API server of the Kubernetes cluster that runs this pod.
 pub struct InClusterClient {
     host: String,
     port: u16,
@@ -95,7 +96,7 @@ pub struct InClusterClient {
 }
 
 impl InClusterClient {
-    /// As the environment and the mounted account say.
+    /// Configures the client from the environment and the mounted service account.
     pub fn from_env() -> Result<Self, CliError> {
         Self::load().map_err(|reason| {
             CliError::Usage(vec![format!(
@@ -127,14 +128,14 @@ impl InClusterClient {
         })
     }
 
-    /// Deletes an object, if it is there.
+    /// Deletes an object, if it exists.
     pub async fn delete(&self, kind: &str, name: &str) -> Result<(), ApiError> {
         self.request(Method::DELETE, kind, &name_path(name), String::new())
             .await
             .map(drop)
     }
 
-    /// `rest` follows the path of the kind. Nothing where what is asked for is not there.
+    /// Appends `suffix` to the kind's path. Returns `None` if the object does not exist.
     async fn request(
         &self,
         method: Method,
@@ -152,7 +153,7 @@ impl InClusterClient {
             reason: reason.to_string(),
         };
         let token = read_account_file("token").map_err(|reason| failed(&reason))?;
-        // The kubelet replaces both the token and the authorities.
+        // The kubelet rotates both the token and the CA certificates.
         self.tls.refresh();
         let request = Request::builder()
             .method(&method)

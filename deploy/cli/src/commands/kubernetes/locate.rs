@@ -1,6 +1,6 @@
-//! `kubernetes locate`: the keys of a node that only Kubernetes knows, and only once its pod has a machine.
+//! `kubernetes locate`: writes the node settings that only Kubernetes knows, and only once the pod is scheduled.
 //!
-//! Must not: give up. A container that ends waits longer each time, and a load balancer may take minutes.
+//! Must not: give up. Kubernetes backs off longer after each container exit, and a load balancer can take minutes.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -23,34 +23,36 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Options of `locate`.
 #[derive(Debug, Args)]
 pub struct LocateArgs {
-    /// The node's pod.
+    /// Name of the node's pod.
     #[arg(long, value_name = "NAME")]
     pod: String,
-    /// The file for the node's --config.
+    /// File to write, for the node's --config.
     #[arg(long, value_name = "FILE")]
     to: PathBuf,
-    /// An entry of controller.quorum.voters for each pod that its StatefulSet has now, with {ordinal} for its number. With a
-    /// list from before the quorum grew, a controller on an empty volume might found a second one.
+    /// Template for the controller.quorum.voters entry of each current pod of the StatefulSet, with {ordinal} for the
+    /// pod's number. With a list from before the quorum grew, a controller on an empty volume could bootstrap a second
+    /// cluster.
     #[arg(long, value_name = "ID@HOST:PORT")]
     voter: Option<String>,
-    /// The label of the pod's machine that is its broker.rack.
+    /// Label of the pod's Kubernetes node to use as broker.rack.
     #[arg(long, value_name = "LABEL")]
     rack_label: Option<String>,
-    /// The Service that leads to its listener EXTERNAL.
+    /// The Service that exposes the broker's EXTERNAL listener.
     #[arg(long, value_name = "NAME")]
     service: Option<String>,
-    /// Its other advertised.listeners.
+    /// The broker's other advertised.listeners.
     #[arg(long, value_name = "LISTENER", value_delimiter = ',', requires = "service")]
     advertised: Vec<String>,
-    /// What clients dial, in place of the address of the Service.
+    /// Host to advertise to clients instead of the Service's address.
     #[arg(long, requires = "service")]
     host: Option<SubjectAltName>,
-    /// Wait until the certificate in this Secret names the address: clients do not try again after a wrong one.
+    /// Wait until the certificate in this Secret includes the address, because clients do not retry after a certificate
+    /// mismatch.
     #[arg(long, value_name = "SECRET", requires = "service")]
     certified_by: Option<String>,
 }
 
-/// Writes the keys as soon as they are known.
+/// Writes the settings as soon as they are known.
 pub async fn run(api: &impl KubeApi, args: &LocateArgs) -> Result<(), CliError> {
     let mut progress = WaitReporter::start();
     let lines = loop {
@@ -62,7 +64,7 @@ pub async fn run(api: &impl KubeApi, args: &LocateArgs) -> Result<(), CliError> 
     };
     lines.iter().for_each(|line| print(line));
     let text = lines.join("\n");
-    // A node starts on a full disk.
+    // Skip an unchanged file, so that a node can start on a full disk.
     if host::read_config_file(&args.to).is_ok_and(|before| before == text) {
         return Ok(());
     }
@@ -70,7 +72,7 @@ pub async fn run(api: &impl KubeApi, args: &LocateArgs) -> Result<(), CliError> 
         .map_err(|error| CliError::io(&args.to.display().to_string(), &error))
 }
 
-/// The lines of the file, or what is still missing.
+/// Returns the lines of the file, or a description of what is still missing.
 pub async fn property_lines(api: &impl KubeApi, args: &LocateArgs) -> Result<Vec<String>, String> {
     let mut lines = Vec::new();
     if let Some(voter) = &args.voter {

@@ -1,8 +1,8 @@
-//! `millrace kubernetes`: the little that manifests cannot say themselves, in an image without a shell. Nodes know nothing of it,
-//! and never speak to Kubernetes.
+//! `millrace kubernetes`: the few tasks that manifests cannot express, for an image without a shell. Nodes themselves
+//! never talk to Kubernetes.
 //!
-//! `api` asks Kubernetes, `places` reads its answers; `locate` runs before a node, `scale` beside it, `secrets` beside the cluster,
-//! `signal` for a drill.
+//! `api` is the client and `addresses` interprets its objects. `locate` runs before a node, `scale` as its sidecar,
+//! `secrets` once per cluster, and `signal` for a drill.
 
 mod addresses;
 pub(crate) mod api;
@@ -22,38 +22,39 @@ use crate::error::CliError;
 use crate::terminal::eprint;
 use crate::terminal::interrupt::Interrupt;
 
-/// What to do inside of a pod.
+/// Subcommands that run inside a pod.
 #[derive(Debug, Subcommand)]
 pub enum KubernetesCommand {
-    /// Make the Secrets of a cluster, and stay to renew its certificates.
+    /// Create the cluster's Secrets, and keep running to renew its certificates.
     Secrets(secrets::SecretsArgs),
-    /// Write the keys that only Kubernetes knows: a broker's rack and its address for clients outside, a controller's fellows.
+    /// Write the settings that only Kubernetes knows: a broker's rack and external address, or a controller's list of
+    /// voters.
     Locate(locate::LocateArgs),
-    /// Stay beside a node; when a scale-down takes its pod, drain the broker or remove the controller.
+    /// Run as a node's sidecar. When a scale-down removes the pod, drain the broker or remove the controller.
     Scale(scale::ScaleArgs),
-    /// Wait until `scale` in this pod lets the node go.
+    /// Wait until `scale` in this pod allows the node to shut down.
     Leave,
-    /// Stay until told to stop, as the pod in which drills are run.
+    /// Sleep until stopped, to keep the drill pod running.
     Stay,
-    /// Kill or stop the node of a pod on this machine, for a drill.
+    /// Kill or pause the node process of a pod on this worker node, for a drill.
     Signal(signal::SignalArgs),
-    /// Give the top of a volume to a user, where the storage does not heed fsGroup.
+    /// Change the owner of a volume's top directory, for storage that ignores fsGroup.
     Own {
-        /// Where it is mounted.
+        /// Mount point of the volume.
         #[arg(value_name = "DIR")]
         volume: PathBuf,
-        /// By number.
+        /// Numeric user id of the new owner.
         #[arg(long, value_name = "UID")]
         user: u32,
     },
 }
 
-/// Carries out a command inside of a pod.
+/// Runs a `kubernetes` subcommand.
 ///
 /// # Errors
-/// When this is no pod, or a file cannot be written. What Kubernetes does not answer is told, and asked again.
+/// Fails outside a pod, or if a file cannot be written. Failed Kubernetes requests are reported and retried.
 pub async fn run(command: &KubernetesCommand) -> Result<(), CliError> {
-    // No signal ends the first process of a container by itself.
+    // A container's first process ignores signals unless it installs handlers.
     let mut interrupt = Interrupt::new()?;
     match command {
         KubernetesCommand::Secrets(args) => {
@@ -85,7 +86,7 @@ pub async fn run(command: &KubernetesCommand) -> Result<(), CliError> {
         }
         KubernetesCommand::Signal(args) => signal::run(args, &mut interrupt).await,
         KubernetesCommand::Own { volume, user } => {
-            // Storage that refuses it may be writable all the same, and the node says so if it is not.
+            // Storage that rejects this may still be writable, and the node reports it if not.
             if let Err(error) = host::set_owner(volume, *user) {
                 eprint(&format!(
                     "cannot change the owner of {}: {error}",

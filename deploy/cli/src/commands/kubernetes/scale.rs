@@ -1,8 +1,8 @@
-//! `kubernetes scale`: takes a node out of its cluster before a scale-down takes its pod, and back in if the pod returns. It is a
-//! container of its own, so that what serves clients has no way to Kubernetes; the node's preStop hook, `kubernetes leave`, waits
-//! for it.
+//! `kubernetes scale`: removes a node from the cluster before a scale-down deletes its pod, and adds it back if the pod
+//! returns. It runs in its own container, so that the process that serves clients has no Kubernetes access. The node's
+//! preStop hook, `kubernetes leave`, waits for it.
 //!
-//! Must not: hold up a pod that goes for another reason. Zero replicas stop a cluster, and empty nothing.
+//! Must not: delay a pod that stops for another reason. Scaling to zero stops a cluster and drains nothing.
 
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
@@ -29,25 +29,25 @@ use crate::reassignment::executor::ThrottleArgs;
 use crate::terminal::eprint;
 use crate::terminal::interrupt::Interrupt;
 
-/// Where the hook calls, inside of the pod. The node may go when the connection ends.
+/// The in-pod address that the preStop hook connects to. The node may stop when the connection closes.
 const PRE_STOP_ADDRESS: (Ipv4Addr, u16) = (Ipv4Addr::LOCALHOST, 9405);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a pod that goes waits for Kubernetes to say why.
+/// The time that a terminating pod waits for the API server to show whether this is a scale-down.
 const API_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Options of `scale`.
 #[derive(Debug, Args)]
 pub struct ScaleArgs {
-    /// The node's pod. A broker's node.id is its ordinal.
+    /// Name of the node's pod. A broker's node.id is the pod's ordinal.
     #[arg(long, value_name = "NAME")]
     pod: String,
-    /// A file on its volume that is there from a scale-down until the node is back.
+    /// Marker file on the node's volume, which exists from a scale-down until the node has rejoined.
     #[arg(long, value_name = "FILE")]
     mark: PathBuf,
-    /// The node is the controller of this node.id.
+    /// The node.id, if the node is a controller.
     #[arg(long, value_name = "ID", requires = "controllers")]
     controller: Option<i32>,
-    /// Where controllers are asked.
+    /// Addresses of the controllers.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     controllers: Vec<Address>,
     #[command(flatten)]
@@ -56,15 +56,15 @@ pub struct ScaleArgs {
     pace: ThrottleArgs,
 }
 
-/// The hook. Where nobody listens, all is done or nothing can be.
+/// The preStop hook. If nothing is listening, the sidecar has finished or cannot help.
 pub async fn await_shutdown_approval() {
     if let Ok(mut socket) = TcpStream::connect(PRE_STOP_ADDRESS).await {
-        // However it ends.
+        // Any end of the connection counts as approval.
         let _ = socket.read(&mut [0]).await;
     }
 }
 
-/// Stays until the pod goes.
+/// Runs until the pod terminates.
 pub async fn run(api: &impl KubeApi, args: &ScaleArgs, interrupt: &mut Interrupt) -> Result<(), CliError> {
     let (set, ordinal) = parse_pod_name(&args.pod).map_err(|reason| CliError::Usage(vec![reason]))?;
     let socket = TcpListener::bind(PRE_STOP_ADDRESS).await;
@@ -77,7 +77,7 @@ pub async fn run(api: &impl KubeApi, args: &ScaleArgs, interrupt: &mut Interrupt
             std::future::pending().await
         };
         let hook = tokio::select! {
-            // It also runs when only the node's container is started anew.
+            // The hook also runs when only the node's container restarts.
             hook = socket.accept() => Some(hook),
             () = interrupt.recv() => None,
             () = rejoin => None,
@@ -89,7 +89,7 @@ pub async fn run(api: &impl KubeApi, args: &ScaleArgs, interrupt: &mut Interrupt
     }
 }
 
-/// How many pods stay, if this one is not among them.
+/// Returns the new replica count if a scale-down removes this pod.
 pub async fn scaled_down(api: &impl KubeApi, set: &str, ordinal: i32) -> Result<Option<i32>, ApiError> {
     match replicas_of(api, set).await {
         Ok(replicas) => Ok((1..=ordinal).contains(&replicas).then_some(replicas)),
@@ -99,7 +99,8 @@ pub async fn scaled_down(api: &impl KubeApi, set: &str, ordinal: i32) -> Result<
     }
 }
 
-/// The brokers of a StatefulSet that go, the highest first, and the one whose pod drains them all: the lowest that runs.
+/// Returns the brokers that a scale-down removes, highest id first, and the one whose pod drains them all: the lowest
+/// running id.
 pub fn leaving_brokers(brokers: &[BrokerView], set: &str, replicas: i32) -> (Vec<i32>, Option<i32>) {
     let is_leaving = |broker: &&BrokerView| {
         replicas <= broker.id && broker.endpoint.starts_with(&format!("{set}-{}.", broker.id))
@@ -119,7 +120,8 @@ struct Pod<'a> {
 }
 
 impl Pod<'_> {
-    /// Returns when the node may stop. One that cannot be drained goes on serving, until the pod is wanted again or killed.
+    /// Returns when the node may stop. A broker that cannot be drained keeps serving until the StatefulSet is scaled up
+    /// again or the pod is killed.
     async fn on_terminate(&self, api: &impl KubeApi) {
         let poll = async || scaled_down(api, self.set, self.ordinal).await;
         let mut seen = Retry::every(POLL_INTERVAL)
@@ -165,7 +167,7 @@ impl Pod<'_> {
         }
     }
 
-    /// Undoes what a scale-down did, and nothing that an operator did.
+    /// Undoes the effects of a scale-down, but never an operator's changes.
     async fn maybe_rejoin(&self, api: &impl KubeApi) {
         if !OsDisk.exists(&self.args.mark).unwrap_or(false) {
             return;
@@ -208,7 +210,7 @@ impl Pod<'_> {
     }
 
     async fn change_voter(&self, change: VoterChange, id: i32) -> Result<(), CliError> {
-        // Read each time: certificates are renewed.
+        // Reload each time, because certificates are renewed.
         let config = self
             .args
             .bootstrap

@@ -1,7 +1,7 @@
-//! `kubernetes secrets`: the first user, an authority, and a certificate for each role that is renewed in time.
+//! `kubernetes secrets`: maintains the first user, a CA, and a certificate per role that is renewed before it expires.
 //!
-//! All its state is in the Secrets, so it may end at any moment. Must not replace a password or an authority: the cluster and
-//! its clients hold on to the old ones.
+//! All state is in the Secrets, so the process may exit at any time. Must not replace a password or a CA, because the
+//! cluster and its clients still use the old ones.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -23,7 +23,7 @@ use crate::commands::up::password;
 use crate::parse::parse_validity;
 use crate::terminal::{eprint, print};
 
-/// A broker on another machine waits so long for its address to be certified.
+/// A broker that moves to another worker node waits up to this long for a certificate with its new address.
 const RECONCILE_INTERVAL: Duration = Duration::from_secs(5);
 const CA_VALIDITY: Duration = Duration::from_secs(3650 * 24 * 60 * 60);
 const OPAQUE: &str = "Opaque";
@@ -32,16 +32,17 @@ const TLS: &str = "kubernetes.io/tls";
 /// Options of `secrets`.
 #[derive(Debug, Args)]
 pub struct SecretsArgs {
-    /// How the names of the Secrets begin.
+    /// Name prefix of the Secrets.
     #[arg(long, value_name = "NAME")]
     release: String,
-    /// Keep RELEASE-admin, with this user and a drawn password.
+    /// Maintain RELEASE-admin, with this user name and a generated password.
     #[arg(long, value_name = "USER")]
     admin: Option<String>,
-    /// Keep RELEASE-controller-tls for these names; RELEASE-authority signs, and RELEASE-trust has what clients trust.
+    /// Maintain RELEASE-controller-tls for these host names. RELEASE-authority holds the CA, and RELEASE-trust the CA
+    /// certificate for clients.
     #[arg(long, value_name = "NAME", value_delimiter = ',', requires = "broker_names")]
     controller_names: Vec<SubjectAltName>,
-    /// The same for RELEASE-broker-tls.
+    /// Maintain RELEASE-broker-tls for these host names.
     #[arg(
         long,
         value_name = "NAME",
@@ -49,15 +50,15 @@ pub struct SecretsArgs {
         requires = "controller_names"
     )]
     broker_names: Vec<SubjectAltName>,
-    /// Brokers are also certified for the addresses of the Services with these labels.
+    /// Also add the addresses of the Services with these labels to the broker certificate.
     #[arg(long, value_name = "SELECTOR", requires = "broker_names")]
     services: Option<String>,
-    /// For how long certificates hold: 365d, 12h. They are renewed when a third of it is left.
+    /// Validity period of the certificates, such as 365d or 12h. They are renewed when a third of it is left.
     #[arg(long, value_name = "TIME", default_value = "365d", value_parser = parse_validity)]
     valid: Duration,
 }
 
-/// Keeps the Secrets for as long as it is polled. What goes wrong is told once, and tried again.
+/// Reconciles the Secrets until cancelled. Reports each error once and keeps retrying.
 pub async fn reconcile_loop(api: &impl KubeApi, args: &SecretsArgs) -> Infallible {
     let mut before = Ok(());
     loop {
@@ -75,10 +76,10 @@ pub async fn reconcile_loop(api: &impl KubeApi, args: &SecretsArgs) -> Infallibl
     }
 }
 
-/// Makes what is missing, and renews what is due.
+/// Creates missing Secrets and renews certificates that are due.
 pub async fn reconcile(api: &impl KubeApi, args: &SecretsArgs, now: WallMs) -> Result<(), String> {
     let secrets = Secrets { api, args, now };
-    // First: a pod waits for what it mounts, but fails for a while over a variable that is missing.
+    // Create this Secret first: a pod waits for a missing mount, but fails for a while on a missing variable.
     if let Some(user) = &args.admin
         && secrets.read("admin").await?.is_none()
     {
@@ -111,7 +112,7 @@ pub async fn reconcile(api: &impl KubeApi, args: &SecretsArgs, now: WallMs) -> R
     secrets.ensure_certificate(&ca, Role::Broker, &names).await
 }
 
-/// Those of one release at one moment, by the ends of their names.
+/// The Secrets of one release at one point in time, addressed by name suffix.
 struct Secrets<'a, A> {
     api: &'a A,
     args: &'a SecretsArgs,
@@ -169,7 +170,7 @@ impl<A: KubeApi> Secrets<'_, A> {
             if names.iter().all(|name| existing.sans.contains(name)) {
                 return Ok(());
             }
-            // A pod that is away just now may come back where it was.
+            // Keep the old names: a pod that is down now may return at its previous address.
             names.extend(existing.sans);
         }
         let subject = Subject::any_node(role, self.name(word));
@@ -179,7 +180,7 @@ impl<A: KubeApi> Secrets<'_, A> {
             .await
     }
 
-    /// Nothing is gained by renewing one that ends with its authority.
+    /// Renewing is pointless if the certificate already expires with its CA.
     fn needs_renewal(&self, existing: &CertificateInfo, ca: &CertificateInfo) -> bool {
         existing.issuer != ca.subject
             || existing.not_after < ca.not_after
@@ -194,8 +195,8 @@ impl<A: KubeApi> Secrets<'_, A> {
         Ok(self.api.get("secrets", &self.name(suffix)).await?)
     }
 
-    /// Without an owner, it outlives the release as volumes do. Without the label `app.kubernetes.io/instance`, Argo CD does not
-    /// prune it.
+    /// The Secret has no owner, so it outlives the release like the volumes do. It lacks the label
+    /// `app.kubernetes.io/instance`, so Argo CD does not prune it.
     fn new_secret(&self, suffix: &str, kind: &str) -> Value {
         let labels =
             json!({ "app.kubernetes.io/name": "millrace", "app.kubernetes.io/part-of": self.args.release });
@@ -212,7 +213,7 @@ impl<A: KubeApi> Secrets<'_, A> {
     }
 }
 
-/// A key with its certificate behind it, as a Secret holds them.
+/// Splits a PEM key followed by its certificate into the entries of a TLS Secret.
 fn split_pem(pem: &str) -> [(&'static str, &str); 2] {
     let (key, certificate) = pem.split_at(pem.find("-----BEGIN CERTIFICATE-----").unwrap_or_default());
     [("tls.key", key), ("tls.crt", certificate)]

@@ -1,5 +1,5 @@
-//! `millrace kubernetes signal`: kills or stops the node of one pod for `millrace drill --pods`, from a pod that sees the
-//! processes of the machine.
+//! `millrace kubernetes signal`: kills or pauses one pod's node for `millrace drill --pods`, from a pod that shares the
+//! host's PID namespace.
 
 use std::time::Duration;
 
@@ -18,21 +18,21 @@ const PROGRAMS: [&str; 2] = ["millrace-broker", "millrace-controller"];
 /// Options of `kubernetes signal`.
 #[derive(Debug, Args)]
 pub struct SignalArgs {
-    /// Of the pod.
+    /// Namespace of the target pod.
     #[arg(long, value_name = "NAME")]
     namespace: String,
-    /// Whose node it is.
+    /// Name of the target pod.
     #[arg(long, value_name = "NAME")]
     pod: String,
-    /// When, in milliseconds since 1970. Nothing is done where that is past.
+    /// Time to send the signal, in milliseconds since 1970. Nothing is done if it has passed.
     #[arg(long, value_name = "MS")]
     at: i64,
-    /// Stop it instead of killing it, until this command is told to end or so long at most.
+    /// Pause the node instead of killing it, until this command is stopped or this time has passed.
     #[arg(long, value_name = "SECONDS", value_parser = parse_duration)]
     pause: Option<Duration>,
 }
 
-/// Waits for the time, and does it.
+/// Waits for the given time and sends the signal.
 pub async fn run(args: &SignalArgs, interrupt: &mut Interrupt) -> Result<(), CliError> {
     let node_pidfd = |process: Process| {
         let (handle, launch) = (

@@ -1,4 +1,4 @@
-//! What is made of Kubernetes' objects, and what is written to them.
+//! Tests of how Kubernetes objects are interpreted and written.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -50,7 +50,7 @@ impl FakeApi {
         self.0.borrow_mut().insert(path.to_owned(), object);
     }
 
-    /// What is written on a day.
+    /// Reconciles on the given day and returns the names of the written Secrets.
     async fn reconcile_on_day(&self, line: &str, day: i64) -> Result<String, String> {
         secrets::reconcile(self, &args(line), WallMs((20_000 + day) * DAY)).await?;
         Ok(self.1.take().join(" "))
@@ -61,7 +61,7 @@ impl FakeApi {
         Ok(lines.join(" ").replace('\\', ""))
     }
 
-    /// The pod `b-0` comes to a machine with this address.
+    /// Schedules the pod `b-0` on a worker node with this address.
     fn schedule_pod(&self, address: &str) {
         let addresses = json!([{ "type": "InternalIP", "address": "10.0.0.1" }, { "type": "ExternalIP", "address": address }]);
         let node =

@@ -1,4 +1,4 @@
-//! `millrace metadata`: what the metadata was, what changed, and who did it.
+//! `millrace metadata`: shows past metadata, its changes and who made them.
 
 mod point;
 
@@ -18,7 +18,7 @@ use point::{HistoryPoint, HistorySeek};
 
 const RECONNECT_BACKOFF: std::time::Duration = std::time::Duration::from_millis(500);
 
-/// The folders of the root.
+/// The top-level directories of the metadata tree.
 const ROOT_DIRS: [&str; 9] = [
     "acls",
     "brokers",
@@ -31,61 +31,62 @@ const ROOT_DIRS: [&str; 9] = [
     "users",
 ];
 
-/// What to see of the metadata. A PATH is a value or a folder, such as /topics/orders/config; left out, it is everything.
+/// Metadata subcommands. A PATH is a value or a directory, such as /topics/orders/config; the default is the whole
+/// tree.
 #[derive(Debug, Subcommand)]
 pub enum MetadataCommand {
-    /// Every change that is kept, with who made it; as JSON, one a line.
+    /// Show every retained change and who made it. With --json, one object per line.
     Log {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: ControllerArgs,
-        /// Only changes there.
+        /// Show only changes under this path.
         #[arg(default_value = "/", value_parser = parse_path)]
         path: Path,
-        /// Begin with this offset or time; `now` leaves out the past.
+        /// Start at this offset or time; `now` skips past changes.
         #[arg(long, value_name = "OFFSET|TIME")]
         from: Option<HistoryPoint>,
-        /// Go on with new changes until Ctrl-C.
+        /// Keep printing new changes until Ctrl-C.
         #[arg(long, short)]
         follow: bool,
     },
-    /// The values, now or at a point of the past.
+    /// Show the metadata values, now or at a point in the past.
     Show {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         cluster: ControllerArgs,
-        /// Only those there.
+        /// Show only values under this path.
         #[arg(default_value = "/", value_parser = parse_path)]
         path: Path,
         /// An offset, or a time such as 2026-03-01T14:30 (UTC).
         #[arg(long, value_name = "OFFSET|TIME", default_value = "now")]
         at: HistoryPoint,
     },
-    /// What differs between two points: offsets, times, or `now`.
+    /// Show the differences between two points: offsets, times or `now`.
     Diff {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: ControllerArgs,
-        /// From here.
+        /// The starting point.
         a: HistoryPoint,
-        /// To here.
+        /// The end point.
         b: HistoryPoint,
-        /// Only there.
+        /// Show only differences under this path.
         #[arg(default_value = "/", value_parser = parse_path)]
         path: Path,
     },
-    /// Who changed each value last, from where and when; also of those that were removed.
+    /// Show who last changed each value, from where and when, including removed values.
     Blame {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: ControllerArgs,
-        /// Which values.
+        /// Path of the values.
         #[arg(value_parser = parse_path)]
         path: Path,
     },
 }
 
-/// Also as `millrace config` names resources.
+/// Also accepts resource names in the style of `millrace config`, such as `topic:orders`.
 fn parse_path(text: &str) -> Result<Path, String> {
     let Ok(path) = match text.split_once(':') {
         Some((kind @ ("topic" | "broker" | "group"), name)) => format!("{kind}s/{name}").parse::<Path>(),
@@ -97,10 +98,10 @@ fn parse_path(text: &str) -> Result<Path, String> {
     }
 }
 
-/// Carries out a command on the metadata.
+/// Runs a `metadata` subcommand.
 ///
 /// # Errors
-/// When no controller tells it, or the history does not have what is asked for.
+/// Fails if no controller serves the metadata, or the history does not cover the request.
 pub async fn run(command: &MetadataCommand, style: Style) -> Result<(), CliError> {
     let open = async |at: &ControllerArgs, depth| MetadataHistory::open(&at.quorum().await?, depth).await;
     match command {
@@ -153,7 +154,7 @@ async fn log(
     Ok(())
 }
 
-/// Whoever follows wants to see a failover, too.
+/// Reconnects after a controller failover, so that `--follow` continues.
 async fn next_with_failover(
     history: &mut MetadataHistory,
     at: &ControllerArgs,

@@ -1,4 +1,4 @@
-//! A point in the history of the metadata, and the state there.
+//! Finds the metadata state at a point in its history.
 
 use std::fmt;
 
@@ -9,14 +9,13 @@ use crate::error::CliError;
 use crate::parse::parse_timestamp;
 use crate::terminal::times::format_time;
 
-/// When.
+/// A point in the metadata history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HistoryPoint {
-    /// After the batch that ends with this record, or before the one that it is a part of.
+    /// The state after the batch that ends at this offset, or before the batch that contains it.
     Offset(i64),
     /// Milliseconds since 1970.
     Time(i64),
-    /// The present.
     Now,
 }
 
@@ -45,8 +44,8 @@ impl fmt::Display for HistoryPoint {
 }
 
 impl HistoryPoint {
-    /// Where a step stands to it; `None` where that is not known. Times are shown to the second, so a whole second stands for all
-    /// of it.
+    /// Compares a step with this point, or returns `None` if the step has no time. Times are displayed in seconds, so a
+    /// whole second matches any time within it.
     pub fn compare_step(self, step: &Step) -> Option<std::cmp::Ordering> {
         match self {
             Self::Offset(offset) => Some((step.after.next_offset.0 - 1).cmp(&offset)),
@@ -59,17 +58,17 @@ impl HistoryPoint {
     }
 }
 
-/// The search for the state at a point.
+/// A search for the state at a point in the history.
 #[derive(Debug)]
 pub struct HistorySeek {
     point: HistoryPoint,
-    /// Nobody knows when the last step happened.
+    /// True if the time of the last step is unknown.
     is_undated: bool,
     found: Option<Result<Image, String>>,
 }
 
 impl HistorySeek {
-    /// Before any step.
+    /// Starts a search.
     pub const fn new(point: HistoryPoint) -> HistorySeek {
         HistorySeek {
             point,
@@ -78,7 +77,7 @@ impl HistorySeek {
         }
     }
 
-    /// Takes in the next step.
+    /// Processes the next step of the history.
     pub fn on_step(&mut self, step: &Step) {
         let ordering = self.point.compare_step(step);
         if self.found.is_none() && ordering.is_some_and(std::cmp::Ordering::is_gt) {
@@ -102,10 +101,10 @@ impl HistorySeek {
         self.is_undated = ordering.is_none();
     }
 
-    /// The state, once the steps have ended with `present`.
+    /// Returns the state that was found. `present` is the state after the last step.
     ///
     /// # Errors
-    /// When the history does not have it.
+    /// Fails if the history does not cover the point.
     pub fn finish(self, present: &Image) -> Result<Image, CliError> {
         let last = present.next_offset.0 - 1;
         let found = self.found.unwrap_or_else(|| match self.point {
@@ -129,7 +128,7 @@ mod tests {
 
     use super::*;
 
-    /// `k` becomes the offset, at as many seconds.
+    /// Sets `k` to `offset`, at about `offset` seconds.
     fn step(before: &Image, offset: i64) -> Step {
         let (resource, key, value) = (
             ConfigResource::ClusterDefault,
@@ -148,7 +147,7 @@ mod tests {
         Step::from_batch(before, &batch).unwrap()
     }
 
-    /// Batches at 10, 20 and 50; one at 40 is not kept.
+    /// Seeks in a history with batches at 10, 20 and 50, and a gap that ends at 40.
     fn at(text: &str) -> String {
         let first = step(&Image::default(), 10);
         let second = step(&first.after, 20);

@@ -22,15 +22,15 @@ pub struct BalanceArgs {
     bootstrap: BootstrapArgs,
     #[command(flatten)]
     pace: ThrottleArgs,
-    /// Do it; otherwise it is only shown.
+    /// Apply the plan; without this flag, only show it.
     #[arg(long)]
     execute: bool,
 }
 
-/// Proposes moves, and makes them if it is told to.
+/// Prints a reassignment plan and, with `--execute`, applies it.
 ///
 /// # Errors
-/// When the cluster refuses or does not answer.
+/// Fails if the cluster does not respond or rejects a request.
 pub async fn run(args: &BalanceArgs, style: Style) -> Result<(), CliError> {
     let conn_config = args.bootstrap.conn_config()?;
     let before = ClusterState::fetch(&mut Client::connect(&conn_config).await?).await?;
@@ -71,7 +71,7 @@ pub async fn run(args: &BalanceArgs, style: Style) -> Result<(), CliError> {
     Ok(())
 }
 
-/// The moves of partitions that lie as they did when it was planned.
+/// Returns the planned moves of partitions whose assignment is unchanged since planning.
 fn still_pending(
     targets: &TargetAssignments,
     before: &ClusterState,

@@ -8,21 +8,21 @@ use clap::Subcommand;
 use crate::error::CliError;
 use crate::terminal::Style;
 
-/// What to do with partitions.
+/// Partition subcommands.
 #[derive(Debug, Subcommand)]
 pub enum PartitionCommand {
-    /// Propose moves that even out what the brokers hold and lead.
+    /// Propose reassignments that balance replicas and leaders across the brokers.
     ///
-    /// If --execute is interrupted, the moves in progress go on, and the same command does the rest.
+    /// If --execute is interrupted, reassignments in progress continue; run the command again to finish.
     Balance(balance::BalanceArgs),
-    /// Show whom an unclean election would make the leader of a partition that has none, and what it gives up.
+    /// Show which replica an unclean election would choose for a leaderless partition, and what data would be lost.
     Recover(recover::RecoverPartitionArgs),
 }
 
-/// Carries out a command on partitions.
+/// Runs a `partition` subcommand.
 ///
 /// # Errors
-/// When the cluster refuses or does not answer.
+/// Fails if the cluster does not respond or rejects a request.
 pub async fn run(command: &PartitionCommand, style: Style) -> Result<(), CliError> {
     match command {
         PartitionCommand::Balance(args) => balance::run(args, style).await,

@@ -1,4 +1,4 @@
-//! `millrace partition recover`: an unclean election, shown before it is held.
+//! `millrace partition recover`: previews and performs an unclean election.
 
 use std::time::Duration;
 
@@ -18,9 +18,9 @@ use crate::error::CliError;
 use crate::terminal::table::table;
 use crate::terminal::{Style, print, print_json};
 
-/// The controller may wait for the candidates.
+/// The controller may have to wait for the candidate replicas.
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);
-/// Kafka's number of the election.
+/// Kafka's code for the unclean election type.
 const UNCLEAN: i8 = 1;
 
 /// Options of `recover`.
@@ -28,21 +28,21 @@ const UNCLEAN: i8 = 1;
 pub struct RecoverPartitionArgs {
     #[command(flatten)]
     at: ControllerArgs,
-    /// Such as orders-3.
+    /// The partition, such as orders-3.
     #[arg(value_name = "TOPIC-NUMBER", value_parser = parse_partition)]
     partition: (String, i32),
-    /// Only show it, as without any option.
+    /// Only show the outcome. This is the default.
     #[arg(long, alias = "dry-run")]
     preview: bool,
-    /// Hold the election.
+    /// Perform the unclean election.
     #[arg(long, conflicts_with = "preview")]
     execute: bool,
 }
 
-/// Shows, and elects if it is told to.
+/// Previews the election and, with `--execute`, performs it.
 ///
 /// # Errors
-/// When the partition has a leader or can have none, or the cluster does not answer.
+/// Fails if the partition has a leader or no candidate, or the cluster does not respond.
 pub async fn run(args: &RecoverPartitionArgs, style: Style) -> Result<(), CliError> {
     let reply = preview(args).await?;
     if style == Style::Text {
@@ -93,7 +93,7 @@ async fn preview(args: &RecoverPartitionArgs) -> Result<PreviewElectionReply, Cl
     }
 }
 
-/// Through a broker, so that the log says who it was.
+/// Goes through a broker, so that the metadata log records who requested the election.
 async fn elect(args: &RecoverPartitionArgs) -> Result<(), CliError> {
     let (topic, index) = args.partition.clone();
     let name = format!("{topic}-{index}");

@@ -1,4 +1,4 @@
-//! Lines into batches: at most one batch for each partition at a time, as a Produce request may hold. Decides and sends
+//! Groups input lines into batches, with at most one batch per partition for each Produce request. Pure logic: it sends
 //! nothing.
 
 use std::collections::BTreeMap;
@@ -12,35 +12,31 @@ use super::murmur::partition_for_key;
 use crate::cluster::TopicLeaders;
 use crate::error::CliError;
 
-/// How much a batch holds before compression: far below what any broker refuses by default (1 MiB).
+/// The maximum uncompressed batch size, far below the brokers' default limit of 1 MiB.
 const BATCH_BYTES_MAX: usize = 256 << 10;
 
 /// An idempotent producer and the next sequence of each partition.
 #[derive(Debug, Clone)]
 pub struct IdempotentProducer {
-    /// Its id.
     pub id: i64,
-    /// Its epoch.
     pub epoch: i16,
-    /// By partition; 0 where there is none yet.
+    /// By partition. A missing entry means 0.
     pub next_sequences: BTreeMap<i32, i32>,
 }
 
 /// A batch that is ready to be sent.
 #[derive(Debug, Clone)]
 pub struct ProducerBatch {
-    /// Where it goes.
     pub partition: i32,
-    /// The numbers of the lines that are its records.
+    /// The input line number of each record.
     pub lines: Vec<u64>,
-    /// How many bytes their keys and values have.
+    /// The total size of the keys and values.
     pub uncompressed_bytes: usize,
-    /// The batch.
     pub batch: Bytes,
 }
 
 impl ProducerBatch {
-    /// The same records as two batches, with the same sequences; none of a single record.
+    /// Splits the batch in two, preserving sequence numbers. Returns `None` for a single record.
     pub fn split(&self) -> Option<[Self; 2]> {
         let middle = Some(self.lines.len() / 2).filter(|middle| 0 < *middle)?;
         let whole = Batch::parse(&self.batch).ok()?;
@@ -67,7 +63,7 @@ impl ProducerBatch {
     }
 }
 
-/// What becomes of lines.
+/// Partitions input lines and builds batches from them.
 #[derive(Debug)]
 #[doc(alias = "RecordAccumulator")]
 pub struct Accumulator {
@@ -78,7 +74,7 @@ pub struct Accumulator {
     batch_bytes_max: usize,
     codec: Codec,
     producer: Option<IdempotentProducer>,
-    /// Where lines without a key go at present: one partition until its batch is full.
+    /// Selects the partition for lines without a key, until its batch is full.
     sticky_index: usize,
     line_count: u64,
 }
@@ -119,7 +115,7 @@ impl OpenBatch {
 }
 
 impl Accumulator {
-    /// For the partitions of a topic.
+    /// Creates an accumulator for a topic.
     pub fn new(args: &ProduceArgs, topic: &TopicLeaders, producer: Option<IdempotentProducer>) -> Self {
         Self {
             partitions: topic.leaders.keys().copied().collect(),
@@ -134,16 +130,16 @@ impl Accumulator {
         }
     }
 
-    /// The topic has refused a batch of this size.
+    /// Lowers the batch size limit after the topic has rejected a batch of `bytes`.
     pub fn limit_batch_size(&mut self, bytes: usize) {
         self.batch_bytes_max = BATCH_BYTES_MAX.min(bytes / 2);
     }
 
-    /// The batches of one request, from lines of which the next stands last. Lines for which there is no room stay.
+    /// Builds the batches of one request from `lines`, which is in reverse order. Lines that do not fit remain in it.
     ///
     /// # Errors
-    /// When the first line has no key where one is wanted, or the topic has no such partition. What stands before a
-    /// later line of that kind is given first.
+    /// Fails if the first line lacks a required key or its partition does not exist. If a later line is invalid, the
+    /// lines before it are returned first.
     pub fn drain(&mut self, lines: &mut Vec<Vec<u8>>, now_ms: i64) -> Result<Vec<ProducerBatch>, CliError> {
         let mut open: BTreeMap<i32, OpenBatch> = BTreeMap::new();
         while let Some(line) = lines.last() {
@@ -156,7 +152,7 @@ impl Accumulator {
                 .split_key_value(line)
                 .and_then(|(key, value)| Ok((key, value, self.partition(key)?)));
             let (key, value, partition) = match routed {
-                // What stands before a wrong line is written first; the line is told of when its turn comes.
+                // Send the lines before an invalid line first. The next call reports the error.
                 Err(_) if !open.is_empty() => break,
                 routed => routed?,
             };
@@ -225,7 +221,7 @@ impl Accumulator {
     }
 }
 
-/// Sequences go from 0 to 2³¹−1 and begin again.
+/// Sequence numbers wrap from 2³¹−1 to 0.
 fn increment_sequence(base: i32, records: usize) -> i32 {
     let next = (i64::from(base) + records as i64) % (1 << 31);
     i32::try_from(next).expect("a value modulo 2³¹ fits in an i32")

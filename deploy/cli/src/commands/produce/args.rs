@@ -12,45 +12,47 @@ use crate::parse::parse_duration;
 /// Options of `produce`.
 #[derive(Debug, Args)]
 pub struct ProduceArgs {
-    /// Where the cluster is.
+    /// Connection options.
     #[command(flatten)]
     pub at: BootstrapArgs,
-    /// The topic; it must exist.
+    /// The topic, which must exist.
     pub topic: String,
-    /// What stands between key and value in a line; left out, lines have no key.
+    /// Separator between the key and the value in each line; by default, records have no key.
     #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub key_separator: Option<String>,
-    /// The partition of every record; left out, by key; lines without a key, batch by batch.
+    /// Write all records to this partition. By default, records are partitioned by key, and records without a key go to
+    /// one partition per batch.
     #[arg(long, value_name = "N")]
     pub partition: Option<i32>,
-    /// Who must have a record before it counts as written.
+    /// Acknowledgements required before a record counts as written.
     #[arg(long, value_enum, default_value_t = Acks::All)]
     pub acks: Acks,
-    /// none, gzip, snappy, lz4 or zstd.
+    /// Compression codec: none, gzip, snappy, lz4 or zstd.
     #[arg(long, value_name = "CODEC", default_value = "none", value_parser = parse_codec)]
     pub compression: Codec,
-    /// Without a producer id: what is sent again after a lost answer may be written twice.
+    /// Disable idempotence: a retry after a lost response may write duplicates.
     #[arg(long)]
     pub no_idempotence: bool,
-    /// At most so many records a second.
+    /// Maximum records per second.
     #[arg(long, value_name = "RECORDS", value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
     pub throughput: Option<u64>,
-    /// Seconds after which what is not written is given up.
+    /// Fail if records are not written within this many seconds.
     #[arg(long, value_name = "SECONDS", default_value = "120", value_parser = parse_duration)]
     pub timeout: Duration,
-    /// How the input is saved, such as latin1 or shift_jis; it is written as UTF-8. UTF-16 is known without this.
+    /// Encoding of the input, such as latin1 or shift_jis; it is converted to UTF-8. UTF-16 is detected automatically.
     #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
     pub encoding: Option<&'static Encoding>,
-    /// The input is no text: a record is all bytes up to a line feed, carriage returns and byte order marks too.
+    /// Treat the input as binary: a record is every byte up to a line feed, including carriage returns and byte order
+    /// marks.
     #[arg(long, conflicts_with = "encoding")]
     pub raw: bool,
-    /// Leave out lines that are empty or blank; with --key-separator they always are.
+    /// Skip empty or blank lines. With --key-separator, they are always skipped.
     #[arg(long)]
     pub skip_empty: bool,
 }
 
 impl ProduceArgs {
-    /// How long an answer is waited for. A timeout of 0 asks for one attempt, which needs some time.
+    /// Returns the time to wait for a response. `--timeout 0` means a single attempt, which still needs some time.
     pub const fn request_timeout(&self) -> Duration {
         if self.timeout.is_zero() {
             Duration::from_secs(3)
@@ -68,10 +70,10 @@ fn parse_encoding(name: &str) -> Result<&'static Encoding, String> {
     })
 }
 
-/// The codec of a name on the command line.
+/// Parses a codec name.
 ///
 /// # Errors
-/// A sentence with the names that there are.
+/// Returns a message that lists the valid names.
 pub fn parse_codec(name: &str) -> Result<Codec, String> {
     let found = Codec::ALL.into_iter().find(|codec| codec.name() == name);
     found.ok_or_else(|| "expected one of none, gzip, snappy, lz4, zstd".to_owned())

@@ -1,6 +1,6 @@
-//! The lines of an input, as an editor shows them.
+//! Splits the input into lines as an editor would show them.
 //!
-//! Must not: change what stands within a line, or wait for more than the line that it gives next.
+//! Must not: change the contents of a line, or wait for input beyond the next line.
 
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
@@ -8,24 +8,24 @@ use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
 use crate::terminal::eprint;
 
-/// The longest line: ten times what a broker takes in one request by default.
+/// The maximum line length: ten times a broker's default request limit.
 const LINE_BYTES_MAX: u64 = 1 << 30;
 
 const RAW_HINT: &str = "use --raw to send the bytes unchanged";
 
-/// How an input is to be taken.
+/// The format of the input.
 #[derive(Debug, Clone, Copy)]
 pub enum InputFormat {
-    /// Bytes, and line feeds between them.
+    /// Bytes separated by line feeds.
     Raw,
-    /// Text: in the encoding that it shows, else in this one, else as it is.
+    /// Text in its detected encoding, otherwise in the given one, otherwise passed through unchanged.
     Text(Option<&'static Encoding>),
 }
 
-/// Gives each line without its end, for as long as `take` wants more.
+/// Calls `on_line` for each line, without its line ending, until it returns false.
 ///
 /// # Errors
-/// When the next line cannot be read.
+/// Fails if the next line cannot be read.
 pub fn for_each_line<'a>(
     input: impl BufRead + 'a,
     format: InputFormat,
@@ -35,7 +35,7 @@ pub fn for_each_line<'a>(
         InputFormat::Raw => (Box::new(input), b'\n'),
         InputFormat::Text(configured) => {
             let mut input = decoding_reader(input, configured)?;
-            // Carriage returns alone end lines only where there is no line feed at all: otherwise they are somebody's data.
+            // A lone carriage return ends a line only if the input has no line feed at all. Otherwise it is data.
             let first = read_until(b'\n', &mut input)?;
             match first.ends_with(b"\n") {
                 true => (Box::new(Cursor::new(first).chain(input)), b'\n'),
@@ -78,11 +78,11 @@ fn decoding_reader<'a>(
     configured: Option<&'static Encoding>,
 ) -> io::Result<Box<dyn BufRead + 'a>> {
     let mut first = read_until(b'\n', &mut input)?;
-    // A terminal says only once that its input has ended.
+    // A terminal reports end of input only once.
     let rest = input.take(if first.ends_with(b"\n") { u64::MAX } else { 0 });
     let (detected, bom_len) = host::detect_encoding(&first)?.unzip();
     if let Some(detected) = detected.filter(|detected| *detected != UTF_8) {
-        // Bytes that are no text may begin alike.
+        // Warn, because binary data can start with the same bytes.
         eprint(&format!(
             "the input is {} and is converted to UTF-8; {RAW_HINT}",
             detected.name()
@@ -102,7 +102,7 @@ fn decoding_reader<'a>(
     )
 }
 
-/// An input as UTF-8. What is not of its encoding ends it: nothing is replaced.
+/// Converts an input to UTF-8. Malformed input is an error; nothing is replaced.
 struct DecodingReader<R> {
     input: R,
     decoder: Decoder,
@@ -140,7 +140,7 @@ mod tests {
 
     use super::*;
 
-    /// From an input that comes in pieces of three bytes.
+    /// Reads an input that arrives in three-byte chunks.
     fn read(bytes: &[u8], format: InputFormat) -> (Vec<Vec<u8>>, io::Result<()>) {
         let mut found = Vec::new();
         let ended = for_each_line(BufReader::with_capacity(3, bytes), format, |line| {

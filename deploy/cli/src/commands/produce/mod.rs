@@ -1,7 +1,7 @@
-//! `millrace produce`: the lines of standard input as records of a topic.
+//! `millrace produce`: writes the lines of standard input to a topic as records.
 //!
-//! Idempotent unless told otherwise: a batch that is sent again after a lost answer is written once. Lines with a key
-//! go where Kafka's own producer sends them.
+//! The producer is idempotent by default, so a batch that is retried after a lost response is written once. Keyed
+//! records go to the same partitions as with Kafka's producer.
 
 mod accumulator;
 pub mod args;
@@ -28,10 +28,10 @@ use args::ProduceArgs;
 use input::InputFormat;
 use sender::{PartitionWritten, Sender};
 
-/// How many lines wait between the reader and the sender.
+/// The number of lines buffered between the reader and the sender.
 const LINE_BUFFER: usize = 8192;
 
-/// How often a limited rate is caught up with.
+/// The sleep interval while the rate limit is reached.
 const THROTTLE_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Debug, Serialize)]
@@ -43,10 +43,10 @@ struct ProduceSummary {
     partitions: Vec<PartitionWritten>,
 }
 
-/// Sends standard input to its end.
+/// Sends standard input until it ends.
 ///
 /// # Errors
-/// When a record cannot be written, or a line has no key where one is wanted. What was written before stays.
+/// Fails if a record cannot be written or a line lacks a required key. Records that were already written remain.
 pub async fn run(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
     let clock = OsClock::new();
     let started = clock.now();
@@ -72,7 +72,7 @@ pub async fn run(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
                     ended = lines.recv_many(&mut pending, max_lines).await == 0;
                 }
             }
-            // Taken from the end, which is cheap; so the first line stands last.
+            // Reverse the lines, so that they can be popped cheaply from the end.
             pending.reverse();
         }
         let batches = accumulator.drain(&mut pending, clock.wall().0)?;
@@ -114,13 +114,13 @@ fn print_summary(written: &ProduceSummary, style: Style) {
     }
 }
 
-/// How many records a rate allows after a while.
+/// Returns the number of records that `rate` allows after `elapsed`.
 fn records_due(rate: u64, elapsed: Duration) -> u64 {
-    // The first record goes at once.
+    // The first record is sent immediately.
     1 + u64::try_from(elapsed.as_micros() * u128::from(rate) / 1_000_000).unwrap_or(u64::MAX - 1)
 }
 
-/// Connections, the topic, and a producer id where one is wanted. `why` is what is waited for.
+/// Connects, looks up the topic and gets a producer id if needed. Sets `reason` to what it is waiting for.
 async fn connect(
     args: &ProduceArgs,
     reason: &mut &str,
@@ -147,7 +147,7 @@ async fn connect(
     ))
 }
 
-/// The lines of standard input, and how it ended. Read on a thread of its own, since reading blocks.
+/// Reads standard input on a separate thread, because reading blocks. Returns the lines and the thread's result.
 fn spawn_stdin_reader(args: &ProduceArgs) -> (mpsc::Receiver<Vec<u8>>, JoinHandle<Result<(), CliError>>) {
     let (sender, lines) = mpsc::channel(LINE_BUFFER);
     let format = if args.raw {
@@ -155,7 +155,7 @@ fn spawn_stdin_reader(args: &ProduceArgs) -> (mpsc::Receiver<Vec<u8>>, JoinHandl
     } else {
         InputFormat::Text(args.encoding)
     };
-    // Both may be meant, so they are written as they are, and the first of each is named.
+    // Blank and non-UTF-8 lines may be intentional, so send them unchanged and warn once about each kind.
     let mut blank = (!args.raw && !args.skip_empty && args.key_separator.is_none())
         .then_some("is blank and is sent as a record; use --skip-empty to skip blank lines");
     let mut non_utf8 = (!args.raw).then_some(

@@ -1,12 +1,11 @@
-//! The hash by which Kafka's own producer chooses the partition of a key, so that a key lies where it would with any
-//! other client of the default partitioner.
+//! The hash of Kafka's default partitioner, so that a key goes to the same partition as with other clients that use it.
 
 const SEED: u32 = 0x9747_b28c;
 const M: u32 = 0x5bd1_e995;
 
 /// MurmurHash2, 32 bits, with Kafka's seed.
 pub fn murmur2(bytes: &[u8]) -> u32 {
-    // The length enters modulo 2³², as it does there.
+    // The length is taken modulo 2³², as in Kafka.
     let mut hash = SEED ^ (bytes.len() as u32);
     let (words, rest) = bytes.as_chunks::<4>();
     for word in words {
@@ -25,7 +24,7 @@ pub fn murmur2(bytes: &[u8]) -> u32 {
     hash ^ (hash >> 15)
 }
 
-/// The partition of a key among `count`, which are numbered from 0.
+/// Returns the partition for a key, in `0..count`.
 pub fn partition_for_key(key: &[u8], count: usize) -> usize {
     assert!(0 < count, "a topic has partitions");
     (murmur2(key) & 0x7fff_ffff) as usize % count

@@ -1,4 +1,4 @@
-//! Batches to the leaders of their partitions, again and again until each is written or refused for good.
+//! Sends batches to their partition leaders, retrying until each is written or fails permanently.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -24,16 +24,17 @@ use crate::terminal::table::pluralize;
 /// How long a leader may wait for its replicas.
 const PRODUCE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The pause before batches are sent again: doubled each time up to the second.
+/// The initial and maximum retry backoff. It doubles after each retry.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 
-/// How often others are asked whether a silent leader still leads, and how long for what explains a failure.
+/// The interval for checking whether an unresponsive leader was replaced. It also bounds the time spent diagnosing a
+/// failure.
 const METADATA_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Kafka's default of `socket.request.max.bytes`. To a larger request a broker gives no answer: it hangs up.
+/// Kafka's default `socket.request.max.bytes`. A broker closes the connection on a larger request, without a response.
 const DEFAULT_REQUEST_BYTES_MAX: usize = 100 << 20;
 
-/// What one partition got. Offsets are absent where no broker told them, with acks=0.
+/// The records written to one partition. The offsets are `None` if no broker reported them, as with acks=0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct PartitionWritten {
     partition: i32,
@@ -42,7 +43,7 @@ pub struct PartitionWritten {
     last_offset: Option<i64>,
 }
 
-/// The way of a topic's batches.
+/// Sends the batches of one topic.
 #[derive(Debug)]
 pub struct Sender {
     cluster: Cluster,
@@ -50,17 +51,16 @@ pub struct Sender {
     acks: Acks,
     delivery_timeout: Duration,
     request_timeout: Duration,
-    /// What is not written yet, by partition, in order.
+    /// Unwritten batches by partition, in order.
     pending: BTreeMap<i32, VecDeque<ProducerBatch>>,
-    /// Why, as far as it was said or seen.
+    /// The most recent reason for a retry.
     last_error: Option<String>,
-    /// The size of the smallest batch that was too large.
+    /// The size of the smallest batch that was rejected as too large.
     pub min_rejected_bytes: usize,
-    /// What every partition got.
     pub written: BTreeMap<i32, PartitionWritten>,
 }
 
-/// The time is over.
+/// Returns the error for an expired delivery timeout.
 pub fn timeout_error(limit: Duration, reason: &str) -> CliError {
     CliError::Failed(format!(
         "records were not written within {} s: {reason}",
@@ -69,7 +69,7 @@ pub fn timeout_error(limit: Duration, reason: &str) -> CliError {
 }
 
 impl Sender {
-    /// Over these connections, with these acks, as long as the options allow.
+    /// Creates a sender with the acks and timeouts from `args`.
     pub fn new(cluster: Cluster, topic: TopicLeaders, args: &ProduceArgs) -> Self {
         Self {
             cluster,
@@ -84,10 +84,10 @@ impl Sender {
         }
     }
 
-    /// Comes back when all of these are written, one for a partition at most.
+    /// Sends at most one batch per partition, and returns when all are written.
     ///
     /// # Errors
-    /// When one is refused for good, or not written in time.
+    /// Fails on a non-retriable error or a timeout.
     pub async fn send(&mut self, batches: Vec<ProducerBatch>) -> Result<(), CliError> {
         self.pending = batches
             .into_iter()
@@ -123,7 +123,7 @@ impl Sender {
         Ok(())
     }
 
-    /// Why batches are left, with who is missing where that can be seen.
+    /// Explains why batches are still pending, naming the missing brokers if possible.
     async fn diagnose(&mut self) -> String {
         let (name, partition) = (
             &self.topic.name,
@@ -146,7 +146,7 @@ impl Sender {
         }
     }
 
-    /// Sends the first batch of each partition, to all leaders at once. Gives a reason where something must be sent again.
+    /// Sends the first batch of each partition to all leaders concurrently. Returns a reason if a retry is needed.
     async fn send_once(&mut self) -> Result<Option<String>, CliError> {
         let mut reason = None;
         let mut by_leader: BTreeMap<i32, Vec<i32>> = BTreeMap::new();
@@ -188,7 +188,7 @@ impl Sender {
         Ok(reason)
     }
 
-    /// Comes back when none of these leaders leads its partitions any more.
+    /// Returns when none of these brokers leads its partitions any more.
     async fn await_leader_change(&mut self, by_leader: &BTreeMap<i32, Vec<i32>>) {
         loop {
             sleep(METADATA_POLL_INTERVAL).await;
@@ -219,7 +219,7 @@ impl Sender {
         }
     }
 
-    /// Counts what was written. Gives a reason where something must be sent again.
+    /// Records the written batches. Returns a reason if a retry is needed.
     async fn handle_response(
         &mut self,
         partitions: &[i32],
@@ -244,7 +244,7 @@ impl Sender {
             };
             match result.error_code {
                 ErrorCode::NONE => self.complete_batch(partition, Some(result.base_offset)),
-                // It is there already: only the answer was lost.
+                // The batch was already written; only the response was lost.
                 ErrorCode::DUPLICATE_SEQUENCE_NUMBER => self.complete_batch(partition, None),
                 code @ (ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::RECORD_LIST_TOO_LARGE) => {
                     too_large.push((partition, code))
@@ -264,7 +264,7 @@ impl Sender {
         Ok(reason)
     }
 
-    /// Why a leader gave no answer, unless it never will.
+    /// Returns the reason for a retry after a missing response, or an error if the batch is too large ever to succeed.
     async fn handle_no_response(&mut self, partitions: &[i32], error: &CliError) -> Result<String, CliError> {
         let sizes = partitions
             .iter()
@@ -283,7 +283,7 @@ impl Sender {
         }
     }
 
-    /// Makes two of the first batch of a partition, unless it is one record.
+    /// Splits the first batch of a partition in two. Returns false if it has a single record.
     fn split_batch(&mut self, partition: i32) -> bool {
         let queue = self.pending.entry(partition).or_default();
         let Some([first, second]) = queue[0].split() else {
@@ -297,7 +297,7 @@ impl Sender {
         true
     }
 
-    /// Not everybody who may write may ask for it.
+    /// Returns `None` on failure: a principal that may write may lack permission to describe configurations.
     async fn fetch_size_limit(&mut self, code: ErrorCode) -> Option<usize> {
         let (names, keys) = ([self.topic.name.clone()], [size_limit_key(code)]);
         let configs = describe::topic_configs(self.cluster.any(), &names, Some(&keys))
@@ -325,7 +325,7 @@ impl Sender {
         ))
     }
 
-    /// The first batch of a partition is written.
+    /// Marks the first batch of a partition as written.
     fn complete_batch(&mut self, partition: i32, base_offset: Option<i64>) {
         let queue = self.pending.entry(partition).or_default();
         let records = queue.pop_front().map_or(0, |batch| batch.lines.len());
@@ -347,7 +347,7 @@ impl Sender {
     }
 }
 
-/// The key of a topic behind a refusal for size.
+/// Returns the topic configuration key behind a size error.
 const fn size_limit_key(code: ErrorCode) -> &'static str {
     match code {
         ErrorCode::RECORD_LIST_TOO_LARGE => "segment.bytes",

@@ -9,21 +9,24 @@ use crate::parse::CommaList;
 /// Options of `status`.
 #[derive(Debug, Args)]
 pub struct StatusArgs {
-    /// Where the cluster is.
+    /// Connection options.
     #[command(flatten)]
     pub at: BootstrapArgs,
-    /// Controllers to ask about the quorum, HOST:PORT, separated by commas; left out, brokers are asked where they are.
+    /// Controllers to query for the quorum state, as comma-separated HOST:PORT; by default, they are found through the
+    /// brokers.
     #[arg(long, value_name = "HOST:PORT", env = "MILLRACE_CONTROLLERS")]
     pub controllers: Vec<CommaList<Address>>,
-    /// End with exit code 1, and say why, when something is wrong or cannot be asked; with 0 when all is well.
+    /// Exit with code 1 and print the reasons if there is a problem or something cannot be queried; exit with 0 if the
+    /// cluster is healthy.
     ///
-    /// Wrong is: no controller leads, a controller is silent, still learns or serves reads only, a broker is fenced or does not answer for
-    /// its disks, a log directory is full or offline, a certificate has ended or ends within 30 days, a partition has no
-    /// leader, or fewer in-sync replicas than min.insync.replicas, a transaction hangs. A partition that is not on all of its
-    /// replicas is shown and not wrong: after a start replicas catch up, and every write is safe meanwhile.
+    /// Problems are: no active controller; a controller that is unresponsive, still catching up or read-only; a broker
+    /// that is fenced or does not report its log directories; a full or offline log directory; a certificate that has
+    /// expired or expires within 30 days; a partition with no leader or fewer in-sync replicas than
+    /// min.insync.replicas; a hanging transaction. An under-replicated partition is shown but is not a problem:
+    /// replicas catch up after a restart, and writes are safe in the meantime.
     #[arg(long)]
     pub check: bool,
-    /// Show it again and again until Ctrl-C, every so many seconds; every 2 unless given.
+    /// Refresh the status at this interval in seconds (2 by default) until Ctrl-C.
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "2", conflicts_with = "check",
         value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub watch: Option<u64>,

@@ -1,4 +1,5 @@
-//! Certificates that are in use and when they end: those that the brokers show, and those of this command's configuration.
+//! Collects the certificates in use and their expiry dates: those that the brokers present, and those in this command's
+//! configuration.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,29 +16,29 @@ use crate::address::Address;
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::cluster::describe::BrokerView;
 
-/// How long a broker may take to show its certificate. All are asked at once, beside everything else.
+/// Timeout for a broker's TLS handshake. All brokers are queried concurrently with the other checks.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Somebody must have time to replace a certificate before it ends.
+/// Leaves the operator enough time to replace a certificate.
 const EXPIRY_WARNING_DAYS: i64 = 30;
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
-/// A certificate.
+/// A certificate in the status output.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct CertificateView {
-    /// Whose it is; absent where only its end is told.
+    /// `None` if only the expiry time is known.
     pub subject: Option<String>,
-    /// Who shows or trusts it: `broker 1`, `ssl.truststore.location here`.
+    /// The parties that present or trust it, such as `broker 1` or `ssl.truststore.location here`.
     pub of: Vec<String>,
-    /// When it ends, in milliseconds since 1970.
+    /// The expiry time in ms since 1970.
     pub ends_ms: i64,
-    /// Whole days until then; negative when it has ended.
+    /// Whole days until expiry; negative once expired.
     pub days_left: i64,
 }
 
 impl CertificateView {
-    /// When it ends, in words.
+    /// Describes the expiry time in words.
     pub fn expiry_text(&self) -> String {
         match self.days_left {
             ..=-2 => format!("expired {} days ago", -self.days_left),
@@ -48,7 +49,7 @@ impl CertificateView {
         }
     }
 
-    /// What is wrong with it.
+    /// Returns a message if the certificate has expired or expires soon.
     pub fn problem(&self) -> Option<String> {
         let (owner, end) = (self.of.join(", "), self.expiry_text());
         (self.days_left < EXPIRY_WARNING_DAYS).then(|| match &self.subject {
@@ -58,12 +59,12 @@ impl CertificateView {
     }
 }
 
-/// Certificates as they are found, each with who has it.
+/// The certificates found so far, each with its holders.
 #[derive(Debug, Default)]
 pub struct CertificateInventory(BTreeMap<(i64, Option<String>), Vec<String>>);
 
 impl CertificateInventory {
-    /// Those of this command's configuration.
+    /// Collects the certificates in this command's configuration.
     pub fn from_client_config(conn_config: &ConnectionConfig) -> Self {
         let mut inventory = Self::default();
         for own in conn_config.tls.iter().flat_map(|tls| tls.certificates()) {
@@ -72,7 +73,7 @@ impl CertificateInventory {
         inventory
     }
 
-    /// Takes one in; several may have the same.
+    /// Adds a certificate. Several holders can share one.
     fn insert(&mut self, owner: &str, subject: Option<String>, ends_ms: i64) {
         let known = self.0.entry((ends_ms, subject)).or_default();
         if !known.iter().any(|item| item == owner) {
@@ -80,7 +81,7 @@ impl CertificateInventory {
         }
     }
 
-    /// Takes in what controllers told of theirs.
+    /// Adds the certificate expiry times that the controllers reported.
     pub fn add_controllers(&mut self, quorum: &QuorumView) {
         for item in &quorum.controllers {
             if let (Some(id), Some(ends_ms)) = (item.id, item.certificate_ends_ms) {
@@ -89,7 +90,7 @@ impl CertificateInventory {
         }
     }
 
-    /// All of them, those that end first in front.
+    /// Returns all certificates, soonest expiry first.
     pub fn into_views(self) -> Vec<CertificateView> {
         self.into_views_at(OsClock::new().wall().0)
     }
@@ -105,8 +106,8 @@ impl CertificateInventory {
     }
 }
 
-/// What the brokers show and what this command has; none in plain text. A broker that cannot be reached is told of where its
-/// disks are asked for.
+/// Collects the certificates of the brokers and of this command; none with plaintext. Unreachable brokers are skipped,
+/// because the log directory check reports them.
 pub async fn collect(brokers: &[BrokerView], conn_config: &ConnectionConfig) -> CertificateInventory {
     let mut inventory = CertificateInventory::from_client_config(conn_config);
     let Some(tls) = &conn_config.tls else {
@@ -131,7 +132,7 @@ pub async fn collect(brokers: &[BrokerView], conn_config: &ConnectionConfig) -> 
     inventory
 }
 
-/// Subject and end of each certificate that the other end showed.
+/// Returns the subject and expiry time of each certificate that the peer presented.
 fn peer_certificates(stream: &Stream, tls: &Tls) -> Vec<(String, i64)> {
     let Stream::Tls(stream) = stream else {
         return Vec::new();
@@ -140,7 +141,7 @@ fn peer_certificates(stream: &Stream, tls: &Tls) -> Vec<(String, i64)> {
     let read = |der: &CertificateDer<'_>| {
         let (_, certificate) = X509Certificate::from_der(der).ok()?;
         let ends_ms = certificate.validity().not_after.timestamp().saturating_mul(1000);
-        // Written as the subjects of this command's own are.
+        // Use the same subject format as for this command's own certificates.
         let subject = tls.peer(Some(std::slice::from_ref(der))).ok()?.principal.name;
         Some((subject, ends_ms))
     };

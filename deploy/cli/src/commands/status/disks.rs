@@ -1,4 +1,5 @@
-//! The brokers' log directories, by DescribeLogDirs: which have no room left or do not work, and which logs are not cleaned.
+//! Checks the brokers' log directories with DescribeLogDirs: full or offline directories, and logs that cannot be
+//! compacted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,47 +17,43 @@ use crate::cluster::errors::check_error;
 use crate::error::{CliError, ClientError};
 use crate::terminal::table::format_bytes;
 
-/// How long a broker may take, connecting included. All are asked at once, beside everything else.
+/// Timeout per broker, including the connect. All brokers are queried concurrently with the other checks.
 const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A disk with less room than this, and less than a hundredth of its size, is full: some files still fit, a segment or a
-/// burst does not.
+/// A disk is full if its free space is below both this size and 1% of its capacity. Small files may still fit, but not
+/// a segment or a burst.
 const FULL_BELOW_BYTES: u64 = 64 << 20;
 const FULL_BELOW_DIVISOR: u64 = 100;
 
 /// A log directory of a broker.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct LogDirView {
-    /// Whose it is.
     pub broker: i32,
-    /// Where it is.
     pub path: String,
-    /// Why it cannot be used, where it cannot.
+    /// The error, if the directory is offline.
     pub offline: Option<String>,
-    /// What may still be written to its disk, in bytes, where that is told.
+    /// Free disk space in bytes, if reported.
     pub usable_bytes: Option<u64>,
-    /// The size of its disk, in bytes, where that is told.
+    /// Disk capacity in bytes, if reported.
     pub total_bytes: Option<u64>,
-    /// The logs there that cannot be compacted.
+    /// The logs in this directory that cannot be compacted.
     pub uncleanable: Vec<UncleanableLog>,
-    /// Whose logs lie there and can be used.
+    /// The partitions with a usable log in this directory.
     #[serde(skip)]
     pub logs: BTreeSet<(String, i32)>,
 }
 
-/// A log whose last cleaning failed.
+/// A log whose last compaction pass failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct UncleanableLog {
-    /// Its topic.
     pub topic: String,
-    /// Its number.
     pub partition: i32,
-    /// What went wrong, and what helps.
+    /// The error and its remedy.
     pub why: String,
 }
 
 impl LogDirView {
-    /// The room on the disk in words, or what is in its place.
+    /// Formats the free space, or `offline`.
     pub fn space_text(&self) -> String {
         match (&self.offline, self.usable_bytes, self.total_bytes) {
             (Some(_), ..) => "offline".to_owned(),
@@ -67,7 +64,7 @@ impl LogDirView {
         }
     }
 
-    /// What is wrong with its logs, one line each.
+    /// Returns one line per uncleanable log.
     pub fn log_problems(&self) -> impl Iterator<Item = String> {
         self.uncleanable.iter().map(
             |UncleanableLog {
@@ -83,7 +80,7 @@ impl LogDirView {
         )
     }
 
-    /// What is wrong with it.
+    /// Returns a message if the directory is offline or full.
     pub fn problem(&self) -> Option<String> {
         let (broker, path) = (self.broker, &self.path);
         if let Some(reason) = &self.offline {
@@ -101,18 +98,17 @@ const fn is_full(usable_bytes: u64, total_bytes: u64) -> bool {
     usable_bytes < FULL_BELOW_BYTES && usable_bytes < total_bytes / FULL_BELOW_DIVISOR
 }
 
-/// What came of asking the brokers.
+/// The results of querying all brokers.
 #[derive(Debug, Default)]
 pub struct LogDirResults {
-    /// Their log directories.
     pub log_dirs: Vec<LogDirView>,
-    /// Who could not be asked, in sentences.
+    /// One message per broker that could not be queried.
     pub unknown: Vec<String>,
-    /// Who was asked, and whether it answered at all.
+    /// The queried brokers, and whether each responded.
     pub responded: BTreeMap<i32, bool>,
 }
 
-/// Asks every one of these brokers. A fenced one is not: it is named for that already, and often gone.
+/// Queries the given brokers. Skips fenced brokers, which are already reported and often down.
 pub async fn describe_all(brokers: &[BrokerView], conn_config: &ConnectionConfig) -> LogDirResults {
     let tasks: Vec<_> = brokers
         .iter()
@@ -147,7 +143,7 @@ pub async fn describe_all(brokers: &[BrokerView], conn_config: &ConnectionConfig
     all
 }
 
-/// Whether a failure is an answer, and not that there is none.
+/// Returns true if the error came from a response, not from a connection failure or timeout.
 const fn broker_responded(error: &CliError) -> bool {
     !matches!(
         error,
@@ -161,7 +157,7 @@ async fn describe_broker(
 ) -> Result<Vec<LogDirView>, CliError> {
     let address: Address = broker.endpoint.parse().map_err(CliError::Failed)?;
     let mut client = Client::connect(&conn_config.with_brokers(vec![address])).await?;
-    // All partitions.
+    // `topics: None` requests all partitions.
     let request = DescribeLogDirsRequest {
         topics: None,
         ..Default::default()
@@ -190,7 +186,7 @@ fn view(broker: i32, dir: &DescribeLogDirsResult) -> LogDirView {
         uncleanable: uncleanable.collect(),
         path: dir.log_dir.clone(),
         offline: dir.error_code.is_error().then(|| dir.error_code.to_string()),
-        // Versions before 4 do not tell, and say -1.
+        // Versions before 4 lack these fields, which then read as -1.
         usable_bytes: u64::try_from(dir.usable_bytes).ok(),
         total_bytes: u64::try_from(dir.total_bytes).ok(),
         logs: logs.collect(),

@@ -1,4 +1,4 @@
-//! What brokers and controllers say of their cluster. What cannot be asked is noted as unknown.
+//! Collects the cluster status from brokers and controllers. Anything that cannot be queried is recorded as unknown.
 
 use std::time::Duration;
 
@@ -17,13 +17,13 @@ use crate::commands::explain::{self, ExplanationView};
 use crate::error::{CliError, ClientError};
 use crate::parse::flatten_lists;
 
-/// How long a broker that answered may then be silent: a status is asked for when things are bad.
+/// A short timeout, because `status` is typically run when the cluster has problems.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Looks at a cluster once.
+/// Collects the status once.
 ///
 /// # Errors
-/// When no broker answers, and no controller was named.
+/// Fails if no broker responds and no controller was specified.
 pub async fn collect_status(
     args: &StatusArgs,
     conn_config: &ConnectionConfig,
@@ -38,7 +38,7 @@ pub async fn collect_status(
     }
 }
 
-/// What controllers alone can tell.
+/// Collects the status from the controllers alone.
 async fn collect_from_controllers(
     args: &StatusArgs,
     conn_config: &ConnectionConfig,
@@ -61,7 +61,7 @@ async fn collect_from_controllers(
     }
 }
 
-/// What can be asked; a broker without a quorum still tells what it knows.
+/// Collects everything available. A broker without a quorum still reports what it knows.
 async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusView {
     let conn_config = client.conn_config().clone();
     let mut unknown = Vec::new();
@@ -115,7 +115,7 @@ async fn collect_from_broker(mut client: Client, args: &StatusArgs) -> StatusVie
     }
 }
 
-/// A status is whole without it: not everybody may ask controllers.
+/// Best effort, because not every caller may query the controllers.
 async fn explain_problems(
     args: &StatusArgs,
     conn_config: &ConnectionConfig,
@@ -152,7 +152,7 @@ async fn partitions(
     Some((view, topics))
 }
 
-/// From the controllers that were named, from the broker, or from the controllers that the broker names.
+/// Queries the specified controllers, otherwise the broker, otherwise the controllers that the broker reports.
 async fn quorum(
     client: &mut Client,
     args: &StatusArgs,
@@ -195,14 +195,14 @@ async fn quorum(
          controllers with --controllers";
         rejected.push(line.to_owned());
     }
-    // Whoever leads now has told everything; why the broker could not is of no use any more.
+    // If a leader responded, the view is complete and the broker's errors no longer matter.
     if view.as_ref().is_none_or(|view| view.leader.is_none()) {
         unknown.append(&mut rejected);
     }
     view
 }
 
-/// An answer; none, with a line that says so, where there is none to be had.
+/// Returns the response, or adds the error to `unknown` and returns `None`.
 fn ok_or_note<T>(what: &str, response: Result<T, CliError>, unknown: &mut Vec<String>) -> Option<T> {
     let error = match response {
         Ok(response) => return Some(response),

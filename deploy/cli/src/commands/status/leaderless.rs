@@ -1,4 +1,4 @@
-//! Partitions without a leader: who has what is committed, and what gives them a leader again.
+//! Finds the remedy for leaderless partitions, based on which brokers have the committed records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,27 +7,27 @@ use crate::cluster::client::Client;
 use crate::cluster::describe::{self, PartitionView};
 use crate::terminal::table::format_ids;
 
-/// How many partitions a line names, and how many lines there are at most.
+/// The maximum number of partitions per line, and of lines.
 const LISTED_MAX: usize = 5;
 const LINES_MAX: usize = 10;
 
-/// What gives a partition a leader again.
+/// The action that gives a partition a leader again.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Remedy {
-    /// One of these may lead and is there.
+    /// These brokers are eligible and online.
     Wait(Vec<i32>),
-    /// Each of these has all that is committed, and all of them are away.
+    /// These brokers have all committed records, but are all offline.
     Restore(Vec<i32>),
-    /// These are away and may have it; nobody is known to have it.
+    /// These offline brokers may have all committed records. No broker is known to have them.
     TryRestore(Vec<i32>),
-    /// Who has it could not be asked.
+    /// The eligible leaders could not be queried.
     Unknown,
-    /// Nobody is known to have it, in this topic.
+    /// No broker is known to have all committed records. Holds the topic name.
     UncleanElection(String),
 }
 
-/// Asks who may lead. A partition that has a leader by now is in no trouble any more; what cannot be asked, as of a topic
-/// that is gone by now, stays unknown.
+/// Fetches the ELR of each partition. Drops partitions that have a leader by now. Leaves those that cannot be queried,
+/// such as deleted topics, as unknown.
 pub async fn fetch_elr(client: &mut Client, leaderless: &mut Vec<UnhealthyPartition>) {
     let names: BTreeSet<String> = leaderless.iter().map(|item| item.topic.clone()).collect();
     let names: Vec<String> = names.into_iter().collect();
@@ -48,7 +48,7 @@ pub async fn fetch_elr(client: &mut Client, leaderless: &mut Vec<UnhealthyPartit
     });
 }
 
-/// Takes the later answer as a whole: what two answers say together may never have been so.
+/// Takes all fields from the later response, because a mix of two responses may describe a state that never existed.
 fn still_leaderless(item: &mut UnhealthyPartition, known: &PartitionView) -> bool {
     item.in_sync.clone_from(&known.in_sync);
     item.offline.clone_from(&known.offline);
@@ -57,7 +57,7 @@ fn still_leaderless(item: &mut UnhealthyPartition, known: &PartitionView) -> boo
     known.leader.is_none()
 }
 
-/// What to do, one line for each kind of trouble.
+/// Returns one line per remedy.
 pub fn next_steps(leaderless: &[UnhealthyPartition]) -> Vec<String> {
     let mut by_remedy: BTreeMap<Remedy, Vec<String>> = BTreeMap::new();
     for item in leaderless {
@@ -78,13 +78,13 @@ fn remedy_for(item: &UnhealthyPartition) -> Remedy {
         let offline = ids.iter().filter(|id| item.offline.contains(id));
         offline.copied().collect()
     };
-    // Without eligible replicas in the cluster the last in-sync one stays in the set.
+    // If the cluster does not use ELR, the last in-sync replica stays in the ISR.
     let complete = match item.in_sync.is_empty() {
         true => item.eligible.clone().unwrap_or_default(),
         false => item.in_sync.clone(),
     };
     let sorted = |mut ids: Vec<i32>| {
-        // The same brokers in another order are the same step.
+        // Sort, so that the same set of brokers gives the same remedy.
         ids.sort_unstable();
         ids
     };
@@ -171,7 +171,7 @@ mod tests {
             next_steps(&elr),
             ["orders-0, orders-1: bring back broker 2 or its log directory, which has all committed records"]
         );
-        // As in a cluster without eligible replicas.
+        // A cluster that does not use ELR.
         assert_eq!(
             remedy_for(&orders(0, &[1, 2], &[1], None)),
             Remedy::Restore(vec![1])
@@ -213,7 +213,7 @@ mod tests {
         );
     }
 
-    /// What could not be asked is not known to be nobody: that would be told with a way to lose data.
+    /// An unknown ELR is not an empty ELR. Treating it as empty would suggest a step that loses data.
     #[test]
     fn unclean_election_is_not_suggested_while_the_elr_is_unknown() {
         assert_eq!(remedy_for(&orders(0, &[], &[], None)), Remedy::Unknown);
@@ -240,7 +240,7 @@ mod tests {
         assert_eq!((item.in_sync, item.offline), (vec![2], vec![3]), "of one answer");
     }
 
-    /// An empty disk had taken the place of the one with the data. That one was put back, and nothing said what to do.
+    /// Covers a disk that was replaced by an empty one: the message must say how to recover.
     #[test]
     fn unclean_election_is_suggested_with_its_data_loss_as_a_last_resort() {
         let mut item = orders(3, &[], &[], Some(&[]));

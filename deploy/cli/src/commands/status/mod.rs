@@ -1,5 +1,5 @@
-//! `millrace status`: the quorum, the brokers and their disks, partitions that nobody leads or too few hold, and
-//! transactions that readers wait for. What cannot be asked is said to be unknown, never to be well.
+//! `millrace status`: shows the quorum, the brokers and their disks, leaderless and under-replicated partitions, and
+//! blocking transactions. Anything that cannot be queried is reported as unknown, never as healthy.
 
 pub mod args;
 mod certificates;
@@ -26,10 +26,10 @@ use args::StatusArgs;
 use gather::collect_status;
 use render::lines;
 
-/// Asks and shows.
+/// Collects and prints the status.
 ///
 /// # Errors
-/// When no broker answers, and with `--check` when something is wrong or unknown.
+/// Fails if no broker responds or, with `--check`, if there is a problem or something is unknown.
 pub async fn run(args: &StatusArgs, style: Style) -> Result<(), CliError> {
     let conn_config = args.at.conn_config()?;
     match args.watch {
@@ -38,7 +38,7 @@ pub async fn run(args: &StatusArgs, style: Style) -> Result<(), CliError> {
     }
 }
 
-/// Again and again. What fails now may be well the next time.
+/// Refreshes the status until interrupted. Errors are printed and do not end the loop.
 async fn watch(
     args: &StatusArgs,
     conn_config: &ConnectionConfig,

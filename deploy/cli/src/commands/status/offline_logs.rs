@@ -1,5 +1,5 @@
-//! Partitions whose leader has no log of theirs that works: it could not be opened, or it lies in a directory that failed and
-//! the controller takes it to lie in another. All the metadata say is that they are well.
+//! Finds partitions whose leader has no usable log, although the metadata shows them as healthy. Either the log could
+//! not be opened, or it is in a failed directory while the controller believes it is in another.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,22 +10,21 @@ use super::disks::{self, LogDirView};
 use crate::cluster::client::Client;
 use crate::cluster::describe::{self, BrokerView, TopicView};
 
-/// A broker that has just heard of a partition opens its log in this time, or it is asked about once too early.
+/// The time for a broker to open the log of a new partition before it is checked again.
 const RECHECK_DELAY: Duration = Duration::from_millis(500);
-/// How many partitions a line names.
+/// The maximum number of partitions per line.
 const LISTED_MAX: usize = 5;
 
-/// What one broker leads and cannot serve.
+/// The partitions that a broker leads but cannot serve.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct OfflineLogs {
-    /// The broker.
     pub broker: i32,
-    /// The partitions, as topic-number.
+    /// Partition names in the form `topic-number`.
     pub partitions: BTreeSet<String>,
 }
 
 impl OfflineLogs {
-    /// What is wrong.
+    /// Returns the problem message.
     pub fn problem(&self) -> String {
         let named: Vec<&str> = self
             .partitions
@@ -46,8 +45,8 @@ impl OfflineLogs {
     }
 }
 
-/// Compares what brokers lead with what lies in their directories. What was only just made, or moved, was seen at two
-/// moments; it is looked at again.
+/// Compares the partitions that brokers lead with the logs in their directories. Rechecks mismatches, because a
+/// partition may have been created or moved between the two queries.
 pub async fn find(
     client: &mut Client,
     brokers: &[BrokerView],
@@ -80,7 +79,7 @@ fn find_missing_logs(topics: &[TopicView], log_dirs: &[LogDirView]) -> Vec<Offli
         .iter()
         .flat_map(|topic| topic.partitions.iter().map(move |item| (&topic.name, item)))
     {
-        // Who could not be asked is not known to lack anything.
+        // Skip brokers that could not be queried.
         let Some((leader, logs)) = item
             .leader
             .and_then(|leader| Some((leader, hosted.get(&leader)?)))
@@ -156,8 +155,8 @@ mod tests {
         }
     }
 
-    /// A log lay in another directory than the assigned one, and that one failed: its partition kept a leader that could not
-    /// serve it, and nothing said so.
+    /// If a log is not in its assigned directory and its actual directory fails, the partition keeps a leader that
+    /// cannot serve it.
     #[test]
     fn partition_missing_from_all_of_its_leaders_directories_is_found() {
         let topics = [orders(&[Some(1), Some(1), Some(2), Some(3), None])];

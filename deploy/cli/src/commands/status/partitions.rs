@@ -1,4 +1,4 @@
-//! Partitions that nobody leads, or that too few hold.
+//! Finds partitions that are leaderless or have too few in-sync replicas.
 
 use std::collections::BTreeMap;
 
@@ -7,41 +7,35 @@ use serde::Serialize;
 
 use crate::cluster::describe::{ConfigView, PartitionView, TopicView};
 
-/// The partitions of a cluster.
+/// A summary of the cluster's partitions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct PartitionsView {
-    /// How many there are.
     pub count: usize,
-    /// Those that nobody leads.
     pub leaderless: Vec<UnhealthyPartition>,
-    /// Those that fewer hold than must acknowledge a write; absent where the limit cannot be asked.
+    /// Partitions below `min.insync.replicas`. `None` if that setting could not be read.
     pub under_min_in_sync: Option<Vec<UnhealthyPartition>>,
-    /// How many are not held by all of their replicas.
+    /// The number of partitions without a full ISR.
     pub under_replicated: usize,
 }
 
-/// A partition in trouble.
+/// A partition that is leaderless or has too few in-sync replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct UnhealthyPartition {
-    /// Its topic.
     pub topic: String,
-    /// Its number.
     pub partition: i32,
-    /// Who holds it.
     pub replicas: Vec<i32>,
-    /// Whose copy is complete.
     pub in_sync: Vec<i32>,
-    /// How many must be in sync, where that is known.
+    /// The required ISR size, if known.
     pub min_in_sync: Option<usize>,
-    /// Who of the replicas is not there.
+    /// The replicas that are offline.
     pub offline: Vec<i32>,
-    /// Who else has all that is committed, where that is known; not asked of partitions with a leader.
+    /// The ELR, if known. Only queried for leaderless partitions.
     pub eligible: Option<Vec<i32>>,
-    /// Who led last, where that is known; not asked of partitions with a leader.
+    /// The last known leaders, if known. Only queried for leaderless partitions.
     pub last_leaders: Option<Vec<i32>>,
 }
 
-/// By topic, how many replicas must be in sync, where that is said.
+/// Extracts `min.insync.replicas` for each topic that reports it.
 pub fn min_isr_by_topic(configs: &BTreeMap<String, BTreeMap<String, ConfigView>>) -> BTreeMap<String, usize> {
     let min_isr =
         |keys: &BTreeMap<String, ConfigView>| keys.get(MIN_ISR_CONFIG)?.value.as_ref()?.parse().ok();
@@ -51,14 +45,14 @@ pub fn min_isr_by_topic(configs: &BTreeMap<String, BTreeMap<String, ConfigView>>
         .collect()
 }
 
-/// Which partitions are in trouble. Without `limits` nothing is said of those with too few in-sync replicas.
+/// Finds unhealthy partitions. Without `min_isrs`, the ISR size is not checked.
 pub fn check_partitions(topics: &[TopicView], min_isrs: Option<&BTreeMap<String, usize>>) -> PartitionsView {
     let partitions = || {
         topics
             .iter()
             .flat_map(|topic| topic.partitions.iter().map(move |item| (topic, item)))
     };
-    // As in Kafka, all of the replicas suffice where a topic has fewer than the limit.
+    // As in Kafka, a full ISR is enough if the topic has fewer replicas than `min.insync.replicas`.
     let needed = |(topic, item): &(&TopicView, &PartitionView)| {
         let min_isr = min_isrs?.get(&topic.name).copied()?;
         Some(min_isr.min(item.replicas.len()))

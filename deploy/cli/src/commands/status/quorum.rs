@@ -1,4 +1,4 @@
-//! What the controllers say of the quorum: by DescribeQuorum where brokers serve it, else by asking each controller.
+//! Collects the quorum state, through DescribeQuorum if brokers support it, otherwise from each controller.
 
 use std::time::Duration;
 
@@ -14,69 +14,67 @@ use crate::cluster::retry::Retry;
 use crate::cluster::voters;
 use crate::error::{CliError, ClientError};
 
-/// A follower that its leader has not heard for so long is silent: Kafka's `controller.quorum.fetch.timeout.ms`, after
-/// which a live one would have asked again several times.
+/// A follower that has not fetched for this long is unresponsive. This is Kafka's `controller.quorum.fetch.timeout.ms`,
+/// within which a live follower fetches several times.
 const UNRESPONSIVE_AFTER_MS: i64 = 2_000;
 
-/// A leader that was just elected has not heard everybody yet: it is asked again so often, with this pause, before it is
-/// believed that somebody is silent.
+/// A new leader has not heard from every follower yet, so the query is retried before a member is reported as
+/// unresponsive.
 const RETRIES_MAX: usize = 8;
 const RETRY_BACKOFF: Duration = Duration::from_millis(250);
 
-/// The state of a member of which its leader never heard.
+/// The state of a member that has never fetched from the current leader.
 const NEVER_FETCHED: &str = "unresponsive since the leader was elected";
 
-/// What a controller calls itself that leads, or believes that it does.
+/// The role reported by a controller that is, or believes it is, the leader.
 const LEADER: &str = "leader";
 
-/// The quorum, as far as it can be asked.
+/// The quorum state, as far as it could be queried.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct QuorumView {
-    /// The cluster's id, where a controller told it, or the broker that was asked for the quorum.
+    /// The cluster id, if a controller or the queried broker reported it.
     pub cluster_id: Option<String>,
-    /// Who leads it, where somebody does.
     pub leader: Option<i32>,
-    /// The newest term that anybody knows.
+    /// The highest term that any controller reported.
     pub term: Option<u64>,
-    /// Its members, by number; those that did not answer and are not known by number come last.
+    /// Sorted by id. Unresponsive controllers with an unknown id come last.
     pub controllers: Vec<ControllerView>,
 }
 
-/// One controller.
+/// The status of one controller.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ControllerView {
-    /// Its number, where it is known.
     pub id: Option<i32>,
-    /// Where it was asked, or is said to be.
+    /// The address that was queried or reported.
     pub address: Option<String>,
-    /// What it is: leader, follower, candidate, learner; or why that is not known.
+    /// The role (leader, follower, candidate or learner), or the reason why it is unknown.
     pub state: String,
-    /// Whether it answers: this command or, where it was not asked, its leader.
+    /// True if the controller responds to this command or, if it was not queried, to its leader.
     pub answers: bool,
-    /// Whether it is to have a vote and has none yet.
+    /// True if the controller is catching up to become a voter.
     pub learns: bool,
-    /// The end of its metadata log.
+    /// The end offset of its metadata log.
     pub log_end: Option<i64>,
-    /// How many records it is behind the leader.
+    /// The number of records by which it trails the leader.
     pub lag: Option<i64>,
-    /// Why it only serves reads, where it does.
+    /// The reason, if the controller is read-only.
     pub quarantine: Option<String>,
-    /// When the first of its certificates ends, in milliseconds since 1970, where it was asked and has any.
+    /// The earliest expiry time of its certificates in ms since 1970, if it was queried and has any.
     pub certificate_ends_ms: Option<i64>,
 }
 
 impl QuorumView {
-    /// Whether there is a member that its leader never heard: one that is gone, or a leader that is new.
+    /// Returns true if a member has never fetched from the leader: either the member is down or the leader is new.
     fn has_never_fetched_member(&self) -> bool {
         self.controllers.iter().any(|item| item.state == NEVER_FETCHED)
     }
 }
 
-/// Asks a broker, which has told its `cluster_id` before: the answer names none. `None` where it does not serve the
-/// question.
+/// Queries a broker. The caller passes `cluster_id` because the response has none. Returns `None` if the broker does
+/// not support DescribeQuorum.
 ///
 /// # Errors
-/// When the broker does not answer or refuses.
+/// Fails if the broker does not respond or rejects the request.
 pub async fn via_broker(
     client: &mut Client,
     cluster_id: Option<&str>,
@@ -86,7 +84,7 @@ pub async fn via_broker(
     new_leader_retry().poll_while(poll, has_never_fetched).await
 }
 
-/// How a leader is asked again that may just have been elected.
+/// Returns the retry policy for a leader that may have just been elected.
 const fn new_leader_retry() -> Retry {
     Retry::every(RETRY_BACKOFF).max_retries(RETRIES_MAX)
 }
@@ -99,15 +97,15 @@ async fn query_broker(client: &mut Client, cluster_id: Option<&str>) -> Result<O
     }
 }
 
-/// What the leader says of all. Who is silent is judged by its own clock: this machine's may be another.
+/// Converts the leader's view. Judges responsiveness by the leader's clock, because the local clock may differ.
 fn from_describe_quorum(log: &ResponsePartitionData, nodes: &[Node], cluster_id: Option<&str>) -> QuorumView {
     let own = log
         .current_voters
         .iter()
         .find(|voter| voter.replica_id == log.leader_id);
-    // Versions before 1 tell no times at all, not even the leader's: then nothing is known of silence.
+    // Version 0 has no timestamps, not even for the leader, so responsiveness is unknown.
     let now_ms = own.map(|own| own.last_fetch_timestamp).filter(|now| 0 <= *now);
-    // Of those without a vote, only who is to have one is among the nodes.
+    // Among the observers, only future voters are listed in `nodes`.
     let learners = log
         .observers
         .iter()
@@ -143,7 +141,7 @@ fn from_describe_quorum(log: &ResponsePartitionData, nodes: &[Node], cluster_id:
     }
 }
 
-/// How long a member has been silent towards its leader, in words; none where it was heard just now.
+/// Describes how long a member has not fetched, or returns `None` if it fetched recently.
 fn unresponsive_state(ago_ms: Option<i64>) -> Option<String> {
     match ago_ms {
         None => Some(NEVER_FETCHED.to_owned()),
@@ -152,14 +150,14 @@ fn unresponsive_state(ago_ms: Option<i64>) -> Option<String> {
     }
 }
 
-/// The first listener of a node, as of version 2.
+/// Returns a node's first listener, which is available from version 2.
 fn address_of(id: i32, nodes: &[Node]) -> Option<String> {
     let listener = nodes.iter().find(|node| node.node_id == id)?.listeners.first()?;
     let (host, port) = (listener.host.clone(), listener.port);
     Some(Address { host, port }.to_string())
 }
 
-/// Asks every one of these controllers, all at once.
+/// Queries all given controllers concurrently.
 pub async fn via_controllers(controllers: &ConnectionConfig) -> QuorumView {
     let poll = async || query_controllers(controllers).await;
     new_leader_retry()
@@ -175,7 +173,7 @@ async fn query_controllers(config: &ConnectionConfig) -> QuorumView {
     {
         controllers::query_discovered(config, &mut responses).await;
     }
-    // A list of controllers outlives those that were removed.
+    // A configured list can still contain controllers that were removed.
     let removed = responses
         .iter()
         .flat_map(|(_, response)| response)
@@ -185,7 +183,7 @@ async fn query_controllers(config: &ConnectionConfig) -> QuorumView {
     merge_statuses(responses)
 }
 
-/// One view of what each controller says of itself and the leader says of all.
+/// Merges each controller's own status with the leader's view of all members.
 fn merge_statuses(responses: Vec<(Address, Result<StatusReply, String>)>) -> QuorumView {
     let replies = || {
         responses
@@ -193,7 +191,7 @@ fn merge_statuses(responses: Vec<(Address, Result<StatusReply, String>)>) -> Quo
             .filter_map(|(_, response)| response.as_ref().ok())
     };
     let term = replies().map(|reply| reply.term).max();
-    // An old leader that does not know yet that it was deposed answers with an older term.
+    // A deposed leader that has not noticed yet responds with an older term.
     let leader = replies().find(|reply| reply.active && Some(reply.term) == term);
     let leader_status = LeaderStatus(leader);
     let mut controllers: Vec<ControllerView> = responses
@@ -217,7 +215,7 @@ fn merge_statuses(responses: Vec<(Address, Result<StatusReply, String>)>) -> Quo
     }
 }
 
-/// What the leader says of all, where there is one.
+/// The leader's view of all members, if there is a leader.
 struct LeaderStatus<'a>(Option<&'a StatusReply>);
 
 impl<'a> LeaderStatus<'a> {
@@ -240,7 +238,7 @@ impl<'a> LeaderStatus<'a> {
         self.members().find(|voter| voter.id == id)?.log_end
     }
 
-    /// How far an end is behind the leader's own.
+    /// Returns how far `log_end` is behind the leader's log end offset.
     fn lag(&self, log_end: Option<i64>) -> Option<i64> {
         let leader = self.0?;
         let own = self.log_end_of(leader.id).unwrap_or(leader.committed_end);
@@ -377,7 +375,7 @@ mod tests {
         assert_eq!(view.controllers[0].id, None);
     }
 
-    /// A leader of clock 90 000 and its followers, which it heard at these moments.
+    /// Builds a view from the last fetch times of a leader, whose clock reads 90,000, and its followers.
     fn view_with_fetch_times(last_fetch_ms: [i64; 3]) -> QuorumView {
         let voter = |(index, at): (i32, i64)| ReplicaState {
             replica_id: 101 + index,
@@ -410,7 +408,7 @@ mod tests {
             .collect()
     }
 
-    /// A killed follower was shown as a follower like any other.
+    /// A killed follower must not look like a healthy one.
     #[test]
     fn follower_without_a_recent_fetch_is_unresponsive() {
         assert_eq!(
@@ -431,7 +429,7 @@ mod tests {
         );
     }
 
-    /// Right after an election every follower was called silent.
+    /// Followers must not be reported as unresponsive right after an election.
     #[tokio::test]
     async fn new_leader_is_polled_until_all_followers_have_fetched() {
         let looks = std::cell::Cell::new(0);
@@ -458,7 +456,7 @@ mod tests {
         );
     }
 
-    /// It was null in JSON, although the broker tells it.
+    /// The JSON output must include the cluster id that the broker reports.
     #[test]
     fn quorum_view_carries_the_brokers_cluster_id() {
         assert_eq!(view_with_fetch_times([0, 0, 0]).cluster_id.as_deref(), Some("c"));

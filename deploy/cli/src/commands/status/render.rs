@@ -1,4 +1,4 @@
-//! The state of a cluster as people read it.
+//! Renders the cluster status as text.
 
 use metadata::feature::MIN_ISR_CONFIG;
 
@@ -12,7 +12,7 @@ use super::view::{StatusView, no_leader_verb};
 use crate::cluster::describe::BrokerView;
 use crate::terminal::table::{format_ids, table};
 
-/// The state of a cluster for people.
+/// Returns the status as text lines.
 pub fn lines(view: &StatusView) -> Vec<String> {
     let id = view.cluster_id.as_deref().unwrap_or("(id unknown)");
     let mut lines = vec![format!("cluster {id}"), String::new()];
@@ -45,7 +45,7 @@ fn broker_lines(brokers: Option<&[BrokerView]>, log_dirs: &[LogDirView]) -> Vec<
         return vec!["brokers: unknown".to_owned()];
     };
     let broker = |item: &BrokerView| {
-        // Who was killed stays unfenced until its session lapses.
+        // A killed broker stays unfenced until its session expires.
         let state = match (item.fenced, item.answers) {
             (true, _) => "fenced",
             (false, Some(false)) => "unfenced, not responding",
@@ -53,7 +53,7 @@ fn broker_lines(brokers: Option<&[BrokerView]>, log_dirs: &[LogDirView]) -> Vec<
         };
         let rack = item.rack.clone().unwrap_or_else(|| "-".to_owned());
         let mut own: Vec<&LogDirView> = log_dirs.iter().filter(|dir| dir.broker == item.id).collect();
-        // Of several the worst one: whoever has room elsewhere cannot use it for what lies there.
+        // Show the worst directory: free space elsewhere does not help the logs stored in it.
         own.sort_by_key(|dir| (dir.offline.is_none(), dir.usable_bytes));
         let offline = own.iter().filter(|dir| dir.offline.is_some()).count();
         let space = match own.first() {
@@ -151,7 +151,7 @@ fn quorum_lines(quorum: Option<&QuorumView>) -> Vec<String> {
     lines
 }
 
-/// The first of many; the rest would push everything else off the screen.
+/// Lists only the first partitions, so that they do not push the rest of the status off the screen.
 pub fn problem_lines(heading: &str, problems: &[UnhealthyPartition]) -> Vec<String> {
     const SHOWN_MAX: usize = 20;
     if problems.is_empty() {

@@ -1,4 +1,4 @@
-//! What `status` makes of what it was told.
+//! Tests of how `status` evaluates and renders the collected data.
 
 use std::collections::BTreeMap;
 
@@ -200,7 +200,7 @@ fn log_directory_with_the_least_free_space_is_shown() {
     );
 }
 
-/// Who was killed was shown as unfenced and no more until its session lapsed.
+/// A killed broker must not look healthy while its session has not expired yet.
 #[test]
 fn unresponsive_broker_is_shown_before_it_is_fenced() {
     let mut view = status_view(None, &[]);
@@ -215,7 +215,7 @@ fn unresponsive_broker_is_shown_before_it_is_fenced() {
     assert!(text.contains("2   fenced  "), "{text}");
 }
 
-/// It said that nobody leads, which nobody knew.
+/// If no controller responds, it is unknown whether there is a leader.
 #[test]
 fn unreachable_controllers_are_not_reported_as_leaderless() {
     let mut view = status_view(None, &[]);

@@ -1,5 +1,5 @@
-//! Transactions that readers of committed records wait for. Every transaction holds them up for a moment; only those
-//! that do so for long are shown, and only one that hangs is wrong.
+//! Finds transactions that block `read_committed` consumers. Every transaction blocks them briefly, so only
+//! long-running ones are shown, and only hanging ones are problems.
 
 use std::time::Duration;
 
@@ -17,24 +17,24 @@ use crate::terminal::escape_control;
 use crate::terminal::table::table;
 use crate::terminal::times::format_duration;
 
-/// From which age on a transaction is shown. Kafka Streams commits every 100 ms, and gives up after 10 s.
+/// The age from which a transaction is shown. Kafka Streams commits every 100 ms and times out after 10 s.
 const LONG_RUNNING_MS: i64 = 5000;
 
-/// Where no coordinator tells an age, what still holds a partition after this time is shown. The time of a record will not do:
-/// its producer may have copied it from an old one.
+/// If no coordinator reports an age, a transaction is shown if it is still open after this delay. Record timestamps are
+/// unreliable, because a producer may copy them from old records.
 const RECHECK_DELAY: Duration = Duration::from_secs(1);
 
-/// The first of many; the rest would push everything else off the screen.
+/// Only the first entries are listed, so that they do not push the rest of the status off the screen.
 const SHOWN_MAX: usize = 20;
 
-/// What readers wait for.
+/// The transactions that block consumers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct BlockingTransactionsView {
-    /// Those that hang first, then the oldest.
+    /// Hanging transactions first, then the oldest.
     pub open: Vec<BlockingTransaction>,
-    /// Where the leader does not say who holds them up.
+    /// Blocked partitions whose leader did not identify the producer.
     pub unexplained: Vec<BlockedPartition>,
-    /// When this was seen, in ms since 1970.
+    /// The time of the observation, in ms since 1970.
     pub seen_ms: i64,
 }
 
@@ -44,12 +44,12 @@ pub struct BlockingTransaction {
     #[serde(flatten)]
     hold: OpenTransaction,
     transactional_id: Option<String>,
-    /// Its start; where no coordinator tells that, its last record.
+    /// The start time or, if no coordinator reports it, the timestamp of the last record.
     since_ms: Option<i64>,
     ends: TransactionOutcome,
 }
 
-/// A partition that somebody holds.
+/// A partition that an unknown transaction blocks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct BlockedPartition {
     #[serde(flatten)]
@@ -58,8 +58,8 @@ pub struct BlockedPartition {
     why: String,
 }
 
-/// Asks the leaders of these topics; nothing where brokers cannot tell of transactions. Leaders that are missing or silent
-/// are passed over: the rest of the status names them.
+/// Queries the leaders of these topics. Returns `None` if the brokers do not support DescribeProducers. Skips missing
+/// and unresponsive leaders, which the rest of the status reports.
 pub async fn find(
     client: &Client,
     topics: &[TopicView],
@@ -146,7 +146,7 @@ impl BlockingTransaction {
 }
 
 impl BlockingTransactionsView {
-    /// Of what has no sure age, keeps what is still there `later`.
+    /// Drops entries of unknown age that are no longer present in `later`.
     fn drop_transient(&mut self, later: &OpenTransactions) {
         (self.open)
             .retain(|item| !item.is_undetermined() || later.found.iter().any(|txn| txn.is_same(&item.hold)));
@@ -154,7 +154,7 @@ impl BlockingTransactionsView {
         (self.unexplained).retain(|item| blocked_from(&item.at) == Some(item.start_offset));
     }
 
-    /// What is wrong, one line each.
+    /// Returns one line per hanging transaction.
     pub fn problems(&self) -> impl Iterator<Item = String> {
         self.open
             .iter()
@@ -169,7 +169,7 @@ impl BlockingTransactionsView {
             })
     }
 
-    /// For people; none where nobody waits.
+    /// Returns the text lines, or none if nothing is blocked.
     pub fn lines(&self) -> Vec<String> {
         let dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         let row = |item: &BlockingTransaction| {

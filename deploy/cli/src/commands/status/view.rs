@@ -1,4 +1,4 @@
-//! The state of a cluster, and what is wrong with it.
+//! The cluster status and its problems.
 
 use serde::Serialize;
 
@@ -12,33 +12,33 @@ use crate::cluster::describe::BrokerView;
 use crate::commands::explain::ExplanationView;
 use crate::terminal::table::{format_ids, pluralize};
 
-/// The state of a cluster.
+/// The status of a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct StatusView {
-    /// The cluster's id, where anybody told it.
+    /// The cluster id, if any node reported it.
     pub cluster_id: Option<String>,
-    /// The quorum; absent where it was not asked.
+    /// `None` if it could not be queried.
     pub quorum: Option<QuorumView>,
-    /// The brokers; absent where they could not be asked for.
+    /// `None` if it could not be queried.
     pub brokers: Option<Vec<BrokerView>>,
-    /// The log directories of the brokers that could be asked for them.
+    /// The log directories of the brokers that responded.
     pub log_dirs: Vec<LogDirView>,
-    /// The partitions; absent where they could not be asked for.
+    /// `None` if it could not be queried.
     pub partitions: Option<PartitionsView>,
-    /// What brokers lead and have no log of that works.
+    /// Partitions whose leader has no usable log.
     pub unserved: Vec<OfflineLogs>,
-    /// What readers of committed records wait for; absent where brokers do not tell of transactions.
+    /// `None` if the brokers do not report transactions.
     pub transactions: Option<BlockingTransactionsView>,
-    /// Certificates in use, those that end first in front; none in plain text.
+    /// The certificates in use, soonest expiry first. Empty with plaintext.
     pub certificates: Vec<CertificateView>,
-    /// How partitions came to be without a leader or under their minimum; absent where none is, or no controller tells.
+    /// The causes of leaderless or under-min-ISR partitions. `None` if there are none, or no controller responds.
     pub explained: Option<ExplanationView>,
-    /// What could not be asked, in sentences.
+    /// One message for each item that could not be queried.
     pub unknown: Vec<String>,
 }
 
 impl StatusView {
-    /// What is wrong or unknown, one line each.
+    /// Returns one line for each problem or unknown item.
     pub fn problems(&self) -> Vec<String> {
         let mut found = self.unknown.clone();
         if let Some(quorum) = &self.quorum {
@@ -97,13 +97,14 @@ impl StatusView {
     }
 }
 
-/// A controller by its number or, where that is not known, by its address.
+/// Names a controller by its id, or by its address if the id is unknown.
 fn controller_label(item: &ControllerView) -> String {
     let name = item.id.map(|id| id.to_string()).or_else(|| item.address.clone());
     format!("controller {}:", name.as_deref().unwrap_or("(id unknown)"))
 }
 
-/// What no controller does, where none leads: nobody knows who leads when nobody answers.
+/// Returns the verb for "no controller …" when there is no leader. If no controller responds, it is unknown whether one
+/// leads.
 pub fn no_leader_verb(quorum: &QuorumView) -> &'static str {
     let any_responded = quorum.controllers.iter().any(|item| item.answers);
     match any_responded || quorum.controllers.is_empty() {

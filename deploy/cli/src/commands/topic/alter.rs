@@ -11,7 +11,7 @@ use crate::commands::options::BootstrapArgs;
 use crate::error::CliError;
 use crate::terminal::{Style, eprint, print, print_json};
 
-/// The topics in which coordinators find a group or a transaction by the number of partitions.
+/// Internal topics whose partition count determines the coordinator of a group or transaction.
 const COORDINATOR_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
 /// Options of `topic alter`.
@@ -19,12 +19,12 @@ const COORDINATOR_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_stat
 pub struct AlterArgs {
     #[command(flatten)]
     at: BootstrapArgs,
-    /// Its name.
+    /// The topic name.
     name: String,
-    /// How many partitions it is to have in all; there is no way back to fewer.
+    /// The new total number of partitions. It cannot be reduced afterwards.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
     partitions: i32,
-    /// Only ask whether it could be done.
+    /// Validate the change without applying it.
     #[arg(long, alias = "dry-run")]
     validate_only: bool,
 }
@@ -32,7 +32,7 @@ pub struct AlterArgs {
 /// Adds partitions.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(args: &AlterArgs, style: Style) -> Result<(), CliError> {
     let (name, count, validate_only) = (&args.name, args.partitions, args.validate_only);
     if COORDINATOR_TOPICS.contains(&name.as_str()) {

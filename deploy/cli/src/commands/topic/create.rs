@@ -20,21 +20,21 @@ use crate::terminal::{Style, eprint, print, print_json};
 /// Options of `topic create`.
 #[derive(Debug, Args)]
 pub struct CreateTopicArgs {
-    /// Where the cluster is.
+    /// Connection options.
     #[command(flatten)]
     pub at: BootstrapArgs,
-    /// Its name.
+    /// The topic name.
     pub name: String,
-    /// How many partitions; left out, the cluster's default.
+    /// Number of partitions; by default, the cluster's default.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
     pub partitions: Option<i32>,
-    /// How many replicas; left out, the cluster's default.
+    /// Replication factor; by default, the cluster's default.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     pub replication_factor: Option<i16>,
-    /// A configuration of the topic; may be repeated.
+    /// A topic configuration override; may be repeated.
     #[arg(long = "config", value_name = "KEY=VALUE", value_parser = parse_key_value)]
     pub configs: Vec<(String, String)>,
-    /// Succeed where the topic exists already.
+    /// Succeed even if the topic already exists.
     #[arg(long)]
     pub if_not_exists: bool,
 }
@@ -48,10 +48,10 @@ struct CreatedTopic {
     created: bool,
 }
 
-/// Creates a topic, and shows what it became.
+/// Creates a topic and prints its details.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(args: &CreateTopicArgs, style: Style) -> Result<(), CliError> {
     let (name, configs) = (&args.name, &args.configs);
     let mut client = Client::connect(&args.at.conn_config()?).await?;

@@ -13,12 +13,12 @@ use crate::error::CliError;
 use crate::terminal::table::{format_bytes, format_ids, pluralize};
 use crate::terminal::{Style, eprint, print, print_json};
 
-/// What a topic that does not exist means to a deletion.
+/// The handling of a topic that does not exist.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IfMissing {
-    /// It is gone, as it should be.
+    /// Treat it as already deleted.
     Ignore,
-    /// It was misspelt, perhaps.
+    /// Report an error, because the name may be misspelled.
     Fail,
 }
 
@@ -28,10 +28,10 @@ struct DeletedTopic {
     deleted: bool,
 }
 
-/// Deletes these topics. Those that can be are deleted, also where others are refused.
+/// Deletes the topics. A rejected topic does not prevent the others from being deleted.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects a deletion.
 pub async fn run(
     client: &mut Client,
     names: &[String],
@@ -47,7 +47,7 @@ pub async fn run(
         topic_names: names.to_vec(),
         timeout_ms: CHANGE_TIMEOUT_MS,
     };
-    // Up to version 5 the names stand in one field, from 6 on in the other; what a version lacks is left out.
+    // Versions up to 5 use `topic_names` and later ones use `topics`. The encoder omits the unused field.
     let (_, response) = client.call(6, &request).await?;
     let mut deleted = Vec::new();
     let mut rejected = Vec::new();
@@ -81,10 +81,10 @@ pub async fn run(
     }
 }
 
-/// Shows what would go.
+/// Prints what would be deleted.
 ///
 /// # Errors
-/// When the cluster cannot be asked, or a topic that must exist does not.
+/// Fails if the cluster is unreachable or a required topic does not exist.
 pub async fn dry_run(
     cluster: &mut Cluster,
     names: &[String],

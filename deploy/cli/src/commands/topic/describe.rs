@@ -14,14 +14,14 @@ use crate::terminal::{Style, print, print_json};
 struct TopicDescription<'a> {
     #[serde(flatten)]
     topic: &'a TopicView,
-    /// Values that the topic itself sets; absent where the broker cannot be asked.
+    /// The topic's configuration overrides. `None` if the broker does not support DescribeConfigs.
     overrides: Option<BTreeMap<String, String>>,
 }
 
-/// Asks for these topics, or all where none is named, and shows them.
+/// Describes the given topics, or all topics if `names` is empty.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(client: &mut Client, names: &[String], style: Style) -> Result<(), CliError> {
     let names = if names.is_empty() {
         describe::describe_all_topics(client)

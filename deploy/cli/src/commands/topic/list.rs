@@ -17,10 +17,10 @@ struct TopicListing<'a> {
     replication_factor: usize,
 }
 
-/// Asks for all topics and shows them.
+/// Lists all topics.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(client: &mut Client, style: Style) -> Result<(), CliError> {
     let topics = describe::describe_all_topics(client).await?;
     if style == Style::Json {

@@ -18,48 +18,48 @@ use alter::AlterArgs;
 use create::CreateTopicArgs;
 use delete::IfMissing;
 
-/// What to do with topics.
+/// Topic subcommands.
 #[derive(Debug, Subcommand)]
 pub enum TopicCommand {
     /// Create a topic.
     Create(CreateTopicArgs),
     /// List topics.
     List {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
     },
     /// Show partitions, replicas and configurations of topics.
     Describe {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
-        /// Their names; none means all.
+        /// The topics to describe; by default, all.
         names: Vec<String>,
     },
-    /// Give a topic more partitions; `millrace config set` changes its configuration.
+    /// Add partitions to a topic. To change its configuration, use `millrace config set`.
     Alter(AlterArgs),
-    /// Delete topics and everything in them.
+    /// Delete topics and all their records.
     Delete {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
-        /// Their names.
+        /// The topics to delete.
         #[arg(required = true)]
         names: Vec<String>,
-        /// Succeed where a topic does not exist.
+        /// Succeed even if a topic does not exist.
         #[arg(long)]
         if_exists: bool,
-        /// Only show what would go.
+        /// Show what would be deleted, without deleting it.
         #[arg(long)]
         dry_run: bool,
     },
 }
 
-/// Carries out a command on topics.
+/// Runs a `topic` subcommand.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(command: &TopicCommand, style: Style) -> Result<(), CliError> {
     match command {
         TopicCommand::Create(args) => create::run(args, style).await,

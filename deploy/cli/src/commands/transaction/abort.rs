@@ -1,4 +1,4 @@
-//! `millrace transaction abort`: shown first, done with `--execute`. What is aborted cannot be brought back.
+//! `millrace transaction abort`. It is a dry run unless `--execute` is given, because an abort cannot be undone.
 
 use clap::{ArgGroup, Args};
 use host::{Clock as _, OsClock};
@@ -26,25 +26,25 @@ const DRY_RUN_MESSAGE: &str = "This was a dry run; add --execute to abort the tr
 pub struct AbortArgs {
     #[command(flatten)]
     pub at: BootstrapArgs,
-    /// Its transactional id: its coordinator fences the producer, and aborts it in all partitions.
+    /// The transactional id. The coordinator fences the producer and aborts the transaction in all partitions.
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     id: Option<String>,
-    /// Of one that hangs: its topic.
+    /// The topic of a hanging transaction.
     #[arg(long, requires_all = ["partition", "which"])]
     topic: Option<String>,
-    /// Of one that hangs: its partition.
+    /// The partition of a hanging transaction.
     #[arg(long, value_name = "N", conflicts_with = "id")]
     partition: Option<i32>,
-    /// Of one that hangs: its first offset.
+    /// The first offset of a hanging transaction.
     #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
     start_offset: Option<i64>,
-    /// Of one that hangs: its producer, instead of --start-offset.
+    /// The producer id of a hanging transaction, instead of --start-offset.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i64).range(0..))]
     producer_id: Option<i64>,
-    /// Only show it; that is done without --execute, too.
+    /// Only show the transaction. This is the default without --execute.
     #[arg(long, conflicts_with = "execute")]
     dry_run: bool,
-    /// Do it.
+    /// Abort the transaction.
     #[arg(long)]
     execute: bool,
 }
@@ -52,7 +52,8 @@ pub struct AbortArgs {
 /// Shows a transaction and, with `--execute`, aborts it.
 ///
 /// # Errors
-/// When there is no such transaction, it must not be aborted, or the cluster refuses or cannot be asked.
+/// Fails if the transaction does not exist or must not be aborted, or the cluster is unreachable or rejects the
+/// request.
 pub async fn run(brokers: &mut BrokerFanOut, args: &AbortArgs, style: Style) -> Result<(), CliError> {
     if let Some(id) = &args.id {
         return abort_by_id(brokers, id, args, style).await;

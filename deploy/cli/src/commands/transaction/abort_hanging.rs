@@ -1,5 +1,5 @@
-//! Aborts a transaction that hangs, by the marker that no coordinator will write. It must never touch another one: a
-//! transaction that is aborted in one partition and committed in the rest is torn.
+//! Aborts a hanging transaction by writing the marker that no coordinator will write. It must never touch any other
+//! transaction: aborting one in a single partition while it commits in the others breaks atomicity.
 
 use std::collections::BTreeSet;
 
@@ -17,19 +17,19 @@ use crate::terminal::escape_control;
 
 const LIST_HINT: &str = "run `millrace transaction list --hanging` to list the hanging transactions";
 
-/// Which of the transactions in a partition is meant.
+/// Selects one of the open transactions in a partition.
 #[derive(Debug, Clone, Copy)]
 pub enum TxnSelector {
-    /// The one that begins here.
+    /// The transaction that starts at this offset.
     StartOffset(i64),
-    /// That of this producer.
+    /// The transaction of this producer.
     Producer(i64),
 }
 
-/// That transaction, where it hangs.
+/// Returns the selected transaction if it is hanging.
 ///
 /// # Errors
-/// When there is none, or it is not sure that it hangs.
+/// Fails if there is no such transaction, or it is not certain to be hanging.
 pub async fn find(
     brokers: &mut BrokerFanOut,
     at: &TopicPartition,
@@ -72,10 +72,10 @@ pub async fn find(
     Err(CliError::Failed(format!("{at}: {reason}")))
 }
 
-/// Has its leader write the marker, which all in-sync replicas have when this returns.
+/// Makes the leader write an abort marker. All in-sync replicas have it when this returns.
 ///
 /// # Errors
-/// When the leader refuses or cannot be asked.
+/// Fails if the leader is unreachable or rejects the request.
 pub async fn write_marker(brokers: &mut BrokerFanOut, txn: &OpenTransaction) -> Result<(), CliError> {
     let at = &txn.at;
     let invalid_epoch = |_| {
@@ -84,7 +84,7 @@ pub async fn write_marker(brokers: &mut BrokerFanOut, txn: &OpenTransaction) -> 
             txn.producer_epoch
         ))
     };
-    // The epochs that the partition knows: higher ones would fence a producer or a coordinator that lives.
+    // Use the epochs that the partition knows. Higher ones would fence a live producer or coordinator.
     let marker = WritableTxnMarker {
         producer_id: txn.producer_id,
         producer_epoch: txn.producer_epoch.try_into().map_err(invalid_epoch)?,

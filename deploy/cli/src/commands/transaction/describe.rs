@@ -1,4 +1,4 @@
-//! `millrace transaction describe`: what its coordinator says of a transaction, and what its partitions say.
+//! `millrace transaction describe`: shows a transaction as seen by its coordinator and its partitions.
 
 use host::{Clock as _, OsClock};
 use serde::Serialize;
@@ -20,7 +20,7 @@ pub struct TransactionView {
     producer_id: i64,
     producer_epoch: i16,
     coordinator: String,
-    /// Absent in a two-phase commit.
+    /// `None` for a two-phase commit.
     timeout_ms: Option<i32>,
     open_since_ms: Option<i64>,
     ends: Option<TransactionOutcome>,
@@ -31,17 +31,17 @@ pub struct TransactionView {
 struct TxnPartitionView {
     #[serde(flatten)]
     at: TopicPartition,
-    /// Absent before its first record, and after its marker.
+    /// `None` before the first record and after the marker.
     start_offset: Option<i64>,
     waiting: Option<i64>,
-    /// Why its leader did not say.
+    /// The reason why the leader could not be queried.
     unknown: Option<String>,
 }
 
-/// Asks for each of these ids and shows.
+/// Describes and prints each transactional id.
 ///
 /// # Errors
-/// When an id does not exist, or cannot be asked for.
+/// Fails if an id does not exist or cannot be queried.
 pub async fn run(brokers: &mut BrokerFanOut, ids: &[String], style: Style) -> Result<(), CliError> {
     let mut views = Vec::new();
     for id in ids {
@@ -55,7 +55,7 @@ pub async fn run(brokers: &mut BrokerFanOut, ids: &[String], style: Style) -> Re
     Ok(())
 }
 
-/// What the coordinator of an id says, and that together with what leaders say.
+/// Returns the coordinator's description, and a view that combines it with the leaders' data.
 pub async fn describe_one(
     brokers: &mut BrokerFanOut,
     id: &str,
@@ -90,7 +90,7 @@ fn view(description: &TxnDescription, coordinator: String, open_txns: &OpenTrans
     }
 }
 
-/// For people.
+/// Formats a transaction as text lines.
 pub fn lines(view: &TransactionView, now_ms: i64) -> Vec<String> {
     let timeout = match view.timeout_ms {
         None => "no timeout".to_owned(),

@@ -1,4 +1,4 @@
-//! Aborts a transaction through its coordinator, as a new producer with its id would.
+//! Aborts a transaction through its coordinator, as a new producer with the same transactional id would.
 
 use wire::ErrorCode;
 use wire::messages::{InitProducerIdRequest, InitProducerIdResponse};
@@ -12,29 +12,30 @@ use crate::cluster::transactions::coordinator_state::{
 use crate::error::{CliError, ClientError, MAY_STILL_APPLY};
 use crate::terminal::escape_control;
 
-/// Timeouts to name where brokers refuse its own, as that of a two-phase commit: the default of clients, and next to none.
+/// Timeouts to try if brokers reject the transaction's own, as for a two-phase commit: the client default, then a
+/// minimal one.
 const FALLBACK_TIMEOUTS_MS: [i32; 2] = [60_000, 1000];
 
-/// What became of a transaction.
+/// The outcome of fencing a transaction's producer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FenceOutcome {
-    /// In all of its partitions.
+    /// The transaction is aborted in all partitions.
     Aborted,
-    /// It is decided, and markers are missing.
+    /// The abort is decided, but some markers are not written yet.
     Aborting,
-    /// Its producer was quicker.
+    /// The producer committed first.
     Committed,
-    /// Its coordinator tells of a later one.
+    /// The coordinator reports a later transaction.
     Superseded,
 }
 
-/// Fences the producer of an open transaction, and waits for the markers.
+/// Fences the producer of an open transaction and waits for the markers.
 ///
-/// A client would ask until it is given an epoch. This asks only while that very transaction is open: once more would fence
-/// whoever has taken the id over since.
+/// A client would retry until it gets an epoch. This function retries only while the same transaction is open, because
+/// another attempt would fence any producer that has taken over the id since.
 ///
 /// # Errors
-/// When the coordinator refuses or cannot be asked.
+/// Fails if the coordinator is unreachable or rejects the request.
 pub async fn run(cluster: &mut Cluster, open: &TxnDescription) -> Result<FenceOutcome, CliError> {
     let name = escape_control(&open.id);
     let indeterminate = |error: CliError| CliError::Failed(format!("{error}{MAY_STILL_APPLY}"));
@@ -58,7 +59,7 @@ pub async fn run(cluster: &mut Cluster, open: &TxnDescription) -> Result<FenceOu
             .await
             .map_err(indeterminate)?;
         seen = match (seen, outcome(open, &now)) {
-            // The next one begins only when all markers are written.
+            // The next transaction starts only after all markers are written.
             (Some(FenceOutcome::Aborting), Some(FenceOutcome::Superseded)) => Some(FenceOutcome::Aborted),
             (_, outcome) => outcome,
         };
@@ -76,7 +77,7 @@ pub async fn run(cluster: &mut Cluster, open: &TxnDescription) -> Result<FenceOu
 
 async fn fence_producer(cluster: &mut Cluster, open: &TxnDescription) -> Result<ErrorCode, CliError> {
     for transaction_timeout_ms in [open.timeout_ms].into_iter().chain(FALLBACK_TIMEOUTS_MS) {
-        // With the producer and its epoch, so that an id that has moved on since it was looked at is left alone.
+        // Include the producer id and epoch, so that an id that has moved on since it was described is not affected.
         let request = InitProducerIdRequest {
             transactional_id: Some(open.id.clone()),
             transaction_timeout_ms,
@@ -94,9 +95,9 @@ async fn fence_producer(cluster: &mut Cluster, open: &TxnDescription) -> Result<
     Ok(ErrorCode::INVALID_TRANSACTION_TIMEOUT)
 }
 
-/// What became of `open` by what its coordinator says `now`; nothing while it is still open.
+/// Returns the outcome of `open` given the coordinator's current description, or `None` if it is still open.
 fn outcome(open: &TxnDescription, now: &TxnDescription) -> Option<FenceOutcome> {
-    // Producer id and epoch may change with the end of a transaction; its start stays until the next begins.
+    // The producer id and epoch can change when a transaction ends, but the start time stays until the next one begins.
     if now.started_ms != open.started_ms {
         return Some(FenceOutcome::Superseded);
     }

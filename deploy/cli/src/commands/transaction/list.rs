@@ -1,4 +1,5 @@
-//! `millrace transaction list`: every broker is asked for the ids that it keeps, and every leader for what nobody keeps.
+//! `millrace transaction list`: queries every coordinator for its transactional ids, and every leader for hanging
+//! transactions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -24,7 +25,7 @@ use crate::terminal::table::table;
 use crate::terminal::times::format_duration;
 use crate::terminal::{Style, eprint, escape_control, print, print_json};
 
-/// How many partitions a line names.
+/// The maximum number of partitions per line.
 const LISTED_MAX: usize = 3;
 
 /// Options of `transaction list`.
@@ -32,7 +33,7 @@ const LISTED_MAX: usize = 3;
 pub struct ListTransactionsArgs {
     #[command(flatten)]
     pub at: BootstrapArgs,
-    /// Only those in this state; may be repeated.
+    /// List only transactions in this state; may be repeated.
     #[arg(
         long = "state",
         value_name = "STATE",
@@ -41,18 +42,18 @@ pub struct ListTransactionsArgs {
         ignore_case = true
     )]
     states: Vec<State>,
-    /// Only those that nobody will end: the same as `--state Hanging`.
+    /// List only hanging transactions, which no coordinator will end. Same as `--state Hanging`.
     #[arg(long, conflicts_with = "states")]
     hanging: bool,
-    /// Only those that have been open for so long, such as 30 or 15m.
+    /// List only transactions that have been open at least this long, such as 30 or 15m.
     #[arg(long, value_name = "SPAN", value_parser = parse_duration)]
     older_than: Option<Duration>,
-    /// Only this transactional id; 'billing-*' is all that begin so. May be repeated.
+    /// List only this transactional id; 'billing-*' matches a prefix. May be repeated.
     #[arg(long = "id", value_name = "ID")]
     ids: Vec<String>,
 }
 
-/// Kafka's states that can be met, and ours for what no coordinator has.
+/// Kafka's observable states, plus `Hanging` for transactions that no coordinator tracks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "verbatim")]
 enum State {
@@ -96,18 +97,18 @@ struct TransactionListing {
     producer_id: i64,
     producer_epoch: i32,
     coordinator: Option<i32>,
-    /// Of one that hangs: since its last record.
+    /// For a hanging transaction, the time since its last record.
     open_ms: Option<i64>,
     partitions: BTreeSet<TopicPartition>,
     ends: Option<TransactionOutcome>,
-    /// What its leader says of one that hangs.
+    /// The leader's data about a hanging transaction.
     hanging: Option<OpenTransaction>,
 }
 
-/// Asks all brokers and shows.
+/// Lists the transactions of all brokers.
 ///
 /// # Errors
-/// When something that was asked for may be missing; after what was found is shown.
+/// Fails after printing the results if they may be incomplete.
 pub async fn run(
     brokers: &mut BrokerFanOut,
     args: &ListTransactionsArgs,
@@ -125,7 +126,7 @@ pub async fn run(
     if wants_hanging {
         listed.extend(list_hanging(brokers, &topics, &mut missing).await);
     } else if is_all {
-        // Who may only see his own ids still gets his list.
+        // Only warn, so that a caller who may see only its own ids still gets a list.
         let mut unsearched = Vec::new();
         listed.extend(list_hanging(brokers, &topics, &mut unsearched).await);
         unsearched

@@ -1,4 +1,4 @@
-//! `millrace transaction`: which transactions there are, what waits for them, and an end to one that has none.
+//! `millrace transaction`: lists and describes transactions, and aborts them.
 
 mod abort;
 mod abort_hanging;
@@ -16,31 +16,31 @@ use crate::commands::options::BootstrapArgs;
 use crate::error::CliError;
 use crate::terminal::Style;
 
-/// How long a broker may take for an answer; a marker waits for all in-sync replicas.
+/// A long timeout, because writing a marker waits for all in-sync replicas.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
 
-/// What to do with transactions.
+/// Transaction subcommands.
 #[derive(Debug, Subcommand)]
 pub enum TransactionCommand {
-    /// List the transactional ids of all brokers, and transactions that hang: nobody will end them.
+    /// List the transactional ids of all brokers, and hanging transactions, which no coordinator will end.
     List(list::ListTransactionsArgs),
-    /// Show a transaction, what readers wait for in its partitions, and how it ends.
+    /// Show a transaction, the offsets it blocks in its partitions, and how it will end.
     Describe {
-        /// Where the cluster is.
+        /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
-        /// Their transactional ids.
+        /// The transactional ids to describe.
         #[arg(required = true, value_name = "ID", value_parser = clap::builder::NonEmptyStringValueParser::new())]
         ids: Vec<String>,
     },
-    /// Abort a transaction by its id, or one that hangs by its place; without --execute it is only shown.
+    /// Abort a transaction by its id, or a hanging one by its partition and offset; without --execute, only show it.
     Abort(abort::AbortArgs),
 }
 
-/// Carries out a command on transactions.
+/// Runs a `transaction` subcommand.
 ///
 /// # Errors
-/// When the cluster refuses or cannot be asked.
+/// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(command: &TransactionCommand, style: Style) -> Result<(), CliError> {
     let connect = async |at: &BootstrapArgs| BrokerFanOut::connect(&at.conn_config()?, REQUEST_TIMEOUT).await;
     match command {

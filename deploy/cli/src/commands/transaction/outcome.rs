@@ -1,4 +1,4 @@
-//! How a transaction ends, in the same words wherever it is shown.
+//! Describes how a transaction will end, with the same wording in every command.
 
 use serde::Serialize;
 
@@ -7,36 +7,33 @@ use crate::cluster::transactions::open::OpenTransaction;
 use crate::terminal::shell_quote;
 use crate::terminal::times::{format_duration, format_time};
 
-/// Who ends a transaction.
+/// The way in which a transaction will end.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "by", rename_all = "snake_case")]
 pub enum TransactionOutcome {
-    /// Its producer, or else its coordinator.
+    /// The producer ends it, or the coordinator does after the timeout.
     Producer {
-        /// When the coordinator may abort it, in ms since 1970.
+        /// The time from which the coordinator may abort it, in ms since 1970.
         timeout_at_ms: i64,
     },
-    /// Whoever runs its two-phase commit.
+    /// The external coordinator of its two-phase commit ends it.
     ExternalCoordinator,
-    /// It is decided, and its partitions are being told.
+    /// The outcome is decided, and the markers are being written.
     Markers {
-        /// Else it is aborted.
+        /// False if it is aborted.
         committed: bool,
     },
-    /// It hangs.
+    /// The transaction is hanging.
     Nobody {
-        /// What aborts it.
+        /// The command that aborts it.
         command: String,
     },
-    /// It cannot be told.
-    Unknown {
-        /// In words.
-        why: String,
-    },
+    /// The outcome cannot be determined.
+    Unknown { why: String },
 }
 
 impl TransactionOutcome {
-    /// Of one that its coordinator knows; none where it has ended.
+    /// Returns the outcome of a transaction that its coordinator tracks, or `None` if it has ended.
     pub fn from_description(description: &TxnDescription) -> Option<Self> {
         Some(match description.phase() {
             TxnPhase::Ongoing if description.is_two_phase() => Self::ExternalCoordinator,
@@ -51,7 +48,7 @@ impl TransactionOutcome {
         })
     }
 
-    /// What follows "ends".
+    /// Returns the text that follows the word "ends".
     pub fn describe(&self, now_ms: i64) -> String {
         match self {
             Self::Producer { timeout_at_ms } if *timeout_at_ms < now_ms => format!(
@@ -76,9 +73,9 @@ impl TransactionOutcome {
     }
 }
 
-/// The command that aborts a transaction that hangs.
+/// Returns the command that aborts a hanging transaction.
 pub fn abort_command(txn: &OpenTransaction) -> String {
-    // After a blank such a name would be taken for an option.
+    // After a space, a name that starts with `-` would be parsed as an option.
     let separator = if txn.at.topic.starts_with('-') { '=' } else { ' ' };
     format!(
         "millrace transaction abort --topic{separator}{} --partition {} --start-offset {} --execute",
@@ -88,7 +85,7 @@ pub fn abort_command(txn: &OpenTransaction) -> String {
     )
 }
 
-/// A transactional id as the last word of a command.
+/// Quotes a transactional id for use as the last argument of a command.
 pub fn quote_id(id: &str) -> String {
     let dashes = if id.starts_with('-') { "-- " } else { "" };
     format!("{dashes}{}", shell_quote(&crate::terminal::escape_control(id)))

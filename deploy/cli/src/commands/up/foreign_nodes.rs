@@ -1,4 +1,4 @@
-//! Nodes of a cluster that run and are not this command's own: begun by hand, or left by a command that was killed.
+//! Finds running nodes of the cluster that this command did not start: started manually, or left by a killed command.
 //!
 //! Must not: stop them.
 
@@ -11,26 +11,25 @@ use rustix::process::{Pid, PidfdFlags, pidfd_open};
 
 use super::plan::{ClusterPlan, Node};
 
-/// What a node locks in its data directory.
+/// The lock file in a node's data directory.
 pub const DATA_LOCK_FILE: &str = ".lock";
 
-/// A process that runs as a node.
+/// A running node process that this command did not start.
 #[derive(Debug)]
 pub struct ForeignNode<'a> {
-    /// As which one.
     pub node: &'a Node,
-    /// Its process id.
     pub pid: u32,
-    /// What stands for it, see [`handle`].
+    /// See [`open_pidfd`].
     pub pidfd: OwnedFd,
 }
 
-/// The processes of this machine that hold the directory of a node, in the order of the plan. None that this user may not look into.
+/// Returns the local processes that hold a node's data directory lock, in plan order. Omits processes that this user
+/// cannot inspect.
 pub fn find_running(plan: &ClusterPlan) -> Vec<ForeignNode<'_>> {
     let mut found: Vec<(usize, ForeignNode<'_>)> = (Process::all().into_iter())
         .filter_map(|process| {
             let pid = process.pid();
-            // First, so that what is read afterwards is said of the process that it stands for.
+            // Open the pidfd first, so that everything read afterwards describes the same process.
             let pidfd = open_pidfd(pid).ok()?;
             let locked = process.locked_files(DATA_LOCK_FILE);
             let is_locked = |node: &Node| {
@@ -47,20 +46,20 @@ pub fn find_running(plan: &ClusterPlan) -> Vec<ForeignNode<'_>> {
     found.into_iter().map(|(_, item)| item).collect()
 }
 
-/// What stands for a process, and never for a later one with the same number. Readable when the process ends.
+/// Opens a pidfd, which refers to this process even if its id is reused. It becomes readable when the process exits.
 ///
 /// # Errors
-/// When there is no such process.
+/// Fails if there is no such process.
 pub fn open_pidfd(pid: u32) -> std::io::Result<OwnedFd> {
     let pid = i32::try_from(pid).ok().and_then(Pid::from_raw);
     let pid = pid.ok_or_else(|| std::io::Error::other("invalid process id"))?;
     Ok(pidfd_open(pid, PidfdFlags::empty())?)
 }
 
-/// Blocks until the process of a [`handle`] has ended.
+/// Blocks until the process behind `pidfd` has exited.
 ///
 /// # Errors
-/// When it cannot be waited for.
+/// Fails if polling fails.
 pub fn wait_exit(pidfd: &OwnedFd) -> rustix::io::Result<()> {
     let mut awaited = [PollFd::new(pidfd, PollFlags::IN)];
     retry_on_intr(|| poll(&mut awaited, None)).map(drop)

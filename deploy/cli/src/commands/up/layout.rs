@@ -1,11 +1,11 @@
-//! The directory of a cluster: what is made once and kept, and what is written at every start.
+//! The cluster directory: files that are created once, and files that are rewritten at every start.
 //!
 //! ```text
 //! millrace-data/
-//!   cluster.properties     the cluster's id and how many controllers it has
+//!   cluster.properties     the cluster id and the number of controllers
 //!   up.lock                held while `millrace up` runs
 //!   certificates/          with --secure: see `millrace certificates`
-//!   users/alice/           with --secure: what a user logs in with
+//!   users/alice/           with --secure: the user's credentials
 //!   broker-1/              server.properties, node.log, data/
 //!   controller-101/        server.properties, node.log, data/
 //! ```
@@ -27,34 +27,30 @@ use crate::error::CliError;
 use crate::terminal::eprint;
 use crate::terminal::table::{format_ids, pluralize};
 
-/// Larger than any that this command writes.
+/// Larger than any file that this command writes.
 const CLUSTER_FILE_BYTES_MAX: u64 = 64 << 10;
 
-/// The programs that nodes are.
+/// The paths of the node binaries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Binaries {
-    /// `millrace-controller`.
     pub controller: PathBuf,
-    /// `millrace-broker`.
     pub broker: PathBuf,
 }
 
-/// A directory in which everything is ready to begin.
+/// A locked cluster directory that is ready to start.
 #[derive(Debug)]
 pub struct Layout {
-    /// What is to be begun.
     pub plan: ClusterPlan,
-    /// With what.
     pub binaries: Binaries,
-    /// The quorum may have other voters than were asked for: the plan has the controllers of both.
+    /// True if the quorum's voters may differ from those requested. The plan then includes both sets of controllers.
     pub is_resizing: bool,
     _lock: LockGuard,
 }
 
-/// Checks everything that can be checked, makes what is missing, and writes the configurations.
+/// Runs all checks, creates missing files and writes the configurations.
 ///
 /// # Errors
-/// With exit code 2; nothing is begun then.
+/// Returns a usage error (exit code 2). No node has been started then.
 pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
     let disk = OsDisk;
     let usage_error = |what: &str, error: &std::io::Error| CliError::Usage(vec![format!("{what}: {error}")]);
@@ -62,11 +58,11 @@ pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
         .map_err(|error| usage_error("cannot determine the current directory", &error))?;
     let dir: PathBuf = here.join(&args.dir).components().collect();
     let binaries = find_binaries(&disk)?;
-    // Options are judged before the directory is made, so that a mistake leaves nothing behind.
+    // Validate the options before creating the directory, so that a mistake leaves nothing behind.
     let draft = ClusterPlan::new(args, dir.clone(), "unborn".to_owned()).map_err(CliError::Usage)?;
     let warnings = draft.check(&host::env_vars()).map_err(CliError::Usage)?;
     let displayed = dir.display().to_string();
-    // Where nobody ever ran, a refusal leaves nothing behind, not even a lock.
+    // In an unused directory, check before locking, so that a rejection leaves no lock file.
     let lock_path = dir.join(UP_LOCK_FILE);
     if !disk
         .exists(&lock_path)
@@ -76,7 +72,7 @@ pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
     }
     disk.create_dir_all(&dir)
         .map_err(|error| usage_error(&displayed, &error))?;
-    // That another one runs there is said before that its ports are taken.
+    // Lock first: "another `up` is running" is more useful than "ports are in use".
     let lock = disk.lock(&lock_path).map_err(|error| match error.kind() {
         ErrorKind::WouldBlock => CliError::Usage(vec![format!(
             "{displayed}: another `millrace up` is running in this directory; use another --dir"
@@ -101,7 +97,7 @@ pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
     for node in &plan.nodes {
         let (path, text) = (node.config_path(), plan.properties(node));
         let write = || match &plan.password {
-            // Controllers are told the password.
+            // The controllers' configuration contains the password.
             Some(_) => replace_private_file(&path, text.as_bytes()),
             None => replace_file(&disk, &path, text.as_bytes()),
         };
@@ -129,7 +125,7 @@ fn print_warnings(plan: &ClusterPlan, warnings: &[ConfigWarning], was_started: b
     let (mut ignored, mut unsatisfiable) = (Vec::new(), plan.unsatisfiable_settings(&host::env_vars()));
     if was_started {
         ignored = plan.ignored_overrides();
-        // What has no effect has none at all.
+        // Do not also warn about the value of a setting that is ignored.
         unsatisfiable.retain(|line| !FIRST_START_KEYS.iter().any(|key| line.starts_with(key)));
     }
     ignored
@@ -138,7 +134,7 @@ fn print_warnings(plan: &ClusterPlan, warnings: &[ConfigWarning], was_started: b
         .for_each(|line| eprint(&format!("warning: {line}")));
 }
 
-/// The cluster that a directory holds, if it may be started there.
+/// Loads the directory's cluster, if any, and checks that it can be started.
 fn load_and_check_cluster(
     disk: &dyn Disk,
     draft: &ClusterPlan,
@@ -153,7 +149,7 @@ fn load_and_check_cluster(
     Ok(existing)
 }
 
-/// Refuses to begin without brokers that hold data: their partitions would silently have fewer replicas, or none.
+/// Rejects a start that omits brokers with data, because their partitions would silently have fewer replicas or none.
 fn check_no_broker_omitted(disk: &dyn Disk, draft: &ClusterPlan, args: &UpArgs) -> Result<(), CliError> {
     let data = |id: u8| draft.dir.join(format!("{}-{id}/data", Role::Broker.as_str()));
     let mut omitted = Vec::new();
@@ -180,7 +176,7 @@ fn check_no_broker_omitted(disk: &dyn Disk, draft: &ClusterPlan, args: &UpArgs) 
     Err(CliError::Usage(vec![line]))
 }
 
-/// Whether a broker has run on a directory and left no partition there, as after a drain.
+/// Returns true if a broker has used the directory and left no partitions in it, as after a drain.
 fn was_drained(disk: &dyn Disk, data: &Path) -> bool {
     let entries = disk.list(data).unwrap_or_default();
     let is_partition = |name: &str| {
@@ -190,7 +186,8 @@ fn was_drained(disk: &dyn Disk, data: &Path) -> bool {
     !entries.is_empty() && !entries.iter().any(|entry| is_partition(&entry.name))
 }
 
-/// Refuses to begin beside processes of the same cluster: they hold ports and directories, whichever ports are asked for.
+/// Rejects a start while nodes of the same cluster are running. They hold the directories, whichever ports are
+/// requested.
 fn check_no_node_running(draft: &ClusterPlan) -> Result<(), CliError> {
     let found = foreign_nodes::find_running(draft);
     if found.is_empty() {
@@ -209,7 +206,7 @@ fn check_no_node_running(draft: &ClusterPlan) -> Result<(), CliError> {
     Err(CliError::Usage(vec![line]))
 }
 
-/// The programs, which lie beside this one.
+/// Finds the node binaries next to this executable.
 fn find_binaries(disk: &OsDisk) -> Result<Binaries, CliError> {
     let own = std::env::current_exe()
         .map_err(|error| CliError::io("cannot find the path of this program", &error))?;
@@ -236,7 +233,7 @@ fn find_binaries(disk: &OsDisk) -> Result<Binaries, CliError> {
     }
 }
 
-/// Refuses to begin where a port is taken. It could still be taken afterwards; then the node says so.
+/// Rejects a start if a port is in use. If a port is taken later, the node reports it.
 fn check_ports(plan: &ClusterPlan) -> Result<(), CliError> {
     let mut taken = Vec::new();
     let requested = |node: &Node| {
@@ -269,7 +266,8 @@ fn check_ports(plan: &ClusterPlan) -> Result<(), CliError> {
     }
 }
 
-/// Who listens at a port, where that can be seen. It may be a node that has just begun, and holds no lock yet.
+/// Names the processes that listen on a port, if visible. One may be a node that has just started and holds no lock
+/// yet.
 fn describe_port_owners(port: u16) -> String {
     let sockets = host::listening_sockets(&[port]);
     let owners = host::Process::all()
@@ -280,12 +278,12 @@ fn describe_port_owners(port: u16) -> String {
         .collect()
 }
 
-/// What a directory says of its cluster.
+/// The contents of `cluster.properties`.
 #[derive(Debug, PartialEq, Eq)]
 struct ClusterFile {
     id: String,
     controllers: u8,
-    /// Not all of them need have a vote.
+    /// True if some of the controllers may not be voters.
     is_resizing: bool,
 }
 
@@ -318,7 +316,7 @@ fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<ClusterFile>, CliE
     }
 }
 
-/// The cluster that is begun now. A change of its size is noted before it begins, so that the next start finishes it.
+/// Returns the cluster to start. Records a resize before it begins, so that the next start finishes an interrupted one.
 fn cluster_for(existing: Option<ClusterFile>, dir: &Path, controllers: u8) -> Result<ClusterFile, CliError> {
     let cluster = match existing {
         Some(existing) if existing.controllers == controllers => return Ok(existing),
@@ -353,10 +351,10 @@ fn write_cluster(dir: &Path, cluster: &ClusterFile) -> Result<(), CliError> {
 }
 
 impl Layout {
-    /// The first so many controllers are the voters now.
+    /// Records that the first `controllers` controllers are now the voters.
     ///
     /// # Errors
-    /// When that cannot be written down.
+    /// Fails if the file cannot be written.
     pub fn finish_resize(self, controllers: u8) -> Result<(), CliError> {
         let cluster = ClusterFile {
             id: self.plan.cluster_id,
@@ -367,7 +365,7 @@ impl Layout {
     }
 }
 
-/// A random id in Kafka's notation; never one that a command line would take for an option.
+/// Returns a random id in Kafka's format that does not start with `-`, so that it is never parsed as an option.
 fn new_cluster_id(entropy: &dyn Entropy) -> String {
     loop {
         let mut bytes = [0; 16];
@@ -383,7 +381,7 @@ fn new_cluster_id(entropy: &dyn Entropy) -> String {
 }
 
 impl Binaries {
-    /// The program of a role.
+    /// Returns the binary for a role.
     pub fn for_role(&self, role: Role) -> &Path {
         match role {
             Role::Controller => &self.controller,

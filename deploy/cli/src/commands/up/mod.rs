@@ -1,6 +1,6 @@
-//! `millrace up`: a whole cluster on this machine, as processes of its own on loopback.
+//! `millrace up`: runs a whole cluster on this machine, as child processes on loopback.
 //!
-//! Nothing is begun before everything that can be checked is checked; what was begun is stopped in order.
+//! It starts nothing until all checks have passed, and it shuts the nodes down gracefully.
 
 pub mod args;
 pub(crate) mod foreign_nodes;
@@ -30,16 +30,17 @@ use layout::Layout;
 use nodes::{NodeExit, Supervisor};
 use plan::{ClusterPlan, Role};
 
-/// The topic of the things to try.
+/// The topic used in the suggested commands.
 const TOPIC: &str = "orders";
 
-/// How long a broker may take to say which topics there are.
+/// Timeout for listing the topics.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Starts the cluster, says how to use it, and stops it when it is told to.
+/// Starts the cluster, prints how to use it, and stops it on a signal.
 ///
 /// # Errors
-/// With exit code 2 when it cannot begin, with 1 when a node ends before all serve or has to be killed at the end.
+/// Exit code 2 if the cluster cannot be started. Exit code 1 if a node exits during startup or has to be killed at
+/// shutdown.
 pub async fn run(args: &UpArgs, style: Style) -> Result<(), CliError> {
     let mut layout = layout::open(args)?;
     let mut signals = Interrupt::for_supervisor()?;
@@ -53,7 +54,7 @@ pub async fn run(args: &UpArgs, style: Style) -> Result<(), CliError> {
     let plan = &layout.plan;
     let config = conn_config(plan)?;
     terminal::set_non_blocking();
-    // The nodes would do it themselves; a hard limit that is low is told by them.
+    // The nodes also do this themselves, and warn if the hard limit is low.
     let _ = host::raise_fd_limit();
     observe::install_panic_hook();
     eprint(&format!("cluster {} in {}", plan.cluster_id, plan.dir.display()));
@@ -83,7 +84,7 @@ pub async fn run(args: &UpArgs, style: Style) -> Result<(), CliError> {
     served
 }
 
-/// How a client reaches the brokers, by what it is told in a protected cluster.
+/// Returns the connection configuration for the brokers, using the operator's client settings in a secure cluster.
 fn conn_config(plan: &ClusterPlan) -> Result<ConnectionConfig, CliError> {
     let base = config_from_file(plan.client_properties().as_deref())?;
     let brokers = plan.nodes.iter().filter(|node| node.role == Role::Broker);
@@ -96,8 +97,8 @@ enum StartupOutcome {
     Interrupted,
 }
 
-/// Stays until it is told to stop, or no node is left. A node that ends is reported, and the others go on: that is what
-/// they are for. Those that were begun by hand count as well, so their ends are waited for too.
+/// Runs until a signal arrives or no node is left. Reports a node that exits and keeps the others running, since they
+/// tolerate the failure. Manually started nodes are supervised too.
 async fn supervise(layout: &Layout, nodes: &mut Supervisor, signals: &mut Interrupt) -> Result<(), CliError> {
     loop {
         let exited = tokio::select! {
@@ -135,7 +136,7 @@ async fn announce(plan: &ClusterPlan, conn_config: &ConnectionConfig, nodes: &Su
     match style {
         Style::Json => print(&serving_json(plan, nodes).to_string()),
         Style::Text => {
-            // As it was typed, so that the lines can be pasted.
+            // Use the program name as typed, so that the commands can be pasted.
             let program = std::env::args_os().next().unwrap_or_else(|| "millrace".into());
             let program = program.to_string_lossy();
             let mut lines = serving_lines(plan, &program, &topics(conn_config).await);
@@ -154,7 +155,7 @@ async fn announce(plan: &ClusterPlan, conn_config: &ConnectionConfig, nodes: &Su
     }
 }
 
-/// The topics that are there, as after a start on data; none, where that cannot be asked.
+/// Returns the existing topics, as after a restart, or none if the query fails.
 async fn topics(conn_config: &ConnectionConfig) -> Vec<String> {
     let Ok(mut client) = Client::connect(conn_config).await else {
         return Vec::new();
@@ -221,7 +222,7 @@ fn serving_lines(plan: &ClusterPlan, program: &str, topics: &[String]) -> Vec<St
     lines
 }
 
-/// Somebody with a password, and a rule to try on him. What no rule names is open to him, too.
+/// Returns commands for trying an ACL on the password user. That user can access any resource without an ACL.
 fn acl_example_lines(plan: &ClusterPlan, program: &str) -> Vec<String> {
     let first = plan.addresses(Role::Broker);
     let at = format!(
@@ -242,7 +243,7 @@ fn acl_example_lines(plan: &ClusterPlan, program: &str) -> Vec<String> {
     ]
 }
 
-/// What is proposed must work as it stands, and does not when the password was changed elsewhere.
+/// Replaces the ACL example, which would not work if the password was changed elsewhere.
 fn auth_failure_lines(plan: &ClusterPlan, error: &CliError) -> Vec<String> {
     let (name, mechanism) = (password::USER_NAME, password::MECHANISM);
     let path = plan.user_properties().unwrap_or_default();
@@ -264,7 +265,7 @@ fn auth_failure_lines(plan: &ClusterPlan, error: &CliError) -> Vec<String> {
 mod tests {
     use super::*;
 
-    /// After a start on data it proposed to create the topic that was there.
+    /// After a restart, the command must not suggest creating a topic that exists.
     #[test]
     fn suggested_command_depends_on_whether_the_topic_exists() {
         let args = UpArgs {

@@ -1,4 +1,4 @@
-//! The processes: begun, watched, told to stop.
+//! Starts, monitors and signals the node processes.
 
 use std::collections::BTreeMap;
 use std::os::fd::OwnedFd;
@@ -20,21 +20,21 @@ use super::plan::{ClusterPlan, Node, Role};
 use crate::error::CliError;
 use crate::terminal::eprint;
 
-/// How much of a log is read for its last lines, and how many of them are shown.
+/// The number of bytes read from the end of a log, and the number of lines shown.
 const TAIL_BYTES: u64 = 16 << 10;
 const TAIL_LINES: usize = 12;
 
-/// A node that ended.
+/// A node that has exited.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeExit {
     pub name: String,
-    /// With which exit code, or by which signal.
+    /// The exit code or signal, in words.
     pub status: String,
-    /// Where it wrote, if this command began it.
+    /// The node's log file, if this command started it.
     pub log: Option<PathBuf>,
-    /// What it wrote last there.
+    /// The last lines of that log.
     pub last_lines: Vec<String>,
-    /// What begins it again.
+    /// The command that restarts the node.
     pub command: String,
 }
 
@@ -42,9 +42,9 @@ pub struct NodeExit {
 struct NodeProcess {
     role: Role,
     pid: u32,
-    /// Signalled by this: the number may be another process's as soon as the parent knows of the end.
+    /// Used for signals, because the pid can be reused as soon as the process is reaped.
     pidfd: Arc<OwnedFd>,
-    /// Where it writes; whoever begins one by hand chooses that.
+    /// `None` for a manually started node, whose log location is unknown.
     log: Option<PathBuf>,
     command: String,
 }
@@ -61,22 +61,22 @@ impl NodeProcess {
     }
 }
 
-/// The processes of a cluster that have not ended.
+/// Supervises the running processes of a cluster.
 #[derive(Debug)]
 pub struct Supervisor {
     running: BTreeMap<String, NodeProcess>,
-    /// How many controllers were begun: a majority of them must run to decide anything.
+    /// The number of controllers started. A majority of them must be running for a quorum.
     controllers: usize,
-    /// Which node ended, and how.
+    /// Receives the name and exit status of each node that exits.
     exit_rx: mpsc::UnboundedReceiver<(String, String)>,
     exit_tx: mpsc::UnboundedSender<(String, String)>,
 }
 
 impl Supervisor {
-    /// Begins every node of a plan, controllers first.
+    /// Starts every node of the plan, controllers first.
     ///
     /// # Errors
-    /// When a process cannot be begun; those that were are killed then.
+    /// Fails if a process cannot be started. Nodes that were already started are then killed.
     pub fn start(plan: &ClusterPlan, binaries: &Binaries) -> Result<Self, CliError> {
         let (exit_tx, exit_rx) = mpsc::unbounded_channel();
         let mut running = BTreeMap::new();
@@ -87,7 +87,7 @@ impl Supervisor {
             let pid = child
                 .id()
                 .ok_or_else(|| CliError::Failed(format!("{} has no process id", node.name())))?;
-            // Before anything waits for it: its number is its own until then.
+            // Open the pidfd before waiting for the child: its pid cannot be reused until then.
             let pidfd = foreign_nodes::open_pidfd(pid)
                 .map_err(|error| CliError::io(&format!("cannot monitor {}", node.name()), &error))?;
             let (name, exit_tx) = (node.name(), exit_tx.clone());
@@ -96,7 +96,7 @@ impl Supervisor {
                 name.clone(),
                 NodeProcess::new(node, program, pid, Arc::new(pidfd)),
             );
-            // The child is killed with its task, so nothing outlives a command that fails.
+            // The child is killed when its task is dropped, so nothing outlives a failed command.
             tokio::spawn(async move {
                 let status = child.wait().await;
                 let status = status.map_or_else(|error| error.to_string(), describe_exit);
@@ -112,7 +112,7 @@ impl Supervisor {
         })
     }
 
-    /// Takes in nodes that ended and were begun again by hand, so that they are stopped with the others.
+    /// Adopts manually restarted nodes, so that they are stopped with the others.
     pub fn adopt(&mut self, plan: &ClusterPlan, binaries: &Binaries) {
         for ForeignNode { node, pid, pidfd } in foreign_nodes::find_running(plan) {
             let name = node.name();
@@ -128,7 +128,7 @@ impl Supervisor {
             running.log = None;
             self.running.insert(name.clone(), running);
             let exit_tx = self.exit_tx.clone();
-            // Detached: a node that stays does not hold this command up.
+            // A detached thread, so that a node that keeps running does not block this command's exit.
             std::thread::spawn(move || {
                 let status = match foreign_nodes::wait_exit(&pidfd) {
                     Ok(_) => "started manually".to_owned(),
@@ -139,7 +139,7 @@ impl Supervisor {
         }
     }
 
-    /// The next node that ends. Waits for ever where none is left.
+    /// Waits for the next node to exit. Never returns if no node is left.
     pub async fn next_exit(&mut self) -> NodeExit {
         loop {
             let (name, status) = self.exit_rx.recv().await.expect("the supervisor holds a sender");
@@ -155,12 +155,12 @@ impl Supervisor {
         }
     }
 
-    /// The names of the nodes that run.
+    /// Returns the names of the running nodes.
     pub fn running(&self) -> Vec<String> {
         self.running.keys().cloned().collect()
     }
 
-    /// The names of the nodes of a role that run.
+    /// Returns the names of the running nodes of a role.
     pub fn running_with_role(&self, role: Role) -> Vec<String> {
         self.running
             .iter()
@@ -169,7 +169,7 @@ impl Supervisor {
             .collect()
     }
 
-    /// Why brokers cannot hand their leaderships over, if so: too few controllers run.
+    /// Returns a reason if too few controllers are running for brokers to transfer leadership.
     pub fn no_quorum_reason(&self) -> Option<String> {
         let (running, started) = (self.running_with_role(Role::Controller).len(), self.controllers);
         match running {
@@ -180,7 +180,7 @@ impl Supervisor {
         }
     }
 
-    /// Process ids by name.
+    /// Returns the name and process id of each node.
     pub fn pids(&self) -> Vec<(String, u32)> {
         self.running
             .iter()
@@ -188,10 +188,10 @@ impl Supervisor {
             .collect()
     }
 
-    /// Sends a signal to every node of a role that runs.
+    /// Sends a signal to every running node of a role.
     pub fn signal(&self, role: Role, signal: Signal) {
         for (name, node) in self.running.iter().filter(|(_, node)| node.role == role) {
-            // One that has just ended cannot be told any more, and need not be.
+            // A node that has just exited needs no signal.
             if let Err(error) = pidfd_send_signal(&*node.pidfd, signal)
                 && error != rustix::io::Errno::SRCH
             {
@@ -201,14 +201,15 @@ impl Supervisor {
     }
 }
 
-/// In a process group of its own: Ctrl-C must reach this command only, which then stops the nodes in order.
+/// Uses a separate process group, so that Ctrl-C reaches only this command, which then stops the nodes in the right
+/// order.
 fn spawn_node(node: &Node, program: &Path) -> std::io::Result<tokio::process::Child> {
     let log = OsDisk.open(&node.log_path(), OpenMode::CreateOrWrite)?;
     let mut command = Command::new(program);
     command
         .arg("--config")
         .arg(node.config_path())
-        // What is written to a file should be plain.
+        // No color codes in a log file.
         .env("NO_COLOR", "1")
         .stdin(Stdio::null())
         .stdout(append_stdio(log.as_ref())?)
@@ -218,7 +219,7 @@ fn spawn_node(node: &Node, program: &Path) -> std::io::Result<tokio::process::Ch
     exit_with_parent(&mut command).spawn()
 }
 
-/// A file as the output of a process that writes behind what stands there.
+/// Converts a file into a process output that appends to it.
 pub fn append_stdio(file: &dyn File) -> std::io::Result<Stdio> {
     let descriptor = file
         .as_fd()

@@ -1,34 +1,34 @@
-//! The user of a protected cluster who logs in with a password, and how the controllers are told of him.
+//! The password user of a secure cluster, and its initial credentials in the controllers' configuration.
 //!
 //! Must not: read or write a file.
 
 use host::Entropy;
 use metadata::config::Secret;
 
-/// His name.
+/// The name of the password user.
 pub const USER_NAME: &str = "alice";
 
-/// By which mechanism he logs in.
+/// The user's SASL mechanism.
 pub const MECHANISM: &str = "SCRAM-SHA-512";
 
-/// The key that says whom a cluster begins with.
+/// The configuration key for a cluster's initial SCRAM users.
 pub const INITIAL_CREDENTIALS: &str = "initial.scram.credentials";
 
-/// A new password.
+/// Generates a random password.
 pub fn generate(entropy: &dyn Entropy) -> Secret {
     let mut bytes = [0; 16];
     entropy.fill(&mut bytes);
-    // Letters, digits, '-' and '_' only: they mean nothing to any of the files.
+    // Only letters, digits, '-' and '_', which need no escaping in any of the files.
     Secret::new(ids::Uuid::from_bytes(bytes).to_string())
 }
 
-/// The value of that key.
+/// Formats the value of [`INITIAL_CREDENTIALS`].
 pub fn format_initial_credentials(password: &Secret) -> String {
     let (before, after) = credential_affixes();
     format!("{before}{}{after}", password.reveal())
 }
 
-/// The password in such a value.
+/// Extracts the password from a value of [`INITIAL_CREDENTIALS`].
 pub fn parse_initial_credentials(value: &str) -> Option<Secret> {
     let (before, after) = credential_affixes();
     let password = value.strip_prefix(&before)?.strip_suffix(after)?;

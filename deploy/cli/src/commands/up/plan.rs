@@ -1,4 +1,4 @@
-//! Which nodes there are, where they listen, and what each is told. Decides and writes nothing.
+//! Plans the nodes, their ports and their configurations. Pure logic: it writes nothing.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -17,28 +17,28 @@ use crate::commands::certificates::subject::Subject;
 use crate::terminal::shell_quote;
 use crate::terminal::table::pluralize;
 
-/// Controllers are numbered from here, brokers from 1: every node of a cluster has a number of its own.
+/// Controller ids start here and broker ids at 1, so that all node ids are unique.
 const FIRST_CONTROLLER_ID: i32 = 101;
 
-/// The client of a protected cluster whose certificate is made with those of the nodes.
+/// The client of a secure cluster whose certificate is created along with the nodes'.
 pub const OPERATOR: &str = "operator";
 
-/// Where a node writes, beside its configuration.
+/// The name of a node's log file, next to its configuration.
 pub const LOG_FILE: &str = "node.log";
 
 const CERTIFICATES_DIR: &str = "certificates";
 
-/// What the operator's clients are told in a protected cluster with this directory.
+/// Returns the path of the operator's client configuration in a secure cluster.
 pub fn client_properties_in(dir: &Path) -> PathBuf {
     dir.join(CERTIFICATES_DIR)
         .join(OPERATOR)
         .join("client.properties")
 }
 
-/// Who decides who may do what.
+/// The authorizer class of a secure cluster.
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
-/// Keys that tell one node from another; they are given here and nowhere else.
+/// Keys that `up` sets for each node and that cannot be overridden.
 const RESERVED_KEYS: [&str; 10] = [
     "process.roles",
     "node.id",
@@ -52,10 +52,11 @@ const RESERVED_KEYS: [&str; 10] = [
     "metrics.listener",
 ];
 
-/// Read from a configuration only when the metadata log begins; from then on the log holds the cluster's value.
+/// Keys that are read from the configuration only when the metadata log is created. After that, the log holds the
+/// cluster's value.
 pub const FIRST_START_KEYS: [&str; 1] = [metadata::feature::MIN_ISR_CONFIG];
 
-/// What a node is.
+/// The role of a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Role {
     /// Keeps the metadata log.
@@ -65,7 +66,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// The word for it in names and configurations.
+    /// Returns the role as used in node names and configurations.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Controller => "controller",
@@ -73,7 +74,7 @@ impl Role {
         }
     }
 
-    /// The name of its program.
+    /// Returns the name of the role's binary.
     pub const fn program(self) -> &'static str {
         match self {
             Self::Controller => "millrace-controller",
@@ -82,40 +83,37 @@ impl Role {
     }
 }
 
-/// One node.
+/// One planned node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Node {
-    /// What it is.
     pub role: Role,
-    /// Its number.
     pub id: i32,
-    /// Where it listens.
     pub address: Address,
-    /// Where users log in with a password: at a broker of a protected cluster.
+    /// The SASL listener. Only brokers of a secure cluster have one.
     pub sasl_address: Option<Address>,
-    /// Where it is watched.
+    /// The metrics and probe listener.
     pub metrics: Address,
-    /// Everything of it is in here.
+    /// The directory with all of the node's files.
     pub dir: PathBuf,
 }
 
 impl Node {
-    /// What it is called: `broker-1`.
+    /// Returns the node's name, such as `broker-1`.
     pub fn name(&self) -> String {
         format!("{}-{}", self.role.as_str(), self.id)
     }
 
-    /// Its configuration.
+    /// Returns the path of the node's configuration.
     pub fn config_path(&self) -> PathBuf {
         self.dir.join("server.properties")
     }
 
-    /// Its log directory.
+    /// Returns the node's data directory.
     pub fn data_dir(&self) -> PathBuf {
         self.dir.join("data")
     }
 
-    /// Whose certificate it shows, where it has one.
+    /// Returns the subject of the node's certificate.
     pub fn subject(&self) -> Subject {
         let role = match self.role {
             Role::Controller => metadata::config::Role::Controller,
@@ -124,36 +122,35 @@ impl Node {
         Subject::node(role, NodeId(self.id))
     }
 
-    /// What it says.
+    /// Returns the path of the node's log file.
     pub fn log_path(&self) -> PathBuf {
         self.dir.join(LOG_FILE)
     }
 }
 
-/// The whole cluster.
+/// The plan for a whole cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterPlan {
-    /// Where everything is kept, as an absolute path.
+    /// The absolute path of the cluster directory.
     pub dir: PathBuf,
-    /// The cluster's id.
     pub cluster_id: String,
-    /// Controllers first, for they are started first.
+    /// Controllers come first, because they are started first.
     pub nodes: Vec<Node>,
-    /// Where the certificates are, if everything is protected by TLS.
+    /// The certificate directory of a secure cluster.
     pub certificates: Option<PathBuf>,
-    /// What the user of a protected cluster logs in with, once it is known.
+    /// The password of a secure cluster's user, once it is known.
     pub password: Option<Secret>,
     overrides: Vec<(String, String)>,
 }
 
 impl ClusterPlan {
-    /// The cluster that these options ask for, in `dir`.
+    /// Plans the cluster that `args` describes, in `dir`.
     ///
     /// # Errors
-    /// One line where the ports do not suffice.
+    /// Returns one message if the ports do not fit.
     pub fn new(args: &UpArgs, dir: PathBuf, cluster_id: String) -> Result<Self, Vec<String>> {
         let (brokers, controllers) = (u16::from(args.brokers), u16::from(args.controllers));
-        // One for each node to serve on, and one to be watched at; one more of a protected broker for passwords.
+        // Each node needs a listener port and a metrics port. A secure broker also needs a SASL port.
         let nodes = brokers + controllers;
         let sasl_ports = if args.secure { brokers } else { 0 };
         let requested = 2 * nodes + sasl_ports;
@@ -198,7 +195,7 @@ impl ClusterPlan {
         })
     }
 
-    /// Where the nodes of a role listen, separated by commas.
+    /// Returns the comma-separated addresses of the nodes of a role.
     pub fn addresses(&self, role: Role) -> String {
         let of_role = self.nodes.iter().filter(|node| node.role == role);
         of_role
@@ -207,13 +204,13 @@ impl ClusterPlan {
             .join(",")
     }
 
-    /// Where users log in with a password, separated by commas.
+    /// Returns the comma-separated addresses of the SASL listeners.
     pub fn sasl_addresses(&self) -> String {
         let sasl_ports = self.nodes.iter().filter_map(|node| node.sasl_address.as_ref());
         sasl_ports.map(ToString::to_string).collect::<Vec<_>>().join(",")
     }
 
-    /// What the user of a protected cluster is told, a file for `--command-config` with his password.
+    /// Returns the path of the password user's `--command-config` file in a secure cluster.
     pub fn user_properties(&self) -> Option<PathBuf> {
         self.certificates.as_ref()?;
         Some(
@@ -224,31 +221,31 @@ impl ClusterPlan {
         )
     }
 
-    /// What clients are told to reach a protected cluster, a file for `--command-config`.
+    /// Returns the path of the operator's `--command-config` file in a secure cluster.
     pub fn client_properties(&self) -> Option<PathBuf> {
         self.certificates
             .as_ref()
             .map(|_| client_properties_in(&self.dir))
     }
 
-    /// What a command line needs besides an address, to be pasted into a shell.
+    /// Returns the shell-quoted arguments that a command needs, besides an address, to use the operator's certificate.
     pub fn certificate_args(&self) -> String {
         self.client_properties()
             .map(command_config_arg)
             .unwrap_or_default()
     }
 
-    /// The same with the user's password, which stands in the file; no address is needed then.
+    /// Returns the arguments for the password user. Its file includes the addresses.
     pub fn password_args(&self) -> String {
         self.user_properties().map(command_config_arg).unwrap_or_default()
     }
 
-    /// How many replicas a topic gets by default: three, where there are brokers enough.
+    /// Returns the default replication factor: three, or the number of brokers if that is lower.
     pub fn replication_factor(&self) -> usize {
         self.broker_count().min(3)
     }
 
-    /// How many of them must be in sync so that one broker may be away.
+    /// Returns the minimum ISR size that tolerates the loss of one broker.
     fn min_isr(&self) -> usize {
         self.replication_factor().saturating_sub(1).max(1)
     }
@@ -258,7 +255,7 @@ impl ClusterPlan {
         brokers.count()
     }
 
-    /// The `server.properties` of a node.
+    /// Renders a node's `server.properties`.
     pub fn properties(&self, node: &Node) -> String {
         let mut text = format!(
             "# Configuration of {}. `millrace up` overwrites this file at every start; to change a key, \
@@ -300,7 +297,7 @@ impl ClusterPlan {
         ]);
         if let Some(certificates) = &self.certificates {
             let mut subjects: Vec<Subject> = self.nodes.iter().map(Node::subject).collect();
-            // Whoever makes the rules must not be able to shut himself out.
+            // The operator is a super user, so that no ACL can lock it out.
             subjects.extend(OPERATOR.parse::<Subject>());
             let own = node.subject();
             let install_dir = certificates.join(own.name());
@@ -321,7 +318,8 @@ impl ClusterPlan {
         text
     }
 
-    /// Who may do what in a protected cluster. What no rule names is open, so that rules can be tried one by one.
+    /// Returns the authorization settings of a secure cluster. Resources without an ACL are open, so that ACLs can be
+    /// tried one at a time.
     fn authorizer_properties(&self, role: Role) -> Vec<(&'static str, String)> {
         let mut pairs = vec![
             ("authorizer.class.name", AUTHORIZER.to_owned()),
@@ -337,7 +335,7 @@ impl ClusterPlan {
         pairs
     }
 
-    /// Settings that come too late for a cluster that was begun before, each with the command that does change it.
+    /// Returns a warning for each setting that an existing cluster ignores, with the command that changes it.
     pub fn ignored_overrides(&self) -> Vec<String> {
         let provided = |key: &&str| self.overrides.iter().rfind(|(set, _)| set == *key);
         let line = |(key, value): &(String, String)| {
@@ -351,8 +349,8 @@ impl ClusterPlan {
         FIRST_START_KEYS.iter().filter_map(provided).map(line).collect()
     }
 
-    /// Numbers of replicas that so few brokers can never reach, each with the next step. `environment` reaches every node
-    /// alike.
+    /// Returns a warning, with a fix, for each replica count that exceeds the number of brokers. `environment` applies
+    /// to every node.
     pub fn unsatisfiable_settings(&self, environment: &[(String, String)]) -> Vec<String> {
         let config = self
             .nodes
@@ -405,11 +403,11 @@ impl ClusterPlan {
         .collect()
     }
 
-    /// What is wrong with the configurations, and which keys have no effect, before any node is begun. `environment`
-    /// reaches every node alike.
+    /// Validates the configurations before any node is started, and returns warnings about keys without effect.
+    /// `environment` applies to every node.
     ///
     /// # Errors
-    /// One line for each thing.
+    /// Returns one message per problem.
     pub fn check(&self, environment: &[(String, String)]) -> Result<Vec<ConfigWarning>, Vec<String>> {
         let mut errors: Vec<String> = Vec::new();
         let mut warnings = Vec::new();
@@ -463,7 +461,7 @@ fn resolve(text: &str, environment: &[(String, String)], role: Role) -> Result<N
     Ok(config)
 }
 
-/// One controller and two brokers, for tests of what is made for them.
+/// Returns a test plan with one controller and two brokers.
 #[cfg(test)]
 pub fn test_plan(dir: &std::path::Path, secure: bool) -> ClusterPlan {
     let args = UpArgs {

@@ -1,4 +1,4 @@
-//! When a cluster serves: every broker answers for itself and says of itself that it is not fenced.
+//! Waits until a cluster is serving: every broker responds and reports itself as unfenced.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -12,14 +12,12 @@ use crate::cluster::describe;
 use crate::cluster::retry::Retry;
 use crate::terminal::eprint;
 
-/// How often a broker is asked.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// How often a person is told what is waited for.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Comes back when every broker of the plan serves. Recovery of much data may take its time, so there is no limit; a
-/// line every ten seconds says what is waited for.
+/// Returns when every broker of the plan is serving. There is no timeout, because recovering a lot of data can take
+/// long. Prints progress every ten seconds.
 pub async fn wait_all_serving(plan: &ClusterPlan, conn_config: &ConnectionConfig) {
     let mut ticker = interval(PROGRESS_INTERVAL);
     ticker.tick().await;

@@ -1,5 +1,5 @@
-//! Another number of controllers on the same data. Those that come and those that go run together for a moment, without brokers: a
-//! quorum changes only while its majority is there.
+//! Changes the number of controllers of an existing cluster. The old and new controllers briefly run together, without
+//! brokers, because a quorum can change only while its majority is up.
 
 use millrace_proto::v1::VoterChange;
 
@@ -15,10 +15,10 @@ use crate::terminal::eprint;
 use crate::terminal::interrupt::Interrupt;
 use crate::terminal::table::pluralize;
 
-/// Gives a vote to the first so many controllers of the plan, and to no other. False if it was told to stop before.
+/// Makes exactly the first `voter_count` controllers of the plan the voters. Returns false if interrupted.
 ///
 /// # Errors
-/// When a controller ends or refuses.
+/// Fails if a controller exits or rejects the change.
 pub async fn resize_quorum(
     voter_count: u8,
     layout: &Layout,
@@ -53,7 +53,8 @@ async fn change_voters(plan: &ClusterPlan, voter_count: u8) -> Result<(), CliErr
         } else {
             VoterChange::Remove
         };
-        // One that the leader has not met yet would be taken in after it was found to have no vote.
+        // Add before removing: a controller that the leader has not seen yet would otherwise join after it was found to
+        // be a non-voter.
         for change in [VoterChange::Add, change] {
             let send = async || voters::change_via_controllers(&all, change, node.id, false).await;
             voters::retry_change(Retry::every(RETRY_BACKOFF), send).await?;

@@ -1,4 +1,5 @@
-//! The orderly end: brokers hand their leaderships over while controllers are there to take note, then these stop.
+//! Graceful shutdown: the brokers transfer leadership while the controllers are still running, and then the controllers
+//! stop.
 
 use std::time::Duration;
 
@@ -11,23 +12,23 @@ use crate::error::CliError;
 use crate::terminal::eprint;
 use crate::terminal::interrupt::Interrupt;
 
-/// How long the nodes of a role may take.
+/// The shutdown timeout for the nodes of one role.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long brokers may take that no quorum of controllers can relieve of their leaderships.
+/// The shutdown timeout for brokers if there is no quorum to transfer leadership.
 const NO_QUORUM_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long nodes may take that were asked again.
+/// The timeout after the second SIGTERM.
 const SECOND_TERM_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How often a person is told what is waited for.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Stops brokers, then controllers. After too long a wait they are asked again, for a broker then waits for no controller
-/// and still ends in order; a second signal, or too long a wait for that, kills what is left.
+/// Stops the brokers, then the controllers. After a timeout it sends a second SIGTERM, which makes a broker exit
+/// cleanly without waiting for a controller. Another timeout, or a second signal from the user, kills the remaining
+/// nodes.
 ///
 /// # Errors
-/// When something had to be killed.
+/// Fails if a node had to be killed.
 pub async fn graceful_shutdown(nodes: &mut Supervisor, signals: &mut Interrupt) -> Result<(), CliError> {
     let mut killed = Vec::new();
     for role in [Role::Broker, Role::Controller] {
@@ -44,7 +45,7 @@ pub async fn graceful_shutdown(nodes: &mut Supervisor, signals: &mut Interrupt) 
     )))
 }
 
-/// How hard nodes are pressed to end.
+/// The escalation stage of a shutdown.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Escalation {
     FirstTerm,
@@ -52,7 +53,7 @@ enum Escalation {
     Killed,
 }
 
-/// Stops the nodes of a role; gives those that had to be killed.
+/// Stops the nodes of a role, and returns those that had to be killed.
 async fn stop(nodes: &mut Supervisor, signals: &mut Interrupt, role: Role) -> Vec<String> {
     let running = nodes.running_with_role(role).join(", ");
     eprint(&format!("stopping {}s: {running}", role.as_str()));

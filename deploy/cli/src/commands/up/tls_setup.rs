@@ -1,7 +1,7 @@
-//! The certificates of a cluster on this machine: made at its first protected start, renewed at a later one. No node runs
-//! then, so nobody has to be spared.
+//! The certificates of a local cluster: created at the first secure start and renewed at later starts. No node is
+//! running then, so no gradual rotation is needed.
 //!
-//! Must not: touch anything for a cluster that was never protected.
+//! Must not: touch anything for a cluster that was never secure.
 
 use std::time::Duration;
 
@@ -16,20 +16,21 @@ use crate::error::CliError;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// For how long certificates hold, and the authority that signs them.
+/// The validity periods of certificates and of the CA.
 const VALIDITY: Duration = DAY.saturating_mul(365);
 const CA_VALIDITY: Duration = DAY.saturating_mul(3_650);
 
-/// What ends so soon is renewed: a cluster may run for a while until its next start.
+/// Certificates that expire within this time are renewed, because the cluster may run for a while before its next
+/// start.
 const RENEW_BEFORE: Duration = DAY.saturating_mul(90);
 
-/// Larger than any that this command writes.
+/// Larger than any file that this command writes.
 const CONFIGURATION_BYTES_MAX: u64 = 1 << 20;
 
-/// Makes and renews what a protected cluster needs; gives what a person should know, one line for each thing.
+/// Creates and renews the certificates of a secure cluster, and returns messages for the operator.
 ///
 /// # Errors
-/// With exit code 2, when certificates cannot be read or written.
+/// Returns a usage error (exit code 2) if certificates cannot be read or written.
 pub fn prepare(plan: &ClusterPlan, clock: &impl Clock) -> Result<Vec<String>, CliError> {
     let was_tls = was_tls_enabled(plan);
     let Some(path) = plan.client_properties() else {
@@ -53,7 +54,7 @@ pub fn prepare(plan: &ClusterPlan, clock: &impl Clock) -> Result<Vec<String>, Cl
     Ok(lines)
 }
 
-/// How the brokers spoke at the last start, if there was one.
+/// Returns whether the brokers used TLS at the last start, or `None` if there was none.
 fn was_tls_enabled(plan: &ClusterPlan) -> Option<bool> {
     let broker = plan.nodes.iter().find(|node| node.role == Role::Broker)?;
     let text = OsDisk
@@ -114,7 +115,7 @@ fn ensure_certificates(plan: &ClusterPlan, now: WallMs) -> Result<Vec<String>, C
             renewed.join(", ")
         ));
     }
-    // The directory may have been moved since; clients that were added may have theirs anywhere.
+    // The directory may have been moved. Leave additional clients alone, since their folders may be installed anywhere.
     let dir = pki.dir().to_owned();
     let is_own = |subject: &Subject| subject.role().is_some() || subject.name() == OPERATOR;
     for issued in pki.issued.iter_mut().filter(|issued| is_own(&issued.subject)) {
@@ -131,7 +132,7 @@ mod tests {
     use host::{SimClock, replace_file};
     use std::path::Path;
 
-    /// What a start says, and leaves behind for the next one.
+    /// Simulates a start: writes the node configurations and returns the messages.
     fn start(dir: &Path, secure: bool, clock: &SimClock) -> Vec<String> {
         let plan = plan(dir, secure);
         let lines = prepare(&plan, clock).unwrap();
@@ -203,7 +204,7 @@ mod tests {
         assert_eq!(start(dir.path(), false, &clock), [""; 0]);
     }
 
-    /// The directory was moved, and the nodes looked for their keys where it had been.
+    /// After a move, the nodes must not look for their keys at the old path.
     #[test]
     fn cluster_directory_can_be_moved() {
         let dir = tempfile::tempdir().unwrap();

@@ -1,5 +1,5 @@
-//! The user of a protected cluster who logs in with a password: somebody to try rules on. The password is drawn at the first
-//! protected start, and stands in the file that he is told with and in the configuration of the controllers, nowhere else.
+//! The password user of a secure cluster, for trying out ACLs. The password is generated at the first secure start, and
+//! is stored only in the user's client configuration and the controllers' configuration.
 //!
 //! Must not: let a password reach a command line or a terminal.
 
@@ -22,13 +22,13 @@ use crate::error::CliError;
 /// Larger than any file that is read here.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// How long brokers may take to hear of him.
+/// The time allowed for the brokers to learn of the user.
 const AUTH_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Gives a protected cluster its user, with the password that he has or a new one, and writes his file.
+/// Sets the user's existing or a new password in the plan, and writes the user's file.
 ///
 /// # Errors
-/// With exit code 2, when his file cannot be read or written.
+/// Returns a usage error (exit code 2) if the file cannot be read or written.
 pub fn prepare(plan: &mut ClusterPlan, entropy: &dyn Entropy) -> Result<(), CliError> {
     let Some(path) = plan.user_properties() else {
         return Ok(());
@@ -50,7 +50,7 @@ pub fn prepare(plan: &mut ClusterPlan, entropy: &dyn Entropy) -> Result<(), CliE
         .map_err(|error| failed(error.to_string()))
 }
 
-/// As it stands in his file, where he may have changed it.
+/// Reads the password from the user's file, where it may have been edited.
 fn password_from_user_file(plan: &ClusterPlan) -> Option<Secret> {
     let text = read_text(plan.user_properties()?)?;
     match ClientSettings::parse(&text).ok()?.sasl?.credentials {
@@ -59,7 +59,8 @@ fn password_from_user_file(plan: &ClusterPlan) -> Option<Secret> {
     }
 }
 
-/// As the controllers were told at the last start: what a cluster has begun with it takes no second time.
+/// Reads the password from the controllers' configuration of the last start. A cluster accepts initial credentials only
+/// once.
 fn password_from_controller(plan: &ClusterPlan) -> Option<Secret> {
     let controller = plan.nodes.iter().find(|node| node.role == Role::Controller)?;
     let pairs = parse_properties(&read_text(controller.config_path())?).ok()?;
@@ -72,7 +73,7 @@ fn read_text(path: PathBuf) -> Option<String> {
     host::decode_text(&text).ok()
 }
 
-/// What he logs in with.
+/// Renders the user's client configuration.
 fn render_properties(plan: &ClusterPlan) -> String {
     let mut text = format!(
         "# Password credentials of User:{USER_NAME}, for --command-config of the Kafka tools and \
@@ -109,10 +110,10 @@ fn render_properties(plan: &ClusterPlan) -> String {
     text
 }
 
-/// Whether he can log in as his file says: somebody may have changed his password since.
+/// Checks that the user can authenticate with the password in the file, which may have been changed in the cluster.
 ///
 /// # Errors
-/// Why not.
+/// Returns the connection or authentication error.
 pub async fn verify_authentication(plan: &ClusterPlan) -> Result<(), CliError> {
     let conn_config = config_from_file(plan.user_properties().as_deref())?;
     let poll = async || Client::connect(&conn_config).await;
@@ -129,7 +130,7 @@ mod tests {
     use host::{SeededEntropy, replace_file};
     use std::path::Path;
 
-    /// The password after a start with this entropy.
+    /// Returns the password after a start with this seed.
     fn start(dir: &Path, seed: u64) -> Secret {
         let mut plan = plan(dir, true);
         prepare(&mut plan, &SeededEntropy::new(seed)).unwrap();

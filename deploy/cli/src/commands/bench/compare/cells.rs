@@ -1,51 +1,45 @@
-//! The cells that are compared, by name.
+//! The named benchmark scenarios, called cells on the command line.
 
-/// Partitions of the topic of every load.
+/// The partition count of every scenario's topic.
 pub const PARTITIONS: i32 = 12;
 
-/// How hard a cluster is driven.
+/// The load applied to a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LoadMode {
-    /// As many records as it takes, then read back.
+    /// Maximum produce rate, then the records are read back.
     Full,
-    /// Half of what Apache Kafka took at full load, as an open loop, read as it comes.
+    /// Half of Apache Kafka's maximum rate, as an open loop, with concurrent reads.
     Half,
-    /// 10,000 records a second without lingering, so that requests are small; nobody reads.
+    /// 10,000 records per second without linger, so that requests are small. No reads.
     Small,
-    /// 1,000 records a second without lingering, read as they come.
+    /// 1,000 records per second without linger, with concurrent reads.
     Calm,
-    /// No load: a broker with 10,000 partitions is started again.
+    /// No load: a broker with 10,000 partitions is restarted.
     Restart,
 }
 
-/// How clients speak to brokers.
+/// The protocol between clients and brokers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SecurityProtocol {
-    /// In plain text.
     Plaintext,
-    /// By TLS.
     Tls,
 }
 
-/// A cluster that cells need.
+/// The cluster that a scenario needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ClusterSetup {
-    /// Replicas, and so brokers and controllers.
+    /// The replication factor, which is also the number of brokers and of controllers.
     pub nodes: u8,
-    /// How clients speak to it.
     pub protocol: SecurityProtocol,
 }
 
-/// One comparison.
+/// One benchmark scenario.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Scenario {
-    /// What it is called.
     pub name: &'static str,
-    /// On which cluster.
     pub setup: ClusterSetup,
-    /// Bytes of a value.
+    /// Value size in bytes.
     pub record_size: usize,
-    /// How hard.
     pub mode: LoadMode,
 }
 
@@ -59,14 +53,14 @@ const fn scenario(name: &'static str, nodes: u8, record_size: usize, mode: LoadM
     }
 }
 
-/// The same over TLS.
+/// Returns the same scenario over TLS.
 const fn over_tls(name: &'static str, mut plain: Scenario) -> Scenario {
     plain.name = name;
     plain.setup.protocol = SecurityProtocol::Tls;
     plain
 }
 
-/// All of them. Names that begin alike stand together.
+/// All scenarios. Names with a common prefix must be adjacent.
 pub const SCENARIOS: [Scenario; 14] = [
     scenario("rf1-100b-full", 1, 100, LoadMode::Full),
     scenario("rf1-100b-half", 1, 100, LoadMode::Half),
@@ -84,10 +78,10 @@ pub const SCENARIOS: [Scenario; 14] = [
     scenario("restart", 1, 100, LoadMode::Restart),
 ];
 
-/// The cells whose names begin so.
+/// Returns the scenarios whose names start with `text`.
 ///
 /// # Errors
-/// A sentence with all names, where none does.
+/// Returns a message that lists all names if none matches.
 pub fn by_prefix(text: &str) -> Result<&'static [Scenario], String> {
     const ALL: &[Scenario] = &SCENARIOS;
     let matches_prefix = |scenario: &Scenario| scenario.name.starts_with(text);

@@ -1,7 +1,8 @@
-//! `millrace bench compare`: Apache Kafka, Millrace and the floor on this machine, under the same loads.
+//! `millrace bench compare`: runs the same loads on Apache Kafka, Millrace and the benchmark floor on this machine.
 //!
-//! Only one of them runs at a time, in another order each round. Both systems get the same configuration and the same warm-up, and
-//! no cell inherits dirty pages from the one before. What is printed says all of it, so that a reader can judge.
+//! Only one of them runs at a time, in a different order each round. Both systems get the same configuration and
+//! warm-up, and no scenario inherits dirty pages from the previous one. The output states all of this, so that a reader
+//! can judge the results.
 
 pub mod cells;
 mod outcome;
@@ -30,17 +31,19 @@ use outcome::{Comparison, StartupSample};
 use runs::{Contender, ScenarioRun};
 use systems::{BenchEnv, KAFKA_VERSION, RunningCluster, System};
 
-/// The order of the first round; each later one begins with the next. Apache Kafka is first, for half of what it takes must be known.
+/// The order of the first round; each later round rotates it by one. Apache Kafka goes first because the half-rate
+/// scenarios depend on its throughput.
 const ORDER: [Contender; 3] = [
     Contender::System(System::Kafka),
     Contender::System(System::Millrace),
     Contender::Floor,
 ];
 
-/// Compares and shows.
+/// Runs the comparison and prints the results.
 ///
 /// # Errors
-/// With exit code 2 where Apache Kafka's jars are missing; else when a cluster does not serve or loses a record.
+/// Returns a usage error (exit code 2) if the Apache Kafka jars are missing. Also fails if a cluster does not start or
+/// loses a record.
 pub async fn run(args: &CompareArgs, style: Style) -> Result<(), CliError> {
     let here = std::env::current_dir()
         .map_err(|error| CliError::io("cannot determine the current directory", &error))?;
@@ -59,7 +62,7 @@ pub async fn run(args: &CompareArgs, style: Style) -> Result<(), CliError> {
     };
     let mut comparison = Comparison::new(&chosen, &args.shape, args.rounds);
     let mut outcome = Ok(());
-    // Cells of one cluster stand together; a restart has one to itself.
+    // Scenarios that share a cluster are adjacent. The restart scenario gets its own cluster.
     for scenarios in chosen.chunk_by(|item, next| item.setup == next.setup && next.mode != LoadMode::Restart)
     {
         let mut rounds = RoundRunner {
@@ -83,12 +86,12 @@ pub async fn run(args: &CompareArgs, style: Style) -> Result<(), CliError> {
     Ok(())
 }
 
-/// The rounds of cells that need the same cluster.
+/// Runs the rounds of scenarios that share a cluster.
 struct RoundRunner<'a> {
     env: &'a BenchEnv,
     scenarios: &'a [Scenario],
     shape: &'a LoadShapeArgs,
-    /// Half of what Apache Kafka took in the first round, by the size of a record.
+    /// Half of Apache Kafka's first-round throughput, by record size.
     half_rates: BTreeMap<usize, u64>,
     comparison: &'a mut Comparison,
 }
@@ -145,7 +148,8 @@ impl RoundRunner<'_> {
     }
 
     async fn run_loads(&mut self, cluster: &RunningCluster, system: System) -> Result<(), CliError> {
-        // Large and small requests, written and read, before anything counts: a JVM compiles what it has run for a while.
+        // Warm up with large and small requests, both writes and reads: a JVM compiles code only after running it for a
+        // while.
         for mode in [LoadMode::Full, LoadMode::Calm] {
             let warm_up = Scenario {
                 mode,
@@ -155,7 +159,7 @@ impl RoundRunner<'_> {
         }
         for scenario in self.scenarios {
             if scenario.mode == LoadMode::Half && !self.half_rates.contains_key(&scenario.record_size) {
-                // Its full load was not asked for, but half of it must be known.
+                // The full-load scenario was not selected, but the half rate is derived from it.
                 let full = Scenario {
                     mode: LoadMode::Full,
                     ..*scenario
@@ -245,7 +249,7 @@ async fn run_on_cluster(
     Ok(result)
 }
 
-/// The folder with Apache Kafka's jars.
+/// Returns the directory with the Apache Kafka jars.
 fn find_kafka_jars(args: &CompareArgs) -> Result<PathBuf, CliError> {
     let folder = |name| host::env_var(name).map(PathBuf::from);
     let cache = folder("XDG_CACHE_HOME").or_else(|| Some(folder("HOME")?.join(".cache")));

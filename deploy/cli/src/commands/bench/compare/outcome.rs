@@ -1,4 +1,4 @@
-//! What a comparison comes to: what was run and how, each cell as a table, and the worst and the best of them.
+//! The results of a comparison: what was run and how, a table per scenario, and the worst and best scenario.
 
 use serde_json::{Value, json};
 
@@ -11,19 +11,17 @@ use crate::commands::bench::report::format_number;
 use crate::commands::bench::stages::ProduceStages;
 use crate::terminal::table::{pluralize, table};
 
-/// One start of a cluster.
+/// Measurements of one cluster start.
 #[derive(Debug, Clone)]
 pub struct StartupSample {
     pub system: System,
-    /// Of which cluster.
     pub setup: ClusterSetup,
-    /// How long it took.
     pub seconds: f64,
-    /// Memory of all its processes together, when it served.
+    /// Total memory of all processes once the cluster was serving.
     pub rss_bytes: Option<u64>,
 }
 
-/// Everything that was measured.
+/// All results of a comparison.
 #[derive(Debug)]
 pub struct Comparison {
     shape: LoadShapeArgs,
@@ -31,7 +29,7 @@ pub struct Comparison {
     scenarios: Vec<ScenarioResult>,
     /// All starts, in order.
     pub startups: Vec<StartupSample>,
-    /// What each system's broker was told, by cluster.
+    /// The broker configuration of each system and cluster setup.
     configurations: Vec<(System, ClusterSetup, Vec<String>)>,
 }
 
@@ -43,7 +41,7 @@ struct ScenarioResult {
 }
 
 impl Comparison {
-    /// Of these cells; nothing is measured yet.
+    /// Creates an empty comparison of these scenarios.
     pub fn new(scenarios: &[Scenario], shape: &LoadShapeArgs, rounds: u8) -> Self {
         let scenarios = scenarios.iter().map(|scenario| ScenarioResult {
             scenario: *scenario,
@@ -59,7 +57,7 @@ impl Comparison {
         }
     }
 
-    /// Takes what a system's broker is told.
+    /// Records a system's broker configuration.
     pub fn record_config(&mut self, system: System, setup: ClusterSetup, lines: Vec<String>) {
         let config = (system, setup, lines);
         if !self.configurations.contains(&config) {
@@ -67,7 +65,7 @@ impl Comparison {
         }
     }
 
-    /// Takes a run of this load.
+    /// Records one run of a scenario.
     pub fn record_run(&mut self, scenario: &Scenario, load: Vec<String>, run: ScenarioRun) {
         if let Some(outcome) = self.scenarios.iter_mut().find(|item| item.scenario == *scenario) {
             outcome.load = load;
@@ -75,7 +73,7 @@ impl Comparison {
         }
     }
 
-    /// As lines.
+    /// Formats the results as text lines.
     pub fn lines(&self) -> Vec<String> {
         let mut lines = self.configuration_lines();
         lines.extend(self.startup_lines());
@@ -159,7 +157,7 @@ impl Comparison {
         }
     }
 
-    /// As JSON.
+    /// Formats the results as JSON.
     pub fn json(&self) -> Value {
         let scenarios = self.scenarios.iter().map(|outcome| {
             let measurements: Vec<Value> = outcome.runs.comparisons().iter().map(MetricComparison::json).collect();
@@ -216,7 +214,7 @@ impl ScenarioResult {
         std::iter::once(title).chain(body).collect()
     }
 
-    /// The cell, the figure by which it is put in order, and how many times better ours is.
+    /// Returns the scenario name, the measurement that ranks it, and Millrace's speedup.
     fn headline(&self) -> Option<(&'static str, &'static str, f64)> {
         let requested = match self.scenario.mode {
             LoadMode::Full => "records/s acknowledged",

@@ -1,6 +1,6 @@
-//! The cell `restart`: how long a broker with 10,000 partitions takes from its start until it serves all of them.
+//! The `restart` scenario: the time from the start of a broker with 10,000 partitions until it serves all of them.
 //!
-//! Every partition has a record, and the time ends when each is found to have it still.
+//! Every partition holds one record, and the measurement ends when every partition reports that record again.
 
 use std::time::Duration;
 
@@ -22,21 +22,21 @@ use crate::commands::bench::batch::{BatchTemplate, DueTimes};
 use crate::commands::bench::report::{Better, Measurement, measurement, memory_measurement};
 use crate::error::CliError;
 
-/// Kafka makes fewer than 10,000 partitions in one request.
+/// Kafka creates fewer than 10,000 partitions per request.
 const TOPICS: usize = 10;
 const PARTITIONS: i32 = 1000;
-/// Between two looks; a start is so much late at most.
+/// The poll interval, which bounds the error of the measured start time.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// What is done, in words.
+/// The description of the scenario in the output.
 pub const DESCRIPTION: &str = "10 topics of 1,000 partitions with one record each; timed from broker start until it serves every partition";
-/// The figure by which this cell is judged.
+/// The measurement that ranks this scenario.
 pub const CLEAN_RESTART_METRIC: &str = "s to start after a stop";
 
-/// Measures on a cluster with one broker.
+/// Runs the scenario on a single-broker cluster.
 ///
 /// # Errors
-/// When the broker does not come back, or has lost a record.
+/// Fails if the broker does not restart or has lost a record.
 pub async fn run(
     env: &BenchEnv,
     cluster: &mut RunningCluster,
@@ -111,13 +111,13 @@ async fn produce_one_per_partition(
     results.try_for_each(|result| check_error(result.error_code, None, topic))
 }
 
-/// Comes back when the broker says so of every partition.
+/// Waits until every partition has the log end offset `end`.
 async fn await_end_offsets(
     conn_config: &ConnectionConfig,
     topics: &[String],
     end: i64,
 ) -> Result<(), CliError> {
-    // Whoever asks for all of them every few milliseconds keeps a broker from starting.
+    // Poll one partition first: querying all of them every few milliseconds would slow the broker's start.
     let last = &topics[topics.len() - 1..];
     for (topics, from) in [(last, PARTITIONS - 1), (topics, 0)] {
         let poll = async || check_end_offsets(conn_config, topics, from, end).await;

@@ -1,4 +1,4 @@
-//! The runs of one cell, and what they come to: medians, the worst, and how many times better ours are.
+//! The runs of one scenario and their statistics: median, worst value and Millrace's speedup.
 
 use serde_json::{Value, json};
 
@@ -6,17 +6,16 @@ use super::systems::System;
 use crate::commands::bench::report::{BROKERS_CPU, Better, Measurement, format_number};
 use crate::commands::bench::stages::ProduceStages;
 
-/// What a load is put on.
+/// The target of a load.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Contender {
-    /// A cluster.
     System(System),
-    /// The least that this machine needs.
+    /// The benchmark floor: the minimum cost on this machine.
     Floor,
 }
 
 impl Contender {
-    /// What it is called.
+    /// Returns the display name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::System(system) => system.name(),
@@ -25,7 +24,7 @@ impl Contender {
     }
 }
 
-/// One cell, once.
+/// One run of one scenario.
 #[derive(Debug, Clone)]
 pub struct ScenarioRun {
     contender: Contender,
@@ -34,7 +33,7 @@ pub struct ScenarioRun {
 }
 
 impl ScenarioRun {
-    /// What was measured on whom.
+    /// Creates a run from a contender's measurements.
     pub const fn new(
         contender: Contender,
         measurements: Vec<Measurement>,
@@ -47,7 +46,7 @@ impl ScenarioRun {
         }
     }
 
-    /// In a few words, while others go on.
+    /// Returns a short summary for progress output.
     pub fn brief(&self) -> String {
         let is_short = |name: &str| {
             ["records/s", "p99 ms", "brokers' CPU", "to start"]
@@ -62,14 +61,13 @@ impl ScenarioRun {
     }
 }
 
-/// All runs of a cell.
+/// All runs of a scenario.
 #[derive(Debug, Clone, Default)]
 pub struct ScenarioRuns(pub Vec<ScenarioRun>);
 
-/// One figure of all of them.
+/// One measurement across all runs.
 #[derive(Debug, Clone, PartialEq)]
 pub struct MetricComparison {
-    /// What it is.
     pub name: &'static str,
     better: Better,
     kafka: Vec<f64>,
@@ -78,7 +76,7 @@ pub struct MetricComparison {
 }
 
 impl ScenarioRuns {
-    /// Every figure that the systems have.
+    /// Returns a comparison for every measurement that the systems have.
     pub fn comparisons(&self) -> Vec<MetricComparison> {
         let first = self.0.iter().find(|run| run.contender != Contender::Floor);
         let measurements = first.into_iter().flat_map(|run| &run.measurements);
@@ -104,7 +102,7 @@ impl ScenarioRuns {
             .collect()
     }
 
-    /// The stages of all runs that have any.
+    /// Returns the merged stage timings of all runs that have them.
     pub fn stages(&self) -> Option<ProduceStages> {
         let each = self.0.iter().filter_map(|run| run.stages.clone());
         each.reduce(|all, item| all.merge(&item))
@@ -112,7 +110,7 @@ impl ScenarioRuns {
 }
 
 impl MetricComparison {
-    /// What stands above [`MetricComparison::row`].
+    /// The column headers for [`MetricComparison::row`].
     pub const HEADING: [&str; 6] = [
         "median / worst",
         "Apache Kafka",
@@ -122,18 +120,18 @@ impl MetricComparison {
         "times the floor",
     ];
 
-    /// How many times better our median is than Apache Kafka's; below 1 it is worse.
+    /// Returns the factor by which Millrace's median beats Apache Kafka's. Below 1 means that it is worse.
     pub fn speedup(&self) -> Option<f64> {
         let (ours, theirs) = (median(&self.millrace)?, median(&self.kafka)?);
         let (good, bad) = match self.better {
             Better::Higher => (ours, theirs),
             Better::Lower => (theirs, ours),
         };
-        // The client's own cost says how much the figures are worth, not which system is better.
+        // The client's own cost shows how reliable the results are, not which system is better.
         (!self.name.starts_with("this client") && 0.0 < bad).then_some(good / bad)
     }
 
-    /// How many times the floor's CPU ours is.
+    /// Returns Millrace's CPU use as a multiple of the benchmark floor's.
     fn floor_ratio(&self) -> Option<f64> {
         let floor = median(&self.floor).filter(|floor| self.name == BROKERS_CPU && 0.0 < *floor)?;
         Some(median(&self.millrace)? / floor)
@@ -146,7 +144,7 @@ impl MetricComparison {
         })
     }
 
-    /// As a row of a table.
+    /// Formats the comparison as a table row.
     pub fn row(&self) -> Vec<String> {
         let dash = || "-".to_owned();
         let both = |values: &[f64]| {
@@ -165,7 +163,7 @@ impl MetricComparison {
         ]
     }
 
-    /// As JSON, with every value.
+    /// Formats the comparison as JSON, with every value.
     pub fn json(&self) -> Value {
         json!({
             "figure": self.name,
@@ -187,7 +185,7 @@ fn median(values: &[f64]) -> Option<f64> {
 
 #[cfg(test)]
 impl ScenarioRuns {
-    /// One figure with these values of Apache Kafka, Millrace and the floor.
+    /// Creates runs of one measurement, with values for Apache Kafka, Millrace and the benchmark floor.
     pub fn from_values(name: &'static str, better: Better, values: [&[f64]; 3]) -> ScenarioRuns {
         let contenders = [
             Contender::System(System::Kafka),

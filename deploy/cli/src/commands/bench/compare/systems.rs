@@ -1,4 +1,4 @@
-//! The two systems, started from nothing: as many controllers and brokers, with the same configuration, on loopback.
+//! Starts Apache Kafka and Millrace from scratch on loopback, with the same node counts and configuration.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -20,16 +20,16 @@ use crate::commands::up::plan::{ClusterPlan, Node, Role};
 use crate::commands::up::ready;
 use crate::error::CliError;
 
-/// The release that is compared with.
+/// The Apache Kafka release to compare with.
 pub const KAFKA_VERSION: &str = "4.4.0";
 
-/// How long a cluster may take to serve, or to stop.
+/// Timeout for a cluster to start serving or to stop.
 pub const CLUSTER_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// The id of a cluster that lives for a minute.
+/// The id of the short-lived benchmark clusters.
 const CLUSTER_ID: &str = "bWlsbHJhY2UtYmVuY2gtMQ";
 
-/// What `kafka-server-start` gives the JVM.
+/// The JVM options of `kafka-server-start`.
 const JVM_OPTIONS: [&str; 9] = [
     "-Xms1G",
     "-Xmx1G",
@@ -42,24 +42,22 @@ const JVM_OPTIONS: [&str; 9] = [
     "-Djava.awt.headless=true",
 ];
 
-/// What only Apache Kafka must be told on loopback.
+/// Settings that only Apache Kafka needs on loopback.
 const KAFKA_ONLY_PROPERTIES: &str =
     "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n";
 
-/// What both are told over TLS, where only clients and brokers speak it: so the quorum is as in the other cells.
+/// TLS settings of both systems. Only clients and brokers use TLS, so the quorum is the same as in the other scenarios.
 const TLS_PROPERTIES: &str = "listener.security.protocol.map=CONTROLLER:PLAINTEXT,SSL:SSL\n";
 
-/// Which system.
+/// A system under test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum System {
-    /// Apache Kafka.
     Kafka,
-    /// This one.
     Millrace,
 }
 
 impl System {
-    /// What it is called.
+    /// Returns the display name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Kafka => "Apache Kafka",
@@ -68,22 +66,21 @@ impl System {
     }
 }
 
-/// Where and with what.
+/// The paths and ports of a comparison.
 #[derive(Debug, Clone)]
 pub struct BenchEnv {
-    /// Apache Kafka's jars.
+    /// The directory with the Apache Kafka jars.
     pub jars: PathBuf,
-    /// Where clusters keep their files.
+    /// The directory for the clusters' files.
     pub dir: PathBuf,
     /// The first port.
     pub port: u16,
 }
 
-/// A cluster that serves.
+/// A running cluster.
 pub struct RunningCluster {
-    /// How its brokers are reached.
     pub conn_config: ConnectionConfig,
-    /// From the start of the first process until every broker says that it serves, in seconds.
+    /// Seconds from the start of the first process until every broker reported that it was serving.
     pub start_seconds: f64,
     system: System,
     plan: ClusterPlan,
@@ -92,7 +89,7 @@ pub struct RunningCluster {
 }
 
 impl BenchEnv {
-    /// What protects connections, where they are protected.
+    /// Returns the TLS keys for the TLS scenarios.
     pub fn tls_keys(&self) -> TlsKeys {
         TlsKeys::in_dir(&self.dir)
     }
@@ -103,7 +100,7 @@ impl BenchEnv {
     }
 
     fn up_args(&self, system: System, nodes: u8) -> UpArgs {
-        // Ports of their own, so that what is left of one cluster is never taken for the other.
+        // Separate ports, so that leftovers of one cluster are never mistaken for the other.
         let (name, port) = match system {
             System::Kafka => ("kafka", self.port),
             System::Millrace => ("millrace", self.port + 100),
@@ -118,10 +115,10 @@ impl BenchEnv {
         }
     }
 
-    /// What the first broker is told, and how its process is started.
+    /// Returns the first broker's command line and configuration.
     ///
     /// # Errors
-    /// When the ports do not suffice.
+    /// Fails if the port range is too small.
     pub fn configuration(&self, system: System, setup: ClusterSetup) -> Result<Vec<String>, CliError> {
         let plan = self.plan(system, setup.nodes)?;
         let broker = plan.nodes.iter().find(|node| node.role == Role::Broker);
@@ -165,10 +162,10 @@ impl BenchEnv {
         }
     }
 
-    /// Starts a cluster of so many brokers and as many controllers, on an empty disk.
+    /// Starts a cluster with equal numbers of brokers and controllers in an empty directory.
     ///
     /// # Errors
-    /// When a process cannot be started or ends, or the cluster does not serve in time.
+    /// Fails if a process cannot be started or exits, or the cluster is not serving in time.
     pub async fn start(&self, system: System, setup: ClusterSetup) -> Result<RunningCluster, CliError> {
         let args = self.up_args(system, setup.nodes);
         remove_dir(&args.dir)?;
@@ -183,7 +180,7 @@ impl BenchEnv {
         started.await.map_err(timed_out)?
     }
 
-    /// One process after the other, each with a configuration written here.
+    /// Writes each node's configuration and starts the processes in order.
     async fn start_nodes(&self, system: System, setup: ClusterSetup) -> Result<RunningCluster, CliError> {
         let plan = self.plan(system, setup.nodes)?;
         for node in &plan.nodes {
@@ -231,10 +228,10 @@ impl BenchEnv {
         child.map_err(|error| CliError::io(&node.name(), &error))
     }
 
-    /// Starts the last broker again, which has ended.
+    /// Restarts the last broker after it has exited.
     ///
     /// # Errors
-    /// The machine's.
+    /// Fails if the process cannot be spawned.
     pub fn restart_broker(&self, cluster: &mut RunningCluster) -> Result<(), CliError> {
         let node = cluster.plan.nodes.last().expect("a cluster has a broker");
         cluster.children.push(self.spawn(cluster.system, node)?);
@@ -272,7 +269,7 @@ impl BenchEnv {
     }
 }
 
-/// The program of a node beside this one, up to where its configuration stands.
+/// Builds the command for a node binary next to this executable, up to the configuration path.
 fn node_command(node: &Node) -> Result<Command, CliError> {
     let own = std::env::current_exe()
         .map_err(|error| CliError::io("cannot find the path of this program", &error))?;
@@ -282,7 +279,7 @@ fn node_command(node: &Node) -> Result<Command, CliError> {
 }
 
 impl RunningCluster {
-    /// What is looked at during a load.
+    /// Returns the processes and endpoints to monitor during a load.
     pub fn monitors(&self) -> Monitors {
         let nodes = || self.plan.nodes.iter().zip(&self.children);
         let brokers = || nodes().filter(|(node, _)| node.role == Role::Broker);
@@ -295,14 +292,14 @@ impl RunningCluster {
         }
     }
 
-    /// Ends the last broker by this signal.
+    /// Stops the last broker with `signal`.
     ///
     /// # Errors
-    /// When it does not end.
+    /// Fails if the broker does not exit.
     pub async fn stop_last_broker(&mut self, signal: Signal) -> Result<(), CliError> {
         let mut child = self.children.pop().expect("a cluster has a broker");
         let pid = child.id().and_then(|pid| Pid::from_raw(pid.try_into().ok()?));
-        // One that has ended cannot be told any more.
+        // The signal fails if the broker has already exited.
         let _ = pid.map(|pid| kill_process(pid, signal));
         let timed_out = |_| {
             CliError::Failed(format!(
@@ -316,13 +313,13 @@ impl RunningCluster {
             .map_err(timed_out)
     }
 
-    /// Ends it and removes what it kept.
+    /// Kills the cluster and deletes its files.
     ///
     /// # Errors
-    /// When its files cannot be removed.
+    /// Fails if the files cannot be deleted.
     pub async fn stop(mut self) -> Result<(), CliError> {
         for child in &mut self.children {
-            // Nothing of it is needed any more, and it may have ended.
+            // The data is no longer needed, and the process may have exited already.
             let _ = child.kill().await;
         }
         remove_dir(&self.plan.dir)

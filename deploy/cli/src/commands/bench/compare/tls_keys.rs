@@ -1,4 +1,4 @@
-//! One key for both systems, made for a comparison over TLS, and what they and the client are told of it.
+//! The TLS key that both systems share in a comparison, and the matching broker and client settings.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -10,26 +10,26 @@ use crate::cluster::connection_config::ConnectionConfig;
 use crate::commands::options::BootstrapArgs;
 use crate::error::CliError;
 
-/// The only suite that is allowed: what either system and this client would agree on by themselves where the processor knows
-/// AES. Given, so that nobody has to take that on trust.
+/// The only allowed cipher suite. Both systems would negotiate it with this client anyway on a CPU with AES support;
+/// setting it makes that explicit.
 const CIPHER_SUITE: &str = "TLS_AES_256_GCM_SHA384";
 
-/// Where the key and the certificate are.
+/// The location of the key and certificate.
 #[derive(Debug, Clone)]
 pub struct TlsKeys {
     dir: PathBuf,
 }
 
 impl TlsKeys {
-    /// Those that a comparison in this directory has.
+    /// Returns the keys of a comparison that runs in `dir`.
     pub fn in_dir(dir: &Path) -> Self {
         Self { dir: dir.join("tls") }
     }
 
-    /// Makes them.
+    /// Generates the key and certificate.
     ///
     /// # Errors
-    /// When they cannot be made or written.
+    /// Fails if they cannot be generated or written.
     pub fn generate(&self) -> Result<(), CliError> {
         let generated = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]);
         let generated =
@@ -46,10 +46,10 @@ impl TlsKeys {
         written.map_err(|error| CliError::io(&self.dir.display().to_string(), &error))
     }
 
-    /// Removes them, where there are any.
+    /// Deletes the files, if they exist.
     ///
     /// # Errors
-    /// The machine's.
+    /// I/O errors.
     pub fn remove(&self) -> Result<(), CliError> {
         match OsDisk.remove_dir_all(&self.dir) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
@@ -59,7 +59,7 @@ impl TlsKeys {
         }
     }
 
-    /// What a broker is told beside the rest.
+    /// Returns the additional broker settings for TLS.
     pub fn broker_properties(&self) -> String {
         let own = [
             ("security.inter.broker.protocol", "SSL".to_owned()),
@@ -69,10 +69,10 @@ impl TlsKeys {
         render_properties(&own) + &render_properties(&self.trust_properties())
     }
 
-    /// How a client reaches brokers that were told so.
+    /// Returns the client configuration for brokers with these keys.
     ///
     /// # Errors
-    /// When the files are not there.
+    /// Fails if the files are missing.
     pub fn conn_config(&self) -> Result<ConnectionConfig, CliError> {
         let at = BootstrapArgs {
             bootstrap: Vec::new(),

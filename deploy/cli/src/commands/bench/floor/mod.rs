@@ -1,6 +1,7 @@
-//! `millrace bench floor`: the same load on a program that does the least that a broker must, in a process of its own.
+//! `millrace bench floor`: runs the load against a separate process that does only the minimum work of a broker.
 //!
-//! With several replicas it writes every byte so many times, and sends none from broker to broker. Nobody reads from it.
+//! With several replicas, the process writes every byte that many times, but sends nothing between brokers. It serves
+//! no reads.
 
 pub mod sink;
 
@@ -24,10 +25,10 @@ use crate::cluster::connection_config::ConnectionConfig;
 use crate::commands::up::orphans::exit_with_parent;
 use crate::error::CliError;
 
-/// Measures with so many partitions and replicas, whose files lie below `dir` meanwhile.
+/// Runs the load with these partition and replica counts, using temporary files under `dir`.
 ///
 /// # Errors
-/// When the program cannot be started, or cannot write.
+/// Fails if the process cannot be started or cannot write.
 pub async fn run(
     dir: &Path,
     (partitions, replicas): (i32, i16),
@@ -47,7 +48,7 @@ async fn measure(
     (partitions, replicas): (i32, i16),
     load: &LoadSpec,
 ) -> Result<LoadResult, CliError> {
-    // As many brokers as replicas, among which the partitions are shared out.
+    // Simulate one broker per replica, and spread the partitions over them.
     let brokers = i32::from(replicas).min(partitions);
     let led = |broker: i32| {
         (0..partitions)
@@ -80,7 +81,7 @@ async fn measure(
         ..load.clone()
     };
     let result = load::write(&target, &load, &BTreeMap::new(), &monitors).await;
-    // It may have ended by itself.
+    // The process may have exited already.
     let _ = child.kill().await;
     result
 }

@@ -1,7 +1,7 @@
-//! The program of the floor: takes requests from a socket, writes their bytes to files, and sends a short answer.
+//! The benchmark floor server: reads requests from a socket, writes their bytes to files and sends a short response.
 //!
-//! A thread for each connection, with one read, one write for each batch and one send. Must not: parse or check anything but the
-//! length of a frame, or allocate for a request.
+//! It uses one thread per connection, with one read, one write per batch and one send. Must not: parse or check
+//! anything but the frame length, or allocate per request.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -16,15 +16,15 @@ use crate::commands::bench::args::SinkArgs;
 use crate::error::CliError;
 use crate::terminal::{self, eprint, print};
 
-/// The version in which it answers.
+/// The Produce version of the responses.
 pub const PRODUCE_VERSION: ApiVersion = ApiVersion(13);
 /// Twice the largest request of a load.
 const BUFFER_BYTES: usize = 2 << 20;
 
-/// Says where it listens, and serves until it is killed.
+/// Prints the listening address and serves until killed.
 ///
 /// # Errors
-/// When it cannot listen.
+/// Fails if it cannot listen.
 pub fn run(args: &SinkArgs) -> Result<(), CliError> {
     let socket_error = |error| CliError::io("cannot listen on a loopback port", &error);
     let listener = TcpListener::bind("127.0.0.1:0").map_err(socket_error)?;
@@ -48,7 +48,7 @@ pub fn run(args: &SinkArgs) -> Result<(), CliError> {
     })
 }
 
-/// The partitions of one connection, each with its copies and their length.
+/// The partitions of one connection, each with its replica files and their length.
 struct PartitionFiles {
     partitions: Vec<(Vec<Arc<dyn File>>, u64)>,
     next: usize,
@@ -71,7 +71,7 @@ impl PartitionFiles {
         })
     }
 
-    /// The size of a request tells how many batches it has; each is for the next partition.
+    /// Estimates the number of batches from the request size, and writes each batch to the next partition.
     fn write(&mut self, request: &[u8]) -> io::Result<()> {
         let batches = (request.len() + self.batch_bytes / 2) / self.batch_bytes;
         for batch in request.chunks(request.len().div_ceil(batches.max(1)).max(1)) {
@@ -88,7 +88,7 @@ fn serve(mut stream: TcpStream, mut files: PartitionFiles) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let response = empty_response()?;
     let (mut buffer, mut buffered, mut responses) = (vec![0; BUFFER_BYTES], 0, Vec::new());
-    // Of large requests one is read at a time, so that it is still in the processor's cache when it is written.
+    // Read large requests one at a time, so that each is still in the CPU cache when it is written.
     let mut read_limit = 4096;
     loop {
         match stream.read(&mut buffer[buffered..read_limit])? {
@@ -114,7 +114,7 @@ fn frame_size(bytes: &[u8]) -> Option<usize> {
     Some(frame::PREFIX + u32::from_be_bytes(*bytes.first_chunk()?) as usize)
 }
 
-/// One that names no partition; the load counts by itself what it has sent.
+/// Encodes a response without partitions. The load generator counts what it has sent itself.
 fn empty_response() -> io::Result<Vec<u8>> {
     let empty = frame::response(
         ApiKey::Produce,

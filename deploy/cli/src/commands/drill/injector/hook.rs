@@ -1,4 +1,4 @@
-//! A program of the operator's that stops and starts nodes. No shell comes between.
+//! Injects faults through an operator's program, which is run without a shell.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -9,15 +9,16 @@ use tokio::process::{Child, Command};
 use crate::commands::drill::plan::{DrillNode, FaultKind};
 use crate::error::CliError;
 
-/// Where it is, and what it is still at.
+/// The hook program and its running invocations.
 pub struct Hook {
     program: PathBuf,
-    /// Each with its command line. They outlast a drill that is stopped: a start must not overtake the stop before it.
+    /// Running invocations and their command lines. They outlive a cancelled drill, because a start must not overtake
+    /// the preceding stop.
     running: Vec<(String, Child)>,
 }
 
 impl Hook {
-    /// A file, or a name on the `PATH`.
+    /// Resolves `program` as a file path or a name on the `PATH`.
     pub fn from_program(program: &Path) -> Result<Self, CliError> {
         let path = host::env_var("PATH")
             .filter(|_| program.components().count() == 1)
@@ -42,6 +43,7 @@ impl Hook {
             })
     }
 
+    /// Runs the hook's fault action for all nodes concurrently, and waits for it.
     pub async fn inject(&mut self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
         let action = match fault {
             FaultKind::Kill => "kill",
@@ -54,8 +56,9 @@ impl Hook {
         self.wait_all().await
     }
 
+    /// Runs the hook to resume or restart a node.
     pub async fn restore(&mut self, fault: FaultKind, node: DrillNode) -> Result<(), CliError> {
-        // Whatever came of that, the node is wanted back.
+        // Restore the node even if the earlier action failed.
         let _ = self.wait_all().await;
         self.spawn_action(
             if fault == FaultKind::Pause {
@@ -68,7 +71,8 @@ impl Hook {
         self.wait_all().await
     }
 
-    /// In a process group of its own: Ctrl-C must not reach a node that it has started. What it prints is no part of the answer.
+    /// Uses a separate process group, so that Ctrl-C does not reach a node that the hook started. The hook's output
+    /// goes to standard error.
     fn spawn_action(&mut self, action: &str, node: DrillNode) -> Result<(), CliError> {
         let line = format!("{} {action} {node}", self.program.display());
         let mut command = Command::new(&self.program);
@@ -103,7 +107,8 @@ mod tests {
 
     use super::*;
 
-    /// The drill was stopped while a node was being stopped. The start found it running, and then it was gone for good.
+    /// If the drill is cancelled during a stop, an early start would find the node still running, and the node would
+    /// then stay down.
     #[tokio::test]
     async fn restore_waits_for_an_abandoned_stop_action() {
         let mut hook = Hook::from_program(Path::new("true")).unwrap();

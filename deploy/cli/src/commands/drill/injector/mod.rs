@@ -1,4 +1,4 @@
-//! What takes nodes away and brings them back: signals to the processes of a `millrace up`, a hook, or Kubernetes.
+//! Injects faults and restores nodes, through signals to the processes of a `millrace up`, a hook, or Kubernetes.
 
 mod hook;
 mod pods;
@@ -15,7 +15,7 @@ use super::plan::{DrillNode, FaultKind, Topology};
 use crate::cluster::connection_config::ConnectionConfig;
 use crate::error::CliError;
 
-/// One of the three, and whom it has taken away.
+/// One of the three backends, and the nodes that it has faulted.
 pub struct FaultInjector {
     backend: Backend,
     faulted: BTreeMap<DrillNode, FaultKind>,
@@ -28,7 +28,7 @@ enum Backend {
 }
 
 impl FaultInjector {
-    /// How the cluster is reached: as the options say, else as the directory of a `millrace up` does.
+    /// Returns the connection configuration from the options, or from the directory of a `millrace up`.
     pub fn conn_config(args: &DrillArgs) -> Result<ConnectionConfig, CliError> {
         match args.hook.is_some() || args.pods {
             true => args.at.bootstrap.conn_config(),
@@ -36,7 +36,7 @@ impl FaultInjector {
         }
     }
 
-    /// Those that the options name.
+    /// Creates the injector that the options select.
     pub fn from_args(args: &DrillArgs, cluster: &HealthyCluster) -> Result<Self, CliError> {
         let backend = match &args.hook {
             Some(program) => Backend::Hook(Hook::from_program(program)?),
@@ -53,7 +53,7 @@ impl FaultInjector {
         })
     }
 
-    /// Who runs on which machine.
+    /// Returns the host of every node.
     pub async fn topology(&self, cluster: &HealthyCluster) -> Result<Topology, CliError> {
         let mut machines = node_hosts(cluster);
         if let Backend::Pods(pods) = &self.backend {
@@ -77,7 +77,7 @@ impl FaultInjector {
         })
     }
 
-    /// Does what takes time before a blow, so that it falls when this comes back.
+    /// Does the slow preparation for a fault, so that the fault takes effect right after this returns.
     pub async fn prepare(&mut self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
         let Backend::Pods(pods) = &mut self.backend else {
             return Ok(());
@@ -86,7 +86,8 @@ impl FaultInjector {
         pods.prepare(fault, nodes).await
     }
 
-    /// Hits all of these at once. Comes back when that has taken effect: who is stopped in order has ended.
+    /// Injects the fault into all nodes at once. Returns when it has taken effect; for a graceful shutdown, when the
+    /// node has exited.
     pub async fn inject(&mut self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
         self.faulted.extend(nodes.iter().map(|node| (*node, fault)));
         match &mut self.backend {
@@ -96,7 +97,7 @@ impl FaultInjector {
         }
     }
 
-    /// Brings back those that are away and wanted, controllers first; also the others where one fails.
+    /// Restores the faulted nodes that match `filter`, controllers first. Continues with the others if one fails.
     pub async fn restore(&mut self, filter: impl Fn(DrillNode) -> bool) -> Result<(), CliError> {
         let mut outcome = Ok(());
         for (node, fault) in self.faulted.clone().into_iter().filter(|(node, _)| filter(*node)) {
@@ -113,7 +114,7 @@ impl FaultInjector {
         outcome
     }
 
-    /// A line for each that is still away.
+    /// Returns one line for each node that has not been restored.
     pub fn unrestored_report(&self) -> String {
         self.faulted
             .keys()

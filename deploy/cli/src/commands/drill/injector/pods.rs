@@ -1,6 +1,6 @@
-//! The pods of the chart. Deleting one is a stop in order, whatever grace it is given, and from inside of a container its first
-//! process can neither be killed nor stopped. So for that a small pod goes to the node's machine, sees its processes, and
-//! sends the signal at a time that was agreed on. Kubernetes starts again what has ended.
+//! Injects faults into the chart's pods. Deleting a pod always shuts it down gracefully, whatever the grace period, and
+//! a container's first process cannot be killed or paused from inside. So a small agent pod runs on the same worker
+//! node, sees its processes and sends the signal at an agreed time. Kubernetes restarts the killed container.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,26 +15,26 @@ use crate::commands::kubernetes::api::{InClusterClient, KubeApi as _};
 use crate::error::CliError;
 
 const PODS: &str = "pods";
-/// How long a pod that signals has to start. Its image is that of the node, so it is there.
+/// Time allowed for an agent pod to start. It uses the node's image, which is already present.
 const AGENT_START_TIMEOUT_MS: i64 = 10_000;
-/// It lets a node go on so long after the drill's limit, should the drill have died.
+/// If the drill dies, the agent resumes the node this long after the drill's limit.
 const PAUSE_BEYOND_LIMIT: Duration = Duration::from_secs(30);
-/// Also where the drill has no limit.
+/// Caps the pause even if the drill has no limit.
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 
-/// The nodes of one release.
+/// The pods of one Helm release.
 pub struct Pods {
     api: InClusterClient,
-    /// This one.
+    /// The pod that runs this command.
     own_pod: String,
     names: BTreeMap<DrillNode, String>,
-    /// Those that signal, by their node.
+    /// The agent pod of each faulted node.
     agents: BTreeMap<DrillNode, String>,
     pause_max: Duration,
 }
 
 impl Pods {
-    /// The host of a node begins with the name of its pod.
+    /// Derives each pod name from the first label of the node's host name.
     pub fn new(hosts: BTreeMap<DrillNode, String>, limit: Duration) -> Result<Self, CliError> {
         let own_pod = host::env_var("POD");
         let own_pod = own_pod.ok_or_else(|| {
@@ -58,6 +58,7 @@ impl Pods {
         pod.ok_or_else(|| CliError::Failed(format!("pod {name} not found in this namespace")))
     }
 
+    /// Returns the name of the worker node that runs a node's pod.
     pub async fn worker_node(&self, node: DrillNode) -> Result<String, CliError> {
         Ok(self.pod(&self.names[&node]).await?["spec"]["nodeName"]
             .as_str()
@@ -65,6 +66,7 @@ impl Pods {
             .to_owned())
     }
 
+    /// Starts the agent pods for a kill or pause, and waits until the agreed time.
     pub async fn prepare(&mut self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
         if fault == FaultKind::Term {
             return Ok(());
@@ -96,9 +98,10 @@ impl Pods {
         Ok(())
     }
 
+    /// Waits for the agents' signal or, for a graceful shutdown, deletes the pods.
     pub async fn inject(&self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
         if fault != FaultKind::Term {
-            // The signal falls now, by another clock.
+            // The agent sends the signal now, by its own clock.
             sleep(RETRY_BACKOFF / 2).await;
             return Ok(());
         }
@@ -117,7 +120,7 @@ impl Pods {
         Ok(())
     }
 
-    /// A node that stands still goes on when its agent ends.
+    /// Deletes the node's agent pod, which resumes a paused node.
     pub async fn restore(&mut self, node: DrillNode) -> Result<(), CliError> {
         if let Some(name) = self.agents.get(&node) {
             self.api.delete(PODS, name).await?;
@@ -127,7 +130,8 @@ impl Pods {
     }
 }
 
-/// As the node's own user, with no capability and no account. It goes with the pod of the drill.
+/// The agent runs as the node's user, without capabilities or a service account. It is owned by the drill pod and
+/// deleted with it.
 fn agent_manifest(own_pod: &Value, pod: &Value, at_ms: i64, pause: Option<Duration>) -> Value {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let (name, spec, container) = (

@@ -1,5 +1,5 @@
-//! The processes of a `millrace up` on this machine. One that was ended is begun again as it was begun, with its log where it
-//! was; `up` takes it in, and stops it with the others.
+//! Injects faults into the processes of a local `millrace up`. A stopped node is restarted with its original command
+//! line and log file; `up` adopts it and stops it with the others.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -25,12 +25,12 @@ pub struct Processes(BTreeMap<DrillNode, NodeProcess>);
 struct NodeProcess {
     pidfd: OwnedFd,
     launch: LaunchSpec,
-    /// With its configuration and its log.
+    /// The directory with the node's configuration and log.
     dir: PathBuf,
     properties: BTreeMap<String, String>,
 }
 
-/// What the options leave open is taken from the directory.
+/// Returns the connection configuration. Settings missing from the options come from the directory.
 pub fn conn_config(dir: Option<&Path>, options: &BootstrapArgs) -> Result<ConnectionConfig, CliError> {
     let mut conn_config = options.conn_config()?;
     if dir.is_none() && (!options.bootstrap.is_empty() || options.command_config.is_some()) {
@@ -67,10 +67,10 @@ pub fn conn_config(dir: Option<&Path>, options: &BootstrapArgs) -> Result<Connec
     Ok(conn_config)
 }
 
-/// Every node that runs in this directory of a `millrace up`, or in any.
+/// Returns the nodes of the `millrace up` in `dir`, or of any `millrace up` if `dir` is `None`.
 fn find_processes(dir: Option<&Path>) -> Vec<(DrillNode, NodeProcess)> {
     let to_node = |process: Process| {
-        // First, so that what is read afterwards is said of the process that it stands for.
+        // Open the pidfd first, so that everything read afterwards describes the same process.
         let pidfd = foreign_nodes::open_pidfd(process.pid()).ok()?;
         process.locked_files(foreign_nodes::DATA_LOCK_FILE).first()?;
         let launch = process.launch_spec()?;
@@ -107,7 +107,7 @@ fn find_processes(dir: Option<&Path>) -> Vec<(DrillNode, NodeProcess)> {
 }
 
 impl Processes {
-    /// Those of the cluster that answered, and no others.
+    /// Finds the processes of the cluster `cluster_id`, and no others.
     pub fn discover(
         dir: Option<&Path>,
         cluster_id: &str,
@@ -130,6 +130,7 @@ impl Processes {
         )]))
     }
 
+    /// Signals the nodes and, unless they are paused, waits for them to exit.
     pub async fn inject(&self, fault: FaultKind, nodes: &[DrillNode]) -> Result<(), CliError> {
         let signal = match fault {
             FaultKind::Kill => Signal::KILL,
@@ -150,6 +151,7 @@ impl Processes {
         Ok(())
     }
 
+    /// Resumes or restarts a node.
     pub async fn restore(&mut self, fault: FaultKind, node: DrillNode) -> Result<(), CliError> {
         let running = self.0.get_mut(&node).expect("only discovered nodes are faulted");
         let restored = match fault {
@@ -170,7 +172,7 @@ impl NodeProcess {
         Ok(tokio::task::spawn_blocking(move || foreign_nodes::wait_exit(&pidfd)).await??)
     }
 
-    /// It outlives this command, and Ctrl-C here does not reach it.
+    /// The new process outlives this command and does not receive its Ctrl-C.
     async fn restart(&mut self) -> io::Result<()> {
         self.wait_exit().await?;
         let (launch, log) = (

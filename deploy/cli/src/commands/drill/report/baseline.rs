@@ -1,4 +1,4 @@
-//! An earlier run, against which this one must not have become slower.
+//! Compares a drill with an earlier run to detect regressions.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,7 +9,7 @@ use serde::Deserialize;
 use super::results::{Phase, Report, Spread, format_seconds, millis};
 use crate::error::CliError;
 
-/// What counts of it.
+/// The relevant parts of an earlier report.
 #[derive(Debug, Deserialize)]
 pub struct Baseline {
     drill: String,
@@ -17,7 +17,7 @@ pub struct Baseline {
 }
 
 impl Baseline {
-    /// From a file or a pipe with what `--json` printed for the same drill.
+    /// Reads the `--json` output of the same drill from a file or pipe.
     pub fn read(path: &Path, drill: &str) -> Result<Self, CliError> {
         let text = host::read_config_file(path).map_err(|error| error.to_string());
         let baseline = text.and_then(|text| Self::parse(&text, drill));
@@ -42,7 +42,7 @@ impl Baseline {
 }
 
 impl Report {
-    /// Fails for each phase whose median is later than it was, by more than a fifth and more than the tolerance.
+    /// Adds a failure for each phase whose median exceeds the baseline by more than both 20% and `tolerance`.
     pub fn compare(&mut self, baseline: &Baseline, tolerance: Duration) {
         for (phase, before) in &baseline.summary {
             let before_ms = before.median_ms;

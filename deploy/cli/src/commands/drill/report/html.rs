@@ -1,4 +1,4 @@
-//! The report as one page that needs nothing else, not even a script.
+//! Renders the report as a self-contained HTML page without scripts.
 
 use super::plot::{Axis, Plot};
 use super::results::{COLUMNS, Phase, Report, StepResult, format_seconds};
@@ -11,7 +11,7 @@ circle{fill:currentColor}polyline{fill:none;stroke:currentColor}.mark{stroke:cur
 .legend span{margin-right:1em;white-space:nowrap}\
 .p0{color:#e69f00}.p1{color:#0072b2}.p2{color:#cc79a7}.p3{color:#009e73}.p4{color:#d55e00}.p5{color:#000}.p6{color:#888}";
 
-/// The whole page.
+/// Renders the whole page.
 pub fn page(report: &Report) -> String {
     let (heading, cluster) = (
         escape_html(&report.heading()),
@@ -62,7 +62,7 @@ fn in_seconds(millis: u64) -> f64 {
     millis as f64 / 1000.0
 }
 
-/// Each phase over the steps.
+/// Plots each phase across all steps.
 fn overview(report: &Report) -> String {
     let highest = report
         .summary
@@ -98,7 +98,7 @@ fn overview(report: &Report) -> String {
     plot.svg("The phases of every step")
 }
 
-/// One step: what was acknowledged around the blow, and what happened when.
+/// Renders one step: the throughput around the fault and the timeline of events.
 fn section(number: usize, step: &StepResult) -> String {
     let points = step.timeline.iter().map(|it| {
         (

@@ -1,4 +1,4 @@
-//! What a drill found, and how it is told: as text, as JSON, and as a page with plots.
+//! The results of a drill, and their output as text, JSON or an HTML page with plots.
 
 mod baseline;
 mod html;
@@ -17,15 +17,15 @@ pub use self::results::{DrillParams, Phase, Report, StepResult, ThroughputSample
 use crate::error::CliError;
 use crate::terminal::{Style, print, print_json};
 
-/// Where the page goes.
+/// The destination of the HTML report.
 pub enum HtmlOutput {
     File(PathBuf),
-    /// In place of the text.
+    /// Replaces the text report.
     Stdout,
 }
 
 impl HtmlOutput {
-    /// Looked at before the drill, which is not played twice for a slip here.
+    /// Validates the destination before the drill runs, so that a typo does not waste a run.
     pub fn from_path(path: &Path, style: Style) -> Result<Self, CliError> {
         let invalid = |reason: &str| {
             Err(CliError::Usage(vec![format!(
@@ -50,10 +50,10 @@ impl HtmlOutput {
 }
 
 impl Report {
-    /// Tells it, whatever it says.
+    /// Prints the report, whether the drill passed or not.
     ///
     /// # Errors
-    /// Why the drill has failed.
+    /// Returns the reasons why the drill failed.
     pub fn print(&self, style: Style, page: Option<HtmlOutput>) -> Result<(), CliError> {
         match (style, &page) {
             (Style::Json, _) => print_json(self),

@@ -1,15 +1,15 @@
-//! A plot as SVG: two axes, points, and lines across.
+//! Draws an SVG plot with two axes, data points and marker lines.
 
-/// The whole, and the part in which values lie.
+/// The size of the image, followed by the bounds of the plot area.
 const SIZE: (f64, f64) = (760.0, 250.0);
 const LEFT: f64 = 60.0;
 const RIGHT: f64 = 740.0;
 const TOP: f64 = 40.0;
 const BOTTOM: f64 = 210.0;
-/// Neither axis has more steps.
+/// The maximum number of steps on an axis.
 const STEPS_MAX: f64 = 10.0;
 
-/// A range of values with round marks.
+/// A value range with round tick marks.
 #[derive(Clone, Copy)]
 pub struct Axis {
     from: f64,
@@ -17,7 +17,7 @@ pub struct Axis {
     step: f64,
 }
 
-/// One that is being drawn. Texts that it is given are markup.
+/// A plot under construction. Text arguments are inserted as markup, without escaping.
 pub struct Plot {
     x: Axis,
     y: Axis,
@@ -25,7 +25,7 @@ pub struct Plot {
 }
 
 impl Axis {
-    /// One that holds both ends, with steps of at least `unit`.
+    /// Returns an axis that covers `from` and `to`, with steps of at least `unit`.
     pub fn covering(from: f64, to: f64, unit: f64) -> Self {
         let steps =
             (0..).map(|count: i32| unit * [1.0, 2.0, 5.0][count as usize % 3] * 10_f64.powi(count / 3));
@@ -53,6 +53,7 @@ impl Axis {
 }
 
 impl Plot {
+    /// Creates a plot and draws its axes.
     pub fn new((x, x_name): (Axis, &str), (y, y_name): (Axis, &str)) -> Self {
         let mut plot = Self {
             x,
@@ -85,7 +86,7 @@ impl Plot {
         BOTTOM - self.y.fraction(y) * (BOTTOM - TOP)
     }
 
-    /// Points with a line through them, each with what it says when it is pointed at.
+    /// Draws points connected by a line, each with a tooltip.
     pub fn series(&mut self, class: &str, points: &[(f64, f64, String)]) {
         let pixels: Vec<_> = points
             .iter()
@@ -100,7 +101,7 @@ impl Plot {
         self.markup += "</g>";
     }
 
-    /// An upright line.
+    /// Draws a vertical marker line.
     pub fn vertical_line(&mut self, class: &str, x: f64, tooltip: &str) {
         let at = self.x_pixel(x);
         self.markup += &format!(
@@ -109,7 +110,7 @@ impl Plot {
         );
     }
 
-    /// A level line with its name.
+    /// Draws a labelled horizontal line.
     pub fn horizontal_line(&mut self, y: f64, name: &str) {
         let at = self.y_pixel(y);
         self.markup += &format!(r#"<path class="mark" d="M{LEFT} {at:.1}H{RIGHT}"/>"#);
@@ -119,6 +120,7 @@ impl Plot {
         );
     }
 
+    /// Returns the finished SVG element.
     pub fn svg(self, label: &str) -> String {
         format!(
             r#"<svg viewBox="0 0 {} {}" role="img" aria-label="{label}">{}</svg>"#,

@@ -1,4 +1,4 @@
-//! The figures of a drill. As JSON they are what scripts and later runs read.
+//! The measurements of a drill. Scripts and later runs read their JSON form.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::commands::drill::acks::RecordAudit;
 
-/// What is timed. The first five count from the blow.
+/// A timed phase. The first five are measured from the fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Phase {
@@ -16,13 +16,13 @@ pub enum Phase {
     Committed,
     Known,
     Written,
-    /// The longest time without an acknowledgement, of any partition.
+    /// The longest time that any partition had no acknowledgement.
     Gap,
-    /// The same while the nodes come back and lead again.
+    /// The same gap while the nodes are restored and regain leadership.
     GapOnReturn,
 }
 
-/// What was played, on what.
+/// The drill and the cluster that it ran on.
 #[derive(Clone, Debug, Serialize)]
 pub struct DrillParams {
     pub drill: String,
@@ -31,44 +31,44 @@ pub struct DrillParams {
     pub brokers: usize,
     pub partitions: usize,
     pub records_per_second: u32,
-    /// For the gap.
+    /// The goal for the longest gap.
     pub goal_ms: Option<u64>,
     pub limit_ms: u64,
 }
 
-/// One step.
+/// The result of one step.
 #[derive(Clone, Debug, Serialize)]
 pub struct StepResult {
     pub round: u16,
     pub what: String,
-    /// Without those that it does not have, or that could not be seen.
+    /// Omits phases that do not apply or could not be observed.
     pub phases_ms: BTreeMap<Phase, u64>,
     pub events: Vec<TimelineEvent>,
     pub timeline: Vec<ThroughputSample>,
 }
 
-/// Something that the controllers did.
+/// An event observed at the controllers.
 #[derive(Clone, Debug, Serialize)]
 pub struct TimelineEvent {
     pub at_ms: u64,
     pub what: String,
 }
 
-/// The records that were acknowledged in the tenth of a second from a moment on.
+/// The records acknowledged in the 100 ms starting at `at_ms`.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct ThroughputSample {
     pub at_ms: i64,
     pub records: u64,
 }
 
-/// One phase over all rounds. A round counts with its worst step.
+/// The median and worst time of a phase across rounds. Each round is represented by its worst step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spread {
     pub median_ms: u64,
     pub worst_ms: u64,
 }
 
-/// All of it.
+/// The complete result of a drill.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     #[serde(flatten)]
@@ -92,6 +92,7 @@ impl Phase {
         Self::GapOnReturn,
     ];
 
+    /// Returns the phase's name in reports.
     pub const fn label(self) -> &'static str {
         match self {
             Self::Noticed => "noticed",
@@ -106,7 +107,7 @@ impl Phase {
 }
 
 impl Report {
-    /// `stopped` is why not every round was played.
+    /// Builds the report. `stopped` is the reason if the drill ended early.
     pub fn new(
         params: DrillParams,
         steps: Vec<StepResult>,
@@ -153,12 +154,13 @@ impl Report {
         report
     }
 
+    /// Marks the drill as failed.
     pub fn fail(&mut self, reason: String) {
         self.passed = false;
         self.failures.push(reason);
     }
 
-    /// What was played, in a sentence.
+    /// Returns a sentence that describes the drill.
     pub fn heading(&self) -> String {
         let DrillParams {
             drill,
@@ -174,7 +176,7 @@ impl Report {
         )
     }
 
-    /// What became of the records, in a sentence.
+    /// Returns a sentence with the result of the record audit.
     pub fn verdict(&self) -> String {
         let RecordAudit {
             acknowledged,
@@ -194,7 +196,7 @@ impl Report {
         }
     }
 
-    /// A row for each phase: its name, median and worst, and the goal.
+    /// Returns one row per phase: name, median, worst and goal.
     pub fn rows(&self) -> Vec<Vec<String>> {
         let goal = self.setting.goal_ms.zip(self.goal_met);
         let goal = goal.map(|(goal, is_met)| {
@@ -217,14 +219,15 @@ impl Report {
     }
 }
 
-/// The heading of [`Report::rows`].
+/// The column headers for [`Report::rows`].
 pub const COLUMNS: [&str; 4] = ["PHASE", "MEDIAN", "WORST", "GOAL"];
 
+/// Converts a duration to whole milliseconds.
 pub fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Milliseconds for people.
+/// Formats milliseconds as seconds.
 pub fn format_seconds(millis: u64) -> String {
     format!("{:.2} s", millis as f64 / 1000.0)
 }

@@ -1,4 +1,4 @@
-//! A report of made-up steps, as it is judged and told.
+//! Tests of report evaluation and output, using synthetic steps.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use super::results::Spread;
 use super::*;
 use crate::commands::drill::acks::RecordAudit;
 
-/// Of steps with these rounds and gaps.
+/// Builds a report from `(round, gap)` pairs.
 fn report(gaps: &[(u16, u64)], records: RecordAudit) -> Report {
     let params = DrillParams {
         drill: "node-loss".to_owned(),

@@ -1,10 +1,10 @@
-//! The report as lines.
+//! Formats the report as text.
 
 use super::results::{COLUMNS, Phase, Report, format_seconds};
 use crate::terminal::escape_control;
 use crate::terminal::table::table;
 
-/// Each step with what happened in it, then the phases, then the verdict.
+/// Returns each step with its events, then the phase table, then the audit result.
 pub fn lines(report: &Report) -> Vec<String> {
     let mut lines = vec![report.heading()];
     for step in &report.steps {
